@@ -56,7 +56,7 @@ async function makeManagers(engine: Engine, hasMesh: boolean): Promise<void> {
 
 async function untilWell(engine: Engine): Promise<void> {
   const shown = (...words: readonly string[]) => docker(engine, 0, ...words).catch(() => "");
-  await eventually("three managers run all tasks", 0, async () => {
+  await eventually("three managers run all tasks", async () => {
     const managers = await shown("node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}");
     const isWhole = managers.match(/Ready (Leader|Reachable)/g)?.length === 3;
     return isWhole && (await shown("service", "ls")).includes(`${replicas}/${replicas}`);
@@ -93,11 +93,7 @@ async function startClient(stack: AsyncDisposableStack, engine: Engine): Promise
   ]);
   const lines: string[] = [];
   if (stdout !== null) createInterface({ input: stdout }).on("line", (line) => lines.push(line));
-  await eventually(
-    "the mesh answers",
-    0,
-    () => lines.length >= 9 && lines.slice(-9).every((one) => one === "answered"),
-  );
+  await eventually("the mesh answers", () => lines.length >= 9 && lines.slice(-9).every((one) => one === "answered"));
   lines.length = 0;
   return lines;
 }

@@ -10,7 +10,6 @@ import { inContainer, withServer } from "./measure.ts";
 
 const say = (line: string) => process.stderr.write(`${line}\n`);
 const seconds = isEmulated ? 8 : 3;
-const waitMs = isEmulated ? 600_000 : 60_000;
 
 const networks = ["plain", "sealed"] as const;
 type Network = (typeof networks)[number];
@@ -55,7 +54,7 @@ const measures: readonly Measure[] = [
 
 /** A program takes its time to start under emulation. */
 async function listens(at: readonly string[], port: number): Promise<void> {
-  await eventually(`somebody listens on ${port}`, waitMs, async () =>
+  await eventually(`somebody listens on ${port}`, async () =>
     (await must([...at, "ss", "-ltnH", `sport = :${port}`])).includes("LISTEN"),
   );
 }
@@ -67,7 +66,7 @@ async function prepare(engine: Engine): Promise<void> {
     await docker(engine, 0, "network", "create", "-d", "overlay", "--attachable", ...options, network);
     for (const host of [0, 1]) await runContainer(engine, host, network);
     const target = await addressOf(engine, network);
-    await eventually(`${engine.name}'s containers reach each other`, waitMs, () =>
+    await eventually(`${engine.name}'s containers reach each other`, () =>
       docker(engine, 0, "exec", network, "ping", "-c", "1", "-W", "2", target).then(
         () => true,
         () => false,
@@ -78,7 +77,7 @@ async function prepare(engine: Engine): Promise<void> {
 
 /** dockerd gives up on an attachment after twenty seconds; the next time it has it. */
 async function runContainer(engine: Engine, host: number, network: string): Promise<void> {
-  await eventually(`${engine.name} runs a container`, waitMs, async () => {
+  await eventually(`${engine.name} runs a container`, async () => {
     try {
       await docker(engine, host, "run", "-d", "--name", network, "--network", network, "toolbox", "sleep", "100000");
       return true;

@@ -87,7 +87,6 @@ async function measure(lab: TestLab, event: (scene: Scene) => Promise<unknown>):
   const daemons = await Promise.all(hosts.map(async (host) => stack.use(await startKeepalived(lab, host, holder))));
   await eventually(
     "keepalived's master is the holder",
-    60_000,
     async () => (await holdersOf(lab, addresses.keepalived)).join() === `${holder}`,
   );
   for (const host of hosts) {

@@ -86,7 +86,7 @@ export async function outsideNames(samples: Samples): Promise<void> {
     const server = [...inHost, process.execPath, `${home}/bench/name-server.ts`, addressOf(engine)];
     const output = await withServer(server, async () => {
       const dig = [...inClient, "dig", "+short", "+time=1", "+tries=1", "@127.0.0.11", "ready.test"];
-      await eventually("the name server answers", 0, async () => (await command(dig)).stdout.startsWith("192.0.2.1"));
+      await eventually("the name server answers", async () => (await command(dig)).stdout.startsWith("192.0.2.1"));
       return await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
     });
     const heading = { name: "look-ups of outside names", unit: "queries/s", better: "more" } as const;

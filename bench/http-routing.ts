@@ -71,14 +71,14 @@ await withLab("wbhttp", 1, async (lab) => {
   const fixed = ["service", "create", "-d", "--no-resolve-image", "--network", "front"];
   const run = ["sh", "-c", `echo '${nginx}' >/tmp/c && exec nginx -c /tmp/c`];
   await docker(...fixed, "--name", "shop", "--replicas", "2", ...labels, appImage, ...run);
-  const addresses = await eventually("two tasks", 60_000, async () => {
+  const addresses = await eventually("two tasks", async () => {
     const found = await docker("run", "--rm", "--network", "front", "toolbox", "nslookup", "tasks.shop").catch(
       () => "",
     );
     const all = [...found.matchAll(/Address.*?: (10\.[\d.]+)/g)].map(([, ip = ""]) => ip);
     return all.length === 2 ? all : undefined;
   });
-  await eventually("the proxies' image", 60_000, async () => (await docker("images", "-q", "weft-http:1")) !== "");
+  await eventually("the proxies' image", async () => (await docker("images", "-q", "weft-http:1")) !== "");
   for (const [port, more] of [[8081, ""] as const, [8082, withRetries] as const]) {
     const config = ["sh", "-c", `echo '${byHand(addresses, more)}' >/tmp/h.cfg && exec haproxy -db -f /tmp/h.cfg`];
     const mount = ["--mount", "type=bind,src=/usr,dst=/usr,ro", "--publish", `${port}:80`];
@@ -129,7 +129,7 @@ await withLab("wbhttp", 1, async (lab) => {
 
   const from = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
   for (const [name, url] of Object.entries(urls)) {
-    await eventually(`${name} answers`, 90_000, async () => {
+    await eventually(`${name} answers`, async () => {
       return (await command([...from, "curl", "-s", "-m", "5", ...url])).stdout === "hello";
     });
   }

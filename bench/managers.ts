@@ -58,7 +58,7 @@ await withLab("wbmanagers", 3, async (lab) => {
   await show(lab, "one manager", [1]);
   const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");
   for (const number of [2, 3]) await lab.ok(number, "swarm", "join", "--token", token, `${address}:2377`);
-  await eventually("three managers are reachable", 60_000, async () => {
+  await eventually("three managers are reachable", async () => {
     const shown = await lab.ok(1, "node", "ls", "--format", "{{.ManagerStatus}}");
     return /Leader/.test(shown) && (shown.match(/Reachable/g) ?? []).length === 2;
   });

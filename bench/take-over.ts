@@ -125,12 +125,12 @@ const listRunning = (host: WholeHost) => host.ok("docker ps --filter is-task=fal
 
 /** Waits until these containers and all services run, and all nodes are ready. */
 async function settle(host: WholeHost, running: string): Promise<void> {
-  await eventually("all containers run", 120_000, async () => (await listRunning(host)) === running);
-  await eventually("all services run", 120_000, async () => {
+  await eventually("all containers run", async () => (await listRunning(host)) === running);
+  await eventually("all services run", async () => {
     const { code, stdout } = await host.run("docker service ls --format '{{.Replicas}} {{.Name}}'");
     return code === 0 && [...stdout.matchAll(/^(\d+)\/(\d+)(?!.*completed)/gm)].every(([, is, ought]) => is === ought);
   });
-  await eventually("all nodes are ready", 120_000, async () => {
+  await eventually("all nodes are ready", async () => {
     return (await host.ok("docker node ls --format '{{.Status}}' | sort -u")) === "Ready";
   });
 }
@@ -191,7 +191,7 @@ async function longestGaps(paths: readonly Path[], began: number): Promise<numbe
   const now = uptime();
   const gaps: number[] = [];
   for (const { name, answers } of paths) {
-    const times = await eventually(`${name} answers again`, 60_000, async () => {
+    const times = await eventually(`${name} answers again`, async () => {
       const all = await answers();
       return (all.at(-1) ?? 0) > now && all;
     });

@@ -40,7 +40,7 @@ export async function openTraffic({ client, server, address, portOffset = 0 }: E
     const [file = "", ...args] = [...server, ...words, `${port}`];
     const child = stack.adopt(spawn(file, args, { stdio: "ignore" }), (one) => one.kill("SIGKILL"));
     const listens = async () => (await must([...server, "ss", "-ltnH", `sport = :${port}`])) !== "";
-    await eventually("the server listens", 60_000, listens);
+    await eventually("the server listens", listens);
     return child.pid ?? Number.NaN;
   };
   const iperfPid = await serve(ports.throughput, ["iperf3", "-s", "-p"]);
@@ -116,7 +116,7 @@ export async function startTask(engine: Engine, { name, host, network, flags = [
   const options = ["--name", name, "--network", network, "--constraint", `node.hostname==host${host + 1}`, ...flags];
   await docker(engine, 0, "service", "create", "-d", "--no-resolve-image", ...options, "toolbox", "sleep", "100000");
   const find = async () => (await docker(engine, host, "ps", "-q", "-f", `name=^${name}.1`)) || undefined;
-  const id = await eventually(`${name} runs`, 60_000, find);
+  const id = await eventually(`${name} runs`, find);
   return {
     inside: await inContainer(engine, host, id),
     address: await docker(engine, host, "inspect", "-f", `{{.NetworkSettings.Networks.${network}.IPAddress}}`, id),

@@ -3,7 +3,7 @@
 
 import { joinSwarm } from "../test/full-kernel/support.ts";
 import { Internet, publicAddress } from "../test/support/internet.ts";
-import { eventually, scaledTimeout, type TestLab, withLab } from "../test/support/lab.ts";
+import { eventually, type TestLab, withLab } from "../test/support/lab.ts";
 import { fetchUnderlay, runBox, untilAnswers, untilPath } from "../test/support/underlay.ts";
 import { must } from "./engines.ts";
 import { quantile } from "./figures.ts";
@@ -36,9 +36,7 @@ async function layPlainWireGuard(lab: TestLab): Promise<void> {
 
 async function measure({ from, to, address, megabits }: Way): Promise<void> {
   const report = await withServer([...inside(to), "iperf3", "-s", "-1"], async () => {
-    await eventually("iperf3 listens", scaledTimeout(10_000), async () =>
-      (await must([...inside(to), "ss", "-ltn"])).includes(":5201"),
-    );
+    await eventually("iperf3 listens", async () => (await must([...inside(to), "ss", "-ltn"])).includes(":5201"));
     return await must([...inside(from), "iperf3", "-J", "-t", String(seconds), "-c", address]);
   });
   megabits.push(

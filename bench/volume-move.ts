@@ -42,7 +42,7 @@ await withLab("wvolmove", 3, async (lab) => {
     takePeaks();
     const moveS = (await timed(() => weftOk(lab, "volume", "move", name, "host3"))) / 1000;
     const readLog = () => readFileSync(join(files(3), "log"), "utf8");
-    const stoppedS = await eventually("the next task writes", 60_000, () => stoppedSeconds(readLog()));
+    const stoppedS = await eventually("the next task writes", () => stoppedSeconds(readLog()));
     const copyS = moveS - stoppedS;
     const cells = [
       megabytes,

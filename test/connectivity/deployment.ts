@@ -78,7 +78,7 @@ async function startServer(
 }
 
 function untilResolved(namespace: string, query: Query): Promise<string> {
-  return eventually(`${query.name} has an address`, scaledTimeout(30_000), async () => {
+  return eventually(`${query.name} has an address`, async () => {
     return (await lookUp(namespace, query, AbortSignal.timeout(scaledTimeout(2000))).catch(() => "")) || undefined;
   });
 }
@@ -107,5 +107,5 @@ async function flushRules(host: Host): Promise<void> {
   const tables = async () => new Set((await nft(host, "list tables")).match(/\S+ weft\S*/g));
   const before = await tables();
   await nft(host, "flush ruleset");
-  await eventually("the tables are back", scaledTimeout(30_000), async () => before.isSubsetOf(await tables()));
+  await eventually("the tables are back", async () => before.isSubsetOf(await tables()));
 }

@@ -1,6 +1,6 @@
 // The overlay and the services of one combination. Tasks only sleep: the probes use their network namespaces.
 import { join } from "node:path";
-import { eventually, scaledTimeout } from "../support/lab.ts";
+import { eventually } from "../support/lab.ts";
 import type { Combination } from "./conditions.ts";
 import { docker, type Host, type Hosts, nodesOf, type Role, request } from "./hosts.ts";
 import { labelsOf, type ServiceLabels, when } from "./labels.ts";
@@ -92,7 +92,7 @@ export async function findTask(
   const query = new URLSearchParams({
     filters: JSON.stringify({ label: [`com.docker.swarm.service.name=${service}`] }),
   });
-  const { Id } = await eventually(`a task of ${service} runs`, scaledTimeout(30_000), async () => {
+  const { Id } = await eventually(`a task of ${service} runs`, async () => {
     const running = await request<readonly { readonly Id: string }[]>(host, `/containers/json?${query}`);
     return running.find((one) => one.Id !== except?.containerId);
   });

@@ -1,6 +1,6 @@
 // Switches the features that belong to the whole swarm. One that the next combination has too stays on.
 import type { AddressStatus, UnderlayStatus } from "../../src/api/mod.ts";
-import { eventually, scaledTimeout } from "../support/lab.ts";
+import { eventually } from "../support/lab.ts";
 import type { Combination } from "./conditions.ts";
 import { type Hosts, request } from "./hosts.ts";
 import type { Layout } from "./layout.ts";
@@ -31,7 +31,7 @@ const tunnelOverheadBytes = 110;
 
 /** Waits until both hosts have a direct tunnel, and know that it is no larger than their links allow. */
 export async function untilTunnelsFit({ manager }: Hosts, { hostMtu }: Combination): Promise<void> {
-  await eventually("the tunnels are up and measured", scaledTimeout(30_000), async () => {
+  await eventually("the tunnels are up and measured", async () => {
     const { nodes } = await request<UnderlayStatus>(manager, "/weft/underlay");
     return nodes.every(({ tunnels }) =>
       tunnels?.peers.some(

@@ -35,7 +35,7 @@ for (const [version, isLocked] of [
     const how = ["--detach", "--no-resolve-image", "--network", "cloth", "--publish", "8090:80"];
     const files = ["--secret", "password", "--config", "settings"];
     await ok("service", "create", "--name", "web", "--replicas", "2", ...how, ...files, "toolbox", "sleep", "1000");
-    await eventually("the tasks run", 60_000, async () => {
+    await eventually("the tasks run", async () => {
       return (await docker("service", "ls", "--format", "{{.Replicas}}")).stdout.trim() === "2/2";
     });
     await ok("service", "create", "--name", "gone", "--detach", "--no-resolve-image", "toolbox", "sleep", "1000");

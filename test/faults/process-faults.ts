@@ -52,7 +52,7 @@ const revive = async (host: LabHost) => weftdIn(host.pidFile) !== undefined || (
 
 async function killWeftd(host: LabHost): Promise<void> {
   send(weftdIn(host.pidFile), "SIGKILL");
-  await eventually("weftd has ended", 0, () => weftdIn(host.pidFile) === undefined);
+  await eventually("weftd has ended", () => weftdIn(host.pidFile) === undefined);
 }
 
 async function restartWith(host: LabHost, environment: Readonly<Record<string, string>>): Promise<void> {

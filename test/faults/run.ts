@@ -61,7 +61,7 @@ async function makeSwarm(lab: TestLab): Promise<void> {
     await lab.ok(number, "swarm", "join", "--token", token, `${address}:2377`);
   }
   if (managers < 3) return;
-  await eventually("the managers vote", 60_000, async () => (await votersOf(lab.host(1))) >= 3);
+  await eventually("the managers vote", async () => (await votersOf(lab.host(1))) >= 3);
 }
 
 /** Waits until nothing is wrong. @returns what is still wrong after the last check, and when that look began */

@@ -1,7 +1,7 @@
 // Helpers for tests in the virtual machine: the lab of the integration tests, adapted to the machine's slowness.
 import assert from "node:assert/strict";
 import { fileURLToPath } from "node:url";
-import { command, eventually, scaledTimeout } from "../support/lab.ts";
+import { command, eventually } from "../support/lab.ts";
 
 export { command, eventually, isEmulated, type Result, scaledTimeout, type TestLab, withLab } from "../support/lab.ts";
 
@@ -54,7 +54,7 @@ async function enterSwarm(node: Docker, words: readonly string[]): Promise<void>
   await node("swarm", ...words).catch((error: Error) => {
     if (!error.message.includes("Timeout was reached before node joined")) throw error;
   });
-  await eventually("the node is in the swarm", scaledTimeout(20_000), async () => {
+  await eventually("the node is in the swarm", async () => {
     return (await node("info", "-f", "{{.Swarm.LocalNodeState}}")) === "active";
   });
 }

@@ -53,7 +53,9 @@ test("a database keeps its rows", async (t) => {
   const survives = async (event: () => Promise<unknown>) => {
     const before = await runningTask(manager);
     await event();
-    await eventually("a new task runs", 180_000, async () => ![before, undefined].includes(await runningTask(manager)));
+    await eventually("a new task runs", async () => ![before, undefined].includes(await runningTask(manager)), {
+      timeoutMs: 180_000,
+    });
     await checkAndInsert();
   };
   const set = (node: string, state: string) => manager.ok(`docker node update --availability ${state} ${node}`);
@@ -106,10 +108,14 @@ test("a database keeps its rows", async (t) => {
     await set("two", "drain");
     const acknowledged: number[] = [];
     let id = 0;
-    await eventually("the database runs on three", 300_000, async () => {
-      if ((await manager.run(`${psql} 'insert into visits values (${++id})'`)).code === 0) acknowledged.push(id);
-      return /^three Running/.test(await manager.ok(`${tasks} --format '{{.Node}} {{.CurrentState}}'`));
-    });
+    await eventually(
+      "the database runs on three",
+      async () => {
+        if ((await manager.run(`${psql} 'insert into visits values (${++id})'`)).code === 0) acknowledged.push(id);
+        return /^three Running/.test(await manager.ok(`${tasks} --format '{{.Node}} {{.CurrentState}}'`));
+      },
+      { timeoutMs: 300_000 },
+    );
     await second.until("docker volume ls -q", /^shop_data\.old-\w+\n$/);
     await checkAndInsert();
     const stored = (await manager.ok(`${psql} 'select id from visits'`)).split("\n").map(Number);

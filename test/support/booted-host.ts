@@ -89,10 +89,14 @@ export class BootedHost {
 
   /** Waits until a script succeeds and prints this. */
   async until(script: string, expected: string | RegExp): Promise<void> {
-    await eventually(`${script} prints ${expected}`, 180_000, async () => {
-      const { code, stdout } = await this.run(script);
-      return code === 0 && (typeof expected === "string" ? stdout.trim() === expected : expected.test(stdout));
-    });
+    await eventually(
+      `${script} prints ${expected}`,
+      async () => {
+        const { code, stdout } = await this.run(script);
+        return code === 0 && (typeof expected === "string" ? stdout.trim() === expected : expected.test(stdout));
+      },
+      { timeoutMs: 180_000 },
+    );
   }
 
   /** Runs `apt-get -y` with these words, after downloading what it needs. Returns all its output. */

@@ -62,7 +62,7 @@ export async function openRealStore(
         kind === "consul"
           ? /\d/.test(await curl(`${base}/v1/status/leader`))
           : (await curl(`${base}/health`)).includes("true");
-      await eventually(`${kind} leads`, 60_000, leads);
+      await eventually(`${kind} leads`, leads);
     },
     kill: async () => {
       const child = running;
@@ -107,7 +107,7 @@ export async function withStore(
         netns: lab.lab.switchNamespace,
         port: 8500,
       });
-      await eventually("all hosts are registered", 60_000, async () => {
+      await eventually("all hosts are registered", async () => {
         const keys = Object.keys(await store.dump()).filter((key) => key.startsWith("docker/nodes/"));
         return keys.length === count;
       });

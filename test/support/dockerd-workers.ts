@@ -64,7 +64,7 @@ export async function createEverywhere({ manager, all }: World, name: string, ..
 }
 
 export const runs = (manager: Docker, name: string, count: number) =>
-  eventually(`${name} runs ${count} times`, 90_000, async () => {
+  eventually(`${name} runs ${count} times`, async () => {
     const shown = await manager("service", "ls", "--filter", `name=${name}`, "--format", "{{.Replicas}}");
     return shown.startsWith(`${count}/${count}`);
   });
@@ -88,7 +88,7 @@ export async function addressesOf(docker: Docker, name: string): Promise<readonl
 /** Waits until each container `client` has a response from each task of a service, at the task's own address. */
 export async function allReachAll({ all }: World, service: string): Promise<void> {
   const reach = async (docker: Docker) => {
-    const tasks = await eventually(`all tasks of ${service} are known`, 90_000, async () => {
+    const tasks = await eventually(`all tasks of ${service} are known`, async () => {
       const found = await addressesOf(docker, `tasks.${service}`);
       return found.length === all.length && found;
     });
@@ -102,7 +102,7 @@ export async function allReachAll({ all }: World, service: string): Promise<void
 export async function answeredByAll({ all }: World, from: readonly string[], url: string): Promise<void> {
   const seen = new Set<string>();
   const script = `for i in 1 2 3 4 5 6 7 8; do curl -s -m 5 ${url}; done`;
-  await eventually(`${all.length} tasks answer ${url}`, 90_000, async () => {
+  await eventually(`${all.length} tasks answer ${url}`, async () => {
     for (const answer of (await command([...from, "sh", "-c", script])).stdout.split("\n")) {
       if (answer !== "") seen.add(answer);
     }

@@ -48,7 +48,6 @@ export async function withDockerd(
 ): Promise<void> {
   const { name } = options;
   const base = `${process.env["WEFT_LAB_DIR"] ?? "/var/lib/weft-lab"}/${name}`;
-  const patienceMs = process.env["FULL_KERNEL"] === undefined ? 60_000 : 600_000;
   const tools = `${home}/.weft/tools/docker-${options.version}/usr`;
   const socket = `${base}/sock`;
   const docker = (...args: readonly string[]) => command(["docker", "-H", `unix://${socket}`, ...args]);
@@ -68,12 +67,12 @@ export async function withDockerd(
     const start = async () => {
       const words = ["nsenter", `--net=/run/netns/${name}`, "unshare", "--uts", ...aside, "sh", "-c", script];
       startDetached([...(options.through ?? []), ...words], `${base}/log`);
-      await eventually("dockerd answers", patienceMs, async () => (await docker("version")).code === 0);
+      await eventually("dockerd answers", async () => (await docker("version")).code === 0);
     };
     const stop = async () => {
       await must("kill", (await readFile(`${base}/pid`, "utf8")).trim());
       const isGone = async () => (await command(["pgrep", "-f", `${base}/`])).stdout.trim() === "";
-      await eventually("dockerd ends", patienceMs, isGone);
+      await eventually("dockerd ends", isGone);
     };
     await start();
     await ok("import", "--change", 'CMD ["sh"]', await toolboxArchive(), "toolbox:latest");
@@ -131,7 +130,7 @@ async function remove(name: string, base: string): Promise<void> {
     .filter((pid) => pid !== "" && Number(pid) !== process.pid);
   for (const pid of pids) await command(["kill", pid]);
   const isGone = async () => (await command(["pgrep", "-f", pattern])).stdout.trim() === "";
-  await eventually("dockerd ends", 20_000, isGone).catch(() => command(["pkill", "-9", "-f", pattern]));
+  await eventually("dockerd ends", isGone).catch(() => command(["pkill", "-9", "-f", pattern]));
   if (existsSync(`/run/netns/${name}`)) await command(["ip", "netns", "del", name]);
   const mounts = await command(["sh", "-c", `grep '${base}/' /proc/mounts | awk '{print $2}' | sort -r`]);
   for (const point of mounts.stdout.split("\n").filter((line) => line !== "")) await command(["umount", "-l", point]);

@@ -34,7 +34,7 @@ export function webService(name: string, ...options: readonly string[]): readonl
 /** Waits until a host runs a task of the service. @returns the path of the task's network namespace. */
 export async function taskNamespace(lab: TestLab, host: number, service: string): Promise<string> {
   const filter = `label=com.docker.swarm.service.name=${service}`;
-  const id = await eventually(`a task of ${service} runs on host ${host}`, 60_000, async () => {
+  const id = await eventually(`a task of ${service} runs on host ${host}`, async () => {
     return (await lab.ok(host, "ps", "-q", "--filter", filter)).split("\n")[0] || undefined;
   });
   return await lab.ok(host, "inspect", "-f", "{{.NetworkSettings.SandboxKey}}", id);
@@ -56,9 +56,7 @@ export async function pageAt(from: string, url: string, ...options: readonly str
 }
 
 export function untilPage(from: string, url: string, wanted: RegExp): Promise<unknown> {
-  return eventually(`${url} answers ${wanted}`, 60_000, async () =>
-    wanted.test((await pageAt(from, url)) ?? "no answer"),
-  );
+  return eventually(`${url} answers ${wanted}`, async () => wanted.test((await pageAt(from, url)) ?? "no answer"));
 }
 
 export async function addressesOn(lab: TestLab, host: number): Promise<readonly AddressStatus[]> {
@@ -76,7 +74,7 @@ export async function holdersOf(lab: TestLab, address: string): Promise<readonly
 
 /** Waits until exactly one host has the address, and not `except`. */
 export function untilHeld(lab: TestLab, address: string, except?: number): Promise<number> {
-  return eventually(`one host other than ${except} holds ${address}`, 60_000, async () => {
+  return eventually(`one host other than ${except} holds ${address}`, async () => {
     const [holder, second] = await holdersOf(lab, address);
     return second === undefined && holder !== except && holder;
   });
@@ -84,7 +82,7 @@ export function untilHeld(lab: TestLab, address: string, except?: number): Promi
 
 /** Waits until each of these hosts knows the holder, and that all the others are ready to take over. */
 export async function untilStandingBy(lab: TestLab, hosts: readonly number[]): Promise<void> {
-  await eventually(`hosts ${hosts.join()} agree`, 60_000, async () => {
+  await eventually(`hosts ${hosts.join()} agree`, async () => {
     const views = (await Promise.all(hosts.map((host) => addressesOn(lab, host)))).flat();
     return (
       views.length > 0 && views.every(({ holder, standby }) => holder !== null && standby.length === hosts.length - 1)

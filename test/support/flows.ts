@@ -50,7 +50,7 @@ export async function createEcho(lab: TestLab, network: string, ...options: read
   const id = await lab.ok(1, "network", "inspect", "-f", "{{.Id}}", network);
   const format = `{{range .Endpoint.VirtualIPs}}{{if eq .NetworkID "${id}"}}{{.Addr}}{{end}}{{end}}`;
   const virtualIp = () => lab.ok(1, "service", "inspect", "-f", format, "echo");
-  return eventually("the service has a virtual IP", 0, async () => (await virtualIp()).split("/")[0] || undefined);
+  return eventually("the service has a virtual IP", async () => (await virtualIp()).split("/")[0] || undefined);
 }
 
 /** The path of a container's network namespace. */

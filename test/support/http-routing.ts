@@ -1,7 +1,7 @@
 // Helpers for HTTP routing in a lab: its commands, and clients outside the hosts.
 import assert from "node:assert/strict";
 import { home } from "../../src/base/installation.ts";
-import { command, eventually, scaledTimeout, type TestLab } from "./lab.ts";
+import { command, eventually, type TestLab } from "./lab.ts";
 
 /**
  * A page that says which service answers, and which client it sees. `held` is answered when the file `/tmp/go` exists.
@@ -48,7 +48,7 @@ export async function requestFrom(
 }
 
 export async function untilProxiesRun(lab: TestLab, at = 1): Promise<void> {
-  await eventually("a proxy runs on every node", scaledTimeout(120_000), async () => {
+  await eventually("a proxy runs on every node", async () => {
     return !/no proxy runs/.test(await weft(lab, at, "http", "status"));
   });
 }

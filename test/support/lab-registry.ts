@@ -68,7 +68,6 @@ export async function withRegistryIn(
   try {
     await eventually(
       "the registry answers",
-      10_000,
       async () => (await request("-o", "/dev/null", `http://${host}/v2/`)).code === 0,
     );
     await body({ host, directory, curl });

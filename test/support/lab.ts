@@ -29,6 +29,9 @@ export function scaledTimeout(ms: number): number {
   return isEmulated ? ms * 15 : ms;
 }
 
+/** Ends a command or a wait that hangs. It says nothing about speed, which simulations and benchmarks check. */
+const defaultTimeoutMs = isEmulated ? 600_000 : 120_000;
+
 /** The number of seconds that weftd may take to start. One that ends is noticed at once. */
 process.env["WEFT_LAB_PATIENCE_S"] ??= "300";
 
@@ -173,7 +176,7 @@ export function command(
     const [file, ...args] = words;
     const child = spawn(file as string, args, {
       stdio: [options.input === undefined ? "ignore" : "pipe", "pipe", "pipe"],
-      timeout: options.timeoutMs ?? (isEmulated ? 600_000 : 120_000),
+      timeout: options.timeoutMs ?? defaultTimeoutMs,
     });
     let stdout = "";
     let stderr = "";
@@ -190,31 +193,25 @@ export function command(
 }
 
 /**
- * The shortest time-out. On a busy machine everything takes long, and a generous limit costs nothing when the event
- * comes.
- */
-const leastPatienceMs = 90_000;
-
-/**
- * Waits until `look` gives something other than undefined or false. @throws with `what`, the last commands and the
- * state of the lab when it did not come within `timeoutMs` or 90 s. Looking takes no more than half of the time, and
- * less the longer it goes on: it slows down what is waited for.
+ * Waits until `look` gives something other than undefined or false. Looking takes no more than half of the time, and
+ * less the longer it goes on: it slows down what is waited for. `timeoutMs` is for what takes minutes by design.
+ *
+ * @throws with `what`, the last commands and the state of the lab when the time is up.
  */
 export async function eventually<T>(
   what: string,
-  timeoutMs: number,
   look: () => Promise<T | undefined | false> | T | undefined | false,
+  { timeoutMs = defaultTimeoutMs } = {},
 ): Promise<T> {
   const start = performance.now();
-  const limitMs = Math.max(timeoutMs, leastPatienceMs);
-  const end = start + limitMs;
+  const end = start + timeoutMs;
   for (;;) {
     const began = performance.now();
     const found = await look();
     if (found !== undefined && found !== false) return found;
     if (performance.now() > end) {
       const states = await Promise.all([...up].map(stateOf));
-      throw new Error([`${what}: not within ${limitMs} ms; seen last:`, ...seen, ...states].join("\n"));
+      throw new Error([`${what}: not within ${timeoutMs} ms; seen last:`, ...seen, ...states].join("\n"));
     }
     const now = performance.now();
     await sleep(Math.max(100, now - began, Math.min((now - start) / 6, 1000)));
@@ -235,6 +232,6 @@ export async function restart(
   const host = lab.host(number);
   const pid = weftdIn(host.pidFile);
   if (pid !== undefined) process.kill(pid, "SIGUSR2");
-  await eventually("weftd has ended", 20_000, async () => weftdIn(host.pidFile) === undefined);
+  await eventually("weftd has ended", async () => weftdIn(host.pidFile) === undefined);
   await startHost(host, () => {}, extra);
 }

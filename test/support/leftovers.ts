@@ -58,7 +58,7 @@ export async function inventoryOf(host: DaemonHost): Promise<readonly string[]> 
 /** The inventory of a host without containers. weftd finishes the removal of the last one after its client has gone. */
 export async function inventoryAtRest(host: DaemonHost): Promise<readonly string[]> {
   let last: readonly string[] = [];
-  await eventually("the host is at rest", 60_000, async () => {
+  await eventually("the host is at rest", async () => {
     const before = last;
     last = await inventoryOf(host);
     return isDeepStrictEqual(last, before) && !last.some((line) => /^(container|task) /.test(line));
@@ -69,8 +69,8 @@ export async function inventoryAtRest(host: DaemonHost): Promise<readonly string
 /** Waits until the host has what it had before, and nothing else but what `ignored` matches. */
 export async function leavesNothing(host: DaemonHost, before: readonly string[], ignored?: RegExp): Promise<void> {
   const look = async () => (await inventoryOf(host)).filter((line) => ignored?.test(line) !== true);
-  await eventually("nothing is left over", 60_000, async () => isDeepStrictEqual(await look(), before)).catch(
-    async () => assert.deepEqual(await look(), before),
+  await eventually("nothing is left over", async () => isDeepStrictEqual(await look(), before)).catch(async () =>
+    assert.deepEqual(await look(), before),
   );
 }
 

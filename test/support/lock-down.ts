@@ -38,7 +38,7 @@ export async function deploy(lab: TestLab, name: string, services: object, netwo
 
 /** Waits until a job has run so many times. Fails at once if a run has failed. */
 export async function untilCompleted(lab: TestLab, job: string, runs: number): Promise<void> {
-  await eventually(`${job} has run ${runs} times`, 120_000, async () => {
+  await eventually(`${job} has run ${runs} times`, async () => {
     const states = await lab.ok(1, "service", "ps", "--format", "{{.CurrentState}} {{.Error}}", job);
     if (/Failed|Rejected/.test(states))
       assert.fail(`${states}\n${(await lab.docker(1, "service", "logs", job)).output}`);

@@ -84,7 +84,9 @@ export function bootControlledMachine(options: readonly string[], directory: str
       const read = (kind: string) => readFileSync(`${order}.${kind}`, "utf8");
       writeFileSync(`${order}.new`, script);
       renameSync(`${order}.new`, order);
-      await eventually(`the machine has run: ${script}`, 600_000, async () => isEnded || existsSync(`${order}.status`));
+      await eventually(`the machine has run: ${script}`, async () => isEnded || existsSync(`${order}.status`), {
+        timeoutMs: 600_000,
+      });
       if (isEnded) throw new Error(`the machine ended before it had run: ${script}\n${machine.output()}`);
       const [stdout, stderr] = [read("stdout"), read("stderr")];
       return { code: Number(read("status")), stdout, stderr, output: stdout + stderr };

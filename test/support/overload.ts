@@ -34,7 +34,7 @@ export function confine(
   for (const pid of pids) move(pid, group);
   return {
     async [Symbol.asyncDispose]() {
-      await eventually("all processes have left the control group", 0, () => {
+      await eventually("all processes have left the control group", () => {
         for (const pid of readFileSync(`${group}/cgroup.procs`, "utf8").match(/\d+/g) ?? []) move(pid, home);
         ignoring("EBUSY", () => rmdirSync(group));
         return !existsSync(group);

@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
-import { eventually, scaledTimeout } from "./lab.ts";
+import { eventually } from "./lab.ts";
 
 export interface PingOptions {
   readonly everyS?: number;
@@ -50,9 +50,9 @@ export class Pings implements AsyncDisposable {
   }
 
   /** Waits until some more requests are answered. */
-  async goesOn(timeoutMs = scaledTimeout(10_000)): Promise<void> {
+  async goesOn(): Promise<void> {
     const before = this.answered;
-    await eventually(`${this.#to} answers pings`, timeoutMs, async () => this.answered >= before + 5);
+    await eventually(`${this.#to} answers pings`, async () => this.answered >= before + 5);
   }
 
   /** The losses since the last call, up to the latest request that was answered. Waits for late answers. */

@@ -64,7 +64,6 @@ export async function openPolicyWorld(options: { readonly keeps?: boolean } = {}
       : "";
     await eventually(
       "the ports forward",
-      5000,
       () => !/state (?!forwarding)/.test(shell(`bridge link; ${bridge}bridge link`)),
     );
     return { request, path, link: "eth0", mac, ip: cidr.address, ipv6: ipv6?.address ?? cidr.address, endpoints };

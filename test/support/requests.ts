@@ -49,7 +49,7 @@ export async function underLoad(
   const closed = new Promise<void>((resolve) => child.on("close", () => resolve()));
   const more = (count: number) => {
     const wanted = ended + count;
-    return eventually(`${count} more requests`, 60_000, async () => ended >= wanted);
+    return eventually(`${count} more requests`, async () => ended >= wanted);
   };
   try {
     await running;

@@ -22,7 +22,7 @@ export async function rest(lab: TestLab, number: number): Promise<void> {
   const { pidFile } = lab.host(number);
   const pid = weftdIn(pidFile);
   if (pid !== undefined) process.kill(pid, "SIGTERM");
-  await eventually("weftd has ended", 20_000, async () => weftdIn(pidFile) === undefined);
+  await eventually("weftd has ended", async () => weftdIn(pidFile) === undefined);
 }
 
 /** Stops dockerd and starts the resting weftd of host `number` in its place: the same network namespace and name. */

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import type { HostTunnels, PeerReport, UnderlayStatus } from "../../src/api/mod.ts";
 import { callDaemon } from "../../src/cli/daemon.ts";
 import { weft } from "./doctor.ts";
-import { command, eventually, type Result, scaledTimeout, type TestLab } from "./lab.ts";
+import { command, eventually, type Result, type TestLab } from "./lab.ts";
 import { Pings } from "./pings.ts";
 
 export function underlay(lab: TestLab, host: number, ...words: readonly string[]): Promise<Result> {
@@ -31,7 +31,7 @@ export async function untilPath(
   let seen: readonly (PeerReport | undefined)[] = [];
   const look = async (from: number, to: number) =>
     (await tunnelsOf(lab, from))?.peers.findLast(({ name }) => name === `host${to}`);
-  await eventually(`the path between host${one} and host${other} is ${wanted}`, scaledTimeout(20_000), async () => {
+  await eventually(`the path between host${one} and host${other} is ${wanted}`, async () => {
     seen = await Promise.all([look(one, other), look(other, one)]);
     return seen.every(
       (peer) => wanted.test(`${peer?.path} ${peer?.via}`) && peer?.mtuBytes === (mtuBytes ?? peer?.mtuBytes),
@@ -74,7 +74,7 @@ export function inBox({ namespace }: Box, ...words: readonly string[]): Promise<
 }
 
 export async function untilAnswers(from: Box, address: string, ...more: readonly string[]): Promise<void> {
-  await eventually(`${address} answers ${from.address}`, scaledTimeout(20_000), async () => {
+  await eventually(`${address} answers ${from.address}`, async () => {
     return (await inBox(from, "ping", "-c1", "-W0.2", ...more, address)).code === 0;
   });
 }

@@ -42,7 +42,7 @@ export async function openWire(switchNamespace: string, ports: readonly number[]
   dump.stderr.on("data", (chunk: Buffer) => (said += String(chunk)));
   const ended = new Promise<void>((resolve) => dump.on("close", () => resolve()));
   const isRunning = () => dump.exitCode === null && dump.signalCode === null;
-  await eventually("tcpdump listens", 60_000, async () => {
+  await eventually("tcpdump listens", async () => {
     if (!isRunning()) throw new Error(`tcpdump ended early: ${said}`);
     return said.includes("listening on");
   });
@@ -51,7 +51,7 @@ export async function openWire(switchNamespace: string, ports: readonly number[]
     if (!isRunning()) throw new Error(`tcpdump ended early: ${said}`);
     const before = said.length;
     dump.kill("SIGUSR1");
-    await eventually("tcpdump counts", 60_000, async () => said.slice(before).includes("dropped by kernel"));
+    await eventually("tcpdump counts", async () => said.slice(before).includes("dropped by kernel"));
     if (!/\b0 packets dropped by kernel/.test(said.slice(before))) throw new Error(`tcpdump lost frames: ${said}`);
   };
   return {

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { DoctorReport } from "../../../src/api/mod.ts";
 import { launcher } from "../../../src/base/installation.ts";
 import { must, weft } from "../../support/doctor.ts";
-import { command, eventually, scaledTimeout } from "../support.ts";
+import { command, eventually } from "../support.ts";
 
 const place = "/tmp/doctor";
 const socket = `unix://${place}/sock`;
@@ -28,7 +28,7 @@ test("nearly full tables of the kernel", async (t) => {
   const roots = ["--data-root", `${place}/data`, "--exec-root", `${place}/exec`, "--pidfile", `${place}/pid`];
   const weftd = spawn(launcher, [...roots, "-H", socket], { stdio: "ignore" });
   try {
-    await eventually("weftd answers", scaledTimeout(30_000), async () => {
+    await eventually("weftd answers", async () => {
       return (await command(["docker", "-H", socket, "version"])).code === 0;
     });
     assert.deepEqual(await tablesFound(), []);

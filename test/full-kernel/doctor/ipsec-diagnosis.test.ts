@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { between, findingsOn, onTheWire } from "../../support/doctor.ts";
-import { eventually, scaledTimeout, withLab } from "../support.ts";
+import { eventually, withLab } from "../support.ts";
 
 test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
   await withLab("wdocesp", 2, async (lab) => {
@@ -12,7 +12,7 @@ test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", one.address);
     const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
     // Under emulation a busy machine may need more than one attempt.
-    await eventually("host 2 is in the swarm", scaledTimeout(60_000), async () => {
+    await eventually("host 2 is in the swarm", async () => {
       const state = await lab.ok(2, "info", "-f", "{{.Swarm.LocalNodeState}}");
       if (state === "inactive") await lab.docker(2, "swarm", "join", "--token", token, `${one.address}:2377`);
       return state === "active";
@@ -21,7 +21,7 @@ test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
     const serving = ["--network", "sealed", "toolbox:latest", "busybox", "httpd", "-f", "-p", "80"];
     // An engine gives up on an attachment after 20 s, which may be too soon here.
     const run = (number: number, name: string) =>
-      eventually(`${name} runs`, scaledTimeout(30_000), async () => {
+      eventually(`${name} runs`, async () => {
         await lab.docker(number, "rm", "-f", name);
         return (await lab.docker(number, "run", "-d", "--name", name, ...serving)).code === 0;
       });
@@ -29,11 +29,11 @@ test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
     await run(2, "far");
     const first = async () => (await between(lab, "near", "far")).findings[0];
     const finding = (code: string) =>
-      eventually(`${code} is found`, scaledTimeout(30_000), async () => {
+      eventually(`${code} is found`, async () => {
         const found = await first();
         return found?.code === code ? found : undefined;
       });
-    const isWell = () => eventually("all is well", scaledTimeout(60_000), async () => (await first()) === undefined);
+    const isWell = () => eventually("all is well", async () => (await first()) === undefined);
     await isWell();
 
     await t.test("blocked between the hosts", () =>
@@ -58,7 +58,7 @@ test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
       const inHost = [`--net=/run/netns/${lab.host(number).namespace}`, "bash", "-c"];
       const program = spawn("nsenter", [...inHost, `while :; do ${script}; sleep 0.3; done`], { stdio: "ignore" });
       try {
-        const { what } = await eventually(`${code} is found`, scaledTimeout(30_000), async () => {
+        const { what } = await eventually(`${code} is found`, async () => {
           return (await findingsOn(lab, number)).find((one) => one.code === code);
         });
         assert.match(what, says);

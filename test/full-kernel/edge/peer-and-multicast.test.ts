@@ -6,7 +6,7 @@ import { must, onTheWire } from "../../support/doctor.ts";
 import { weftOk } from "../../support/edge.ts";
 import { openLaptop } from "../../support/laptop.ts";
 import { inBox, runBox } from "../../support/underlay.ts";
-import { eventually, scaledTimeout, withLab } from "../support.ts";
+import { eventually, withLab } from "../support.ts";
 
 test("an encrypted overlay with multicast", async (t) => {
   await withLab("wedge", 2, async (lab) => {
@@ -29,7 +29,7 @@ test("an encrypted overlay with multicast", async (t) => {
     await t.test("carries a group while the wire drops VXLAN in clear", async () => {
       await must(inBox(two, "sysctl", "net.ipv4.icmp_echo_ignore_broadcasts=0"));
       await onTheWire(lab, ["udp dport 4789"], async () => {
-        await eventually("the other host's container answers", scaledTimeout(20_000), async () => {
+        await eventually("the other host's container answers", async () => {
           return (await inBox(one, "ping", "-n", "-c1", "-W1", "224.0.0.1")).stdout.includes(`from ${two.address}:`);
         });
       });
@@ -38,11 +38,7 @@ test("an encrypted overlay with multicast", async (t) => {
     await t.test("is reached by a peer through the kernel's WireGuard", async () => {
       await using laptop = await openLaptop(lab);
       await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "lan", "--via", "host1"));
-      await eventually(
-        "the container answers",
-        scaledTimeout(20_000),
-        async () => (await laptop.get("http://lan2.lan.weft/")) === "host2",
-      );
+      await eventually("the container answers", async () => (await laptop.get("http://lan2.lan.weft/")) === "host2");
       await weftOk(lab, "peer", "rm", "alice");
       assert.equal(await laptop.get(`http://${two.address}/`), undefined);
     });

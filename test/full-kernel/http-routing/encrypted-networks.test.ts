@@ -7,7 +7,7 @@ import { plugIn, withDockerd } from "../../support/dockerd.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { openWire } from "../../support/wire.ts";
 import { countClear, labHostAs, vniOf } from "../network/drivers/overlay/encryption/swarm-world.ts";
-import { command, eventually, joinSwarm, scaledTimeout, withLab } from "../support.ts";
+import { command, eventually, joinSwarm, withLab } from "../support.ts";
 
 test("HTTP routing on an encrypted network, and from a dockerd node", async (t) => {
   for (const module of ["ip_vs", "ip_vs_rr", "xt_ipvs", "iptable_nat", "iptable_mangle"]) {
@@ -24,7 +24,7 @@ test("HTTP routing on an encrypted network, and from a dockerd node", async (t) 
     const there = ["--network", "sealed", "--constraint", "node.hostname==host2"];
     await createService(lab, "shop", [...there, ...labels("hosts=shop.example", "port=80")]);
     const answers = (address: string) =>
-      eventually(`the shop answers on ${address}`, scaledTimeout(40_000), async () => {
+      eventually(`the shop answers on ${address}`, async () => {
         return /^shop .* 200$/.test(await requestFrom(lab, `http://${address}/cgi-bin/who`, "shop.example"));
       });
 

@@ -3,7 +3,7 @@ import { after, before, describe, test } from "node:test";
 import { securityContract } from "../../../src/kernel/contract-security.ts";
 import type { KernelObject } from "../../../src/kernel/mod.ts";
 import { packetsOfState } from "../../../src/kernel/netlink/xfrm-state.ts";
-import { eventually, scaledTimeout } from "../support.ts";
+import { eventually } from "../support.ts";
 import { flush, guards, guardTable, inside, openSecuritySubject, Pair, pretendPackets, reqid } from "./ipsec-world.ts";
 
 const signal = new AbortController().signal;
@@ -29,18 +29,14 @@ for (const family of [4, 6] as const) {
     const allGuards = (body = guards()) => [table(pair.a, body), table(pair.b, body)];
     const arrives = async (text: string) => {
       await pair.send(family, text);
-      await eventually(`"${text}" has arrived`, scaledTimeout(2000), async () => heard.includes(text));
+      await eventually(`"${text}" has arrived`, async () => heard.includes(text));
     };
     /** Sends a text and checks that it is stopped: the guard counts it, and it does not arrive. */
     const stoppedOn = async (where: "out" | "outMarked" | "in", text: string) => {
       const ns = where === "in" ? pair.b : pair.a;
       const [before, wire] = [(await pair.stopped(ns))[where], await pair.onTheWire()];
       await pair.send(family, text);
-      await eventually(
-        `"${text}" was stopped`,
-        scaledTimeout(2000),
-        async () => (await pair.stopped(ns))[where] > before,
-      );
+      await eventually(`"${text}" was stopped`, async () => (await pair.stopped(ns))[where] > before);
       assert.ok(!heard.includes(text));
       if (where !== "in") assert.deepEqual(await pair.onTheWire(), wire);
     };
@@ -66,7 +62,7 @@ for (const family of [4, 6] as const) {
       await pair.kernel.reconcile("security", wrong, signal);
       await pair.send(family, "misunderstood");
       const unauthentic = () => pair.kernel.securityAssociations(pair.b, reqid)[0]?.unauthentic;
-      await eventually("it was refused", scaledTimeout(2000), async () => unauthentic() === 1);
+      await eventually("it was refused", async () => unauthentic() === 1);
       const right = [...sender(), pair.state(pair.b, family)];
       await pair.kernel.reconcile("security", right, signal);
       await arrives("understood");
@@ -135,7 +131,7 @@ for (const family of [4, 6] as const) {
         );
         await new Promise((resolve) => setImmediate(resolve));
       }
-      await eventually("many have arrived", scaledTimeout(2000), async () => heard.length > before + 50);
+      await eventually("many have arrived", async () => heard.length > before + 50);
       await sending.stop();
       const now = await pair.onTheWire();
       assert.equal(now.clear, wire.clear);
@@ -154,7 +150,7 @@ for (const family of [4, 6] as const) {
       pretendPackets(pair.a, { source: from, destination: to, spi: 0x1001 }, packetsOfState);
       assert.equal(packets(), packetsOfState);
       await pair.send(family, "the last one");
-      await eventually("there is a new one", scaledTimeout(2000), async () => (packets() ?? packetsOfState) < 1000n);
+      await eventually("there is a new one", async () => (packets() ?? packetsOfState) < 1000n);
       await arrives("the first one");
     });
 
@@ -171,7 +167,7 @@ for (const family of [4, 6] as const) {
         const [from, to] = pair.addresses(family);
         const selector = ["src", from, "dst", to, "proto", "udp", "dport", "5005", "dir", "out", "mark", "0xd0c4e3"];
         inside(pair.a, "ip", ["xfrm", "policy", "delete", ...selector]);
-        await eventually("the sentinel is back", scaledTimeout(2000), async () => repairsOf("sentinel") > before);
+        await eventually("the sentinel is back", async () => repairsOf("sentinel") > before);
       };
       const repairs = repairsOf("security");
       await pair.kernel.reconcile("security", objects, signal);
@@ -179,15 +175,15 @@ for (const family of [4, 6] as const) {
       assert.equal(repairsOf("security"), repairs);
 
       for (const ns of [pair.a, pair.b]) flush(ns);
-      await eventually("all is back", scaledTimeout(2000), async () => {
+      await eventually("all is back", async () => {
         return (await isBack(pair.a)) && (await isBack(pair.b)) && policy(pair.a).includes("0x00001001");
       });
       await arrives("after a flush");
       const ends = `src ${pair.addresses(family)[0]} dst ${pair.addresses(family)[1]}`.split(" ");
       inside(pair.b, "ip", ["xfrm", "state", "delete", ...ends, "proto", "esp", "spi", "0x1001"]);
-      await eventually("the state is back", scaledTimeout(2000), () => isBack(pair.b));
+      await eventually("the state is back", () => isBack(pair.b));
       inside(pair.a, "ip", ["xfrm", "policy", "deleteall"]);
-      await eventually("the policy is back", scaledTimeout(2000), async () => policy(pair.a).includes("0x00001001"));
+      await eventually("the policy is back", async () => policy(pair.a).includes("0x00001001"));
       await arrives("after deletions");
 
       await allHeard();

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Internet, publicAddress } from "../../support/internet.ts";
 import { assertCarries, fetchUnderlay, lossesDuring, runBox, tunnelsOf, untilPath } from "../../support/underlay.ts";
-import { eventually, joinSwarm, scaledTimeout, withLab } from "../support.ts";
+import { eventually, joinSwarm, withLab } from "../support.ts";
 
 test("tunnels of the kernel", async (t) => {
   await withLab("wkernelwg", 3, async (lab) => {
@@ -23,7 +23,7 @@ test("tunnels of the kernel", async (t) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", publicAddress(1));
     await fetchUnderlay(lab, 1, "/enable", {});
     for (const host of [2, 3]) await joinSwarm(on(host), on(1), publicAddress(1));
-    await eventually("all nodes are ready", scaledTimeout(20_000), async () => {
+    await eventually("all nodes are ready", async () => {
       return (await lab.ok(1, "node", "ls", "--format", "{{.Status}}")) === "Ready\nReady\nReady";
     });
     for (const host of [2, 3]) await untilPath(lab, [1, host], /^direct/);

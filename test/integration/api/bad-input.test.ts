@@ -144,7 +144,7 @@ test("bad input", async (t) => {
       assert.equal((await lab.docker(1, "run", "--rm", "toolbox", "/etc")).code, 126);
       assert.equal((await lab.docker(1, "run", "--rm", "--network", "nonet", "toolbox")).code, 125);
       const stopped = lab.docker(1, "run", "--rm", "--name", "killed", "toolbox", "sleep", "1000");
-      await eventually("it can be killed", 10_000, async () => (await lab.docker(1, "kill", "killed")).code === 0);
+      await eventually("it can be killed", async () => (await lab.docker(1, "kill", "killed")).code === 0);
       assert.equal((await stopped).code, 137);
     });
 

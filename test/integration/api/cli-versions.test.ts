@@ -51,7 +51,7 @@ test("docker commands of three versions", async (t) => {
             /^web 0\.0\.0\.0:18090->80\/tcp.* Up /,
           );
           assert.equal(await ok("port", "web", "80/tcp").then((text) => text.split("\n")[0]), "0.0.0.0:18090");
-          await eventually("its first line is logged", 10_000, async () => (await ok("logs", "web")) === "up");
+          await eventually("its first line is logged", async () => (await ok("logs", "web")) === "up");
           assert.equal(await ok("exec", "-e", "A=b", "web", "sh", "-c", "echo $A; hostname -i"), "b\n172.31.60.9");
           assert.match(await ok("run", "--rm", "--network", "front", "toolbox", "curl", "-s", "http://web/"), /^page$/);
           await ok("rename", "web", "site");

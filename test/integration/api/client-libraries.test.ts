@@ -130,7 +130,7 @@ async function compose(lab: TestLab, project: string): Promise<void> {
   const page = await lab.inHost(1, "curl", "-s", "--retry", "20", "--retry-all-errors", "http://127.0.0.1:18080/");
   assert.equal(page.stdout, "composed");
   const healthy = ["ps", "-q", "--filter", "health=healthy", "--filter", "label=tier=inner"];
-  await eventually("it is healthy", 30_000, async () => (await lab.ok(1, ...healthy)) !== "");
+  await eventually("it is healthy", async () => (await lab.ok(1, ...healthy)) !== "");
 
   assert.match(await compose("up", "-d"), /up-to-date/);
   await compose("up", "-d", "--scale", "reader=2", "--no-recreate");

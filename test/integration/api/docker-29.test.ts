@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { test } from "node:test";
-import { eventually, scaledTimeout, withLab } from "../../support/lab.ts";
+import { eventually, withLab } from "../../support/lab.ts";
 
 test("the API of Docker 29", async (t) => {
   await withLab("wapi29", 1, async (lab) => {
@@ -35,7 +35,7 @@ test("the API of Docker 29", async (t) => {
       await docker("service", "create", "-q", ...service, "toolbox", "sleep", "1000");
       assert.equal(await inUse(), 7);
       await docker("service", "rm", "web");
-      await eventually("the addresses are free", scaledTimeout(60_000), async () => (await inUse()) <= 4);
+      await eventually("the addresses are free", async () => (await inUse()) <= 4);
     });
 
     await t.test("events come in the format that the client accepts", async () => {

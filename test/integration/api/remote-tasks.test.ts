@@ -20,7 +20,7 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
   await withLab("rtasks", 3, async (lab) => {
     await formSwarm(lab);
     await lab.ok(1, "node", "promote", "host2");
-    await eventually("host 2 is a manager", 0, async () => (await lab.docker(2, "node", "ls")).code === 0);
+    await eventually("host 2 is a manager", async () => (await lab.docker(2, "node", "ls")).code === 0);
     const create = (name: string, host: number, script: string, ...options: readonly string[]) => {
       const usual = ["-qd", "--no-resolve-image", "--init", "--constraint", `node.hostname==host${host}`];
       return lab.ok(1, "service", "create", "--name", name, ...usual, ...options, "toolbox", "sh", "-c", script);
@@ -31,7 +31,7 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
     await create("near", 1, "exec sleep 9999");
     const listed = async (host: number, ...name: readonly string[]): Promise<TasksReport> =>
       JSON.parse((await weftOn(lab, host, "ps", "--json", ...name)).stdout);
-    const { tasks } = await eventually("all tasks run", 0, async () => {
+    const { tasks } = await eventually("all tasks run", async () => {
       const report = await listed(2);
       return report.tasks.filter(({ state }) => state === "running").length === 4 && report;
     });
@@ -45,7 +45,7 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
     const run = (host: number, script: string) => command(shellOn(host, script), { timeoutMs: 600_000 });
     const start = (one: TestContext, host: number, script: string) => background(one, shellOn(host, script));
     const untilProcess = (pattern: RegExp, isWanted = true) =>
-      eventually(`${pattern}: ${isWanted}`, 0, async () => pattern.test(await lab.ok(3, "top", app)) === isWanted);
+      eventually(`${pattern}: ${isWanted}`, async () => pattern.test(await lab.ok(3, "top", app)) === isWanted);
 
     await t.test("without the label only weft exec reaches them", async () => {
       for (const script of ["docker exec $APP true", "docker logs $ID", "docker top $APP", "docker cp $APP:/bin -"]) {
@@ -140,11 +140,7 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
     await t.test("weft ps has the figures of docker stats", async () => {
       const load = "head -c 50000000 /dev/zero >/dev/shm/used; exec timeout 300 md5sum /dev/zero";
       await lab.ok(3, "exec", "-d", second, "sh", "-c", load);
-      await eventually(
-        "the load runs",
-        0,
-        async () => (await lab.ok(3, "top", second)).match(/\smd5sum/g)?.length === 2,
-      );
+      await eventually("the load runs", async () => (await lab.ok(3, "top", second)).match(/\smd5sum/g)?.length === 2);
       const [idle, busy] = (await listed(2, "pair")).tasks.map(({ usage }) => usage);
       const shown = await lab.ok(3, "stats", "--no-stream", "--format", "{{.MemUsage}}", second);
       await lab.docker(3, "exec", second, "killall", "md5sum");
@@ -200,7 +196,7 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
       using _manager = await open(2, "whoami");
       using node = await open(3, "uname");
       for (const host of [2, 3]) await restartWith(lab, host, `--authorization-plugin=rtasks${host}`);
-      await eventually("host 3 is reached", 0, async () => (await lab.docker(2, "exec", app, "true")).code === 0);
+      await eventually("host 3 is reached", async () => (await lab.docker(2, "exec", app, "true")).code === 0);
       for (const words of ["docker exec $APP", "weft exec app"]) {
         await assertRefused(run(2, `${words} whoami`), /denied by plugin rtasks2: no whoami/);
         await assertRefused(run(2, `${words} uname`), /denied by plugin rtasks3: no uname/);
@@ -216,7 +212,7 @@ test("tasks on other nodes", { timeout: 1_200_000 }, async (t) => {
       ["the node loses its power", () => lab.powerOff(3)],
     ] as const) {
       await t.test(`streams fail when ${what}`, async (one) => {
-        await eventually("host 3 is reached", 0, async () => (await lab.docker(2, "exec", app, "true")).code === 0);
+        await eventually("host 3 is reached", async () => (await lab.docker(2, "exec", app, "true")).code === 0);
         const clients = ["docker exec $APP", "weft exec app"].map((words) =>
           start(one, 2, `${words} sh -c 'echo out; sleep 999'; echo status $?`),
         );
@@ -250,7 +246,7 @@ function background(t: TestContext, [file = "", ...args]: readonly string[]) {
     await closed;
   });
   const until = (pattern: RegExp) =>
-    eventually(`the output has ${pattern}`, 0, () => pattern.exec(output) ?? undefined).catch((cause: unknown) => {
+    eventually(`the output has ${pattern}`, () => pattern.exec(output) ?? undefined).catch((cause: unknown) => {
       throw new Error(`${args.at(-1)} has printed: ${output.slice(-1000)}`, { cause });
     });
   return { child, until };

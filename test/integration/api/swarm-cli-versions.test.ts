@@ -64,7 +64,7 @@ test("services by the docker commands of three versions", { timeout: 1_800_000 }
       await t.test("nodes", () => nodes(clis, lab));
       await each("misuse", misuse);
       await t.test("nothing is left", async () => {
-        await eventually("every task's container is gone", 30_000, async () =>
+        await eventually("every task's container is gone", async () =>
           (await Promise.all([1, 2].map((host) => lab.ok(host, "ps", "-aq")))).every((ids) => ids === ""),
         );
         assert.equal(await lab.ok(1, "service", "ls", "-q"), "");
@@ -143,7 +143,7 @@ async function life({ name, ok, run, refused }: Cli): Promise<void> {
     await ok("service", "inspect", "--format", "{{.Spec.TaskTemplate.ContainerSpec.Env}}", web),
     /^\[(A=1 B=2|B=2 A=1)\]$/,
   );
-  await eventually("the update is completed", 30_000, async () => {
+  await eventually("the update is completed", async () => {
     const format = "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}";
     return (await ok("service", "inspect", "--format", format, web)) === "completed";
   });
@@ -190,7 +190,7 @@ async function logs({ name, ok, run }: Cli): Promise<void> {
   const says = `${name}-says`;
   const shape = ["--mode", "global", "-d", "--no-resolve-image", "--stop-grace-period", "0s"];
   await ok("service", "create", "--name", says, ...shape, "toolbox", "sh", "-c", "echo out; echo err >&2; sleep 1000");
-  const lines = await eventually("both tasks' lines are there", 20_000, async () => {
+  const lines = await eventually("both tasks' lines are there", async () => {
     const all = (await ok("service", "logs", says)).split("\n");
     return all.length === 2 && all;
   });
@@ -241,7 +241,7 @@ async function stack({ name, directory, ok }: Cli): Promise<void> {
     assert.match(made, new RegExp(`Creating ${what}`));
   }
   const replicas = () => ok("stack", "services", st, "--format", "{{.Name}} {{.Replicas}}");
-  await eventually("the stack runs", 30_000, async () => {
+  await eventually("the stack runs", async () => {
     const rows = (await replicas()).split("\n").sort();
     return rows.join() === `${st}_client 1/1,${st}_web 2/2`;
   });
@@ -251,7 +251,7 @@ async function stack({ name, directory, ok }: Cli): Promise<void> {
     new RegExp(`^${st}_web\\.1 Running$`, "m"),
   );
   const client = await ok("ps", "-q", "--filter", `name=${st}_client`);
-  const page = await eventually("the client reaches web by its name", 20_000, async () => {
+  const page = await eventually("the client reaches web by its name", async () => {
     const text = (
       await command(["true"]).then(() => ok("exec", client, "sh", "-c", "curl -s -m 2 http://web/ || true"))
     ).trim();
@@ -264,7 +264,6 @@ async function stack({ name, directory, ok }: Cli): Promise<void> {
   assert.match(await ok("stack", "rm", st), new RegExp(`Removing service ${st}_web`));
   await eventually(
     "the stack's network is gone",
-    30_000,
     async () => (await ok("network", "ls", "-q", "--filter", `name=${st}_inner`)) === "",
   );
 }
@@ -287,7 +286,7 @@ async function nodes(clis: readonly Cli[], lab: TestLab): Promise<void> {
     );
     const on2 = ["--constraint", `node.labels.of==${name}`, "--stop-grace-period", "0s", "--no-resolve-image"];
     await ok("service", "create", "-d", "--name", `${name}-on2`, ...on2, "toolbox", "sleep", "1000");
-    await eventually("the task is on the node that has the label", 20_000, async () =>
+    await eventually("the task is on the node that has the label", async () =>
       (await ok("node", "ps", "host2", "--format", "{{.Name}}")).split("\n").includes(`${name}-on2.1`),
     );
     await ok("service", "rm", `${name}-on2`);

@@ -56,7 +56,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
     const fetchPage = () => lab.docker(1, "exec", client, "curl", "-sf", "-m", "5", "http://web");
     const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
     await lab.ok(2, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
-    await eventually("the client gets a page", 60_000, async () => (await fetchPage()).code === 0);
+    await eventually("the client gets a page", async () => (await fetchPage()).code === 0);
 
     await t.test("diagnosis", async () => {
       await call("GET /weft/doctor", { query: {} });
@@ -97,7 +97,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
     await t.test("policy and flows", async () => {
       const web = { name: "web" };
       await call("POST /weft/policy/mode", { body: { ...web, isNetwork: false, mode: "audit" } });
-      await eventually("a flow is recorded", 60_000, async () => {
+      await eventually("a flow is recorded", async () => {
         await fetchPage();
         return (await call("GET /weft/flows", { query: web })).flows.length > 0;
       });
@@ -135,7 +135,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
 
     await t.test("tunnels", async () => {
       await call("POST /weft/underlay/enable", { body: {} });
-      await eventually("a tunnel is listed", 60_000, async () => {
+      await eventually("a tunnel is listed", async () => {
         return (await call("GET /weft/underlay", {})).nodes.some(({ tunnels }) => tunnels?.peers.length === 1);
       });
       await call("GET /weft/firewall", {});
@@ -146,14 +146,13 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       await call("POST /weft/rebalance", { body: { services: [], dryRun: true } });
       await eventually(
         "the volume is listed",
-        60_000,
         async () => (await call("GET /weft/volumes", { query: { size: true } })).length > 0,
       );
       await call("POST /weft/volumes/use", { body: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/move", { body: { name: "data", node: "host1" } });
       await lab.ok(1, "node", "update", "--availability", "pause", "host1");
       await lab.ok(1, "service", "update", "-d", "--force", "--label-add", "weft.volumes=keep", "web");
-      await eventually("the task waits for its volume", 60_000, async () => {
+      await eventually("the task waits for its volume", async () => {
         return (await call("GET /weft/volumes", { query: {} })).some(({ state }) => state === "waiting");
       });
       await call("POST /weft/volumes/start-empty", { body: { name: "data" } });

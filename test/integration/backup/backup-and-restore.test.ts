@@ -89,7 +89,7 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
         const env = { ...process.env, DOCKER_HOST: `unix://${lab.host(1).socket}` };
         const child = spawn(program, words, { env, stdio: "ignore" });
         const isUnderWay = async () => readdirSync(directory).some((name) => name.includes(".part-"));
-        await eventually("it writes", 60_000, isUnderWay);
+        await eventually("it writes", isUnderWay);
         child.kill(signal);
         await new Promise((resolve) => child.once("close", resolve));
         assert.ok(readFileSync(file).equals(before), signal);
@@ -99,7 +99,7 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
       await ok(lab, 1, "backup", "--volumes", file);
       assert.ok(!readdirSync(directory).some((name) => name.includes(".part-")), "the next one clears up after a kill");
       const isClean = async () => !readdirSync(join(directory, "weft")).some((name) => name.startsWith("backup-"));
-      await eventually("weftd has given up", 30_000, isClean);
+      await eventually("weftd has given up", isClean);
     });
 
     await t.test("a damaged file, a cut one and a host that is not empty change nothing", async () => {
@@ -128,7 +128,7 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
       await lab.inHost(1, "ip", "link", "set", "eth0", "down");
       assert.match(await ok(lab, 2, "restore", file), /^Restored\./m);
       const state = async (name: string) => lab.ok(2, "inspect", "-f", "{{.State.Status}}", name);
-      await eventually("db runs", 60_000, async () => (await state("db")) === "running");
+      await eventually("db runs", async () => (await state("db")) === "running");
       assert.equal(await state("once"), "exited");
       assert.equal(await lab.ok(2, "ps", "-aq", "--no-trunc", "--filter", "name=^db$"), ids);
       const looks = "cat /data/table /written; stat -c %h /data/same; echo $WORD; ls /etc/group";
@@ -139,7 +139,7 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
       assert.match(await lab.ok(2, "inspect", "-f", "{{json .NetworkSettings.Networks}}", "db"), /"front"/);
       await lab.ok(2, "swarm", "init", "--force-new-cluster", "--advertise-addr", lab.host(2).address);
       assert.equal(await lab.ok(2, "swarm", "join-token", "-q", "worker"), token);
-      await eventually("the service runs", 60_000, async () => {
+      await eventually("the service runs", async () => {
         return (await lab.ok(2, "service", "ls", "--format", "{{.Name}} {{.Replicas}}")) === "web 1/1";
       });
       await lab.ok(2, "run", "--rm", "--network", "cloth", image, "ping", "-c", "1", "-W", "10", "web");

@@ -30,7 +30,7 @@ test("a restore pulls the images that the backup has left to their registry, or 
         const { code, output } = await run(2, "restore", file);
         assert.equal(code, 0, output);
       });
-      await eventually("the container is back", 60_000, async () => (await lab.docker(2, "inspect", "app")).code === 0);
+      await eventually("the container is back", async () => (await lab.docker(2, "inspect", "app")).code === 0);
       assert.equal(await lab.ok(2, "start", "-a", "app"), "hello");
       const idOn = (host: number) => lab.ok(host, "image", "inspect", "-f", "{{.Id}}", image);
       assert.equal(await idOn(2), await idOn(1));

@@ -64,7 +64,7 @@ test("interrupted commands are completed", { timeout: 1_200_000 }, async (t) => 
     const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
     await interruptDocker(lab, 2, "swarm.enrolled", ["swarm", "join", "--token", token, lab.host(1).address]);
     const state = () => lab.ok(2, "info", "-f", "{{.Swarm.LocalNodeState}}");
-    await eventually("weftd completes the join", 60_000, async () => (await state()) === "active");
+    await eventually("weftd completes the join", async () => (await state()) === "active");
     const worker = await lab.ok(2, "info", "-f", "{{.Swarm.NodeID}}");
     const trust = () => lab.ok(1, "node", "inspect", "-f", '{{index .Spec.Labels "weft.trusted"}}', worker);
     const account = () =>
@@ -96,7 +96,7 @@ test("interrupted commands are completed", { timeout: 1_200_000 }, async (t) => 
 
     await t.test("weft rotate-keys", async () => {
       await interrupt(lab, 1, "swarm.keys-rotated", ["rotate-keys"]);
-      await eventually("the worker is back", 60_000, async () => {
+      await eventually("the worker is back", async () => {
         return (await lab.ok(1, "node", "inspect", "-f", "{{.Status.State}}", worker)) === "ready";
       });
       assert.doesNotMatch(await ok(1, "rotate-keys"), /offline/);

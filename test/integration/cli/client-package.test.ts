@@ -41,7 +41,7 @@ test("the client package", { timeout: 600_000 }, async (t) => {
       const exited = once(child, "exit");
       let output = "";
       for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk: Buffer) => (output += chunk));
-      const address = await eventually("it listens", 60_000, () => {
+      const address = await eventually("it listens", () => {
         assert.equal(child.exitCode, null, output);
         return pattern.exec(output)?.[0];
       });
@@ -72,7 +72,7 @@ test("the client package", { timeout: 600_000 }, async (t) => {
     });
 
     await t.test("forwards a port", async () => {
-      await eventually("the task runs", 60_000, async () => (await lab.ok(1, "service", "ls")).includes("1/1"));
+      await eventually("the task runs", async () => (await lab.ok(1, "service", "ls")).includes("1/1"));
       await using web = await serve(["forward", "web", "0:80"], /127\.0\.0\.1:\d+/);
       assert.equal((await (await fetch(`http://${web.address}/big`)).arrayBuffer()).byteLength, 4 << 20);
     });

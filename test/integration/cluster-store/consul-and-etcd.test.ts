@@ -48,7 +48,7 @@ for (const [i, kind] of (["etcd-v2", "etcd-v3"] as const).entries()) {
     for (let count = 1; count <= 3; count++) {
       await sleep(1000);
       await kv.put({ key: `quiet/${count}/`, value: "1", version: 0 }, stop.signal);
-      await eventually("it is heard", 10_000, async () => heard.at(-1) === count);
+      await eventually("it is heard", async () => heard.at(-1) === count);
     }
     stop.abort(new Error("enough"));
     await assert.rejects(following, /enough/);
@@ -135,11 +135,7 @@ for (const kind of kinds) {
     await withStore({ kind, count: 2 }, async (lab, store) => {
       await t.test("one host makes a network, and all have it", async () => {
         const id = await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
-        await eventually(
-          "host 2 has it",
-          5000,
-          async () => (await lab.docker(2, "network", "inspect", "cloth")).code === 0,
-        );
+        await eventually("host 2 has it", async () => (await lab.docker(2, "network", "inspect", "cloth")).code === 0);
         const format = "{{.Id}} {{.Scope}} {{.Driver}} {{(index .IPAM.Config 0).Subnet}}";
         assert.equal(await lab.ok(2, "network", "inspect", "-f", format, "cloth"), `${id} global overlay 10.0.0.0/24`);
       });
@@ -168,7 +164,7 @@ for (const kind of kinds) {
           [1, "web", "two", "two"],
         ] as const) {
           const fetched = () => lab.docker(host, "exec", from, "curl", "-sS", "-m", "2", `http://${to}/`);
-          await eventually(`${from} fetches from ${to}`, 10_000, async () => (await fetched()).stdout.trim() === said);
+          await eventually(`${from} fetches from ${to}`, async () => (await fetched()).stdout.trim() === said);
         }
         assert.equal((await lab.inHost(2, "curl", "-sS", "-m", "5", "http://10.30.10.111:8080/")).stdout.trim(), "one");
       });
@@ -181,12 +177,12 @@ for (const kind of kinds) {
         await lab.ok(1, "restart", "-t", "0", "web");
         const isBack = async () =>
           (await lab.docker(2, "exec", "two", "curl", "-sS", "-m", "2", "http://web/")).stdout.trim() === "one";
-        await eventually("the restarted container answers", 10_000, isBack);
+        await eventually("the restarted container answers", isBack);
         const refused = await lab.docker(1, "run", "--rm", "--network", "cloth", "toolbox", "true");
         assert.match(refused.output, /the cluster store (consul|etcd):\/\/10\.30\.10\.1:8500 does not answer: /);
         assert.match(await lab.ok(2, "network", "ls"), /cloth .*global/);
         await store.start();
-        await eventually("new containers start again", 20_000, async () => {
+        await eventually("new containers start again", async () => {
           return (await lab.docker(1, "run", "--rm", "--network", "cloth", "toolbox", "true")).code === 0;
         });
       });
@@ -196,7 +192,7 @@ for (const kind of kinds) {
         await lab.ok(1, "rm", "-f", "web");
         await lab.ok(2, "rm", "-f", "two");
         await lab.ok(2, "network", "rm", "cloth");
-        await eventually("host 1 knows", 5000, async () => !(await lab.ok(1, "network", "ls")).includes("cloth"));
+        await eventually("host 1 knows", async () => !(await lab.ok(1, "network", "ls")).includes("cloth"));
         const left = Object.keys(await store.dump()).filter((key) =>
           /v1\.0\/(network|endpoint|overlay|ipam\/default\/data)/.test(key),
         );
@@ -213,7 +209,7 @@ test("thirty containers started at once on each of three hosts have ninety addre
   await withStore({ kind: "etcd-v3", count: 3 }, async (lab) => {
     await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
     for (const { number } of lab.hosts) {
-      await eventually(`host ${number} has it`, 10_000, async () => {
+      await eventually(`host ${number} has it`, async () => {
         return (await lab.docker(number, "network", "inspect", "cloth")).code === 0;
       });
     }
@@ -231,7 +227,7 @@ test("thirty containers started at once on each of three hosts have ninety addre
     }
     assert.equal(new Set(addresses.values()).size, 90);
     for (const { number } of lab.hosts) {
-      await eventually(`host ${number} knows every name`, 30_000, async () => {
+      await eventually(`host ${number} knows every name`, async () => {
         const script = `for name in ${[...addresses.keys()].join(" ")}; do nslookup -type=a $name; done`;
         const found = await lab.ok(number, "exec", `c${number}-0`, "sh", "-c", script);
         const known = new Set([...found.matchAll(/^Address: ([\d.]+)$/gm)].map(([, ip]) => ip));
@@ -248,11 +244,7 @@ test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_0
     const pings = async (host: number, from: string, to: string) =>
       (await lab.docker(host, "exec", from, "ping", "-c", "1", "-W", "2", to)).code === 0;
     await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
-    await eventually(
-      "host 2 has it",
-      5000,
-      async () => (await lab.docker(2, "network", "inspect", "cloth")).code === 0,
-    );
+    await eventually("host 2 has it", async () => (await lab.docker(2, "network", "inspect", "cloth")).code === 0);
     await lab.ok(1, "run", "-d", "--name", "one", "--network", "cloth", "toolbox", "sleep", "10000");
     await lab.ok(2, "run", "-d", "--name", "two", "--network", "cloth", "toolbox", "sleep", "10000");
 
@@ -283,7 +275,7 @@ test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_0
         assert.ok(performance.now() - began < 60_000);
         assert.ok(await pings(1, "one", "two"));
         store.resume();
-        await eventually("containers start again", 30_000, async () => {
+        await eventually("containers start again", async () => {
           return (await lab.docker(1, "run", "--rm", "--network", "cloth", "toolbox", "true")).code === 0;
         });
       },
@@ -293,17 +285,17 @@ test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_0
       await lab.powerOff(2);
       const again = () =>
         lab.docker(1, "run", "-d", "--name", "two", "--network", "cloth", "toolbox", "sleep", "10000");
-      await eventually("the name is free", 90_000, async () => {
+      await eventually("the name is free", async () => {
         const { code } = await again();
         if (code !== 0) await lab.docker(1, "rm", "-f", "two");
         return code === 0;
       });
-      await eventually("the address is free", 90_000, async () => {
+      await eventually("the address is free", async () => {
         const values = Object.entries(await store.dump()).filter(([key]) => key.includes("v1.0/endpoint/"));
         return values.every(([, value]) => value.includes('"locator":"10.30.10.111"'));
       });
       await lab.powerOn(2);
-      await eventually("host 2 is back", 20_000, async () => (await lab.ok(2, "network", "ls")).includes("cloth"));
+      await eventually("host 2 is back", async () => (await lab.ok(2, "network", "ls")).includes("cloth"));
     });
   });
 });
@@ -322,7 +314,7 @@ test("the step to a swarm, as the manual has it", { skip: missingStore("etcd-v3"
     const host = lab.host(1);
     await rm(host.flagsFile);
     process.kill(weftdIn(host.pidFile) ?? assert.fail("no weftd"), "SIGUSR2");
-    await eventually("weftd ends", 30_000, async () => weftdIn(host.pidFile) === undefined);
+    await eventually("weftd ends", async () => weftdIn(host.pidFile) === undefined);
     await startHost(host, () => {});
     await lab.ok(1, "swarm", "init", "--advertise-addr", host.address);
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");

@@ -31,7 +31,7 @@ for (const { kind, version } of pairs) {
           ok: (...args: readonly string[]) => lab.ok(1, ...args),
         };
         const reaches = (from: typeof weft, container: string, to: string) =>
-          eventually(`${container} fetches from ${to}`, 20_000, async () => {
+          eventually(`${container} fetches from ${to}`, async () => {
             const { stdout } = await from.docker("exec", container, "curl", "-sS", "-m", "3", `http://${to}/`);
             return stdout.trim() === to;
           });
@@ -44,7 +44,6 @@ for (const { kind, version } of pairs) {
             const id = await maker.ok("network", "create", "-d", "overlay", name);
             await eventually(
               "the other has it",
-              10_000,
               async () => (await user.docker("network", "inspect", name)).code === 0,
             );
             assert.equal(await user.ok("network", "inspect", "-f", "{{.Id}} {{.Scope}}", name), `${id} global`);

@@ -84,11 +84,11 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
     heard += String(chunk);
   });
   try {
-    await eventually("the manager listens", 10_000, async () => heard !== "");
+    await eventually("the manager listens", async () => heard !== "");
     host.environment = { NOTIFY_SOCKET: at("notify"), WATCHDOG_USEC: "1000000" };
     host.prefix = withActivatedSockets(at("activated"), 1);
     await host.start("-H", "fd://");
-    await eventually("READY=1", 10_000, async () => heard.includes("READY=1"));
+    await eventually("READY=1", async () => heard.includes("READY=1"));
     const { stdout } = await run("docker", ["-H", `unix://${at("activated")}`, "version", "-f", "{{.Server.Os}}"]);
     assert.equal(stdout, "linux\n");
     const containerd = (await readFile(at("exec/containerd/containerd.pid"), "utf8")).trim();
@@ -96,9 +96,9 @@ async function underServiceManager(host: DaemonHost): Promise<void> {
     assert.match(inherited, /PATH=/);
     assert.doesNotMatch(inherited, /NOTIFY_SOCKET|LISTEN_|WATCHDOG_/);
     host.hangUp();
-    await eventually("READY=1 again", 10_000, async () => /RELOADING=1 MONOTONIC_USEC=\d+\nREADY=1/.test(heard));
+    await eventually("READY=1 again", async () => /RELOADING=1 MONOTONIC_USEC=\d+\nREADY=1/.test(heard));
     assert.equal(await host.signal("SIGTERM"), 0);
-    await eventually("STOPPING=1", 10_000, async () => /STOPPING=1\nEXTEND_TIMEOUT_USEC=75000000\n/.test(heard));
+    await eventually("STOPPING=1", async () => /STOPPING=1\nEXTEND_TIMEOUT_USEC=75000000\n/.test(heard));
     assert.ok((await stat(at("activated"))).isSocket(), "the socket is systemd's to remove");
     host.environment = {};
     host.prefix = withActivatedSockets(at("activated2"), 2);
@@ -185,7 +185,7 @@ async function otherRuntime(host: DaemonHost, t: TestContext): Promise<void> {
     const runtimes = { debugging: { path: "runc", runtimeArgs: ["--debug"] } };
     await writeFile(at("daemon.json"), JSON.stringify({ runtimes, "default-runtime": "debugging" }));
     host.hangUp();
-    await eventually("it is the default runtime", 10_000, async () =>
+    await eventually("it is the default runtime", async () =>
       (await host.docker("info", "-f", "{{.DefaultRuntime}}")).startsWith("debugging"),
     );
     await host.docker("run", "-d", "--name", "debugged", "toolbox", "sleep", "1000");
@@ -199,7 +199,7 @@ async function otherRuntime(host: DaemonHost, t: TestContext): Promise<void> {
   await t.test("a runtime that has gone is refused at the start", async () => {
     await writeFile(at("daemon.json"), "{}");
     host.hangUp();
-    await eventually("the default runtime is runc again", 10_000, async () =>
+    await eventually("the default runtime is runc again", async () =>
       (await host.docker("info", "-f", "{{.DefaultRuntime}}")).startsWith("runc"),
     );
     await assert.rejects(host.docker("start", id), /unknown or invalid runtime name: counted/);
@@ -224,7 +224,7 @@ async function slowContainer(host: DaemonHost): Promise<void> {
     "-c",
     script,
   );
-  await eventually("it heeds signals", 10_000, async () => (await host.docker("logs", "slow")) === "ready\n");
+  await eventually("it heeds signals", async () => (await host.docker("logs", "slow")) === "ready\n");
   await host.start();
   assert.equal(await host.docker("inspect", "-f", "{{.State.Status}} {{.State.ExitCode}}", "slow"), "exited 7\n");
   await host.docker("rm", "slow");

@@ -15,7 +15,7 @@ async function pidOf(lab: TestLab): Promise<number> {
 async function end(lab: TestLab, signal: NodeJS.Signals): Promise<void> {
   const pid = await pidOf(lab);
   process.kill(pid, signal);
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
 }
 
 const start = (lab: TestLab, environment: Readonly<Record<string, string>> = {}) =>
@@ -42,20 +42,12 @@ test("containers outlive weftd", async (t) => {
       await lab.ok(1, "run", "-d", "--name", "talks", "--network", "front", "toolbox", "sh", "-c", script);
       const said = join(await filesOf(lab, "talks"), "said");
       const says = (line: number) =>
-        eventually(
-          `it says line ${line}`,
-          60_000,
-          async () => Number(await readFile(said, "utf8").catch(() => "")) >= line,
-        );
+        eventually(`it says line ${line}`, async () => Number(await readFile(said, "utf8").catch(() => "")) >= line);
       await says(50);
       await end(lab, "SIGKILL");
       await says(200);
       await start(lab);
-      await eventually(
-        "every line is there",
-        60_000,
-        async () => (await lab.ok(1, "logs", "-n", "1", "talks")) === "line-400",
-      );
+      await eventually("every line is there", async () => (await lab.ok(1, "logs", "-n", "1", "talks")) === "line-400");
       const expected = Array.from({ length: 400 }, (_, i) => `line-${i + 1}`);
       assert.deepEqual((await lab.ok(1, "logs", "talks")).split("\n"), expected);
     });
@@ -76,16 +68,12 @@ test("containers outlive weftd", async (t) => {
       const running = await Promise.all(["ends", "goes", "returns"].map((name) => filesOf(lab, name)));
       await end(lab, "SIGKILL");
       for (const files of running) await writeFile(join(files, "end"), "");
-      await eventually("all three have ended", 20_000, async () => !running.some(existsSync));
+      await eventually("all three have ended", async () => !running.some(existsSync));
       await start(lab);
       assert.equal(await lab.ok(1, "inspect", "-f", "{{.State.Status}} {{.State.ExitCode}}", "ends"), "exited 5");
       assert.equal((await lab.docker(1, "inspect", "goes")).code, 1);
       assert.equal(await lab.ok(1, "volume", "ls", "-q"), "");
-      await eventually(
-        "it runs again",
-        10_000,
-        async () => (await lab.ok(1, "ps", "-q", "--filter", "name=returns")) !== "",
-      );
+      await eventually("it runs again", async () => (await lab.ok(1, "ps", "-q", "--filter", "name=returns")) !== "");
       await lab.ok(1, "rm", "-f", "ends", "returns");
     });
 
@@ -128,7 +116,7 @@ test("containers outlive weftd", async (t) => {
       await start(lab, { WEFT_CRASH_AFTER: "task.ensure" });
       const pid = await pidOf(lab);
       await lab.docker(1, "run", "-d", "--name", "half", "--network", "front", "toolbox", "sleep", "1000");
-      await eventually("weftd has died", 20_000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("weftd has died", async () => !existsSync(`/proc/${pid}`));
       await start(lab);
       assert.equal(await lab.ok(1, "inspect", "-f", "{{.State.Status}}", "half"), "created");
       await lab.ok(1, "start", "half");
@@ -140,7 +128,7 @@ test("containers outlive weftd", async (t) => {
       await start(lab, { WEFT_CRASH_AFTER: "task.remove" });
       const pid = await pidOf(lab);
       await lab.docker(1, "run", "-d", "--name", "ended", "toolbox", "sh", "-c", "sleep 1; exit 5");
-      await eventually("weftd has died", 20_000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("weftd has died", async () => !existsSync(`/proc/${pid}`));
       await start(lab);
       assert.equal(await lab.ok(1, "inspect", "-f", "{{.State.Status}} {{.State.ExitCode}}", "ended"), "exited 5");
       await lab.ok(1, "rm", "ended");
@@ -158,11 +146,7 @@ test("containers outlive weftd", async (t) => {
     });
   });
   assert.ok(orphan > 0);
-  await eventually(
-    "the lab's teardown has ended what weftd left running",
-    2000,
-    async () => !existsSync(`/proc/${orphan}`),
-  );
+  await eventually("the lab's teardown has ended what weftd left running", async () => !existsSync(`/proc/${orphan}`));
   const parent = cgroupParentOf("/run/weft-lab/wres/1/exec");
   const left = ["", ...readdirSync("/sys/fs/cgroup")].filter((name) =>
     existsSync(join("/sys/fs/cgroup", name, parent)),

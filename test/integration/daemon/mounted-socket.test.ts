@@ -71,9 +71,9 @@ test("the API's unix socket", { skip: skipReason, timeout: 900_000 }, async (t) 
     await host.docker("exec", "-d", "proxy", "sh", "-c", ask);
     await host.signal("SIGUSR2");
     await writeFile(at("shared/go"), "");
-    await eventually("curl runs", 30_000, async () => existsSync(at("shared/log")));
+    await eventually("curl runs", async () => existsSync(at("shared/log")));
     await host.start("--live-restore");
-    await eventually("the answer", 30_000, async () => existsSync(at("shared/answer")));
+    await eventually("the answer", async () => existsSync(at("shared/answer")));
   });
 
   await t.test("works if weftd is killed while it starts the container", async () => {
@@ -99,7 +99,7 @@ test("the API's unix socket", { skip: skipReason, timeout: 900_000 }, async (t) 
     await host.signal("SIGTERM");
     assert.deepEqual(await socketFiles(), []);
     await host.start();
-    await eventually("it runs", 30_000, async () => (await host.docker("ps", "-qf", "name=proxy")) !== "");
+    await eventually("it runs", async () => (await host.docker("ps", "-qf", "name=proxy")) !== "");
     await reaches("proxy");
     await host.docker("rm", "-f", "proxy", "other");
   });

@@ -103,7 +103,7 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
       input: hidden,
     });
     assert.equal(made.code, 0, made.output);
-    await eventually("the service's task fails to pull", 30_000, async () => {
+    await eventually("the service's task fails to pull", async () => {
       const { output } = await run(1, "service", "ps", "--no-trunc", "web");
       return /No such image|connection refused|connect|Rejected/i.test(output);
     });
@@ -149,12 +149,8 @@ test("no token, key or password is told anywhere", { timeout: 1_800_000 }, async
 async function atDebugLevel(lab: TestLab, number: number): Promise<void> {
   const host = lab.host(number);
   process.kill(await pidOf(lab, number), "SIGTERM");
-  await eventually("weftd has ended", 20_000, async () => (await lab.docker(number, "version")).code !== 0);
-  await eventually(
-    "its pid file is gone",
-    20_000,
-    async () => (await readFile(host.pidFile, "utf8").catch(() => "")) === "",
-  );
+  await eventually("weftd has ended", async () => (await lab.docker(number, "version")).code !== 0);
+  await eventually("its pid file is gone", async () => (await readFile(host.pidFile, "utf8").catch(() => "")) === "");
   await startHost(host, () => {}, { arguments: ["-D"] });
   assert.equal(await lab.ok(number, "info", "-f", "{{.Debug}}"), "true");
 }
@@ -187,10 +183,10 @@ async function ourCommandLines(lab: TestLab, number: number): Promise<readonly s
 async function stacks(lab: TestLab, number: number): Promise<string> {
   const { execRoot } = lab.host(number);
   process.kill(await pidOf(lab, number), "SIGUSR1");
-  const name = await eventually("stacks are written", 20_000, async () =>
+  const name = await eventually("stacks are written", async () =>
     (await readdir(execRoot)).find((file) => file.startsWith("weftd-stacks-")),
   );
-  return await eventually("they are whole", 10_000, async () => {
+  return await eventually("they are whole", async () => {
     const text = await readFile(join(execRoot, name), "utf8");
     return text.trimEnd().endsWith("}") ? text : undefined;
   });

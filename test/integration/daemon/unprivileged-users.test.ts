@@ -90,7 +90,7 @@ test("other users of the host get neither to containers' files nor to builds' se
       context,
     ];
     const built = run("docker", args, { env });
-    const seen = await eventually("a command runs", 60_000, async () => {
+    const seen = await eventually("a command runs", async () => {
       const all = await argumentsNow();
       return all.some((line) => /run\0--bundle\0/.test(line)) && all;
     });
@@ -118,7 +118,7 @@ test("other users of the host get neither to containers' files nor to builds' se
       post(`/v1.47/build?${new URLSearchParams({ t: "fetched", remote: `http://${account}${web.host}/repo.git` })}`);
     web.freeze();
     const answer = build("me:xyzzy-2%20%25@");
-    const asking = await eventually("git asks the server", 60_000, async () => {
+    const asking = await eventually("git asks the server", async () => {
       const all = await argumentsNow();
       return all.some((line) => line.includes("git-remote-http")) && all;
     });

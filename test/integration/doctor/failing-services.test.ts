@@ -25,7 +25,7 @@ test("weft doctor names a crashing service, a paused update, a failed job and fa
       "sick is unhealthy",
       "loop keeps restarting",
     ];
-    await eventually(expected.join(", "), 120_000, async () => {
+    await eventually(expected.join(", "), async () => {
       const findings = await findingsOn(lab, 1);
       return expected.every((text) => findings.some(({ what }) => what === text));
     });

@@ -69,7 +69,7 @@ test("weft doctor names what is wrong with a host", async (t) => {
       await set(2, "ip", "neigh", "replace", lab.host(1).address, "lladdr", mac, "dev", "eth0");
       const pings = ["ping", "-i", "0.2", "-I", "192.0.2.7", lab.host(1).address];
       await lab.ok(2, "run", "-d", "--name", "pings", "--network", "host", "toolbox", ...pings);
-      await eventually("they are dropped", 30_000, async () => (await found(lab, 1)).includes("WEFT301"));
+      await eventually("they are dropped", async () => (await found(lab, 1)).includes("WEFT301"));
       await lab.ok(2, "rm", "-f", "pings");
       await set(1, "ip", "link", "del", "lan2");
       await set(2, "ip", "addr", "del", "192.0.2.7/32", "dev", "lo");
@@ -127,7 +127,7 @@ test("weft doctor names what is wrong with a host", async (t) => {
 
     await t.test("a node of the swarm that is down, seen by its manager", async () => {
       await lab.powerOff(2);
-      await eventually("it is down", 30_000, async () => (await found(lab, 1)).includes("WEFT413"));
+      await eventually("it is down", async () => (await found(lab, 1)).includes("WEFT413"));
       assert.match(
         (await doctor(lab, 1, "near", "far")).stderr,
         /No such container on any node: far; not asked: host2 \(down\)/,
@@ -170,7 +170,6 @@ async function testPair(t: TestContext, lab: TestLab): Promise<void> {
   await run(2, "far", "cloth", ...serving, "80");
   await eventually(
     "the name is known",
-    20_000,
     async () => (await lab.docker(1, "exec", "near", "nslookup", "far.")).code === 0,
   );
 

@@ -23,14 +23,10 @@ test("causes on a host, in gossip and between containers", async (t) => {
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
     await run(lab, 1, "near", "cloth");
     await run(lab, 2, "far", "cloth");
-    await eventually("the name is known", 20_000, async () => {
+    await eventually("the name is known", async () => {
       return (await lab.docker(1, "exec", "near", "nslookup", "far.")).code === 0;
     });
-    await eventually(
-      "all is well",
-      60_000,
-      async () => (await found(lab, 1)).length + (await found(lab, 2)).length === 0,
-    );
+    await eventually("all is well", async () => (await found(lab, 1)).length + (await found(lab, 2)).length === 0);
     await onHosts(t, lab);
     await betweenContainers(t, lab);
     await inGossip(t, lab);
@@ -53,7 +49,7 @@ async function onHosts(t: TestContext, lab: TestLab): Promise<void> {
     await lab.ok(1, "rm", "-f", "twin1", "twin2");
     await run(lab, 2, "twin3", "cloth", ...mac);
     await run(lab, 1, "twin4", "cloth", ...mac);
-    await eventually("the other host's is known", 30_000, async () => (await found(lab, 1)).includes("WEFT209"));
+    await eventually("the other host's is known", async () => (await found(lab, 1)).includes("WEFT209"));
     assert.match(await reported(lab, 1, "WEFT209"), new RegExp(`a container on host ${lab.host(2).address}`));
     await lab.ok(1, "rm", "-f", "twin4");
     await lab.ok(2, "rm", "-f", "twin3");
@@ -101,13 +97,13 @@ async function onHosts(t: TestContext, lab: TestLab): Promise<void> {
     );
     const service = ["--name", "web", "--publish", "8591:80", "--no-resolve-image"];
     await lab.ok(1, "service", "create", "-d", ...service, ...serving);
-    await eventually("host 2 cannot open it", 60_000, async () => (await found(lab, 2)).includes("WEFT311"));
+    await eventually("host 2 cannot open it", async () => (await found(lab, 2)).includes("WEFT311"));
     assert.match(
       await reported(lab, 2, "WEFT311"),
       /^busybox \(pid \d+\) has port \S+:8591\/tcp .* service web publishes/,
     );
     await lab.ok(2, "rm", "-f", "squatter");
-    await eventually("it opens by itself", 60_000, async () => (await found(lab, 2)).length === 0);
+    await eventually("it opens by itself", async () => (await found(lab, 2)).length === 0);
     await lab.ok(1, "service", "rm", "web");
   });
 }
@@ -130,7 +126,7 @@ async function betweenContainers(t: TestContext, lab: TestLab): Promise<void> {
     // The doctor is not asked before, because its own connection would take one of the ports.
     const count = "grep -c ':0050 0[1-9] ' /proc/net/tcp || true";
     const isCrowded = async () => (await lab.ok(1, "exec", "busy", "sh", "-c", count)) === "64";
-    await eventually("all ports are in use", 30_000, isCrowded);
+    await eventually("all ports are in use", isCrowded);
     await expect("busy", "far", "WEFT309", /no source port left .*:80\nit has 64 connections there/);
     await lab.ok(1, "rm", "-f", "busy");
   });
@@ -194,15 +190,16 @@ async function betweenContainers(t: TestContext, lab: TestLab): Promise<void> {
 
 async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
   const other = new RegExp(`host2 \\(${lab.host(2).address}\\)`);
-  const whileCut = (rules: readonly string[], code: string, limitMs: number) =>
+  const whileCut = (rules: readonly string[], code: string) =>
     onTheWire(lab, rules, async () => {
-      await eventually(`${code} is found`, limitMs, async () => (await found(lab, 1)).includes(code));
+      await eventually(`${code} is found`, async () => (await found(lab, 1)).includes(code));
       assert.match(await reported(lab, 1, code), other);
     });
-  const isWell = () => eventually("all is well again", 180_000, async () => (await found(lab, 1)).length === 0);
+  const isWell = () =>
+    eventually("all is well again", async () => (await found(lab, 1)).length === 0, { timeoutMs: 180_000 });
 
   await t.test("UDP blocked", async () => {
-    await whileCut(["udp dport 7946"], "WEFT404", 60_000);
+    await whileCut(["udp dport 7946"], "WEFT404");
     await isWell();
   });
 
@@ -211,25 +208,27 @@ async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
     const rules = ["tcp dport 7946", "udp dport 7946 meta length > 230"];
     await onTheWire(lab, rules, async () => {
       await run(lab, 2, "late", "cloth");
-      await eventually("the tables differ", 60_000, async () => {
+      await eventually("the tables differ", async () => {
         return (await between(lab, "near", "far")).findings.some(({ code }) => code === "WEFT410");
       });
-      await eventually("WEFT405 is found", 240_000, async () => (await found(lab, 1)).includes("WEFT405"));
+      await eventually("WEFT405 is found", async () => (await found(lab, 1)).includes("WEFT405"), {
+        timeoutMs: 240_000,
+      });
       assert.match(await reported(lab, 1, "WEFT405"), other);
     });
     await isWell();
-    await eventually("the tables agree", 120_000, async () => {
+    await eventually("the tables agree", async () => {
       return (await between(lab, "near", "far")).findings.length === 0;
     });
   });
 
   await t.test("a node that missed new keys", async () => {
     await onTheWire(lab, ["tcp dport 2377", "tcp sport 2377"], async () => {
-      await eventually("it is down", 60_000, async () => (await found(lab, 1)).includes("WEFT413"));
+      await eventually("it is down", async () => (await found(lab, 1)).includes("WEFT413"));
       for (let i = 0; i < 3; i++) {
         await must(command(["env", `DOCKER_HOST=unix://${lab.host(1).socket}`, ...weft, "rotate-keys"]));
       }
-      await eventually("WEFT407 is found", 60_000, async () => (await found(lab, 1)).includes("WEFT407"));
+      await eventually("WEFT407 is found", async () => (await found(lab, 1)).includes("WEFT407"));
       assert.match(await reported(lab, 1, "WEFT407"), other);
     });
     await isWell();

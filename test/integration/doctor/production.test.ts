@@ -18,7 +18,7 @@ test("weft doctor --production lists the open items of the checklist, until they
     await lab.ok(1, "network", "create", "-d", "overlay", "unrelated");
     const create = "service create --no-resolve-image --log-driver local --name db --network unrelated";
     await lab.ok(1, ...create.split(" "), "-d", "-p", "5432:5432", "--mount=src=data,dst=/data", ...sleeper);
-    await eventually("the task has its addresses", 60_000, async () =>
+    await eventually("the task has its addresses", async () =>
       (await report(1)).checks.some(({ detail }) => detail === "5 of 254 addresses are used"),
     );
 
@@ -35,7 +35,7 @@ test("weft doctor --production lists the open items of the checklist, until they
     await lab.ok(1, "rm", "-f", "chatty");
     await lab.ok(1, "service", "update", "-d", "--label-add=weft.volumes=keep", "db");
     await lab.ok(1, "node", "promote", "host2", "host3");
-    await eventually("all is done", 120_000, async () =>
+    await eventually("all is done", async () =>
       (await doctor(lab, 1, "--production", "--all")).stdout.includes("managers: 3"),
     );
     assert.deepEqual(await codes(1), []);

@@ -35,7 +35,7 @@ function run(lab: TestLab, number: number, name: string, ...options: readonly st
 }
 
 const isWell = (lab: TestLab, name: string) =>
-  eventually(`near reaches ${name}`, 60_000, async () =>
+  eventually(`near reaches ${name}`, async () =>
     /^near \(host1\) -> .*: healthy/.test((await doctor(lab, 1, "near", name)).stdout),
   );
 
@@ -108,7 +108,7 @@ async function onTheWay(t: TestContext, lab: TestLab): Promise<void> {
     const script = `for i in $(seq 40); do sleep 1000 | nc ${address} 80 & done; wait`;
     await lab.ok(1, "exec", "-d", "crowd", "sh", "-c", script);
     const isFull = async () => (await between(lab, "near", "slow")).findings.some(({ code }) => code === "WEFT602");
-    await eventually("its queue is full", 60_000, isFull);
+    await eventually("its queue is full", isFull);
     await blames(lab, ["near", "slow"], "WEFT602", /slow \(host2\) accepts new connections too slowly/);
     await lab.ok(2, "rm", "-f", "slow");
     await lab.ok(1, "rm", "-f", "crowd");
@@ -134,7 +134,7 @@ async function onTheWay(t: TestContext, lab: TestLab): Promise<void> {
       await run(lab, 2, "late");
       const codes = (await between(lab, "near", "late")).findings.map(({ code }) => code);
       assert.deepEqual(codes, ["WEFT101", "WEFT202"]);
-      await eventually("the nodes are missed", 60_000, async () => (await found(lab, 1)).includes("WEFT406"));
+      await eventually("the nodes are missed", async () => (await found(lab, 1)).includes("WEFT406"));
       // Gossip forgets a dead member after 30 s, and the finding must outlast that.
       await sleep(35_000);
       assert.match(await reported(lab, 1, "WEFT406"), /^node host[23] \(\S+\) is up, but gossip does not reach it/);
@@ -152,13 +152,13 @@ async function inTime(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("a clock that is an hour ahead", async () => {
     await setAhead("+1h");
     const isFound = async () => (await between(lab, "near", "far")).findings.some(({ code }) => code === "WEFT401");
-    await eventually("it is found", 60_000, isFound);
+    await eventually("it is found", isFound);
     await blames(lab, ["near", "far"], "WEFT401", /^the clocks of host1 and host2 differ by 3\d\d\d s/);
   });
 
   await t.test("a certificate that has expired by the node's clock", async () => {
     await setAhead("+100d");
-    await eventually("it is found", 60_000, async () => (await found(lab, 2)).includes("WEFT402"));
+    await eventually("it is found", async () => (await found(lab, 2)).includes("WEFT402"));
     assert.match(await reported(lab, 2, "WEFT402"), /Swarm certificates have expired/);
   });
 
@@ -169,12 +169,12 @@ async function inTime(t: TestContext, lab: TestLab): Promise<void> {
 async function withManagers(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("no manager answers a worker that was in the swarm", async () => {
     await onTheWire(lab, ["tcp dport 2377", "tcp sport 2377"], async () => {
-      await eventually("it is found", 60_000, async () => (await found(lab, 2)).includes("WEFT403"));
+      await eventually("it is found", async () => (await found(lab, 2)).includes("WEFT403"));
       const says = new RegExp(
         `^no manager answers this node.*\\n.*no answer for \\d+ s from ${lab.host(1).address}:2377`,
       );
       assert.match(await reported(lab, 2, "WEFT403"), says);
     });
-    await eventually("one answers again", 60_000, async () => (await found(lab, 2)).length === 0);
+    await eventually("one answers again", async () => (await found(lab, 2)).length === 0);
   });
 }

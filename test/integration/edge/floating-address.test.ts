@@ -50,7 +50,7 @@ async function drainWithOpenConnection(lab: TestLab, floating: string, holder: n
   const script = `exec 3<>/dev/tcp/${floating}/8082; : >${opened}; until [ -e ${moved} ]; do sleep 0.05; done
     printf 'GET / HTTP/1.0\\r\\n\\r\\n' >&3; cat <&3`;
   const calling = inNamespace(lan(lab), "bash", "-c", script);
-  await eventually("the connection is open", 20_000, () => existsSync(opened));
+  await eventually("the connection is open", () => existsSync(opened));
   await lab.ok(1, "node", "update", "--availability", "drain", `host${holder}`);
   await untilHeld(lab, floating, holder);
   await writeFile(moved, "");
@@ -60,7 +60,7 @@ async function drainWithOpenConnection(lab: TestLab, floating: string, holder: n
 async function killDaemon(lab: TestLab, host: number): Promise<void> {
   const { pidFile } = lab.host(host);
   process.kill(weftdIn(pidFile) ?? assert.fail("weftd does not run"), "SIGKILL");
-  await eventually("weftd has ended", 20_000, () => weftdIn(pidFile) === undefined);
+  await eventually("weftd has ended", () => weftdIn(pidFile) === undefined);
 }
 
 test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
@@ -116,7 +116,7 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
           "stale",
         ),
       );
-      await eventually("the client knows the holder again", 20_000, async () => {
+      await eventually("the client knows the holder again", async () => {
         return (await inNamespace(lan(lab), "ip", "neigh", "show", address)).stdout.includes("02:1a:b0");
       });
     });
@@ -173,7 +173,7 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
       await must(
         nft(`table inet reload { chain out { type filter hook output priority 9; policy drop; ${rules}; }; }`),
       );
-      await eventually("six probes are lost", 20_000, async () => {
+      await eventually("six probes are lost", async () => {
         assert.deepEqual(await holdersOf(lab, address), [holder]);
         return Number(/packets (\d+)/.exec((await nft("list table inet reload")).stdout)?.[1]) >= 6;
       });
@@ -192,7 +192,7 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
       await Promise.all(floating.map((one) => weftOk(lab, "address", "add", one, "--interface", "wan")));
       for (const verb of ["delete", "add"]) await must(ip(`address ${verb} 10.97.0.2/32 dev wan`));
       await must(ip("route add 10.96.0.0/24 via 10.95.0.1 dev wan onlink"));
-      await eventually("the host sends from its own address, and has the others", 20_000, async () => {
+      await eventually("the host sends from its own address, and has the others", async () => {
         const [route, listed] = [await ip("route get 10.96.0.1"), await ip("address show wan")];
         return route.stdout.includes("src 10.97.0.2") && floating.every((one) => listed.stdout.includes(one));
       });
@@ -203,11 +203,11 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
     await t.test("removing the addresses leaves nothing behind", async () => {
       for (const one of [address, "fd00:30::2", "10.99.0.5"]) {
         await weftOk(lab, "address", "rm", one);
-        await eventually(`${one} is gone`, 20_000, async () => (await holdersOf(lab, one)).length === 0);
+        await eventually(`${one} is gone`, async () => (await holdersOf(lab, one)).length === 0);
       }
       for (const host of [1, 2])
         assert.doesNotMatch((await lab.inHost(host, "ip", "address", "show", "lo")).stdout, /fd00/);
-      await eventually("the tables are gone", 20_000, async () => {
+      await eventually("the tables are gone", async () => {
         const listings = await Promise.all([1, 2].map((host) => lab.inHost(host, "nft", "list", "tables")));
         return listings.every(({ stdout }) => !/floating|handover/.test(stdout));
       });
@@ -254,7 +254,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       // weftd has handled the signal when it answers a later request.
       await lab.ok(holder, "version");
       process.kill(pid, "SIGTERM");
-      await eventually("weftd has ended", 60_000, () => weftdIn(pidFile) === undefined);
+      await eventually("weftd has ended", () => weftdIn(pidFile) === undefined);
       const next = await untilHeld(lab, address, holder);
       await startHost(lab.host(holder), () => {});
       assert.equal(await settled(), next);
@@ -265,7 +265,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       const away = [...new Set([holder, 1])];
       const witness = all.find((host) => !away.includes(host)) ?? 0;
       for (const host of away) await killDaemon(lab, host);
-      await eventually("gossip has lost the holder", 60_000, async () => {
+      await eventually("gossip has lost the holder", async () => {
         return !(await lab.ok(witness, "network", "inspect", "-f", "{{.Peers}}", "ingress")).includes(
           lab.host(holder).address,
         );
@@ -290,7 +290,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       const holder = await settled();
       let next = 0;
       await onTheWire(lab, [`iifname p${holder}`, `oifname p${holder}`], async () => {
-        next = await eventually("a second node holds it", 60_000, async () =>
+        next = await eventually("a second node holds it", async () =>
           (await holdersOf(lab, address)).find((host) => host !== holder),
         );
       });
@@ -303,7 +303,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       const standby = holder === 2 ? 3 : 2;
       // Gossip goes on over UDP, so it never loses the holder.
       await onTheWire(lab, [`iifname p${standby} tcp dport 7946`], async () => {
-        await eventually("both hold it", 60_000, async () => (await holdersOf(lab, address)).length === 2);
+        await eventually("both hold it", async () => (await holdersOf(lab, address)).length === 2);
       });
       assert.equal(await untilHeld(lab, address), holder);
       assert.equal(await settled(), holder);
@@ -328,7 +328,7 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       const holder = await settled();
       const standby = holder === 2 ? 3 : 2;
       await lab.ok(1, "node", "promote", `host${standby}`);
-      await eventually("it is a manager", 60_000, async () => (await lab.docker(standby, "node", "ls")).code === 0);
+      await eventually("it is a manager", async () => (await lab.docker(standby, "node", "ls")).code === 0);
       assert.equal(await settled(), holder);
       await lab.ok(holder, "swarm", "leave");
       await untilHeld(lab, address, holder);

@@ -27,7 +27,7 @@ async function startForwarding([program = "", ...words]: readonly string[], opti
   let output = "";
   for (const stream of [child.stdout, child.stderr])
     stream.setEncoding("utf8").on("data", (chunk: string) => (output += chunk));
-  const local = await eventually("it listens", 60_000, () => {
+  const local = await eventually("it listens", () => {
     assert.equal(child.exitCode, null, output);
     return /Forwarding 127\.0\.0\.1:(\d+)/.exec(output)?.[1];
   });
@@ -49,7 +49,7 @@ test("weft forward", { timeout: 600_000 }, async (t) => {
     await lab.ok(1, "network", "create", "-d", "overlay", "--internal", "back");
     await lab.ok(1, ...webService("db", "--network", "back", "--constraint", "node.hostname==host2"));
     await taskNamespace(lab, 2, "db");
-    await eventually("the task runs", 60_000, async () => (await lab.ok(1, "service", "ls")).includes("1/1"));
+    await eventually("the task runs", async () => (await lab.ok(1, "service", "ls")).includes("1/1"));
 
     await t.test("reaches a service on another node, and follows its task", async () => {
       await using db = await forward(lab, "db", 80);
@@ -60,7 +60,7 @@ test("weft forward", { timeout: 600_000 }, async (t) => {
       assert.deepEqual(sizes, [4 << 20, 4 << 20, 4 << 20]);
       const move = ["--constraint-rm", "node.hostname==host2", "--constraint-add", "node.hostname==host1"];
       await lab.ok(1, "service", "update", "--detach", ...move, "db");
-      await eventually("the new task answers", 60_000, () =>
+      await eventually("the new task answers", () =>
         db.get().then(
           async (page) => (await page.text()) === "host1\n",
           () => false,
@@ -94,7 +94,7 @@ test("weft forward", { timeout: 600_000 }, async (t) => {
     await t.test("says where the container listens instead", async () => {
       await using wrong = await forward(lab, "counter", 81);
       await assert.rejects(wrong.get());
-      await eventually("it says why", 20_000, () =>
+      await eventually("it says why", () =>
         /nothing listens on port 81 in container counter: it listens on 9/.test(wrong.output()),
       );
     });
@@ -109,7 +109,7 @@ test("weft forward", { timeout: 600_000 }, async (t) => {
     const directory = `${lab.lab.dataDirectory}/client`;
     await makeTlsFiles(directory);
     await lab.ok(1, ...webService("far", "--constraint", "node.hostname==host2"));
-    await eventually("the task runs", 60_000, async () => /far .*1\/1/.test(await lab.ok(1, "service", "ls")));
+    await eventually("the task runs", async () => /far .*1\/1/.test(await lab.ok(1, "service", "ls")));
 
     await t.test("goes through ssh:// to the docker command on the manager", async () => {
       await writeFile(`${directory}/ssh`, '#!/bin/sh\nuntil [ "$1" = docker ]; do shift; done\nexec sh -c "$*"\n', {
@@ -131,7 +131,7 @@ test("weft forward", { timeout: 600_000 }, async (t) => {
         `--tlskey=${directory}/server.key`,
       ];
       await restartWith(lab, 1, "-H", "tcp://127.0.0.1:2376", "--tlsverify", ...files);
-      await eventually("tunnels are on", 60_000, async () => (await weftOn(lab, 1, "underlay", "enable")).code === 0);
+      await eventually("tunnels are on", async () => (await weftOn(lab, 1, "underlay", "enable")).code === 0);
       await untilPath(lab, [1, 2], /^direct/);
       const namespace = namespacePath(lab.host(1).namespace);
       const env = {

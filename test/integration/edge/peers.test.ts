@@ -16,8 +16,7 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
     await lab.ok(1, "network", "create", "-d", "overlay", "--subnet", "10.9.0.0/24", "--internal", "other");
     await lab.ok(1, ...webService("db", "--network", "back", "--label", "weft.ip.back=10.8.0.50", ...onManager));
     await lab.ok(1, ...webService("secret", "--network", "other", "--label", "weft.ip.other=10.9.0.50", ...onManager));
-    const untilServed = (url: string) =>
-      eventually(`${url} answers`, 60_000, async () => (await laptop.get(url)) === "host1");
+    const untilServed = (url: string) => eventually(`${url} answers`, async () => (await laptop.get(url)) === "host1");
 
     await t.test("is refused with bad input, and nothing changes", async () => {
       const add = (...words: readonly string[]) => weftOn(lab, 1, "peer", "add", ...words);
@@ -97,12 +96,12 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       await create("10.6.0.0/16");
       assert.match(await weftOk(lab, "peer", "ls"), /alice +back \(removed\)/);
       await restart(lab, 2);
-      await eventually("the name is gone", 60_000, async () =>
+      await eventually("the name is gone", async () =>
         /NXDOMAIN/.test((await laptop.run("dig", "db.back.weft")).stdout),
       );
       await lab.ok(1, "network", "rm", "back");
 
-      await eventually("the first subnet is free", 60_000, () => create("10.8.0.0/24").catch(() => false));
+      await eventually("the first subnet is free", () => create("10.8.0.0/24").catch(() => false));
       await lab.ok(1, ...webService("db", "--network", "back", "--label", "weft.ip.back=10.8.0.50", ...onManager));
       await untilServed("http://10.8.0.50/");
     });
@@ -114,7 +113,6 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       assert.equal(await laptop.get("http://10.8.0.50/"), undefined);
       await eventually(
         "the network is removed",
-        60_000,
         async () => (await lab.docker(1, "network", "rm", "other")).code === 0,
       );
     });

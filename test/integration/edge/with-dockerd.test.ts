@@ -22,7 +22,7 @@ test("the edges of a swarm with a dockerd node", { timeout: 900_000 }, async (t)
         await lab.ok(1, "swarm", "join-token", "-q", "worker"),
         `${lab.host(1).address}:2377`,
       );
-      await eventually("the worker is known", 60_000, async () => (await lab.ok(1, "node", "ls")).includes("edgedk28"));
+      await eventually("the worker is known", async () => (await lab.ok(1, "node", "ls")).includes("edgedk28"));
       const onDockerd = ["--network", "back", "--constraint", "node.role==worker"];
 
       await t.test("a multicast network warns, and carries unicast to dockerd's containers", async () => {
@@ -41,7 +41,6 @@ test("the edges of a swarm with a dockerd node", { timeout: 900_000 }, async (t)
         const near = await lab.ok(1, "ps", "-q");
         await eventually(
           "far answers",
-          60_000,
           async () => (await lab.docker(1, "exec", near, "curl", "-sm2", "far")).stdout === "edgedk28\n",
         );
         assert.match(await reported(lab, 1, "WEFT805"), /hosts that run dockerd: 10\.30\.10\.249/);
@@ -50,7 +49,7 @@ test("the edges of a swarm with a dockerd node", { timeout: 900_000 }, async (t)
       await t.test("a peer reaches its tasks, but it is no gateway and cannot forward", async () => {
         await using laptop = await openLaptop(lab);
         await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "back"));
-        await eventually("far answers", 60_000, async () => (await laptop.get("http://far.back.weft/")) === "edgedk28");
+        await eventually("far answers", async () => (await laptop.get("http://far.back.weft/")) === "edgedk28");
         await assertRefused(
           weftOn(lab, 1, "peer", "add", "bob", "--network", "back", "--via", "edgedk28"),
           /runs dockerd/,
@@ -81,7 +80,7 @@ test("the edges of a swarm with a dockerd node", { timeout: 900_000 }, async (t)
           (await lab.docker(1, ...webService("mail", ...onDockerd, "--label", "weft.egress=10.30.10.50"))).output,
           limits,
         );
-        await eventually("the task waits", 60_000, async () => {
+        await eventually("the task waits", async () => {
           return (await lab.ok(1, "service", "ps", "--no-trunc", "mail")).includes(
             "weft.egress is not supported on 1 node",
           );

@@ -18,13 +18,13 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
     const setLabel = (service: string, label: string) =>
       lab.ok(1, "service", "update", "-d", "--label-add", label, service);
     const untilLogged = (service: string, line: RegExp) =>
-      eventually(`the flow log has ${line}`, 60_000, async () => line.test(await weftOk(lab, "flows", service)));
+      eventually(`the flow log has ${line}`, async () => line.test(await weftOk(lab, "flows", service)));
 
     await t.test("a peer is a named source in rules and in the flow log", async () => {
       await using laptop = await openLaptop(lab);
       await lab.ok(1, ...webService("db", ...onManager, "--label", "weft.allow.from=peer:alice:80"));
       await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "back", "--via", "host2"));
-      await eventually("db answers", 60_000, async () => (await laptop.get("http://db.back.weft/")) === "host1");
+      await eventually("db answers", async () => (await laptop.get("http://db.back.weft/")) === "host1");
       await untilLogged("db", /peer:alice +db +80\/tcp +\d+ +allowed/);
       assert.match(await weftOk(lab, "flows", "peer:alice"), /peer:alice +db/);
       assert.match(await weftOk(lab, "policy", "check", "peer:alice", "db:80"), /ok {2}peer:alice has no/);
@@ -50,11 +50,7 @@ test("the edges of the network under a policy", { timeout: 600_000 }, async (t) 
       const task = await taskNamespace(lab, 1, "mail");
       const container = await lab.ok(1, "ps", "-q", "--filter", "name=mail");
       const call = async (url: string) => (await lab.docker(1, "exec", container, "curl", "-sm2", url)).stdout.trim();
-      await eventually(
-        "the partner sees the address",
-        60_000,
-        async () => (await call("partner.example:8000")) === floating,
-      );
+      await eventually("the partner sees the address", async () => (await call("partner.example:8000")) === floating);
       assert.equal(await call("partner.example:80"), "");
       await untilLogged("mail", /mail +partner\.example +80\/tcp +\d+ +refused/);
       await setLabel("mail", "weft.allow.to=10.30.10.1:80");

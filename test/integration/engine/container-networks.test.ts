@@ -124,7 +124,7 @@ test("containers and their networks", async (t) => {
       // repaired by then.
       const pid = await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "server");
       assert.equal((await command(["nsenter", "-t", pid, "-n", "ip", "route", "del", "default"])).code, 0);
-      await eventually("the route is back", 20_000, async () => (await routes("server")).includes("default"));
+      await eventually("the route is back", async () => (await routes("server")).includes("default"));
       assert.doesNotMatch(await routes("tuned"), /default/);
       await lab.ok(1, "rm", "-f", "tuned");
     });

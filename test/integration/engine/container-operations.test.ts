@@ -133,11 +133,11 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
       run(world, specOf(["sh", "-c", `${trap}; echo set; while :; do sleep 0.05; done`]));
     const isSet = async (id: string) => (await logText(world, id)).stdout === "set\n";
     const polite = await trapping("trap 'exit 7' TERM");
-    await eventually("its trap is set", 10_000, () => isSet(polite));
+    await eventually("its trap is set", () => isSet(polite));
     await world.containers.stop(polite, { timeoutSeconds: 5 }, never);
     assert.equal(await world.containers.wait(polite, "not-running", never), 7);
     const stubborn = await trapping("trap '' TERM");
-    await eventually("its trap is set", 10_000, () => isSet(stubborn));
+    await eventually("its trap is set", () => isSet(stubborn));
     await world.containers.stop(stubborn, { timeoutSeconds: 1 }, never);
     assert.equal(await world.containers.wait(stubborn, "not-running", never), 137);
     await assert.rejects(world.containers.stop(stubborn, {}, never), { code: "not-modified" });
@@ -289,7 +289,7 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     }
     const restartPolicy = { name: "on-failure", maximumRetryCount: 2 };
     const again = await run(world, specOf(["sh", "-c", "echo again; exit 1"], {}, { restartPolicy }));
-    await eventually("it has run three times", 10_000, () => {
+    await eventually("it has run three times", () => {
       const { restartCount, state } = world.containers.find(again);
       return restartCount === 2 && state.kind === "exited" && state.willRestart !== true;
     });
@@ -300,10 +300,10 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     const script = "echo run >> /runs; echo run >> /kept/runs; cat /runs /kept/runs; exec sleep 60";
     const id = await run(world, specOf(["sh", "-c", script], { anonymousVolumes: ["/kept"] }, { autoRemove: true }));
     const runs = async () => (await logText(world, id)).stdout.split("\n").length - 1;
-    await eventually("its first run", 10_000, async () => (await runs()) === 2);
+    await eventually("its first run", async () => (await runs()) === 2);
     // Two clients restart it at once. The second one finds it running.
     await Promise.allSettled([0, 1].map(() => world.containers.restart(id, { signal: 9 }, never)));
-    await eventually("its second run", 10_000, async () => (await runs()) === 2 + 4);
+    await eventually("its second run", async () => (await runs()) === 2 + 4);
     assert.equal(world.containers.find(id).state.kind, "running");
     world.networks.failOpen = new Error("no network for this one");
     try {
@@ -329,12 +329,12 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     );
     const brief = await run(world, specOf(["true"], {}, { autoRemove: true }));
     const triesFor = (id: string) => removeSnapshot.mock.calls.filter((call) => call.arguments[0]?.key?.includes(id));
-    await eventually("both are tried again", 30_000, () => [asked.id, brief].every((id) => triesFor(id).length > 1));
+    await eventually("both are tried again", () => [asked.id, brief].every((id) => triesFor(id).length > 1));
     const states = () =>
       world.containers.list().flatMap(({ id, state }) => ([asked.id, brief].includes(id) ? state.kind : []));
     assert.deepEqual(states(), ["removing", "removing"]);
     removeSnapshot.mock.restore();
-    await eventually("both are gone", 60_000, () => states().length === 0);
+    await eventually("both are gone", () => states().length === 0);
   });
 
   test("what containerd could not remove after a run or a failed start goes when it can", async (t) => {
@@ -350,7 +350,7 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
       (await world.containerd.containers.list({})).containers.filter(({ id }) => both.includes(id));
     assert.equal((await left()).length, 2);
     for (const { mock } of [removeTask, startTask]) mock.restore();
-    await eventually("both are cleaned up", 60_000, () => both.every((id) => !world.containers.find(id).sandboxId));
+    await eventually("both are cleaned up", () => both.every((id) => !world.containers.find(id).sandboxId));
     assert.deepEqual(await left(), []);
   });
 
@@ -368,7 +368,7 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     const isGone = () => snapshots.mounts({ snapshotter: "overlayfs", key }).then(() => false, isNotFound);
     assert.equal(await isGone(), false);
     remove.mock.restore();
-    await eventually("it is gone", 60_000, isGone);
+    await eventually("it is gone", isGone);
   });
 
   test("a killed-for-memory container says so", async () => {
@@ -390,16 +390,16 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
     const sandbox = world.containers.find(alive).sandboxId ?? "";
     const linesOf = async () => (await logText(world, alive)).stdout.trimEnd().split("\n");
     const end = `/proc/${pidOf(world, dying)}/root/end`;
-    await eventually("there is output", 10_000, async () => (await linesOf()).length > 3);
+    await eventually("there is output", async () => (await linesOf()).length > 3);
     await world.containers[Symbol.asyncDispose]();
     writeFileSync(end, "");
-    await eventually("one has ended", 10_000, () => !existsSync(end));
+    await eventually("one has ended", () => !existsSync(end));
     await world.reopen();
     assert.ok(world.networks.recoveredWith.includes(sandbox));
     const { state } = world.containers.find(dying);
     assert.equal(state.kind === "exited" && state.exitCode, 9);
     assert.equal(world.containers.find(alive).state.kind, "running");
-    await eventually("there is more", 10_000, async () => (await linesOf()).length > 15);
+    await eventually("there is more", async () => (await linesOf()).length > 15);
     await world.containers.kill(alive, 9);
     const lines = await linesOf();
     assert.deepEqual(

@@ -67,7 +67,6 @@ test("a container's life", async (t) => {
       await lab.ok(1, "exec", "-d", "box", "sh", "-c", "echo detached >/tmp/mark");
       await eventually(
         "the detached exec has written",
-        5000,
         async () => (await lab.docker(1, "exec", "box", "cat", "/tmp/mark")).stdout === "detached\n",
       );
       await lab.ok(1, "kill", "box");
@@ -174,10 +173,10 @@ test("a container's life", async (t) => {
       for (const [index, words] of [["restart", "-t", "0"], ["stop"]].entries()) {
         const [verb = "", ...options] = words;
         const isUp = async () => (await lab.ok(1, "logs", "held")).split("up").length === index + 2;
-        await eventually("the container has written its file", 30_000, isUp);
+        await eventually("the container has written its file", isUp);
         const pid = await inspect(lab, "held", "{{.State.Pid}}");
         const commit = lab.docker(1, "commit", "held", `held:${verb}`);
-        await eventually("the commit has frozen it", 10_000, () => isFrozen(pid));
+        await eventually("the commit has frozen it", () => isFrozen(pid));
         await lab.ok(1, verb, ...options, "held");
         const { code, output } = await commit;
         assert.equal(code, 0, output);

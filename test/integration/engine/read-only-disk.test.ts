@@ -43,7 +43,7 @@ test("with a disk that became read-only, weftd and the containers keep working",
           );
         }
         const logged = async () => (await lab.ok(1, "logs", "--tail", "3", "talks")).includes("xxx");
-        await eventually("it talks", 20_000, logged);
+        await eventually("it talks", logged);
         execFileSync("mount", ["-o", "remount,abort", disk]);
 
         const { code, output } = await lab.docker(1, "run", "toolbox", "true");

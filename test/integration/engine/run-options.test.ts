@@ -32,7 +32,7 @@ test("how containers run", async (t) => {
       await lab.ok(1, "run", "-d", "--name", "still", "toolbox", "sh", "-c", counting);
       const pid = await state(lab, "still", "Pid");
       const count = () => lab.inHost(1, "cat", `/proc/${pid}/root/dev/shm/count`);
-      await eventually("it counts", 10_000, async () => (await count()).stdout.trim() !== "");
+      await eventually("it counts", async () => (await count()).stdout.trim() !== "");
       await lab.ok(1, "pause", "still");
       assert.equal(await state(lab, "still", "Status"), "paused");
       assert.match(await lab.ok(1, "ps", "--filter", "status=paused"), /\(Paused\)/);
@@ -46,7 +46,7 @@ test("how containers run", async (t) => {
       await refused(lab, ["rm", "still"], /container is paused and must be unpaused first/);
       await lab.ok(1, "unpause", "still");
       await refused(lab, ["unpause", "still"], /is not paused/);
-      await eventually("it goes on", 10_000, async () => (await count()).stdout !== before);
+      await eventually("it goes on", async () => (await count()).stdout !== before);
       await lab.ok(1, "pause", "still");
       await lab.ok(1, "stop", "-t", "0", "still");
       assert.equal(await state(lab, "still", "Status"), "exited");
@@ -157,7 +157,7 @@ test("how containers run", async (t) => {
         HostConfig: { ConsoleSize: [33, 77] },
       });
       await lab.ok(1, "start", "sized");
-      await eventually("it has told its size", 10_000, async () => /^33 77/.test(await lab.ok(1, "logs", "sized")));
+      await eventually("it has told its size", async () => /^33 77/.test(await lab.ok(1, "logs", "sized")));
       for (const [atStart, size] of [
         [{}, "21 61"],
         [{ ConsoleSize: [22, 62] }, "22 62"],
@@ -273,7 +273,7 @@ test("how containers run", async (t) => {
       await writeFile(`${directory}/gpus.json`, JSON.stringify(specification));
       const pid = (await readFile(lab.host(1).pidFile, "utf8")).trim();
       await lab.inHost(1, "kill", pid);
-      await eventually("weftd has stopped", 30_000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("weftd has stopped", async () => !existsSync(`/proc/${pid}`));
       const resource = ["--node-generic-resource", "nvidia.com/gpu=one"];
       await startHost(lab.host(1), () => {}, { arguments: ["--cdi-spec-dir", directory, ...resource] });
       const look = "echo $GPU; echo x >/dev/nvidia0 && grep -c . /driver >/dev/null && echo works";
@@ -284,7 +284,7 @@ test("how containers run", async (t) => {
       await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
       const service = ["--detach", "--restart-condition", "none", "--generic-resource", "nvidia.com/gpu=1"];
       await lab.ok(1, "service", "create", "--name", "gpu", ...service, "toolbox", "sh", "-c", look);
-      await eventually("the task has its device", 60_000, async () => {
+      await eventually("the task has its device", async () => {
         const { stdout } = await lab.docker(1, "service", "logs", "--raw", "gpu");
         return stdout === "one\nworks\n";
       });

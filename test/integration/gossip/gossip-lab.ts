@@ -84,7 +84,7 @@ export class Lab implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const child of this.#children) child.kill("SIGKILL");
-    await eventually("the lab's processes have ended", 10_000, () => this.#children.size === 0);
+    await eventually("the lab's processes have ended", () => this.#children.size === 0);
     this.#removeNamespaces();
     await this.#turn[Symbol.asyncDispose]();
   }

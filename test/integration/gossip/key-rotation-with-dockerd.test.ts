@@ -29,15 +29,15 @@ test("a dockerd follows rotations in quick succession, and those that it slept t
       };
       let count = 0;
       /** Checks that each side learns a new name of the other one. */
-      const understand = async (what: string, timeoutMs = 20_000) => {
+      const understand = async (what: string) => {
         const name = `n${count++}`;
         await lab.ok(1, "run", "-d", "--name", `ours-${name}`, "--network", "cloth", "toolbox", "sleep", "1000");
         await dockerd.ok("run", "-d", "--name", `theirs-${name}`, "--network", "cloth", "toolbox", "sleep", "1000");
         const start = performance.now();
-        await eventually(`${what}: ours hears theirs`, timeoutMs, async () => {
+        await eventually(`${what}: ours hears theirs`, async () => {
           return (await lab.docker(1, "exec", "ours", "nslookup", `theirs-${name}.`)).code === 0;
         });
-        await eventually(`${what}: theirs hears ours`, timeoutMs, async () => {
+        await eventually(`${what}: theirs hears ours`, async () => {
           return (await dockerd.docker("exec", "theirs", "nslookup", `ours-${name}.`)).code === 0;
         });
         t.diagnostic(`${what}: ${Math.round(performance.now() - start)} ms`);
@@ -54,12 +54,12 @@ test("a dockerd follows rotations in quick succession, and those that it slept t
       await t.test("three rotations while it is stopped", async () => {
         process.kill(pid, "SIGSTOP");
         try {
-          await eventually("it is down", 40_000, isDown);
+          await eventually("it is down", isDown);
           for (let turn = 0; turn < 3; turn++) assert.match(await rotate(), /offline, get the keys when they return: /);
         } finally {
           process.kill(pid, "SIGCONT");
         }
-        await eventually("it is back", 40_000, async () => !(await isDown()));
+        await eventually("it is back", async () => !(await isDown()));
         await understand("after sleep");
       });
     });

@@ -27,15 +27,14 @@ describe("Debian's serf as a peer", { concurrency: true }, () => {
       for (const stream of [serf.stdout, serf.stderr]) stream?.on("data", (text) => (log += String(text)));
       await eventually(
         "serf answers",
-        5_000,
         () => log.includes("agent: Serf agent starting") && serfMembers(lab) !== undefined,
       );
       const ours = await lab.agent(1, { keys: [keyHex], delegateVersions: [2, 5, 5] });
 
       if (direction === "we join serf") await ours.ask("join", `${theirs}:7946`);
       else lab.run(2, "serf", ["join", "10.77.0.1:7946"]);
-      await eventually("we see serf", 2_000, async () => (await ours.others())["serf2"] === "alive");
-      await eventually("serf sees us", 2_000, () => serfMembers(lab)?.[ours.name] === "alive");
+      await eventually("we see serf", async () => (await ours.others())["serf2"] === "alive");
+      await eventually("serf sees us", () => serfMembers(lab)?.[ours.name] === "alive");
 
       // serf's user messages are not NetworkDB's, and ours mean nothing to serf. Both stay up.
       lab.run(2, "serf", ["event", "deploy", "payload"]);
@@ -43,7 +42,7 @@ describe("Debian's serf as a peer", { concurrency: true }, () => {
       await ours.ask("put", "n1", "key", "value");
       // Each side sends one probe per second, which is answered. There is little other traffic.
       const before = [1, 2].map((i) => datagramsOf(lab, i));
-      await eventually("both have been probed a few times", 10_000, () => {
+      await eventually("both have been probed a few times", () => {
         return before.every((count, i) => datagramsOf(lab, i + 1) >= count + 8);
       });
       assert.equal((await ours.others())["serf2"], "alive");
@@ -52,10 +51,10 @@ describe("Debian's serf as a peer", { concurrency: true }, () => {
 
       if (direction === "we join serf") {
         serf.kill("SIGKILL");
-        await eventually("we see serf fail", 15_000, async () => (await ours.others())["serf2"] === "dead");
+        await eventually("we see serf fail", async () => (await ours.others())["serf2"] === "dead");
       } else {
         ours.child.kill("SIGKILL");
-        await eventually("serf sees us fail", 15_000, () => serfMembers(lab)?.[ours.name] === "failed");
+        await eventually("serf sees us fail", () => serfMembers(lab)?.[ours.name] === "failed");
       }
     });
   }
@@ -66,16 +65,16 @@ describe("Debian's serf as a peer", { concurrency: true }, () => {
     lab.host(2);
     lab.host(3);
     lab.spawn(2, "serf", serfArgs(2));
-    await eventually("serf answers", 5_000, () => serfMembers(lab) !== undefined);
+    await eventually("serf answers", () => serfMembers(lab) !== undefined);
     const stays = await lab.agent(1, { keys: [keyHex], delegateVersions: [2, 5, 5] });
     const leaves = await lab.agent(3, { keys: [keyHex], delegateVersions: [2, 5, 5] });
     await Promise.all([stays.ask("join", "10.77.0.2:7946"), leaves.ask("join", "10.77.0.2")]);
-    await eventually("three", 3_000, () => Object.keys(serfMembers(lab) ?? {}).length === 3);
+    await eventually("three", () => Object.keys(serfMembers(lab) ?? {}).length === 3);
     await leaves.ask("leave");
-    await eventually("serf knows", 2_000, () => serfMembers(lab)?.[leaves.name] !== "alive");
-    await eventually("our other node knows", 2_000, async () => (await stays.others())[leaves.name] === "left");
+    await eventually("serf knows", () => serfMembers(lab)?.[leaves.name] !== "alive");
+    await eventually("our other node knows", async () => (await stays.others())[leaves.name] === "left");
     lab.run(2, "serf", ["leave"]);
-    await eventually("serf has left", 3_000, async () => (await stays.others())["serf2"] === "left");
+    await eventually("serf has left", async () => (await stays.others())["serf2"] === "left");
   });
 });
 

@@ -32,7 +32,7 @@ test("pings to the former names of a restarted node do not count as blocked TCP"
   await restarted.join([addressOf(1)]);
   const nodes = [steady, restarted];
   const reported = new Set<string>();
-  await eventually("the former names are given up", 120_000, async () => {
+  await eventually("the former names are given up", async () => {
     for (const address of nodes.flatMap((node) => node.problems().withoutTcp)) reported.add(address);
     const former = nodes.flatMap((node) => node.members()).filter(({ name }) => formerNames.includes(name));
     return former.every(({ state }) => state === "dead" || state === "left");

@@ -26,7 +26,7 @@ test("two hosts exchange tables over real sockets, at once and never in clear", 
     : undefined;
   const captured: Buffer[] = [];
   capture?.stdout?.on("data", (chunk: Buffer) => captured.push(chunk));
-  await eventually("the capture runs", 5_000, () => capture === undefined || captured.length > 0);
+  await eventually("the capture runs", () => capture === undefined || captured.length > 0);
 
   await b.ask("join", "10.77.0.1:7946");
   await a.ask("joinNetwork", "network-secret");
@@ -36,16 +36,16 @@ test("two hosts exchange tables over real sockets, at once and never in clear", 
   const delays: number[] = [];
   for (let i = 0; i < 20; i++) {
     const sentAt = await b.ask<number>("put", "network-secret", `key-secret-${i}`, `value-secret-${i}`);
-    await eventually("it arrives", 20_000, () => a.changes.length > i);
+    await eventually("it arrives", () => a.changes.length > i);
     delays.push((a.changes[i]?.at ?? 0) - sentAt);
   }
   delays.sort((x, y) => x - y);
   t.diagnostic(`put to watch, ms: median ${delays[10]}, worst ${delays[19]}`);
   await b.ask("remove", "network-secret", "key-secret-0");
-  await eventually("the removal arrives", 5_000, () => a.changes.at(-1)?.change === "delete");
+  await eventually("the removal arrives", () => a.changes.at(-1)?.change === "delete");
   // The value is larger than a packet, so it goes over TCP.
   await a.ask("put", "network-secret", "large", "large-secret ".repeat(500));
-  await eventually("a large value arrives", 5_000, () => b.changes.some(({ key }) => key === "large"));
+  await eventually("a large value arrives", () => b.changes.some(({ key }) => key === "large"));
   const names = async (agent: Agent) => {
     const peers = await agent.ask<{ name: string }[]>("peers", "network-secret");
     return peers.map(({ name }) => name).sort((x, y) => (x < y ? -1 : 1));
@@ -59,7 +59,7 @@ test("two hosts exchange tables over real sockets, at once and never in clear", 
     // The gossip goes on after this packet.
     const before = captured.length;
     lab.run(2, process.execPath, ["-e", telling]);
-    await eventually("the end is captured", 10_000, () => Buffer.concat(captured.slice(before)).includes(end));
+    await eventually("the end is captured", () => Buffer.concat(captured.slice(before)).includes(end));
     const bytes = Buffer.concat(captured);
     assert.ok(bytes.length > 5_000, `only ${bytes.length} bytes captured`);
     for (const secret of ["secret", a.name, b.name, "SourceAddr", "Incarnation", "UserMsgLen"]) {
@@ -77,10 +77,10 @@ test("keys rotate on live nodes; a node with other keys is not heard", { skip, t
   const rotated = [keys[1], keys[2], "04".repeat(16)] as string[];
   await b.ask("setKeys", ...rotated);
   await b.ask("put", "n", "k", "by b");
-  await eventually("b is heard with its new transmit key", 5_000, () => a.changes.length === 1);
+  await eventually("b is heard with its new transmit key", () => a.changes.length === 1);
   await a.ask("setKeys", ...rotated);
   await a.ask("put", "n", "k2", "by a");
-  await eventually("a is heard", 5_000, async () => (await b.ask<unknown[]>("entries", "n")).length === 2);
+  await eventually("a is heard", async () => (await b.ask<unknown[]>("entries", "n")).length === 2);
 
   lab.host(3);
   const stranger = await lab.agent(3, { keys: ["0a".repeat(16), "0b".repeat(16)] });
@@ -98,14 +98,14 @@ test("killed and started again at the same address: old entries go, new ones com
   await b.ask("join", "10.77.0.1:7946");
   for (const agent of [a, b]) await agent.ask("joinNetwork", "n");
   await b.ask("put", "n", "old", "1");
-  await eventually("it is there", 5_000, async () => (await a.ask<unknown[]>("entries", "n")).length === 1);
+  await eventually("it is there", async () => (await a.ask<unknown[]>("entries", "n")).length === 1);
   b.child.kill("SIGKILL");
-  await eventually("b has ended", 5_000, () => b.child.exitCode !== null || b.child.signalCode !== null);
+  await eventually("b has ended", () => b.child.exitCode !== null || b.child.signalCode !== null);
   const again = await lab.agent(2, { keys });
   await again.ask("join", "10.77.0.1:7946");
   await again.ask("joinNetwork", "n");
   await again.ask("put", "n", "new", "2");
-  await eventually("new for old", 1_000, async () => JSON.stringify(await a.ask("entries", "n")) === '[["new","2"]]');
+  await eventually("new for old", async () => JSON.stringify(await a.ask("entries", "n")) === '[["new","2"]]');
 });
 
 test("rubbish, half-open and silent clients hurt nobody", { skip, timeout: 1_800_000 }, async () => {
@@ -124,7 +124,7 @@ test("rubbish, half-open and silent clients hurt nobody", { skip, timeout: 1_800
     setTimeout(() => process.exit(0), 500);`;
   lab.run(2, process.execPath, ["-e", noise]);
   await b.ask("join", "10.77.0.1:7946");
-  await eventually("they still join", 2_000, async () => (await a.others())[b.name] === "alive");
+  await eventually("they still join", async () => (await a.others())[b.name] === "alive");
 });
 
 test("a port that is taken is refused with its name", async () => {

@@ -117,7 +117,7 @@ test("rubbish is not answered, and what was recorded says nothing new when it is
   await a.joinNetwork("n");
   await b.joinNetwork("n");
   a.put("t", "n", "gone", Buffer.from("old"));
-  await eventually("b knows", 5000, async () => b.entries("t", "n").length === 1);
+  await eventually("b knows", async () => b.entries("t", "n").length === 1);
 
   const streams: Buffer[] = [];
   const packets: Buffer[] = [];
@@ -126,14 +126,14 @@ test("rubbish is not answered, and what was recorded says nothing new when it is
     using silent = await listener("127.0.59.33");
     // Nobody answers, so a repeats them until it gives up.
     void a.join(["127.0.59.33"]);
-    await eventually("something is recorded", 5000, () => silent.streams().length > 0);
+    await eventually("something is recorded", () => silent.streams().length > 0);
     streams.push(...silent.streams());
     packets.push(...silent.packets);
   }
   for (const bytes of streams) for (const word of ["gone", "old", a.nodeName]) assert.ok(!bytes.includes(word));
 
   a.remove("t", "n", "gone");
-  await eventually("b knows that it is gone", 5000, async () => b.entries("t", "n").length === 0);
+  await eventually("b knows that it is gone", async () => b.entries("t", "n").length === 0);
   const reported: unknown[] = [];
   using _watching = b.watch("t", "n", (event) => reported.push(event));
   const membersBefore = alive(b);
@@ -149,7 +149,7 @@ test("rubbish is not answered, and what was recorded says nothing new when it is
   for (const bytes of packets) await new Promise((done) => udp.send(bytes, port, "127.0.59.32", done));
   udp.close();
   a.put("t", "n", "last", Buffer.from("new"));
-  await eventually("b hears what is new", 5000, () => reported.length > 0);
+  await eventually("b hears what is new", () => reported.length > 0);
   assert.deepEqual(
     reported.map((event) => (event as TableEvent).key),
     ["last"],
@@ -251,7 +251,7 @@ test("a flood of rubbish: nobody is lost, others join, and memory stays bounded"
     bad.filter((line) => line.endsWith("dead")),
     [],
   );
-  await eventually("all are alive", 10_000, async () => alive(a).length === 2 && alive(b).length === 2);
+  await eventually("all are alive", async () => alive(a).length === 2 && alive(b).length === 2);
   assert.equal(b.entries("t", "n").length, 1, "news get through");
   assert.ok(most < 400 * 2 ** 20, `memory grew by ${most >> 20} MiB`);
   assert.ok(warnings.length < 10, `${warnings.length} warnings`);

@@ -62,11 +62,11 @@ test("HTTP routing in a swarm of several managers", { skip }, async (t) => {
 
 async function certificates(t: TestContext, lab: TestLab): Promise<void> {
   const hasCertificate = async (name: string) => {
-    await eventually(`${name} has a certificate`, 120_000, async () => {
+    await eventually(`${name} has a certificate`, async () => {
       return new RegExp(`^${name}/ .* automatic, \\d+ days .*served$`, "m").test(await weft(lab, 2, "http", "status"));
     });
     for (const { address } of lab.hosts) {
-      await eventually(`HTTPS for ${name} on ${address}`, 60_000, async () => {
+      await eventually(`HTTPS for ${name} on ${address}`, async () => {
         const to = ["--resolve", `${name}:443:${address}`, "-k"];
         return /^shop [\d.]+ 200$/.test(await requestFrom(lab, `https://${name}/cgi-bin/who`, name, ...to));
       });
@@ -81,10 +81,10 @@ async function certificates(t: TestContext, lab: TestLab): Promise<void> {
     const pid = Number(await readFile(lab.host(number).pidFile, "utf8"));
     process.kill(pid, "SIGKILL");
     const hosts = "com.docker.lb.hosts=shop.example,next.example";
-    await eventually("another manager leads", 60_000, async () => {
+    await eventually("another manager leads", async () => {
       return (await lab.docker(other, "service", "update", "-d", "--label-add", hosts, "shop")).code === 0;
     });
-    await eventually("it orders the next certificate", 120_000, async () => {
+    await eventually("it orders the next certificate", async () => {
       return /^next\.example\/ .* automatic/m.test(await weft(lab, other, "http", "status"));
     });
     await startHost(lab.host(number), () => {});
@@ -106,13 +106,13 @@ async function withoutLoss(t: TestContext, lab: TestLab, replaceProxies: () => P
       assert.equal(failed, 0, failures.join("\n"));
     });
   const running = (service: string, count: string) =>
-    eventually(`${service} has ${count}`, 120_000, async () => {
+    eventually(`${service} has ${count}`, async () => {
       return (await lab.ok(2, "service", "ls", "--filter", `name=${service}`, "--format", "{{.Replicas}}")) === count;
     });
 
   await undropped("no request fails while a node is drained, and works again", async () => {
     await lab.ok(2, "node", "update", "--availability", "drain", "host3");
-    await eventually("nothing runs there", 120_000, async () => {
+    await eventually("nothing runs there", async () => {
       const tasks = await lab.ok(2, "node", "ps", "--filter", "desired-state=running", "-q", "host3");
       return tasks === "" && (await lab.ok(3, "ps", "-q")) === "";
     });
@@ -124,7 +124,7 @@ async function withoutLoss(t: TestContext, lab: TestLab, replaceProxies: () => P
   await undropped("nor while the proxies are replaced", async () => {
     await replaceProxies();
     const state = "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}";
-    await eventually("the proxies are new", 120_000, async () => {
+    await eventually("the proxies are new", async () => {
       return (await lab.ok(2, "service", "inspect", "-f", state, "weft-http")) === "completed";
     });
   });
@@ -139,7 +139,7 @@ async function lastRequests(t: TestContext, lab: TestLab): Promise<void> {
     ]);
     await createService(lab, "cuts", [...network, ...labels("hosts=cuts.example", "port=80", plain)]);
     const containerOf = (service: string) =>
-      eventually(`${service} runs`, 60_000, async () => {
+      eventually(`${service} runs`, async () => {
         for (const { number } of lab.hosts) {
           const id = await lab.ok(number, "ps", "-q", "--filter", `label=com.docker.swarm.service.name=${service}`);
           if (id !== "") return { number, id };
@@ -150,11 +150,11 @@ async function lastRequests(t: TestContext, lab: TestLab): Promise<void> {
     const url = `http://${lab.host(3).address}/cgi-bin`;
     const begin = async (service: (typeof names)[number]) => {
       const { number, id } = await containerOf(service);
-      await eventually(`${service} answers`, 60_000, async () => {
+      await eventually(`${service} answers`, async () => {
         return / 200$/.test(await requestFrom(lab, `${url}/who`, `${service}.example`));
       });
       const answer = requestFrom(lab, `${url}/held`, `${service}.example`, "-d", "x", "-m", "600");
-      await eventually("the request is there", 60_000, async () => {
+      await eventually("the request is there", async () => {
         return (await lab.docker(number, "exec", id, "ls", "/tmp/held")).code === 0;
       });
       return { answer, release: () => lab.ok(number, "exec", id, "touch", "/tmp/go") };
@@ -176,7 +176,7 @@ async function otherProxies(t: TestContext, lab: TestLab): Promise<void> {
     assert.match(await weft(lab, 2, "http", "status"), /^inner\.example\/ .* there are no proxies inner: /m);
     await weft(lab, 2, "http", "enable", "--cluster", "inner", "--http", "8080", "--https", "8443");
     for (const { address } of lab.hosts) {
-      await eventually(`port 8080 of ${address}`, 120_000, async () => {
+      await eventually(`port 8080 of ${address}`, async () => {
         return /^inner [\d.]+ 200$/.test(await requestFrom(lab, `http://${address}:8080/cgi-bin/who`, "inner.example"));
       });
       assert.match(await requestFrom(lab, `http://${address}/cgi-bin/who`, "inner.example"), /^shop /);

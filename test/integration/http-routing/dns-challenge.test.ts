@@ -79,7 +79,7 @@ test("certificates by DNS challenge", { skip }, async (t) => {
     start(process.execPath, "-e", proxyScript);
     const dig = async (...query: readonly string[]) =>
       (await lab.inHost(1, "dig", "+short", "@127.0.0.1", ...query)).stdout;
-    await eventually("BIND answers", 60_000, async () => (await dig("NS", "home.example")) === "ns.home.example.\n");
+    await eventually("BIND answers", async () => (await dig("NS", "home.example")) === "ns.home.example.\n");
     const macKey = randomBytes(32).toString("base64url");
     await writeFile(`${directory}/eab`, `customer ${macKey}`);
     const authority = await startTestAuthority(
@@ -109,7 +109,7 @@ test("certificates by DNS challenge", { skip }, async (t) => {
       return weft(lab, 1, "http", "enable", ...ca, ...dns, ...more);
     };
     const untilStatus = (pattern: RegExp) =>
-      eventually(`the status has ${pattern}`, 120_000, async () => {
+      eventually(`the status has ${pattern}`, async () => {
         return pattern.test(await weft(lab, 1, "http", "status"));
       });
 
@@ -134,7 +134,7 @@ test("certificates by DNS challenge", { skip }, async (t) => {
       await enable("rfc2136");
       await untilStatus(/^home\.example\/ .* automatic, \d+ days .*served$/m);
       for (const name of ["home.example", "any.home.example"]) {
-        await eventually(`HTTPS for ${name}`, 60_000, async () => {
+        await eventually(`HTTPS for ${name}`, async () => {
           const to = ["--resolve", `${name}:443:${address}`, "-k"];
           return (await requestFrom(lab, `https://${name}/`, name, ...to)) === "shop 200";
         });

@@ -56,7 +56,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
     await create("rest", "front", ...labels("default_backend=true", "port=80"), "--replicas", "3");
     const answers = async (host: string, path: string, expected: RegExp) => {
       for (const number of [1, 2, 3]) {
-        await eventually(`${host}${path} on host ${number}`, 60_000, async () => {
+        await eventually(`${host}${path} on host ${number}`, async () => {
           return expected.test(await ask(number, host, path));
         });
       }
@@ -113,7 +113,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
         for (const { address } of lab.hosts) {
           const to = ["--resolve", `tls.example.com:443:${address}`, "--cacert", `${directory}/crt`];
           const curl = ["curl", "-s", "-m", "10", ...to, "https://tls.example.com/cgi-bin/who"];
-          await eventually(`HTTPS on ${address}`, 30_000, async () => {
+          await eventually(`HTTPS on ${address}`, async () => {
             return /^rest /.test((await command(["nsenter", `--net=${outside}`, ...curl])).stdout.trim());
           });
         }
@@ -127,11 +127,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
 
     await t.test("a network can be removed as soon as its services are", async () => {
       await lab.ok(1, "service", "rm", "api");
-      await eventually(
-        "the network is gone",
-        20_000,
-        async () => (await lab.docker(1, "network", "rm", "back")).code === 0,
-      );
+      await eventually("the network is gone", async () => (await lab.docker(1, "network", "rm", "back")).code === 0);
     });
 
     /** Collects facts that may explain a failure, such as a node that was taken for lost. */
@@ -156,13 +152,13 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
         assert.ok(answered > 20, "there was load");
       });
     const replicas = (count: string) =>
-      eventually(`${count} replicas`, 60_000, async () => {
+      eventually(`${count} replicas`, async () => {
         return (await lab.ok(1, "service", "ls", "--filter", "name=rest", "--format", "{{.Replicas}}")) === count;
       });
     await undropped("no request fails while the service is updated", async () => {
       await lab.ok(1, "service", "update", "-d", "--env-add", "V=2", "rest");
       const state = "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}";
-      await eventually("updated", 90_000, async () => {
+      await eventually("updated", async () => {
         return (await lab.ok(1, "service", "inspect", "-f", state, "rest")) === "completed";
       });
     });
@@ -176,7 +172,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
       for (const number of [1, 2]) {
         const pid = (await readFile(lab.host(number).pidFile, "utf8")).trim();
         process.kill(Number(pid), "SIGKILL");
-        await eventually("weftd is gone", 20_000, async () => {
+        await eventually("weftd is gone", async () => {
           return (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")) === "";
         });
         await startHost(lab.host(number), () => {});

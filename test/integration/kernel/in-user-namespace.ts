@@ -29,7 +29,7 @@ test("a lab in a user namespace", async (t) => {
       await lab.ok(1, "network", "create", "own");
       const serve = ["page", "httpd", "-f", "-h", "/www"];
       await lab.ok(1, "run", "-d", "--name", "web", "--network", "own", "-p", "8000:80", ...serve);
-      await eventually("the port answers", 30_000, async () => {
+      await eventually("the port answers", async () => {
         return (await lab.inHost(2, "curl", "-sm", "2", `http://${address}:8000`)).stdout === "hello\n";
       });
       const script = "ls /www; curl -s http://web; cat /proc/sys/net/ipv4/ping_group_range";

@@ -230,7 +230,7 @@ test("a listener that was overrun by changes still hears that there were some", 
   });
   for (let i = 0; i < 1500; i++) await kernel.reconcile("moves", [bridge, address(`10.9.${i % 2}.1/24`)], signal);
   assert.equal(heard, 0);
-  await eventually("it hears of them", 20_000, async () => heard > 0);
+  await eventually("it hears of them", async () => heard > 0);
   assert.ok(heard < 20, `${heard} calls`);
 });
 

@@ -30,11 +30,7 @@ testWithWorkers("dockerd 20.10, 26 and 28 stay with a Weft manager", "wstay", as
     }
     const hear = async (docker: (typeof all)[number]) => {
       for (const at of all.keys()) {
-        await eventually(
-          `late${at} is known`,
-          90_000,
-          async () => (await addressesOf(docker, `late${at}`)).length === 1,
-        );
+        await eventually(`late${at} is known`, async () => (await addressesOf(docker, `late${at}`)).length === 1);
       }
       await docker("exec", "client", "sh", "-c", "for i in 0 1 2 3; do ping -c 1 -W 10 late$i || exit 1; done");
     };
@@ -43,7 +39,7 @@ testWithWorkers("dockerd 20.10, 26 and 28 stay with a Weft manager", "wstay", as
 
   await t.test("a new root certificate", async () => {
     await manager("swarm", "ca", "--rotate", "--detach");
-    await eventually("every node has a new certificate", 120_000, async () => {
+    await eventually("every node has a new certificate", async () => {
       const states = (await manager("node", "ls", "--format", "{{.Status}} {{.TLSStatus}}")).split("\n");
       return states.length === all.length && states.every((state) => state === "Ready Ready");
     });
@@ -55,7 +51,7 @@ testWithWorkers("dockerd 20.10, 26 and 28 stay with a Weft manager", "wstay", as
     const nodes = await Promise.all(workers.map(({ ok }) => ok("info", "-f", "{{.Swarm.NodeID}}")));
     for (const node of nodes) await manager("node", "update", "--availability", "drain", node);
     for (const { ok } of workers) {
-      await eventually("no task is left", 60_000, async () => (await taskOn(ok, "web")) === "");
+      await eventually("no task is left", async () => (await taskOn(ok, "web")) === "");
     }
     for (const node of nodes) await manager("node", "update", "--availability", "active", node);
     await runs(manager, "web", all.length);
@@ -66,7 +62,7 @@ testWithWorkers("dockerd 20.10, 26 and 28 stay with a Weft manager", "wstay", as
     const before = await Promise.all(workers.map(({ ok }) => taskOn(ok, "web")));
     await Promise.all(workers.map(async ({ stop, start }) => stop().then(start)));
     for (const [at, { ok }] of workers.entries()) {
-      await eventually("a new task runs", 90_000, async () => !["", before[at]].includes(await taskOn(ok, "web")));
+      await eventually("a new task runs", async () => !["", before[at]].includes(await taskOn(ok, "web")));
     }
     await runs(manager, "web", all.length);
   });

@@ -41,7 +41,7 @@ testWithWorkers("services on dockerd 20.10, 26 and 28 under a Weft manager", "wm
   });
 
   await t.test("logs of all tasks", async () => {
-    await eventually("a line of each", 30_000, async () => {
+    await eventually("a line of each", async () => {
       return (await manager("service", "logs", "--raw", "web")).split("told").length === all.length + 1;
     });
   });
@@ -52,7 +52,7 @@ testWithWorkers("services on dockerd 20.10, 26 and 28 under a Weft manager", "wm
     const before = await Promise.all(workers.map(({ ok }) => taskOn(ok, "probed")));
     for (const [at, { ok }] of workers.entries()) await ok("exec", before[at] as string, "touch", "/ill");
     for (const [at, { ok }] of workers.entries()) {
-      await eventually("another task runs", 60_000, async () => !["", before[at]].includes(await taskOn(ok, "probed")));
+      await eventually("another task runs", async () => !["", before[at]].includes(await taskOn(ok, "probed")));
     }
     const errors = await manager("service", "ps", "--no-trunc", "--format", "{{.Error}}", "probed");
     assert.equal(errors.split("unhealthy container").length, workers.length + 1, errors);
@@ -61,7 +61,7 @@ testWithWorkers("services on dockerd 20.10, 26 and 28 under a Weft manager", "wm
 
   await t.test("a rolling update, and one that is rolled back", async () => {
     const updated = (state: string) =>
-      eventually(state, 120_000, async () => {
+      eventually(state, async () => {
         return (await manager("service", "inspect", "-f", "{{.UpdateStatus.State}}", "web")) === state;
       });
     const quick = ["--update-monitor", "1s", "--rollback-monitor", "1s", "--update-failure-action", "rollback"];

@@ -36,7 +36,7 @@ test("logins, secrets and configs are renewed under running services", async (t)
           await docker("rmi", image);
           await docker("logout", host);
           await lab.ok(1, ...create, "--name", "pulls", image, "sleep", "1000");
-          await eventually("the pull is refused", 30_000, async () =>
+          await eventually("the pull is refused", async () =>
             /No such image/.test(await lab.ok(1, "service", "ps", "--no-trunc", "--format", "{{.Error}}", "pulls")),
           );
           const wrong = await run(["registry", "login", "-u", "me", "--password-stdin", host], "wrong\n");
@@ -45,7 +45,7 @@ test("logins, secrets and configs are renewed under running services", async (t)
           assert.equal((await run(["registry", "ls"])).stdout, "No logins are stored.\n");
           const right = await run(["registry", "login", "-u", "me", "--password-stdin", `${host}/team`], "right\n");
           assert.equal(right.code, 0, right.output);
-          await eventually("a task runs", 30_000, async () =>
+          await eventually("a task runs", async () =>
             (await lab.ok(1, "service", "ps", "--format", "{{.CurrentState}}", "pulls")).includes("Running"),
           );
           const listed = await run(["registry", "ls"]);
@@ -64,13 +64,13 @@ test("logins, secrets and configs are renewed under running services", async (t)
         await writeFile(path, "one");
         await lab.ok(1, "secret", "create", "key", path);
         await lab.ok(1, ...create, "--name", "reads", "--secret", "key", "toolbox", "sleep", "1000");
-        await eventually("one", 30_000, async () => (await file("reads", "/run/secrets/key")) === "one");
+        await eventually("one", async () => (await file("reads", "/run/secrets/key")) === "one");
         const updated = await run(["secret", "update", "key", "-"], "two");
         assert.equal(updated.stdout, "key is at version 2; updating reads\n", updated.stderr);
-        await eventually("two", 30_000, async () => (await file("reads", "/run/secrets/key")) === "two");
+        await eventually("two", async () => (await file("reads", "/run/secrets/key")) === "two");
         assert.deepEqual(rowsOf(await lab.ok(1, "secret", "ls", "--format", "{{.Name}}")).sort(), ["key", "key.v1"]);
         await lab.ok(1, "service", "rollback", "-d", "reads");
-        await eventually("one again", 30_000, async () => (await file("reads", "/run/secrets/key")) === "one");
+        await eventually("one again", async () => (await file("reads", "/run/secrets/key")) === "one");
         assert.match((await lab.docker(1, "secret", "rm", "key.v1")).stderr, /in use by the following service: reads/);
         assert.match((await run(["secret", "update", "nokey", path])).stderr, /secret nokey not found/);
       });
@@ -99,7 +99,7 @@ configs:
         await write("third", ', labels: {weft.versioned: "true"}');
         const third = await deploy();
         assert.equal(third.code, 0, third.output);
-        await eventually("third", 30_000, async () => (await file("shop_web", "/site")) === "third");
+        await eventually("third", async () => (await file("shop_web", "/site")) === "third");
         assert.equal((await deploy()).code, 0, "again, with nothing new");
         assert.equal(rowsOf(await lab.ok(1, "config", "ls", "-q")).length, 2);
         await lab.ok(1, "stack", "rm", "shop");

@@ -82,7 +82,7 @@ const logReaders = async (engine: Engine) => (await openFiles(engine)).filter((p
 const sockets = async (engine: Engine) => (await openFiles(engine)).filter((path) => /^socket:/.test(path)).length;
 
 const runs = (manager: Engine, service: string, count: number) =>
-  eventually(`${count} of ${service} run`, 60_000, async () => {
+  eventually(`${count} of ${service} run`, async () => {
     const shown = await manager.ok("service", "ls", "--filter", `name=${service}`, "--format", "{{.Replicas}}");
     return shown === `${count}/${count}`;
   });
@@ -110,7 +110,7 @@ async function readLogs(t: import("node:test").TestContext, manager: Engine, wor
   await runs(manager, "talk", 2);
 
   await t.test("lines that are there come with their task and node, each on its own stream, and it ends", async () => {
-    const { code, stdout, stderr } = await eventually("all lines", 20_000, async () => {
+    const { code, stdout, stderr } = await eventually("all lines", async () => {
       const result = await manager.docker("service", "logs", "talk");
       return result.output.split("\n").length === 5 && result;
     });
@@ -124,7 +124,7 @@ async function readLogs(t: import("node:test").TestContext, manager: Engine, wor
   await t.test("of one task, only the last, with times and details, since a time", async () => {
     await say(worker, 2, "second");
     const task = await manager.ok("service", "ps", "-q", "--no-trunc", "--filter", "name=talk.2", "talk");
-    await eventually("the line", 20_000, async () => {
+    await eventually("the line", async () => {
       return (await manager.ok("service", "logs", "--raw", task)) === "first\nsecond";
     });
     assert.deepEqual(linesOf(await manager.ok("service", "logs", "--raw", "--tail", "1", task)), ["second"]);
@@ -144,7 +144,7 @@ async function readLogs(t: import("node:test").TestContext, manager: Engine, wor
       using follower = follow(manager, "--raw", "talk");
       using latest = follow(manager, "--raw", "--tail", "0", "talk");
       const there = ["err wrong", "err wrong", "out first", "out first", "out second"];
-      await eventually("what is there", 20_000, async () => follower.lines.length === there.length);
+      await eventually("what is there", async () => follower.lines.length === there.length);
       assert.deepEqual(sorted(follower.lines), there);
       for (const [slot, word] of [
         [1, "third"],
@@ -152,38 +152,36 @@ async function readLogs(t: import("node:test").TestContext, manager: Engine, wor
         [1, "fifth"],
       ] as const) {
         await say(worker, slot, word);
-        await eventually(word, 20_000, async () =>
-          [follower, latest].every(({ lines }) => lines.includes(`out ${word}`)),
-        );
+        await eventually(word, async () => [follower, latest].every(({ lines }) => lines.includes(`out ${word}`)));
       }
       assert.deepEqual(latest.lines, ["out third", "out fourth", "out fifth"]);
       assert.ok((await logReaders(worker)) > before.readers, "they are read at the worker");
       await manager.ok("service", "scale", "-d", "talk=3");
       await runs(manager, "talk", 3);
-      await eventually("the lines of the third task", 20_000, async () => follower.lines.length === there.length + 5);
+      await eventually("the lines of the third task", async () => follower.lines.length === there.length + 5);
       assert.deepEqual(sorted(follower.lines.slice(-2)), ["err wrong", "out first"]);
       await say(worker, 3, "sixth");
-      await eventually("its next", 20_000, async () => follower.lines.at(-1) === "out sixth");
+      await eventually("its next", async () => follower.lines.at(-1) === "out sixth");
       for (const { interrupt } of [follower, latest]) {
         const tookMs = await interrupt();
         assert.ok(tookMs < 30_000, `it ended after ${tookMs} ms`);
       }
       await manager.ok("service", "scale", "-d", "talk=2");
-      await eventually("nobody reads at the worker", 20_000, async () => (await logReaders(worker)) <= before.readers);
-      await eventually("no connection is left", 20_000, async () => (await sockets(manager)) <= before.sockets);
+      await eventually("nobody reads at the worker", async () => (await logReaders(worker)) <= before.readers);
+      await eventually("no connection is left", async () => (await sockets(manager)) <= before.sockets);
     },
   );
 
   await t.test("followed on when the service goes, until Ctrl-C", async () => {
     using follower = follow(manager, "--raw", "--tail", "0", "talk");
-    await eventually("it listens", 30_000, async () => {
+    await eventually("it listens", async () => {
       await say(worker, 1, "heard");
       return follower.lines.includes("out heard");
     });
     await say(worker, 2, "last");
-    await eventually("last", 20_000, async () => follower.lines.includes("out last"));
+    await eventually("last", async () => follower.lines.includes("out last"));
     await manager.ok("service", "rm", "talk");
-    await eventually("its containers are gone", 30_000, async () => (await worker.ok("ps", "-aq")) === "");
+    await eventually("its containers are gone", async () => (await worker.ok("ps", "-aq")) === "");
     assert.ok((await follower.interrupt()) < 5000);
     assert.deepEqual(
       follower.lines.filter((line) => line !== "out heard"),

@@ -81,7 +81,7 @@ test("metrics", async (t) => {
       ask<{ readonly result: readonly Series[] }>("query", "--data-urlencode", `query=${text}`);
 
     await t.test("Prometheus finds and reads every node by itself", async () => {
-      await eventually("both are read", 60_000, async () => {
+      await eventually("both are read", async () => {
         const { status, data } = await query('up{job="weft"} == 1');
         return (
           status === "success" &&
@@ -91,11 +91,11 @@ test("metrics", async (t) => {
             .join() === "host1,host2"
         );
       });
-      await eventually("the tasks run", 60_000, async () => {
+      await eventually("the tasks run", async () => {
         const { data } = await query("weft_service_tasks_running");
         return data.result.map(({ metric, value }) => `${metric["service"]} ${value[1]}`).join() === "web 2";
       });
-      await eventually("traffic grows", 30_000, async () => {
+      await eventually("traffic grows", async () => {
         const { data } = await query('increase(weft_network_transmit_packets_total{network="shop"}[30s]) > 0');
         return data.result.length === 2;
       });
@@ -109,7 +109,7 @@ test("metrics", async (t) => {
       const mayBeEmpty = /^weft_doctor_findings$|weft_drift_repairs_total/;
       for (const { title, targets } of panels) {
         for (const { expr } of targets) {
-          await eventually(`${title} shows ${expr}`, 20_000, async () => {
+          await eventually(`${title} shows ${expr}`, async () => {
             const { status, data } = await query(expr.replaceAll("$__rate_interval", "1m"));
             return status === "success" && (data.result.length > 0 || mayBeEmpty.test(expr));
           });

@@ -96,7 +96,7 @@ async function clear(lab: TestLab): Promise<void> {
 async function restart(lab: TestLab, environment: Readonly<Record<string, string>>): Promise<void> {
   const pid = (await readFile(lab.host(1).pidFile, "utf8").catch(() => "")).trim();
   if (pid !== "") await command(["kill", "-9", pid]);
-  await eventually("weftd is gone", 5000, async () => (await command(["kill", "-0", pid])).code !== 0);
+  await eventually("weftd is gone", async () => (await command(["kill", "-0", pid])).code !== 0);
   await startHost(lab.host(1), () => {}, { environment });
 }
 
@@ -136,10 +136,9 @@ test("weftd killed with -9 after every kind of step", async (t) => {
           if (acknowledged) {
             await eventually(
               "what was acknowledged is connected",
-              15_000,
               async () => (await lab.docker(1, "exec", "aa", "ping", "-c1", "-W1", "far")).code === 0,
             );
-            await eventually("and found from the other host", 15_000, async () =>
+            await eventually("and found from the other host", async () =>
               (await lab.docker(2, "exec", "far", "curl", "-s", "--max-time", "2", "http://aa/passwd")).output.includes(
                 "root",
               ),
@@ -147,7 +146,7 @@ test("weftd killed with -9 after every kind of step", async (t) => {
           }
           await clear(lab);
           let found = await inventory(lab, 1);
-          await eventually("nothing is left over", 10_000, async () => {
+          await eventually("nothing is left over", async () => {
             found = await inventory(lab, 1);
             return JSON.stringify(found) === JSON.stringify(clean);
           }).catch(() => assert.deepEqual(found, clean));

@@ -19,7 +19,7 @@ const aftermath = ["overlay.sweep", "mesh.sweep"];
 async function kill(lab: TestLab, number: number): Promise<void> {
   const pid = (await readFile(lab.host(number).pidFile, "utf8")).trim();
   await command(["kill", "-9", pid]);
-  await eventually("weftd is gone", 60_000, async () => (await command(["kill", "-0", pid])).code !== 0);
+  await eventually("weftd is gone", async () => (await command(["kill", "-0", pid])).code !== 0);
 }
 
 const traceOf = (lab: TestLab, number: number) => `${lab.lab.runDirectory}/${number}/trace`;
@@ -30,7 +30,7 @@ async function start(lab: TestLab, number: number): Promise<void> {
 }
 
 async function calmsDown(lab: TestLab, number: number): Promise<void> {
-  await eventually(`host ${number} has done ${aftermath.join(" and ")}`, 120_000, async () => {
+  await eventually(`host ${number} has done ${aftermath.join(" and ")}`, async () => {
     const done = await readFile(traceOf(lab, number), "utf8").catch(() => "");
     return aftermath.every((step) => done.includes(step));
   });
@@ -54,7 +54,7 @@ class Conversation implements AsyncDisposable {
 
   async say(text: string): Promise<void> {
     this.#child.stdin?.write(`${text}\n`);
-    await eventually(`"${text}" comes back`, 60_000, async () => this.#output.includes(`${text}\n`));
+    await eventually(`"${text}" comes back`, async () => this.#output.includes(`${text}\n`));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

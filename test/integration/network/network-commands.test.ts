@@ -17,7 +17,7 @@ async function run(lab: TestLab, name: string, ...options: readonly string[]): P
 async function restartWeftd(lab: TestLab, signal: NodeJS.Signals): Promise<void> {
   const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
   process.kill(pid, signal);
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(1), () => {});
 }
 
@@ -41,7 +41,7 @@ test("networks by the docker command", async (t) => {
       await lab.ok(1, "stop", "-t", "0", "db");
       await run(lab, "filler");
       await lab.ok(1, "start", "db");
-      await eventually("the hosts file follows", 5000, async () =>
+      await eventually("the hosts file follows", async () =>
         (await inside(lab, "app", "cat /etc/hosts")).includes(await line()),
       );
       const hosts = await inside(lab, "app", "cat /etc/hosts");

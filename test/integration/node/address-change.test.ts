@@ -57,7 +57,7 @@ test("a swarm follows its manager to another address", { timeout: 1_800_000 }, a
     const where = ["--constraint", "node.role==manager", "--network", "cloth", "--hostname", "{{.Node.Hostname}}"];
     await lab.ok(1, "service", "create", "-q", "--no-resolve-image", "--name", "web", ...where, image, ...answer);
     await lab.ok(2, "run", "-d", "--name", "asks", "--network", "cloth", image, "sleep", "1000");
-    await eventually("the service is reached", 30_000, isReached(lab, 2));
+    await eventually("the service is reached", isReached(lab, 2));
     const kept = async () => [
       await lab.ok(1, "ps", "-q", "--no-trunc"),
       await lab.ok(1, "swarm", "join-token", "-q", "worker"),
@@ -81,16 +81,16 @@ test("a swarm follows its manager to another address", { timeout: 1_800_000 }, a
       assert.match(printed, new RegExp(`swarm join --token \\S+ ${second}:2377`));
       assert.deepEqual(await addressesOf(lab), everywhere(second));
       assert.deepEqual(await kept(), before);
-      await eventually("the worker has heard of it", 60_000, async () => {
+      await eventually("the worker has heard of it", async () => {
         const managers = await lab.ok(2, "info", "--format", "{{range .Swarm.RemoteManagers}}{{.Addr}}{{end}}");
         return managers === `${second}:2377`;
       });
       await setAddress(lab, "del", first);
-      await eventually("the worker is ready", 60_000, isReady(lab, 2));
-      await eventually("the service is reached at the new address", 60_000, isReached(lab, 2));
+      await eventually("the worker is ready", isReady(lab, 2));
+      await eventually("the service is reached at the new address", isReached(lab, 2));
       await joinAs(lab, 3, printed);
       await lab.ok(3, "run", "-d", "--name", "asks", "--network", "cloth", image, "sleep", "1000");
-      await eventually("the service is reached by a new node", 60_000, isReached(lab, 3));
+      await eventually("the service is reached by a new node", isReached(lab, 3));
     });
 
     await t.test("when the old one is gone already, and weftd is killed on the way", async () => {
@@ -99,12 +99,12 @@ test("a swarm follows its manager to another address", { timeout: 1_800_000 }, a
       const pid = () => readFileSync(lab.host(1).pidFile, "utf8").trim();
       const isOver = async () => (await command(["kill", "-0", pid()])).code !== 0;
       await command(["kill", "-KILL", pid()]);
-      await eventually("weftd is gone", 10_000, isOver);
+      await eventually("weftd is gone", isOver);
       await startHost(lab.host(1), () => {}, { environment: { WEFT_CRASH_AFTER: "swarm.moved" } });
       assert.notEqual((await lab.docker(1, ...moveTo(third))).code, 0);
-      await eventually("weftd has died", 10_000, isOver);
+      await eventually("weftd has died", isOver);
       await startHost(lab.host(1), () => {});
-      await eventually("active", 30_000, async () => {
+      await eventually("active", async () => {
         return (await lab.ok(1, "info", "--format", "{{.Swarm.LocalNodeState}}")) === "active";
       });
       assert.deepEqual(await addressesOf(lab), everywhere(third));
@@ -114,7 +114,7 @@ test("a swarm follows its manager to another address", { timeout: 1_800_000 }, a
       await lab.ok(3, "swarm", "leave", "--force");
       await joinAs(lab, 3, await lab.ok(1, "swarm", "join-token", "worker"));
       await lab.ok(3, "run", "-d", "--name", "asks", "--network", "cloth", image, "sleep", "1000");
-      await eventually("the service is reached", 60_000, isReached(lab, 3));
+      await eventually("the service is reached", isReached(lab, 3));
     });
 
     await t.test("while a worker has lost its power just before", async () => {
@@ -123,7 +123,7 @@ test("a swarm follows its manager to another address", { timeout: 1_800_000 }, a
       await lab.ok(1, ...moveTo(second));
       assert.deepEqual(await addressesOf(lab), everywhere(second));
       await lab.inHost(3, "ip", "link", "set", "eth0", "up");
-      await eventually("it has followed", 60_000, async () => {
+      await eventually("it has followed", async () => {
         const managers = await lab.ok(3, "info", "--format", "{{range .Swarm.RemoteManagers}}{{.Addr}}{{end}}");
         return managers === `${second}:2377`;
       });
@@ -176,15 +176,15 @@ test("a worker follows its host to another address, without a restart", { timeou
     const moves = () =>
       readFileSync(lab.host(2).logFile, "utf8").match(/this node goes on at another address/g)?.length ?? 0;
     const first = lab.host(2).address;
-    await eventually("all is reached", 60_000, isWholeAt(first));
+    await eventually("all is reached", isWholeAt(first));
 
     await t.test("a second address changes nothing, until the first is gone", async (part) => {
       await set("add", second);
-      await eventually("all is reached", 60_000, isWholeAt(first));
+      await eventually("all is reached", isWholeAt(first));
       assert.equal(moves(), 0);
       const start = performance.now();
       await set("del", first);
-      await eventually("all is reached at the new address", 60_000, isWholeAt(second));
+      await eventually("all is reached at the new address", isWholeAt(second));
       part.diagnostic(`after ${((performance.now() - start) / 1000).toFixed(1)} s`);
       assert.equal(moves(), 1);
       assert.equal(await lab.ok(2, "ps", "-q", "--no-trunc"), tasks);
@@ -193,12 +193,12 @@ test("a worker follows its host to another address, without a restart", { timeou
     await t.test("an address that comes back is the same, another one that comes late is followed", async () => {
       await set("del", second);
       await set("add", second);
-      await eventually("all is reached", 60_000, isWholeAt(second));
+      await eventually("all is reached", isWholeAt(second));
       assert.equal(moves(), 1);
       await set("del", second);
-      await eventually("it is missed", 60_000, async () => !(await isReady(lab, 2)()));
+      await eventually("it is missed", async () => !(await isReady(lab, 2)()));
       await set("add", third);
-      await eventually("all is reached at the new address", 60_000, isWholeAt(third));
+      await eventually("all is reached at the new address", isWholeAt(third));
       assert.equal(moves(), 2);
     });
   });

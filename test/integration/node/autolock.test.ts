@@ -34,7 +34,7 @@ async function end(lab: TestLab, host: number): Promise<void> {
   await ended(pid);
 }
 
-const ended = (pid: number) => eventually("weftd ends", 30_000, async () => !existsSync(`/proc/${pid}`));
+const ended = (pid: number) => eventually("weftd ends", async () => !existsSync(`/proc/${pid}`));
 
 async function restart(lab: TestLab, environment: Readonly<Record<string, string>> = {}, host = 1): Promise<void> {
   await end(lab, host);
@@ -124,7 +124,7 @@ test("a swarm that locks its managers", async (t) => {
       await lab.ok(1, "run", "-d", "--name", "plain", image, ...sleeper);
       await lab.ok(1, "run", "-d", "--name", "first", "--network", "cloth", image, ...sleeper);
       await lab.ok(2, "run", "-d", "--name", "second", "--network", "cloth", image, ...sleeper);
-      task = await eventually("the task runs", 20_000, async () => (await taskIn("running")) || undefined);
+      task = await eventually("the task runs", async () => (await taskIn("running")) || undefined);
       await restart(lab);
 
       assert.equal(await stateOf(lab), "locked");
@@ -187,18 +187,18 @@ test("a swarm that locks its managers", async (t) => {
       const opened = await unlock(lab, key);
       assert.equal(opened.code, 0, opened.output);
       assert.equal(await lab.ok(1, "swarm", "join-token", "-q", "worker"), token);
-      await eventually("both nodes are ready", 30_000, async () => {
+      await eventually("both nodes are ready", async () => {
         const states = await lab.ok(1, "node", "ls", "--format", "{{.Status}}");
         return states === "Ready\nReady";
       });
       assert.equal(await taskIn("running"), task);
       const running = await lab.ok(1, "service", "ls", "--format", "{{.Replicas}}");
       assert.equal(running, "1/1");
-      await eventually("the other host's container is there by its name", 20_000, async () => {
+      await eventually("the other host's container is there by its name", async () => {
         return (await lab.docker(1, "exec", "first", "ping", "-c1", "-W1", "second")).code === 0;
       });
       await lab.ok(1, "service", "update", "-d", "--force", "web");
-      await eventually("its successor runs with the secret", 30_000, async () => {
+      await eventually("its successor runs with the secret", async () => {
         const [next] = (await taskIn("running")).split("\n");
         if (next === undefined || next === "" || next === task) return false;
         return (await lab.docker(1, "exec", next, "cat", "/run/secrets/word")).stdout === "sesame";
@@ -220,7 +220,7 @@ test("a swarm that locks its managers", async (t) => {
       await fails(lab, "no unlock key is set", "swarm", "unlock-key");
       await fails(lab, "cannot rotate because autolock is not turned on", "swarm", "unlock-key", "--rotate");
       await restart(lab);
-      await eventually("it is up by itself", 20_000, async () => (await stateOf(lab)) === "active");
+      await eventually("it is up by itself", async () => (await stateOf(lab)) === "active");
     });
 
     await t.test(
@@ -236,7 +236,7 @@ test("a swarm that locks its managers", async (t) => {
           });
         });
         await Promise.all([restart(lab), restart(lab, {}, 2)]);
-        await eventually("the manager is up", 20_000, async () => (await stateOf(lab)) === "active");
+        await eventually("the manager is up", async () => (await stateOf(lab)) === "active");
         const text = "Swarm certificates have expired. To replace them, leave the swarm and join again.";
         const info = await lab.ok(2, "info");
         assert.match(info, /^ Swarm: error$/m);
@@ -254,11 +254,7 @@ test("a swarm that locks its managers", async (t) => {
       await restart(lab, { WEFT_CRASH_AFTER: "swarm.relocked" });
       await lab.docker(1, "swarm", "update", "--autolock=true");
       await startHost(lab.host(1), () => {}, { environment: { WEFT_CRASH_AFTER: "swarm.relocked" } });
-      await eventually(
-        "a key that nobody has seen locks nobody out",
-        20_000,
-        async () => (await stateOf(lab)) === "active",
-      );
+      await eventually("a key that nobody has seen locks nobody out", async () => (await stateOf(lab)) === "active");
       key = await lab.ok(1, "swarm", "unlock-key", "-q");
 
       await lab.docker(1, "swarm", "unlock-key", "--rotate");
@@ -273,7 +269,7 @@ test("a swarm that locks its managers", async (t) => {
 
       await lab.docker(1, "swarm", "update", "--autolock=false");
       await startHost(lab.host(1), () => {}, {});
-      await eventually("it opens by itself", 20_000, async () => (await stateOf(lab)) === "active");
+      await eventually("it opens by itself", async () => (await stateOf(lab)) === "active");
       key = keyIn(await lab.ok(1, "swarm", "update", "--autolock"));
     });
 

@@ -62,7 +62,7 @@ async function withOldSwarm(name: string, body: (lab: TestLab) => Promise<void>)
   const prepared = async (lab: TestLab) => {
     await formSwarm(lab);
     await lab.ok(1, "node", "promote", "host2");
-    await eventually("host 2 is a manager", 0, async () => (await lab.docker(2, "node", "ls")).code === 0);
+    await eventually("host 2 is a manager", async () => (await lab.docker(2, "node", "ls")).code === 0);
     await weftOk(lab, "underlay", "enable");
     await lab.ok(1, "network", "create", "-d", "overlay", "net");
     const on = (host: number) => ["--network", "net", "--constraint", `node.hostname==host${host}`];
@@ -90,9 +90,9 @@ async function useCalls(lab: TestLab, manager: number, { signal }: TestContext, 
   const containerOn = (host: number) => lab.ok(host, "ps", "--format", "{{.Names}}");
   const [client, web] = [await containerOn(2), await containerOn(3)];
   const fetchPage = () => lab.docker(2, "exec", client, "curl", "-sf", "-m", "5", "http://web");
-  await eventually("the client gets a page", 0, async () => (await fetchPage()).code === 0);
+  await eventually("the client gets a page", async () => (await fetchPage()).code === 0);
 
-  await eventually("all nodes confirm the rules", 0, async () => {
+  await eventually("all nodes confirm the rules", async () => {
     const response = await openWeft("GET /weft/policy/status", { environment }, signal).catch(() => undefined);
     return JSON.stringify(await response?.json())?.match(/"enforcing"/g)?.length === 3;
   });
@@ -114,7 +114,7 @@ async function useCalls(lab: TestLab, manager: number, { signal }: TestContext, 
     [2, 2, 2],
   );
 
-  await eventually("the flow log has the client's connection", 0, async () => {
+  await eventually("the flow log has the client's connection", async () => {
     const found = await weftOn(lab, manager, "flows", "web");
     assert.equal(found.stderr, "");
     return /client +web/.test(found.stdout);

@@ -18,7 +18,7 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
         await docker("swarm", "join", "--token", token, `${lab.host(1).address}:2377`),
         /joined a swarm as a worker/,
       );
-      await eventually("node ls shows it Ready with its engine version", 30_000, async () => {
+      await eventually("node ls shows it Ready with its engine version", async () => {
         const rows = await lab.ok(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.EngineVersion}}");
         return rows.split("\n").some((row) => row.startsWith(`${name} Ready 20.10.`));
       });
@@ -27,16 +27,16 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
       await lab.ok(2, "run", "-d", "--name", "ours2", "--network", "mixed", "toolbox", "sleep", "1000");
       await docker("run", "-d", "--name", "theirs", "--network", "mixed", "toolbox", "sleep", "1000");
       const ping = (name: string) => ["ping", "-c", "2", "-W", "2", name];
-      await eventually("dockerd's container pings ours by name", 40_000, async () =>
+      await eventually("dockerd's container pings ours by name", async () =>
         docker("exec", "theirs", ...ping("ours")).then(
           (out) => out.includes(" 0% packet loss"),
           () => false,
         ),
       );
-      await eventually("ours pings dockerd's by name", 40_000, async () =>
+      await eventually("ours pings dockerd's by name", async () =>
         (await lab.docker(1, "exec", "ours", ...ping("theirs"))).output.includes(" 0% packet loss"),
       );
-      await eventually("host 2's pings dockerd's by name", 40_000, async () =>
+      await eventually("host 2's pings dockerd's by name", async () =>
         (await lab.docker(2, "exec", "ours2", ...ping("theirs"))).output.includes(" 0% packet loss"),
       );
       const peers = await docker("network", "inspect", "-f", "{{range .Peers}}{{.IP}} {{end}}", "mixed");
@@ -46,11 +46,10 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
       await docker("rm", "-f", "theirs");
       await eventually(
         "the name is gone here",
-        20_000,
         async () => (await lab.docker(1, "exec", "ours", "nslookup", "theirs")).code !== 0,
       );
       await docker("swarm", "leave");
-      await eventually("node ls shows it Down", 40_000, async () => {
+      await eventually("node ls shows it Down", async () => {
         return (await lab.ok(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}}")).includes(`${name} Down`);
       });
     });

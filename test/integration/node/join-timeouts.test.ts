@@ -17,7 +17,7 @@ test("a join tells a slow manager from a lost one", async (t) => {
     const join = () => lab.docker(2, "swarm", "join", "--token", token, `${manager.address}:2377`);
     const failedAttempts = () => readFileSync(lab.host(2).logFile, "utf8").match(/^.*cannot join yet.*$/gm) ?? [];
     const untilActive = () =>
-      eventually("the node has joined", 60_000, async () => {
+      eventually("the node has joined", async () => {
         return (await lab.ok(2, "info", "--format", "{{.Swarm.LocalNodeState}}")) === "active";
       });
 
@@ -34,7 +34,7 @@ test("a join tells a slow manager from a lost one", async (t) => {
       await lab.ok(2, "swarm", "leave");
       await nft("table inet silent { chain in { type filter hook input priority -1; tcp dport 2377 drop; }; }");
       const joining = join();
-      assert.match(await eventually("an attempt has failed", 60_000, () => failedAttempts()[0]), /ETIMEDOUT/);
+      assert.match(await eventually("an attempt has failed", () => failedAttempts()[0]), /ETIMEDOUT/);
       await nft("delete table inet silent");
       await joining;
       await untilActive();

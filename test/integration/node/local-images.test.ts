@@ -33,13 +33,17 @@ test("images without a registry", { timeout: 1_200_000 }, async (t) => {
     };
     const has = async (number: number, id: string) => (await lab.docker(number, "image", "inspect", id)).code === 0;
     const untilRuns = (version: string, numbers = [1, 2, 3]) =>
-      eventually(`version ${version} runs on ${numbers}`, 240_000, async () => {
-        const versionOn = async (number: number) => {
-          const container = await lab.ok(number, "ps", "-q", "--filter", "name=^app");
-          return (await lab.docker(number, "exec", container, "cat", "/version")).stdout.trim();
-        };
-        return (await Promise.all(numbers.map(versionOn))).every((found) => found === version);
-      });
+      eventually(
+        `version ${version} runs on ${numbers}`,
+        async () => {
+          const versionOn = async (number: number) => {
+            const container = await lab.ok(number, "ps", "-q", "--filter", "name=^app");
+            return (await lab.docker(number, "exec", container, "cat", "/version")).stdout.trim();
+          };
+          return (await Promise.all(numbers.map(versionOn))).every((found) => found === version);
+        },
+        { timeoutMs: 240_000 },
+      );
     const first = await build("1");
 
     await t.test("a manager that lacks the image refuses the service", async () => {
@@ -77,11 +81,10 @@ test("images without a registry", { timeout: 1_200_000 }, async (t) => {
       assert.deepEqual(await Promise.all([has(1, first), has(2, first), has(3, first)]), [true, true, false]);
       assert.match((await lab.docker(1, "rmi", first)).stderr, /image is being used by service app/);
       await lab.ok(2, "rmi", "-f", first);
-      await eventually("the builder has it again", 120_000, () => has(2, first));
+      await eventually("the builder has it again", () => has(2, first));
       await lab.ok(1, "node", "demote", "host2");
       await eventually(
         "one manager is left",
-        120_000,
         async () => (await lab.ok(2, "info", "-f", "{{.Swarm.ControlAvailable}}")) === "false",
       );
       await lab.ok(1, "node", "update", "--availability=drain", "host2");
@@ -100,11 +103,9 @@ test("images without a registry", { timeout: 1_200_000 }, async (t) => {
       const rule = `table ip test { chain in { type filter hook input priority 0; tcp sport 2377 meta length gt 1200 quota over 30 mbytes drop; }; }`;
       assert.equal((await lab.inHost(3, "nft", rule)).code, 0);
       await lab.ok(1, "service", "update", "-d", "--no-resolve-image", "--image=app", "app");
-      await eventually(
-        "most of the layer has come",
-        240_000,
-        async () => (await receivedBytes()) - before > 30 * 2 ** 20,
-      );
+      await eventually("most of the layer has come", async () => (await receivedBytes()) - before > 30 * 2 ** 20, {
+        timeoutMs: 240_000,
+      });
       process.kill(Number((await command(["cat", lab.host(3).pidFile])).stdout), "SIGKILL");
       await lab.inHost(3, "nft", "delete table ip test");
       await startHost(lab.host(3), () => {});

@@ -17,7 +17,7 @@ const outageMs = 25_000;
 async function stopWeftd(lab: TestLab, host: number): Promise<void> {
   const { pidFile } = lab.host(host);
   process.kill(weftdIn(pidFile) ?? assert.fail("weftd runs"), "SIGUSR2");
-  await eventually("weftd has ended", 0, () => weftdIn(pidFile) === undefined);
+  await eventually("weftd has ended", () => weftdIn(pidFile) === undefined);
 }
 
 /**
@@ -28,7 +28,7 @@ async function makeSwarm(lab: TestLab, role: "worker" | "manager"): Promise<void
   await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
   const token = await lab.ok(1, "swarm", "join-token", "-q", role);
   for (const host of [2, 3]) await lab.ok(host, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
-  if (role === "manager") await eventually("the managers vote", 0, async () => (await votersOf(lab.host(1))) === 3);
+  if (role === "manager") await eventually("the managers vote", async () => (await votersOf(lab.host(1))) === 3);
   await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "net");
   const route = labels(`hosts=${lab.hosts.map(({ address }) => address).join()}`, "port=80");
   for (const { number, hostname } of lab.hosts) {
@@ -39,9 +39,7 @@ async function makeSwarm(lab: TestLab, role: "worker" | "manager"): Promise<void
   await weft(lab, 1, "http", "enable");
   await untilProxiesRun(lab);
   for (const url of outsideUrls(lab)) {
-    await eventually(`${url} answers`, 0, async () =>
-      (await requestFrom(lab, url, new URL(url).host)).endsWith(" 200"),
-    );
+    await eventually(`${url} answers`, async () => (await requestFrom(lab, url, new URL(url).host)).endsWith(" 200"));
   }
 }
 
@@ -84,7 +82,7 @@ test("a restart of weftd is invisible", { timeout: 900_000 }, async (t) => {
         await restart(lab, 3);
         await sleep(outageMs / 2);
         const peers = () => lab.ok(3, "network", "inspect", "-f", "{{range .Peers}}{{.IP}} {{end}}", "net");
-        await eventually("the workers gossip again", 0, async () => (await peers()).includes(lab.host(2).address));
+        await eventually("the workers gossip again", async () => (await peers()).includes(lab.host(2).address));
         await startHost(lab.host(1), () => {});
       });
       t.diagnostic(report);
@@ -96,7 +94,7 @@ test("a restart of weftd is invisible", { timeout: 900_000 }, async (t) => {
       await lab.powerOff(2);
       const isKnown = async (name: string) =>
         (await lab.docker(3, "exec", "client", "nslookup", "-type=a", "-timeout=1", name)).code === 0;
-      await eventually("web2 has no address", 0, async () => !(await isKnown("web2")));
+      await eventually("web2 has no address", async () => !(await isKnown("web2")));
       assert.ok(await isKnown("web1"));
     });
   });
@@ -112,7 +110,7 @@ test("restarting three autolocked managers replaces no task", { timeout: 900_000
     const statusOf = async (host: number, at: number) =>
       (await lab.docker(at, "node", "inspect", "-f", "{{.Status.State}}: {{.Status.Message}}", `host${host}`)).stdout;
     const untilReady = (host: number) =>
-      eventually(`host${host} is ready`, 0, async () => /^ready/.test(await statusOf(host, 1)));
+      eventually(`host${host} is ready`, async () => /^ready/.test(await statusOf(host, 1)));
     const tasks = await tasksOf(lab);
 
     const report = await assertInvisible(lab, async () => {
@@ -120,7 +118,6 @@ test("restarting three autolocked managers replaces no task", { timeout: 900_000
       await restart(lab, 1);
       const verdict = await eventually(
         "the time of host1 is over",
-        0,
         async () => /^down.*|.*locked.*/.exec(await statusOf(1, 2))?.[0],
       );
       assert.equal(verdict, "unknown: the manager is locked; its tasks are running");

@@ -99,7 +99,7 @@ const pidOf = (lab: TestLab, host: number) => Number(readFileSync(lab.host(host)
 async function restart(lab: TestLab, host: number): Promise<void> {
   const pid = pidOf(lab, host);
   process.kill(pid, "SIGKILL");
-  await eventually("weftd ends", 30_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd ends", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(host), () => {}, { arguments: ["--debug"] });
 }
 
@@ -162,13 +162,13 @@ test("nothing secret is readable where it rests", async (t) => {
       );
       for (const host of [1, 2]) {
         const filter = ["--filter", "label=com.docker.swarm.service.name=web"];
-        const id = await eventually(`a task runs on host ${host}`, 30_000, async () => {
+        const id = await eventually(`a task runs on host ${host}`, async () => {
           return (await lab.ok(host, "ps", "-q", ...filter)) || undefined;
         });
         assert.equal(await lab.ok(host, "exec", id, "cat", "/run/secrets/word"), secretValue);
         assert.equal(await lab.ok(host, "exec", id, "cat", "/conf"), configValue);
       }
-      await eventually("the lost one has been refused on both", 30_000, async () => {
+      await eventually("the lost one has been refused on both", async () => {
         const states = await lab.ok(1, "service", "ps", "--format", "{{.CurrentState}}", "lost");
         return states.split("\n").filter((state) => state.startsWith("Rejected")).length >= 2;
       });
@@ -204,7 +204,7 @@ test("nothing secret is readable where it rests", async (t) => {
       assert.deepEqual(findings(lab, secrets), []);
       // After a restart, the daemons read and send everything once more.
       await Promise.all([1, 2].map((host) => restart(lab, host)));
-      await eventually("both are back", 30_000, async () => {
+      await eventually("both are back", async () => {
         return (await lab.ok(1, "node", "ls", "--format", "{{.Status}}")) === "Ready\nReady";
       });
       assert.deepEqual(findings(lab, secrets), []);

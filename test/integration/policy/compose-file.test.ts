@@ -28,13 +28,12 @@ test("a compose project is locked down by its file", { timeout: 600_000 }, async
     assert.equal((await compose("up", "-d")).code, 0);
     await eventually(
       "the call is recorded",
-      60_000,
       async () => (await gets("web", "db")) && /web:80.*db:80/s.test(await weft(lab, 1, "policy", "suggest", "shop")),
     );
 
     await weft(lab, 1, "policy", "suggest", "shop", "--write", file);
     assert.doesNotMatch((await compose("up", "-d")).output, /policy|weft\.allow/);
-    await eventually("web reaches db", 60_000, () => gets("web", "db"));
+    await eventually("web reaches db", () => gets("web", "db"));
     assert.equal(await gets("db", "web"), false);
     assert.match(await weft(lab, 1, "policy", "ls"), /shop_db +enforced +\d +from: web:80/);
     await assert.rejects(weft(lab, 1, "policy", "lock", "shop"), /only the services of a swarm have locks/);

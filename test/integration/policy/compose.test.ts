@@ -24,9 +24,9 @@ test("network policy with compose", { timeout: 600_000 }, async (t) => {
         JSON.stringify({ version: "3.8", services: { web: server, api: server, db: server }, networks }),
       );
       await succeeds("compose up", () => compose("up", "-d"));
-      await eventually("web reaches api", 20_000, () => gets("web", "api"));
-      await eventually("api reaches db", 20_000, () => gets("api", "db"));
-      const { services } = await eventually("the calls are recorded", 20_000, async () => {
+      await eventually("web reaches api", () => gets("web", "api"));
+      await eventually("api reaches db", () => gets("api", "db"));
+      const { services } = await eventually("the calls are recorded", async () => {
         const text = await weft(lab, 1, "policy", "suggest", "shop");
         return text.includes("db:80") && parse(text);
       });
@@ -38,7 +38,7 @@ test("network policy with compose", { timeout: 600_000 }, async (t) => {
       // docker-compose 1 cannot recreate containers with the API of Docker 25 and later.
       await succeeds("compose down", () => compose("down"));
       await succeeds("compose up", () => compose("-f", suggested, "up", "-d"));
-      await eventually("web reaches api", 20_000, () => gets("web", "api"));
+      await eventually("web reaches api", () => gets("web", "api"));
       assert.deepEqual([await gets("api", "db"), await gets("web", "db")], [true, false]);
       assert.match(await weft(lab, 1, "policy", "check", "shop_api", "shop_db:80"), /: allowed/);
     });

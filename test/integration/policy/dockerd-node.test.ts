@@ -58,18 +58,18 @@ test("tasks that rules concern stay away from a dockerd node, and its mesh does 
       const mesh = `--net=${root}${base}/exec/netns/ingress_sbox`;
       const workerReaches = async () =>
         (await command(["nsenter", mesh, "curl", "-sf", "-m", "2", `http://${address}:8080/hostname`])).code === 0;
-      await eventually("the worker's mesh reaches db", 60_000, workerReaches);
+      await eventually("the worker's mesh reaches db", workerReaches);
 
       const close = ["service", "update", "-d", "--label-add", "weft.allow.from=none", "db"];
       assert.match((await lab.docker(1, ...close)).stderr, /task early.1.\w+ runs on node \S+, and it runs dockerd/);
       await manager("service", "rm", "early");
-      await eventually("the rule is accepted", 60_000, async () => (await lab.docker(1, ...close)).code === 0);
+      await eventually("the rule is accepted", async () => (await lab.docker(1, ...close)).code === 0);
       assert.match(await requestFrom(lab, `http://${lab.host(1).address}:8080/hostname`, "x"), /200$/);
       assert.equal(await workerReaches(), false);
       assert.match(await weft(lab, 1, "policy", "status"), /unable +it runs dockerd/);
 
       await create("late", ...onWorker);
-      await eventually("the task says why it waits", 60_000, async () =>
+      await eventually("the task says why it waits", async () =>
         /network policy cannot be enforced on 1 node: it runs dockerd/.test(
           await manager("service", "ps", "--no-trunc", "late"),
         ),

@@ -72,10 +72,14 @@ async function serveTasks(
       address,
     }));
   };
-  const tasks = await eventually(`${count} new tasks run`, 180_000, async () => {
-    const found = [...(await tasksOn(1)), ...(await tasksOn(2))];
-    return found.length === count && !found.some(({ path }) => former.some((one) => one.path === path)) && found;
-  });
+  const tasks = await eventually(
+    `${count} new tasks run`,
+    async () => {
+      const found = [...(await tasksOn(1)), ...(await tasksOn(2))];
+      return found.length === count && !found.some(({ path }) => former.some((one) => one.path === path)) && found;
+    },
+    { timeoutMs: 180_000 },
+  );
   for (const [service, own] of Map.groupBy(tasks, (task) => task.service)) {
     const addresses = own
       .map(({ address }) => address)
@@ -84,7 +88,7 @@ async function serveTasks(
     for (const task of tasks) {
       const isKnown = async () =>
         (await lookUp(kernel, task, `tasks.${stack}_${service}`))?.toSorted().join() === addresses;
-      await eventually(`${task.service} knows the tasks of ${service}`, 60_000, isKnown);
+      await eventually(`${task.service} knows the tasks of ${service}`, isKnown);
     }
   }
   const servers = await Promise.all(
@@ -105,7 +109,7 @@ async function runJobAndRoute({ lab, stack }: Trial, run: number): Promise<void>
   for (const { address } of lab.hosts) {
     const isServed = async () =>
       (await requestFrom(lab, `http://${address}/hostname`, `${stack}.test`)).endsWith("200");
-    await eventually("the route answers", 120_000, isServed);
+    await eventually("the route answers", isServed);
   }
 }
 
@@ -122,9 +126,7 @@ async function audit(
     const address = await resolve(kernel, taskOf(call.from), call.to);
     if (call.kind === "cached") cached.set(call, address);
     else {
-      const socket = await eventually("a connection", 60_000, () =>
-        connect(kernel, taskOf(call.from), address, call.port),
-      );
+      const socket = await eventually("a connection", () => connect(kernel, taskOf(call.from), address, call.port));
       older.set(
         call,
         open.adopt(socket, () => socket.destroy()),

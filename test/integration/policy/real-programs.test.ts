@@ -70,7 +70,7 @@ async function outputIn(lab: TestLab, name: string, ...words: readonly string[])
 async function untilWorking(lab: TestLab, stack: string): Promise<void> {
   await untilPage(lan(lab), `http://${lab.host(1).address}:8080/orders`, /^loom\n\+PONG$/);
   await untilPage(lan(lab), `http://${lab.host(1).address}:8080/pay`, /^[\d.]+$/);
-  await eventually("Redis replicates", 60_000, async () =>
+  await eventually("Redis replicates", async () =>
     /master_link_status:up/.test(await outputIn(lab, `${stack}.replica`, "redis-cli", "info", "replication")),
   );
 }
@@ -133,7 +133,7 @@ test("real programs work after they were locked down", { timeout: 1_200_000 }, a
       await untilCompleted(lab, "shop_migrate", 1);
       // The lookups of nginx must outlast this.
       for (const { host } of await containersOf(lab, "shop_web")) await restart(lab, host);
-      await eventually("both nodes answer", 60_000, async () => (await weftOn(lab, 1, "policy", "status")).code === 0);
+      await eventually("both nodes answer", async () => (await weftOn(lab, 1, "policy", "status")).code === 0);
 
       await weftOk(lab, "policy", "audit", "shop");
       await untilWorking(lab, "shop");
@@ -149,10 +149,14 @@ test("real programs work after they were locked down", { timeout: 1_200_000 }, a
         const replicas = name === "db" || name === "cache" ? "1" : "2";
         await update(name, "--constraint-add", `node.hostname!=host${task?.host}`, "--replicas", replicas);
       }
-      await eventually("all tasks are new", 180_000, async () => {
-        const running = await containersOf(lab, "shop_");
-        return running.length === 8 && running.every(({ id }) => !former.includes(id));
-      });
+      await eventually(
+        "all tasks are new",
+        async () => {
+          const running = await containersOf(lab, "shop_");
+          return running.length === 8 && running.every(({ id }) => !former.includes(id));
+        },
+        { timeoutMs: 180_000 },
+      );
       await update("migrate");
       await untilCompleted(lab, "shop_migrate", 3);
       await untilWorking(lab, "shop");

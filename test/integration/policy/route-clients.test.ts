@@ -53,7 +53,7 @@ test("weft.allow.clients of an HTTP route", { timeout: 600_000 }, async (t) => {
       for (const host of [1, 2]) {
         let found: Awaited<ReturnType<typeof statusesAt>> = [];
         const expected = () => found.map(([name]) => [name, served.includes(name) ? "200" : "403"]);
-        await eventually("the proxy follows the label", 60_000, async () => {
+        await eventually("the proxy follows the label", async () => {
           found = await statusesAt(host);
           return isDeepStrictEqual(found, expected());
         }).finally(() => assert.deepEqual(found, expected(), `at host ${host}: ${found.join(" ")}`));
@@ -101,7 +101,7 @@ test("weft.allow.clients of an HTTP route", { timeout: 600_000 }, async (t) => {
           client,
         );
       const check = async () => {
-        await eventually("HTTPS is served", 60_000, async () => (await overTls(clients.private6)) === "admin 200");
+        await eventually("HTTPS is served", async () => (await overTls(clients.private6)) === "admin 200");
         assert.match(await overTls(clients.public6), /403$/);
       };
       await check();
@@ -111,7 +111,7 @@ test("weft.allow.clients of an HTTP route", { timeout: 600_000 }, async (t) => {
         ...labels("hosts=own.test", "port=80", "ssl_passthrough=true"),
       ]);
       const proxy = await lab.ok(1, "ps", "-q", "--filter", "name=weft-http");
-      await eventually("the proxy passes TLS on", 60_000, async () => {
+      await eventually("the proxy passes TLS on", async () => {
         return (await lab.docker(1, "exec", proxy, "grep", "-rqs", "^frontend tls", "/run/http")).code === 0;
       });
       await check();

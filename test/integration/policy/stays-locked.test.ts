@@ -58,7 +58,6 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
     const taskOf = (number: number, service: string) =>
       eventually(
         `${service} runs`,
-        60_000,
         async () => (await lab.ok(number, "ps", "-qf", `name=shop_${service}`)) || undefined,
       );
     const reachesDb = async (service: string) =>
@@ -69,7 +68,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
     const untilReplaced = async (change: () => Promise<unknown>) => {
       const before = await taskOf(2, "db");
       await change();
-      await eventually("db is replaced", 60_000, async () => (await taskOf(2, "db")) !== before && reachesDb("api"));
+      await eventually("db is replaced", async () => (await taskOf(2, "db")) !== before && reachesDb("api"));
     };
     const openings = () =>
       lab.ok(
@@ -81,7 +80,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
         "--format={{.Actor.Attributes.name}}",
       );
     assert.equal((await deploy(file)).code, 0);
-    await eventually("api reaches db", 90_000, () => reachesDb("api"));
+    await eventually("api reaches db", () => reachesDb("api"));
 
     await t.test("rules are applied and written, and no task is replaced or run again", async () => {
       const before = [await tasks("db"), await tasks("migrate")];
@@ -91,7 +90,6 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
       await lab.ok(1, "service", "update", "--force", "shop_migrate");
       await eventually(
         "the call is recorded",
-        60_000,
         async () => (await reachesDb("api")) && /"db:80".*"api:80"/s.test(await weft(0, "policy", "suggest", "shop")),
       );
       assert.match(await weft(1, "policy", "suggest", "shop", "--apply", "--write", `${file}.typo`), /no such file/);
@@ -106,9 +104,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
 
     await t.test("the list and the doctor agree with the packets", async () => {
       const expected = /shop_db +enforced +1 +from: api:80\n.*shop_web +shop_db +80\/tcp +1 +refused/s;
-      await eventually("the refusal is listed", 30_000, async () =>
-        expected.test(await weft(0, "policy", "ls", "shop")),
-      );
+      await eventually("the refusal is listed", async () => expected.test(await weft(0, "policy", "ls", "shop")));
       assert.match(await weft(0, "doctor", "shop_api", "shop_db"), /healthy/);
       assert.match(await weft(1, "doctor", "shop_web", "shop_db"), /WEFT216/);
       assert.match(await weft(0, "policy", "ls", "shop_api"), /shop_api +enforced +0 /);
@@ -145,7 +141,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
       assert.match(await weft(0, "http", "status"), expected);
       assert.equal(await update("web", "--label-add=weft.allow.from=weft-http:80"), "");
       const url = `http://${lab.host(1).address}/hostname`;
-      await eventually("it is served", 60_000, async () => (await requestFrom(lab, url, "shop.test")).endsWith("200"));
+      await eventually("it is served", async () => (await requestFrom(lab, url, "shop.test")).endsWith("200"));
       await weft(0, "policy", "check", "weft-http", "shop_web:80");
       await weft(0, "http", "disable");
     });
@@ -187,7 +183,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
       "a manager that does not lead changes and locks rules too, and the lock outlasts the services",
       async () => {
         await lab.ok(1, "node", "promote", "host2");
-        await eventually("host2 is a manager", 120_000, async () => (await lab.docker(2, "service", "ls")).code === 0);
+        await eventually("host2 is a manager", async () => (await lab.docker(2, "service", "ls")).code === 0);
         await weftOn(lab, 2, "policy", "network", "shop_default", "--from", "api:80");
         await weftOn(lab, 2, "policy", "lock", "shop");
         await assert.rejects(weftOn(lab, 2, "policy", "audit", "shop"), /is locked/);
@@ -195,7 +191,6 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
         await lab.ok(2, "stack", "rm", "shop");
         await eventually(
           "the network is gone",
-          60_000,
           async () => !(await lab.ok(1, "network", "ls")).includes("shop_default"),
         );
         assert.match((await deploy(oldFile)).stderr, /policy of shop is locked/);

@@ -24,7 +24,6 @@ function taskOf(lab: TestLab, number: number, service: string): Promise<string> 
   const filter = `label=com.docker.swarm.service.name=${service}`;
   return eventually(
     `a task of ${service} runs`,
-    60_000,
     async () => (await lab.ok(number, "ps", "-q", "--filter", filter)) || undefined,
   );
 }
@@ -61,7 +60,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
       await createService(lab, "other", [...on(1), "--network", "net", "-p", "8081:80", "--cap-add", "NET_ADMIN"]);
       const [api, other] = [await taskOf(lab, 1, "api"), await taskOf(lab, 1, "other")];
       const db = await taskOf(lab, 2, "db");
-      await eventually("api reaches db", 60_000, () => gets(1, api, "http://db"));
+      await eventually("api reaches db", () => gets(1, api, "http://db"));
       const addressOn = (network: string) =>
         lab.ok(2, "inspect", "-f", `{{.NetworkSettings.Networks.${network}.IPAddress}}`, db);
 
@@ -77,9 +76,9 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         }
         assert.ok((await gets(1, other, "http://api")) && (await gets(2, db, "http://other")));
         await lab.ok(1, "run", "-d", "--name", "tool", "--network", "net", "toolbox", "sleep", "9999");
-        await eventually("the container reaches db", 20_000, () => gets(1, "tool", "http://db"));
+        await eventually("the container reaches db", () => gets(1, "tool", "http://db"));
         await lab.ok(1, "rename", "tool", "former");
-        await eventually("the renamed container does not", 20_000, async () => !(await gets(1, "former", "http://db")));
+        await eventually("the renamed container does not", async () => !(await gets(1, "former", "http://db")));
         await lab.ok(1, "rm", "-f", "former");
       });
 
@@ -90,7 +89,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         const flags = values.map((value) => `--label=k${value}=v`);
         await lab.ok(1, "run", "-d", "--name", "labelled", "--network", "net", ...flags, "toolbox", "sleep", "9999");
         await setLabel("db", `weft.allow.from=api:80,label:k${last}=v:80`);
-        await eventually("the container reaches db", 20_000, () => gets(1, "labelled", "http://db"));
+        await eventually("the container reaches db", () => gets(1, "labelled", "http://db"));
         await lab.ok(1, "rm", "-f", "labelled");
         await setLabel("db", "weft.allow.from=api:80");
       });
@@ -116,7 +115,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
 
       await t.test("a published port is no way round the rules, through any node or over ingress", async () => {
         for (const node of [one, two]) {
-          await eventually("the port answers outside", 20_000, () => fromOutside(`http://${node}:8080`));
+          await eventually("the port answers outside", () => fromOutside(`http://${node}:8080`));
           assert.equal(await gets(1, other, `http://${node}:8080`), false);
         }
         assert.equal(await pingsOverIngress(), false);
@@ -157,8 +156,8 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         await lab.ok(1, "commit", "plain", "labelled");
         await lab.ok(1, "run", "-d", "--name", "inherits", "-p", "8091:80", "labelled", ...server);
         const page = (port: number) => `http://${one}:${port}/hostname`;
-        await eventually("the office is served", 20_000, () => fromOutside(page(8090), ...asOffice));
-        await eventually("the image's label has no effect", 20_000, () => fromOutside(page(8091)));
+        await eventually("the office is served", () => fromOutside(page(8090), ...asOffice));
+        await eventually("the image's label has no effect", () => fromOutside(page(8091)));
         assert.equal(await fromOutside(page(8090)), false);
         await lab.ok(
           1,
@@ -237,7 +236,6 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         createInterface({ input: follower.stdout }).on("line", (line) => live.push(text(JSON.parse(line))));
         await eventually(
           "the refusal is shown",
-          20_000,
           async () => !(await gets(1, api, "http://db:81")) && live.includes("api db:81 refused"),
         );
         const { stdout } = await lab.inHost(2, "curl", "-s", "http://127.0.0.1:9323/metrics");
@@ -247,8 +245,8 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
       await t.test("an audit of a network lets everything pass and records what it would refuse", async () => {
         assert.match(await weft(lab, 1, "policy", "audit", "--network", "net"), /Auditing api, db, other on 2 nodes/);
         assert.ok(await gets(1, other, "http://db"));
-        await eventually("ingress is open too", 20_000, pingsOverIngress);
-        await eventually("the call is recorded", 20_000, async () =>
+        await eventually("ingress is open too", pingsOverIngress);
+        await eventually("the call is recorded", async () =>
           /other +db +80\/tcp +1 +would be refused by weft.allow.from/.test(await weft(lab, 1, "flows", "--refused")),
         );
         await weft(lab, 1, "policy", "enforce", "db");
@@ -258,7 +256,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
       await t.test("a rule that is taken back cuts its open connections", async () => {
         const client = spawn("docker", ["-H", `unix://${lab.host(1).socket}`, "exec", "-i", api, "nc", "db", "80"]);
         const answer = client.stdout.toArray();
-        await eventually("the connection is open", 20_000, async () =>
+        await eventually("the connection is open", async () =>
           /:80 .*ESTABLISHED/.test(await lab.ok(2, "exec", db, "netstat", "-tn")),
         );
         await setLabel("db", "weft.allow.from=other:80");
@@ -279,7 +277,7 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         for (const node of [one, two]) {
           const request = (...options: readonly string[]) =>
             requestFrom(lab, `http://${node}/`, "admin.test", ...options);
-          await eventually("the office is served", 60_000, async () => (await request(...asOffice)) === "admin 200");
+          await eventually("the office is served", async () => (await request(...asOffice)) === "admin 200");
           assert.match(await request(), /403$/);
           assert.equal(await gets(1, api, `http://${node}/`, "-H", "Host: admin.test"), false);
         }
@@ -309,17 +307,13 @@ test("network policy in a swarm", { timeout: 900_000 }, async (t) => {
         assert.match(removal.output, /node host2 does not enforce the new rules yet/);
         await setLabel("api", "unnamed=1");
         await startHost(lab.host(2), () => {});
-        await eventually(
-          "host2 has caught up",
-          60_000,
-          async () => (await tryWeft(lab, "policy", "status")).code === 0,
-        );
+        await eventually("host2 has caught up", async () => (await tryWeft(lab, "policy", "status")).code === 0);
       });
 
       await t.test("the rules hold after a reboot", async () => {
         await lab.powerOff(2);
         await lab.powerOn(2);
-        await eventually("db is back, and has never let the wrong callers in", 120_000, async () => {
+        await eventually("db is back, and has never let the wrong callers in", async () => {
           const found = await results("db");
           assert.deepEqual([found[1], found[3]], [false, false]);
           return found[0] === true && found[2] === true;

@@ -34,7 +34,7 @@ test("suggestions for unusual traffic", { timeout: 900_000 }, async (t) => {
     const shell = ({ path }: { readonly path: string }, script: string) =>
       succeeds(script, () => inNamespace(path, "sh", "-ec", script));
     const resolve = (ns: Netns, name: string) =>
-      eventually(`${name} resolves`, 60_000, async () => (await lookUp(kernel, ns, name))?.[0]);
+      eventually(`${name} resolves`, async () => (await lookUp(kernel, ns, name))?.[0]);
 
     await t.test("a VPN service goes on forwarding", async () => {
       await deploy(lab, "tunnel", {
@@ -75,7 +75,7 @@ test("suggestions for unusual traffic", { timeout: 900_000 }, async (t) => {
       receiving.socket.addMembership("239.1.2.3", await resolve(member, "tasks.grid_member"));
       const untilReceived = () => {
         const before = receiving.received;
-        return eventually("the member receives", 60_000, () => {
+        return eventually("the member receives", () => {
           if (receiving.received > before) return true;
           return void sending.socket.send("hello", 5701, "239.1.2.3");
         });
@@ -123,7 +123,7 @@ test("suggestions for unusual traffic", { timeout: 900_000 }, async (t) => {
 
     await t.test("a node that is down only matters to the stacks that ran on it", async () => {
       await lab.powerOff(2);
-      await eventually("host2 is down", 120_000, async () => /Down/.test(await lab.ok(1, "node", "ls")));
+      await eventually("host2 is down", async () => /Down/.test(await lab.ok(1, "node", "ls")));
       await assertRefused(weftOn(lab, 1, "policy", "suggest", "tunnel", "--apply"), /the flows of host2 are missing/);
       assert.match(
         (await weftOn(lab, 1, "policy", "suggest", "shop", "--apply")).output,

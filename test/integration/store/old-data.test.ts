@@ -34,7 +34,7 @@ for (const root of roots) {
         await t.test("containers, with how they ended and what they said", async () => {
           const plain = () => names("ps", "-a", "--filter", "is-task=false", "--format", "{{.Names}}");
           const expected = ["copy", "ended", "keeper", "member", "never"];
-          await eventually("the swarm has found its tasks among them", 60_000, async () => {
+          await eventually("the swarm has found its tasks among them", async () => {
             return (await plain()).join() === expected.join();
           });
           assert.equal(await docker("inspect", "-f", "{{.State.Status}} {{.State.ExitCode}}", "ended"), "exited 5");
@@ -88,7 +88,7 @@ for (const root of roots) {
             const opened = await lab.docker(1, "service", "update", "-d", "--label-rm", "weft.allow.to", "shop_db");
             assert.match(opened.output, /weft policy unlock shop/);
             assert.match(await weft(lab, 1, "volume", "ls"), /^rows +shop_db +host1 /m);
-            await eventually("the task has added a line to the two from before", 60_000, async () => {
+            await eventually("the task has added a line to the two from before", async () => {
               const page = await lab.inHost(2, "curl", "-s", "-m", "5", `http://${lab.host(1).address}:8091/`);
               return page.stdout === "started\n".repeat(3);
             });
@@ -97,12 +97,12 @@ for (const root of roots) {
 
         await t.test("a service, with its published port and what it was given", async () => {
           assert.equal(await docker("service", "inspect", "-f", "{{.Spec.Labels.team}}", "web"), "cloth");
-          await eventually("the service's page has its secret and its config", 60_000, async () => {
+          await eventually("the service's page has its secret and its config", async () => {
             const page = await lab.inHost(2, "curl", "-s", "-m", "5", `http://${lab.host(1).address}:8090/`);
             return page.stdout === "s3cret\ncolour=red\n";
           });
           await docker("service", "rm", "web");
-          await eventually("its containers are gone, also those from before", 60_000, async () => {
+          await eventually("its containers are gone, also those from before", async () => {
             return (await docker("ps", "-a", "-q", "--filter", "name=web.")) === "";
           });
           assert.match(await docker("inspect", "-f", "{{.Config.Labels}}", "copy"), /com.docker.swarm.task.id/);

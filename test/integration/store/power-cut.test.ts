@@ -46,7 +46,7 @@ test("every acknowledged write survives a power cut, whole", async () => {
     await using writing = boot(directory, ["write", image, acknowledged]);
     let isEnded = false;
     void writing.ended.then(() => (isEnded = true));
-    await eventually("writes are acknowledged", 180_000, async () => isEnded || lines().length >= 400);
+    await eventually("writes are acknowledged", async () => isEnded || lines().length >= 400, { timeoutMs: 180_000 });
     assert.ok(!isEnded, writing.output());
     await writing.cutPower();
 

@@ -15,7 +15,7 @@ const slowDisk = [
 async function restartOnSlowDisk(lab: TestLab, number: number): Promise<void> {
   const pid = Number(await readFile(lab.host(number).pidFile, "utf8"));
   process.kill(pid, "SIGTERM");
-  await eventually("weftd has ended", 30_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(number), () => {}, { through: slowDisk });
 }
 
@@ -27,11 +27,7 @@ test("a slow disk holds up only what is written to it", async () => {
     await lab.ok(1, "network", "create", "front");
     await restartOnSlowDisk(lab, 1);
     const stateOf2 = () => lab.ok(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}}");
-    await eventually(
-      "both nodes are Ready again",
-      60_000,
-      async () => (await stateOf2()).match(/Ready/g)?.length === 2,
-    );
+    await eventually("both nodes are Ready again", async () => (await stateOf2()).match(/Ready/g)?.length === 2);
     await lab.ok(1, "run", "-d", "--name", "named", "--network", "front", "toolbox", "sleep", "1000");
     const logBefore = (await readFile(lab.host(2).logFile, "utf8")).length;
 

@@ -23,9 +23,9 @@ test("examples", async (t) => {
 
     await t.test("a page in front of a database with two replicas", async () => {
       await lab.ok(1, ...deploy, `${examples}/redis-page/compose.yaml`, "shop");
-      await eventually("both databases are healthy", 40_000, async () => (await replicas("shop_db")) === "2/2");
+      await eventually("both databases are healthy", async () => (await replicas("shop_db")) === "2/2");
       for (const { address } of lab.hosts) {
-        await eventually(`the page answers on ${address}`, 20_000, async () =>
+        await eventually(`the page answers on ${address}`, async () =>
           /run_id/.test((await fetched(`http://${address}/cgi-bin/page`)).stdout),
         );
       }
@@ -39,7 +39,7 @@ test("examples", async (t) => {
       assert.match(await lab.ok(1, "stack", "services", "shop"), /shop_db[\s\S]*2\/2[\s\S]*shop_page[\s\S]*1\/1/);
       assert.match(await lab.ok(1, "stack", "ps", "shop"), /shop_db\.1[\s\S]*Running/);
       await lab.ok(1, "stack", "rm", "shop");
-      await eventually("nothing of it is left", 30_000, async () => {
+      await eventually("nothing of it is left", async () => {
         const left = await Promise.all([
           lab.ok(1, "service", "ls", "-q"),
           lab.ok(1, "config", "ls", "-q"),
@@ -52,7 +52,7 @@ test("examples", async (t) => {
 
     await t.test("an nginx of one's own in front of tasks", async () => {
       await lab.ok(1, ...deploy, `${examples}/own-balancer/compose.yaml`, "site");
-      await eventually("three tasks", 40_000, async () => (await replicas("site_app")) === "3/3");
+      await eventually("three tasks", async () => (await replicas("site_app")) === "3/3");
       const names = async () => {
         const seen = new Set<string>();
         for (let i = 0; i < 30; i++) {
@@ -61,9 +61,9 @@ test("examples", async (t) => {
         }
         return seen;
       };
-      await eventually("nginx leads to all three", 30_000, async () => (await names()).size === 3);
+      await eventually("nginx leads to all three", async () => (await names()).size === 3);
       await lab.ok(1, "service", "scale", "-d", "site_app=4");
-      await eventually("and to the fourth that came", 30_000, async () => (await names()).size === 4);
+      await eventually("and to the fourth that came", async () => (await names()).size === 4);
       await lab.ok(1, "stack", "rm", "site");
     });
 

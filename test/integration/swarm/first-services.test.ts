@@ -36,7 +36,7 @@ test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
     await t.test("an update that lets tasks stay where they are returns", async () => {
       const where = ["--replicas", "2", "--constraint", "node.role==manager"];
       await lab.ok(1, ...create, "-d", "--name", "moved", "--update-monitor", "1s", ...where, ...idle);
-      await eventually("2 run", 30_000, async () => (await replicas(lab, "moved")) === "2/2");
+      await eventually("2 run", async () => (await replicas(lab, "moved")) === "2/2");
       const update = ["--constraint-rm", "node.role==manager", "--replicas", "4"];
       assert.equal((await waiting(lab, "service", "update", "-q", ...update, "moved")).code, 0);
       const tasks = await lab.ok(1, "service", "ps", "-q", "moved");
@@ -70,7 +70,7 @@ test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
       await lab.ok(1, "network", "create", "-d", "overlay", "idle");
       await lab.ok(1, "network", "create", "-d", "overlay", "used");
       await lab.ok(1, ...create, "-d", "--name", "user", "--network", "used", ...idle);
-      await eventually("it runs", 30_000, async () => (await replicas(lab, "user")) === "1/1");
+      await eventually("it runs", async () => (await replicas(lab, "user")) === "1/1");
       for (const host of [1, 2, 3]) await lab.ok(host, "system", "prune", "-af", "--volumes");
       assert.match(await lab.ok(1, "network", "ls"), / used /);
       assert.equal(await replicas(lab, "user"), "1/1");
@@ -79,12 +79,12 @@ test("a first hour with services", { timeout: 1_800_000 }, async (t) => {
     await t.test("what a node that is down said last is not counted", async () => {
       await lab.ok(1, "service", "rm", "bare", "env", "user");
       await lab.ok(1, ...create, "-d", "--name", "spread", "--replicas", "3", ...idle);
-      await eventually("3 run", 30_000, async () => (await replicas(lab, "spread")) === "3/3");
+      await eventually("3 run", async () => (await replicas(lab, "spread")) === "3/3");
       assert.match(await lab.ok(1, "node", "ps", "-f", "desired-state=running", "host3"), / spread\.\d /);
       await command(["kill", "-9", (await readFile(lab.host(3).pidFile, "utf8")).trim()]);
       const state = () => lab.ok(1, "node", "inspect", "-f", "{{.Status.State}}", "host3");
-      await eventually("it is down", 30_000, async () => (await state()) === "down");
-      await eventually("all run elsewhere", 30_000, async () => {
+      await eventually("it is down", async () => (await state()) === "down");
+      await eventually("all run elsewhere", async () => {
         const count = await replicas(lab, "spread");
         assert.match(count, /^[0-3]\/3$/);
         return count === "3/3";
@@ -105,7 +105,7 @@ function waiting(lab: TestLab, ...words: readonly string[]): Promise<Result> {
 }
 
 function containerOf(lab: TestLab, host: number, service: string): Promise<string> {
-  return eventually(`${service} runs on host ${host}`, 30_000, async () => {
+  return eventually(`${service} runs on host ${host}`, async () => {
     const ids = await lab.ok(host, "ps", "-q", "--filter", `label=com.docker.swarm.service.name=${service}`);
     return ids === "" ? undefined : ids.split("\n")[0];
   });

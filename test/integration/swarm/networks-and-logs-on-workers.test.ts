@@ -29,7 +29,7 @@ test("a swarm of two", async (t) => {
       await manager("network", "create", "-d", "overlay", "closed");
       const id = await manager("network", "inspect", "-f", "{{.Id}}", "back");
       const isKnown = async (name: string) => (await lab.docker(2, "network", "inspect", name)).code === 0;
-      await eventually("the worker knows it", 30_000, () => isKnown("back"));
+      await eventually("the worker knows it", () => isKnown("back"));
       assert.equal(await worker("network", "ls", "-q", "--no-trunc", "--filter", "name=back"), id);
       assert.equal(await isKnown("closed"), false);
       await worker("run", "-d", "--name", "late", "--stop-signal", "KILL", "toolbox", "sleep", "999");
@@ -38,12 +38,12 @@ test("a swarm of two", async (t) => {
       await worker("rm", "-f", "late");
 
       await manager("network", "create", "-d", "overlay", "--attachable", "twice");
-      await eventually("the worker knows it", 30_000, () => isKnown("twice"));
+      await eventually("the worker knows it", () => isKnown("twice"));
       await worker("network", "create", "twice");
       assert.equal(await worker("network", "inspect", "-f", "{{.Driver}}", "twice"), "bridge");
       await worker("network", "rm", "twice");
       await manager("network", "rm", "twice");
-      await eventually("the worker forgets it", 30_000, async () => !(await isKnown("twice")));
+      await eventually("the worker forgets it", async () => !(await isKnown("twice")));
     });
 
     await t.test("a service on the host's network names it by the id that network ls shows", async () => {
@@ -53,7 +53,7 @@ test("a swarm of two", async (t) => {
       await create("onhost", "--network", "host", "toolbox", "sleep", "999");
       assert.equal(await targets(), id);
       assert.match(await manager("service", "inspect", "--pretty", "onhost"), /Networks: host/);
-      await eventually("it runs", 60_000, async () => /Running \S+/.test(await manager("service", "ps", "onhost")));
+      await eventually("it runs", async () => /Running \S+/.test(await manager("service", "ps", "onhost")));
       const task = await manager("service", "ps", "-q", "onhost");
       await manager("service", "update", "--label-add", "a=b", "-d", "onhost");
       assert.equal(await manager("service", "ps", "-q", "--filter", "desired-state=running", "onhost"), task);
@@ -65,9 +65,9 @@ test("a swarm of two", async (t) => {
       await create("talker", "--mode", "global", "toolbox", "sleep", "999");
       const containerOn = (host: number) => lab.ok(host, "ps", "-q", "--filter", "name=talker");
       const say = async (host: number, line: string) => {
-        await eventually("it runs", 60_000, async () => (await containerOn(host)) !== "");
+        await eventually("it runs", async () => (await containerOn(host)) !== "");
         await lab.ok(host, "exec", await containerOn(host), "sh", "-c", `echo ${line} >/proc/1/fd/1`);
-        await eventually("it is logged", 30_000, async () => (await logs("talker")).includes(line));
+        await eventually("it is logged", async () => (await logs("talker")).includes(line));
       };
       await say(1, "first");
       await say(2, "second");
@@ -85,7 +85,7 @@ test("a swarm of two", async (t) => {
 
     await t.test("a service without a readable log says so", async () => {
       await create("mute", "--log-driver", "none", "toolbox", "sleep", "999");
-      await eventually("it says so", 60_000, async () => /does not support reading/.test(await logs("mute")));
+      await eventually("it says so", async () => /does not support reading/.test(await logs("mute")));
     });
 
     await t.test("docker info warns of a misspelt label or value on a node", async () => {

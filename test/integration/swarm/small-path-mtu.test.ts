@@ -36,11 +36,11 @@ test("managers join, share their records and exchange names", { skip: process.ge
     await lab.ok(1, "swarm", "init", "--advertise-addr", address);
     const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");
     for (const number of [2, 3]) await lab.ok(number, "swarm", "join", "--token", token, `${address}:2377`);
-    await eventually("three managers vote", 60_000, async () => (await votersOf(lab.host(3))) === 3);
+    await eventually("three managers vote", async () => (await votersOf(lab.host(3))) === 3);
     const input = randomBytes(50_000).toString("hex");
     const create = ["docker", "-H", `unix://${lab.host(2).socket}`, "config", "create", "large", "-"];
     await succeeds("config create", () => command(create, { input }));
-    await eventually("another manager has the record", 10_000, async () =>
+    await eventually("another manager has the record", async () =>
       (await lab.docker(3, "config", "inspect", "--pretty", "large")).stdout.includes(input),
     );
 
@@ -51,7 +51,7 @@ test("managers join, share their records and exchange names", { skip: process.ge
       await lab.ok(1, "run", "-d", "--network", "cloth", ...names, "toolbox", "sleep", "600");
     }
     await lab.ok(3, "run", "-d", "--name", "client", "--network", "cloth", "toolbox", "sleep", "600");
-    await eventually("a name of another host answers", 20_000, async () => {
+    await eventually("a name of another host answers", async () => {
       return (await lab.docker(3, "exec", "client", "ping", "-c1", "-W1", aliases[0] ?? "")).code === 0;
     });
     assert.ok((await counted(3, "fullGossip")) > 0, "gossip has sent full segments");

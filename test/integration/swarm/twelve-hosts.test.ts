@@ -36,7 +36,7 @@ test("twelve hosts", async (t) => {
     await t.test("all are ready, and take a share of a service's tasks", async (part) => {
       const joining = performance.now();
       await formSwarm(lab);
-      await eventually("twelve nodes", 60_000, async () => {
+      await eventually("twelve nodes", async () => {
         const shown = await lab.ok(1, "node", "ls", "--format", "{{.Status}}");
         return shown.split("\n").filter((line) => line === "Ready").length === hostCount;
       });
@@ -52,12 +52,12 @@ test("twelve hosts", async (t) => {
       const create = ["service", "create", "-d", "--no-resolve-image", "--stop-grace-period", "1s", "--name", "web"];
       const starting = performance.now();
       await lab.ok(1, ...create, ...options, "toolbox", ...serve);
-      await eventually("two tasks for each host", 120_000, async () => {
+      await eventually("two tasks for each host", async () => {
         return (await lab.ok(1, "service", "ls", "--format", "{{.Replicas}}")) === `${taskCount}/${taskCount}`;
       });
       part.diagnostic(`${taskCount} tasks run after ${since(starting)}`);
       await Promise.all(
-        numbers.map((number) => eventually(`host ${number} knows all tasks`, 30_000, () => knows(number, taskCount))),
+        numbers.map((number) => eventually(`host ${number} knows all tasks`, () => knows(number, taskCount))),
       );
       part.diagnostic(`every host knows all after ${since(starting)}, weftd's memory ${await memory()}`);
       const places = await lab.ok(1, "service", "ps", "web", "--format", "{{.Node}}");
@@ -68,7 +68,7 @@ test("twelve hosts", async (t) => {
 
     await t.test("the published port answers on every host, and leads to tasks everywhere", async () => {
       for (const number of numbers) {
-        await eventually(`host ${number} answers`, 30_000, async () => isPage((await get(number)).stdout));
+        await eventually(`host ${number} answers`, async () => isPage((await get(number)).stdout));
       }
       // All requests enter at one host. A client that takes turns does not stay with one task for long.
       const seen: string[] = [];
@@ -80,9 +80,7 @@ test("twelve hosts", async (t) => {
     await t.test("fewer tasks: every host learns of it", async (part) => {
       const start = performance.now();
       await lab.ok(1, "service", "scale", "-d", "web=3");
-      await Promise.all(
-        numbers.map((number) => eventually(`host ${number} knows three`, 30_000, () => knows(number, 3))),
-      );
+      await Promise.all(numbers.map((number) => eventually(`host ${number} knows three`, () => knows(number, 3))));
       part.diagnostic(`every host knows the three that are left after ${since(start)}`);
       for (const number of numbers) assert.ok(isPage((await get(number)).stdout));
     });

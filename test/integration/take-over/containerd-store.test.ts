@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { toolboxArchive } from "../../../src/lab/mod.ts";
 import { inspectAll, tenContainers, unnamedDifferences } from "../../support/docker-host.ts";
-import { eventually, scaledTimeout } from "../../support/lab.ts";
+import { eventually } from "../../support/lab.ts";
 import { dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
 
 const tools = fileURLToPath(new URL("../../../.weft/tools", import.meta.url));
@@ -38,7 +38,7 @@ test("weft take-over brings a host with the containerd image store, and back", a
   assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
   const output = await host.ok("weft take-over 2>&1");
   assert.doesNotMatch(output, /is not migrated/);
-  await eventually("what ran runs again", scaledTimeout(30_000), async () => {
+  await eventually("what ran runs again", async () => {
     return (await host.ok("docker ps -q -f status=running")).split("\n").length === 8;
   });
 

@@ -4,7 +4,7 @@ import { spawn } from "node:child_process";
 import { test } from "node:test";
 import { toolboxArchive } from "../../../src/lab/mod.ts";
 import { inspectAll, tenContainers, unnamedDifferences } from "../../support/docker-host.ts";
-import { eventually, scaledTimeout } from "../../support/lab.ts";
+import { eventually } from "../../support/lab.ts";
 import { dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
 
 test("weft take-over brings a host of Docker with all that it has, and back", async (t) => {
@@ -29,7 +29,7 @@ test("weft take-over brings a host of Docker with all that it has, and back", as
   t.diagnostic(await host.ok("weft take-over"));
   t.diagnostic(`a client of a published port saw nothing for ${await client.longestGapMs(host)} ms`);
   await host.ok("docker version -f '{{.Server.Platform.Name}}' | grep -q Weft");
-  await eventually("what ran runs again", scaledTimeout(30_000), async () => {
+  await eventually("what ran runs again", async () => {
     const running = (await host.ok("docker ps -f status=running --format '{{.Names}}'")).split("\n");
     return running.length === 7;
   });
@@ -87,11 +87,7 @@ class Client {
     const ask = "curl -s -m 1 -o /dev/null http://127.0.0.1:8080/ && date +%s%3N >>/run/answers";
     const [file = "", ...words] = host.words("sh", "-c", `while [ ! -e /run/enough ]; do ${ask}; sleep 0.02; done`);
     spawn(file, words, { stdio: "ignore" }).unref();
-    await eventually(
-      "a client has answers",
-      scaledTimeout(10_000),
-      async () => (await host.run("test -s /run/answers")).code === 0,
-    );
+    await eventually("a client has answers", async () => (await host.run("test -s /run/answers")).code === 0);
     return new Client();
   }
 
@@ -99,11 +95,7 @@ class Client {
   async longestGapMs(host: WholeHost): Promise<number> {
     const now = Number(await host.ok("date +%s%3N"));
     const times = async () => (await host.ok("cat /run/answers")).split("\n").map(Number);
-    await eventually(
-      "the client has an answer again",
-      scaledTimeout(60_000),
-      async () => ((await times()).at(-1) ?? 0) > now,
-    );
+    await eventually("the client has an answer again", async () => ((await times()).at(-1) ?? 0) > now);
     const all = await times();
     return Math.max(...all.slice(1).map((time, at) => time - (all[at] ?? time)));
   }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toolboxArchive } from "../../../src/lab/mod.ts";
-import { eventually, scaledTimeout } from "../../support/lab.ts";
+import { eventually } from "../../support/lab.ts";
 import { dockerTools, startDockerd, WholeHost, waits } from "../../support/whole-host.ts";
 
 /** Opens a host on which dockerd runs two containers. */
@@ -27,7 +27,7 @@ async function killAt(host: WholeHost, point: string, words = ""): Promise<void>
 
 /** Waits until what ran runs again, and checks its files. */
 async function checkWhole(host: WholeHost, engine: "Docker" | "Weft"): Promise<void> {
-  await eventually("what ran runs again", scaledTimeout(60_000), async () => {
+  await eventually("what ran runs again", async () => {
     const { stdout } = await host.run("docker ps -f status=running --format '{{.Names}}' | sort | xargs");
     return stdout === "always web\n";
   });

@@ -142,7 +142,7 @@ async function createService(lab: TestLab, name: string, replicas: number, scrip
     "-c",
     script,
   );
-  await eventually(`${name} runs`, 60_000, async () => {
+  await eventually(`${name} runs`, async () => {
     const shown = await lab.ok(1, "service", "ls", "--filter", `name=${name}`, "--format", "{{.Replicas}}");
     return shown === `${replicas}/${replicas}`;
   });

@@ -31,7 +31,7 @@ test("traffic and policy of a stack in a real browser", { timeout: 600_000 }, as
     await weftOk(lab, "policy", "lock", "shop");
     await using laptop = await openLaptop(lab);
     await laptop.connect(await weftOk(lab, "peer", "add", "alice", "--network", "back"));
-    await eventually("the laptop is refused", 90_000, async () => {
+    await eventually("the laptop is refused", async () => {
       await laptop.get("http://shop_db.back.weft/");
       return /peer:alice +shop_db/.test(await weftOk(lab, "flows", "--refused"));
     });
@@ -45,7 +45,7 @@ test("traffic and policy of a stack in a real browser", { timeout: 600_000 }, as
 
     await page.getByRole("link", { name: "Traffic" }).click();
     await row("peer:alice calls→ shop_db").getByText("refused by policy").waitFor();
-    await eventually("the proxies are a caller", 90_000, async () => {
+    await eventually("the proxies are a caller", async () => {
       await requestFrom(lab, `http://${lab.host(1).address}/`, "shop.test");
       return row("weft-http calls→ shop_web").isVisible();
     });

@@ -58,7 +58,7 @@ async function withDockerds(t: TestContext, { lab, internet, join, boxes }: Worl
         assert.equal(code, 0, output);
         assert.match(output, /^wmixwg28 +- +- +unknown: it does not run Weft/m);
         await untilPath(lab, [1, 2], /^direct/);
-        await eventually("VXLAN takes the tunnel", 0, async () => {
+        await eventually("VXLAN takes the tunnel", async () => {
           const { stdout } = await lab.inHost(
             2,
             "ip",
@@ -117,7 +117,7 @@ async function amongOurs(t: TestContext, { lab, internet, boxes: [first, second]
   await t.test(
     "without dockerd nodes, VXLAN from outside the tunnels is dropped, and weft firewall says so",
     async () => {
-      await eventually("host1 is closed", 0, async () => (await tunnelsOf(lab, 1))?.isClosed);
+      await eventually("host1 is closed", async () => (await tunnelsOf(lab, 1))?.isClosed);
       const chain = (name: string, priority: number) =>
         `chain ${name} { type filter hook input priority ${priority}; iifname "eth0" udp dport 4789 counter; };`;
       await must(lab.inHost(1, "nft", `table ip watch { ${chain("before", -50)} ${chain("after", 50)} }`));
@@ -141,7 +141,7 @@ async function amongOurs(t: TestContext, { lab, internet, boxes: [first, second]
 u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${target}", 53))`;
     for (const source of sources) await must(lab.inHost(2, "python3", "-c", send, String(source)));
     const counted = async () => (await lab.inHost(1, "nft", "list table ip posing")).stdout.match(/packets \d+/g);
-    await eventually("the later packet arrives", 0, async () => (await counted())?.[1] === "packets 1");
+    await eventually("the later packet arrives", async () => (await counted())?.[1] === "packets 1");
     assert.deepEqual(await counted(), ["packets 0", "packets 1"]);
   });
 
@@ -155,7 +155,7 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
     ]) {
       await lossesDuring(second, first, async () => {
         await must(lab.inHost(2, "sh", "-c", harm));
-        await eventually(`repaired: ${harm}`, 0, async () => (await partsOn(lab, 2)).length === parts.length);
+        await eventually(`repaired: ${harm}`, async () => (await partsOn(lab, 2)).length === parts.length);
         await untilPath(lab, [1, 2], /^direct/);
       });
     }
@@ -164,7 +164,7 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
 
   await t.test("the doctor sees packets with the mark of encrypted networks that miss the tunnels", async () => {
     const router = "$(ip route show default | cut -d' ' -f3)";
-    await eventually("the doctor finds them", 0, async () => {
+    await eventually("the doctor finds them", async () => {
       const ping = lab.inHost(2, "sh", "-c", `ping -q -m ${marks.encrypt.value} -i 0.1 -w 10 ${router}`);
       const [codes] = await Promise.all([found(lab, 2), ping]);
       return codes.includes("WEFT704");
@@ -174,7 +174,7 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
 
   await t.test("a host behind NAT becomes a manager, and answers for the swarm", async () => {
     await lab.ok(1, "node", "promote", "host3");
-    await eventually("host3 is a manager", 0, async () => {
+    await eventually("host3 is a manager", async () => {
       const { stdout } = await lab.docker(3, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}");
       return stdout.includes("host3 Reachable") && stdout.includes("host1 Leader");
     });
@@ -182,7 +182,6 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
     await lab.ok(1, "node", "demote", "host3");
     await eventually(
       "host3 is a worker",
-      0,
       async () => (await lab.ok(3, "info", "-f", "{{.Swarm.ControlAvailable}}")) === "false",
     );
   });
@@ -210,7 +209,7 @@ u = s.socket(type=s.SOCK_DGRAM); u.bind((sys.argv[1], 7)); u.sendto(b"x", ("${ta
     await untilAnswers(first, again.address);
     await must(underlay(lab, 1, "disable"));
     for (const host of [1, 2, 3])
-      await eventually(`host${host} has none`, 0, async () => (await partsOn(lab, host)).length === 0);
+      await eventually(`host${host} has none`, async () => (await partsOn(lab, host)).length === 0);
     await assertCarries(first, again);
     assert.equal((await command(["pgrep", "-f", `${lab.lab.runDirectory}/.*wireguard-go`])).stdout, "");
     await lab.ok(2, "rm", "-f", "cloth2");
@@ -289,7 +288,7 @@ test("a join that is killed after it got its place goes on, and the host keeps i
     const { stderr } = await lab.docker(2, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
     assert.match(stderr, /EOF|connection reset/);
     await restart(lab, 2);
-    await eventually("host2 has joined", 60_000, async () => (await nodeNames(lab)).includes("host2"));
+    await eventually("host2 has joined", async () => (await nodeNames(lab)).includes("host2"));
     await untilPath(lab, [1, 2], /^direct/);
     assert.equal(await lab.ok(2, "info", "-f", "{{.Swarm.NodeAddr}}"), lab.host(2).address);
   });
@@ -305,7 +304,7 @@ test("a worker that cannot have tunnels, as in unprivileged LXC, goes on without
     const { code, output } = await underlay(lab, 1, "enable");
     assert.equal(code, 0, output);
     assert.match(output, /host2.*cannot have WireGuard tunnels/);
-    await eventually("host1 has its tunnels", 60_000, async () => (await partsOn(lab, 1)).includes("weft-underlay"));
+    await eventually("host1 has its tunnels", async () => (await partsOn(lab, 1)).includes("weft-underlay"));
     await assertCarries(first, second);
     assert.deepEqual(await partsOn(lab, 2), []);
   });

@@ -71,7 +71,7 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
     assert.match(stdout, /^host2 +198\.19\.0\.2 +yes +\S+\nhost3 +198\.19\.0\.3 +no /m);
     assert.match(stdout, /^host3 +host4 +direct 203\.0\.4\.2:51820 +[\d.]+ ms +1390 +\d+ s ago$/m);
     for (const host of [1, 3])
-      await eventually("the doctor finds nothing", 0, async () => (await found(lab, host)).length === 0);
+      await eventually("the doctor finds nothing", async () => (await found(lab, host)).length === 0);
   });
 
   await t.test("a task behind NAT answers by name, and through the routing mesh of a public host", async () => {
@@ -87,7 +87,7 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
     ];
     await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, "toolbox", "sh", "-c", serve);
     const curl = ["curl", "-s", "-m", "10", "-o", "/dev/null", "-w", "%{size_download}"];
-    await eventually("the whole page arrives", 0, async () => {
+    await eventually("the whole page arrives", async () => {
       const byName = await lab.docker(3, "exec", "cloth3", ...curl, "http://web/big");
       const byMesh = await lab.inHost(3, ...curl, `http://${publicAddress(1)}:8080/big`);
       return [byName, byMesh].every(({ stdout }) => stdout === String(2 ** 20));
@@ -147,7 +147,7 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
 
   await t.test("the only manager, which is the relay, dies: another relay takes over", async (t) => {
     await lab.ok(1, "node", "update", "--label-rm", "weft.relay", "host2");
-    await eventually("both know the second relay", 0, async () => {
+    await eventually("both know the second relay", async () => {
       const all = await Promise.all(homes.map((host) => tunnelsOf(lab, host)));
       return all.every((tunnels) => tunnels?.peers.some(({ relays }) => relays.length === 2));
     });
@@ -161,7 +161,7 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
 
   await t.test("a laptop sleeps until it is down, and wakes in the other home: by local addresses", async (t) => {
     await internet.unplug(4);
-    await eventually("host4 is down", 0, async () =>
+    await eventually("host4 is down", async () =>
       /host4 Down/.test(await lab.ok(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}}")),
     );
     const start = performance.now();
@@ -176,10 +176,10 @@ async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }
   await t.test("docker node rm ends a node's tunnels", async () => {
     const address = (await tunnelsOf(lab, 3))?.address ?? "";
     const reaches = async () => (await lab.inHost(4, "ping", "-c2", "-i0.2", "-W1", address)).code === 0;
-    await eventually("host4 reaches host3", 0, reaches);
+    await eventually("host4 reaches host3", reaches);
     await lab.ok(1, "node", "rm", "--force", "host4");
-    await eventually("host3 forgets host4", 0, async () => (await tunnelsOf(lab, 3))?.peers.length === 2);
-    await eventually("host4 does not reach host3", 0, async () => !(await reaches()));
+    await eventually("host3 forgets host4", async () => (await tunnelsOf(lab, 3))?.peers.length === 2);
+    await eventually("host4 does not reach host3", async () => !(await reaches()));
     await remove(4);
   });
 
@@ -195,7 +195,7 @@ async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }
 
   await t.test("a host that may only use 443/tcp joins, and changes to 443/udp when that opens", async (t) => {
     await fetchUnderlay(lab, 1, "/enable", { fallbackPort: 443 });
-    await eventually("host1 has opened the port", 0, async () =>
+    await eventually("host1 has opened the port", async () =>
       (await lab.inHost(1, "nft", "list", "ruleset")).stdout.includes("tcp dport 443"),
     );
     await internet.setRouter("b", 24, { only: "tcp dport 443" });
@@ -215,7 +215,6 @@ async function onNarrowWays(t: TestContext, { lab, internet, box, join, remove }
       await internet.connect(2, { line: 12 });
       await eventually(
         "host2 has moved",
-        0,
         async () => (await lab.ok(2, "info", "-f", "{{.Swarm.NodeAddr}}")) === "198.19.0.2",
       );
       await untilPath(lab, [1, 2], /^direct/, 1390);

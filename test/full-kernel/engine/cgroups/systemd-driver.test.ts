@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { startHost } from "../../../../src/lab/mod.ts";
-import { command, eventually, scaledTimeout, withLab } from "../../support.ts";
+import { command, eventually, withLab } from "../../support.ts";
 
 const isInside = process.env["UNDER_SYSTEMD"] !== undefined;
 
@@ -20,7 +20,7 @@ async function bootSystemd(): Promise<void> {
   const started = spawn("unshare", [...namespaces, "sh", "-c", boot], { stdio: "ignore" });
   try {
     const socket = `/proc/${started.pid}/root/run/systemd/private`;
-    await eventually("systemd answers", scaledTimeout(30_000), async () => existsSync(socket));
+    await eventually("systemd answers", async () => existsSync(socket));
     const pid = (await command(["pgrep", "-P", String(started.pid)])).stdout.trim();
     const inside = [
       "nsenter",
@@ -56,7 +56,7 @@ async function upgradeToSystemd(): Promise<void> {
 
     const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
     process.kill(pid, "SIGKILL");
-    await eventually("weftd has ended", scaledTimeout(10_000), async () => !existsSync(`/proc/${pid}`));
+    await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
     await startHost(lab.host(1), () => {}, { environment: { WEFT_CGROUP_DRIVER: "" } });
 
     assert.equal(await lab.ok(1, "info", "-f", "{{.CgroupDriver}} {{.CgroupVersion}}"), "systemd 2");

@@ -2,7 +2,7 @@
 // AppArmor.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
-import { eventually, installAppArmor, scaledTimeout, useRuntime, withLab } from "../../support.ts";
+import { eventually, installAppArmor, useRuntime, withLab } from "../../support.ts";
 
 test("containers in cgroups of version 2, by runc", (t) => runContainers(t, "runc"));
 
@@ -79,7 +79,7 @@ async function runContainers(t: TestContext, runtime: "runc" | "crun"): Promise<
       const limits = ["-m", "20m", "--memory-swap", "20m"];
       const result = await lab.docker(1, "run", "--name", "greedy", ...limits, "toolbox", "sh", "-c", eat);
       assert.equal(result.code, 137, result.output);
-      await eventually("it is said", scaledTimeout(5000), async () => {
+      await eventually("it is said", async () => {
         return (await lab.ok(1, "inspect", "-f", "{{.State.OOMKilled}}", "greedy")) === "true";
       });
       await lab.ok(1, "rm", "greedy");

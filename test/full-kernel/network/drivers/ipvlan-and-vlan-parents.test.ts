@@ -77,7 +77,7 @@ test("ipvlan, 802.1Q and dummy parents", async (t) => {
         const before = await subInterface();
         const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
         process.kill(pid, "SIGKILL");
-        await eventually("weftd has ended", scaledTimeout(20_000), async () => !existsSync(`/proc/${pid}`));
+        await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
         await startHost(lab.host(1), () => {});
         assert.equal(await subInterface(), before);
         assert.equal((await linkNames(lab)).length, 2);
@@ -220,7 +220,7 @@ test("ipvlan, 802.1Q and dummy parents", async (t) => {
       await run(lab, "stays", "from", "--ip", "10.50.0.77");
       assert.ok(await reaches(lab, "stays", "10.50.0.1"));
       await inHost(lab, "ip link del eth0.50");
-      await eventually("it is back", scaledTimeout(10_000), () => reaches(lab, "stays", "10.50.0.1"));
+      await eventually("it is back", () => reaches(lab, "stays", "10.50.0.1"));
       await lab.ok(1, "rm", "-f", "stays");
       await lab.ok(1, "network", "rm", "from", "settings50");
       assert.deepEqual(await linkNames(lab), []);

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { type Dockerd, plugIn, withDockerd } from "../../../support/dockerd.ts";
-import { command, eventually, joinSwarm, scaledTimeout, type TestLab, withLab } from "../../support.ts";
+import { command, eventually, joinSwarm, type TestLab, withLab } from "../../support.ts";
 
 const published = 8080;
 /** An image from a registry that refuses at once: dockerd asks each time, and waits long for a silent one. */
@@ -21,7 +21,7 @@ type Docker = (...args: readonly string[]) => Promise<string>;
  */
 async function whoAnswers(namespace: string, url: string, count: number): Promise<ReadonlyMap<string, string>> {
   const seen = new Map<string, string>();
-  await eventually(`${count} tasks answer ${url}`, scaledTimeout(20_000), async () => {
+  await eventually(`${count} tasks answer ${url}`, async () => {
     const asked = await command(["nsenter", `--net=${namespace}`, "curl", "-sS", "-m", "10", `${url}/cgi-bin/who`]);
     const [task = "", client = ""] = asked.stdout.trim().split(" ");
     if (task !== "") seen.set(task, client.replace(/^\[::ffff:(.*)\]$/, "$1"));
@@ -57,7 +57,7 @@ async function balancing(t: import("node:test").TestContext, lab: TestLab, docke
   await ours.docker("network", "create", "-d", "overlay", "--attachable", "cloth");
   const options = ["--mode", "global", "--network", "cloth", "-p", `${published}:80`, "--no-resolve-image"];
   await ours.docker("service", "create", "-d", "--name", "web", ...options, image, "sh", "-c", page);
-  await eventually("all tasks run", scaledTimeout(40_000), async () => {
+  await eventually("all tasks run", async () => {
     return (await ours.docker("service", "ls", "--format", "{{.Replicas}}")).startsWith(`${count}/${count}`);
   });
   const tasks = await Promise.all(engines.map(({ docker }) => taskOf(docker)));

@@ -29,7 +29,7 @@ test("a published SCTP port leads to the container", async () => {
     const background = `nsenter -t ${pid} -n python3 -c '${server}' > /tmp/sctp.log 2>&1 & echo $! > /tmp/sctp.pid`;
     await command(["sh", "-c", background]);
     try {
-      await eventually("the server listens", scaledTimeout(5000), async () =>
+      await eventually("the server listens", async () =>
         (await command(["cat", "/tmp/sctp.log"])).stdout.includes("listening"),
       );
       const { address } = lab.host(1);

@@ -34,14 +34,14 @@ const pidOf = (lab: TestLab, host: number, container: string) =>
 
 async function startServer(lab: TestLab, host: number): Promise<void> {
   const label = "label=com.docker.swarm.service.name=diameter";
-  const id = await eventually(`host ${host} runs its task`, scaledTimeout(30_000), async () => {
+  const id = await eventually(`host ${host} runs its task`, async () => {
     const found = await lab.ok(host, "ps", "-q", "--filter", label);
     return found !== "" && found;
   });
   const log = `/tmp/sctp-${host}.log`;
   const background = `nsenter -t ${await pidOf(lab, host, id)} -n python3 -c '${server(`task${host}`)}' >${log} 2>&1 & echo $! >>/tmp/sctp.pids`;
   await command(["sh", "-c", background]);
-  await eventually(`the server on host ${host} listens`, scaledTimeout(5000), async () =>
+  await eventually(`the server on host ${host} listens`, async () =>
     (await command(["cat", log])).stdout.includes("listening"),
   );
 }

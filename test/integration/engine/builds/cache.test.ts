@@ -58,7 +58,7 @@ test("the cache of builds", { skip: skipReason, timeout: 900_000 }, async (t) =>
 
   await t.test("counts only what no image has", async () => {
     await build("classic", "large", "FROM toolbox\nRUN head -c 3000000 /dev/urandom > /large\n");
-    await eventually("the layer counts once", 60_000, async () => {
+    await eventually("the layer counts once", async () => {
       const usage = await docker("classic", "system", "df", "--format", "{{.Type}} {{.Size}}");
       return /Build Cache (\d+(\.\d+)?k?B|[012]\.\d+MB)$/m.test(usage.output);
     });

@@ -189,7 +189,7 @@ RUN grep -q '^Seccomp:.2' /proc/self/status || echo unfiltered; curl -s http://w
     const layers = join(host.directory, "data/builds/layers");
     const { stdout } = await run("find", [layers, "-name", "large", "-printf", "%n "]);
     assert.equal(stdout.trim(), "2");
-    await eventually("the cache counts only what it alone has", 60_000, async () => {
+    await eventually("the cache counts only what it alone has", async () => {
       const usage = await ask("curl", "-s", "--unix-socket", join(host.directory, "sock"), "http://x/system/df");
       const { BuildCache: cache } = JSON.parse(usage.output) as { BuildCache: readonly { Size: number }[] };
       return (cache[0]?.Size ?? 0) < 1_000_000;
@@ -216,7 +216,7 @@ RUN grep -q '^Seccomp:.2' /proc/self/status || echo unfiltered; curl -s http://w
       await writeFile(join(builds, "ballast"), Buffer.alloc((bavail - blocks * 0.15) * bsize));
       const again = await build(dockerfile);
       assert.match(again.output, /Using cache/);
-      await eventually("the large layer is gone", 60_000, () => globSync(join(builds, "layers/*/large")).length === 0);
+      await eventually("the large layer is gone", () => globSync(join(builds, "layers/*/large")).length === 0);
       await rm(join(builds, "ballast"));
       const last = await build(dockerfile);
       assert.equal(last.code, 0, last.output);

@@ -38,7 +38,7 @@ RUN --mount=type=cache,target=/cache --mount=type=tmpfs,target=/t --mount=target
     const client = spawn("docker", ["-H", socket, "build", "."], { cwd: context, env: { ...process.env, ...env } });
     client.stdout.resume();
     client.stderr.resume();
-    await eventually("the command runs", 90_000, async () => (await sleepers()).length > 0);
+    await eventually("the command runs", async () => (await sleepers()).length > 0);
     return client;
   };
   const sleepers = async () => {
@@ -46,12 +46,12 @@ RUN --mount=type=cache,target=/cache --mount=type=tmpfs,target=/t --mount=target
     return found.stdout.split("\n").filter((line) => line !== "");
   };
   const isClean = async () => {
-    await eventually("the command ends", 30_000, async () => (await sleepers()).length === 0);
+    await eventually("the command ends", async () => (await sleepers()).length === 0);
     await leavesNothing(host, before, /^cgroup /);
     const places = [join(host.directory, "data"), join(host.directory, "exec")];
     // The context itself stays for the next build.
     const find = [...places, "-name", "of-the-context", "-not", "-path", "*/contexts/*"];
-    await eventually("the context's files go", 30_000, async () => (await run("find", find)).stdout === "");
+    await eventually("the context's files go", async () => (await run("find", find)).stdout === "");
   };
 
   const kinds: Readonly<Record<string, NodeJS.ProcessEnv>> = {

@@ -62,7 +62,7 @@ test("weftd fetches what a build names by address", { skip: skipReason, timeout:
     return (await run("curl", args)).stdout;
   };
   const word = async () => (await host.docker("run", "--rm", "fetched", "cat", "/word")).trim().split("\n").join(" ");
-  await eventually("git answers", 20_000, async () => {
+  await eventually("git answers", async () => {
     const asked = ["ls-remote", "git://127.0.0.1/repo.git"];
     return run("nsenter", [`--net=/run/netns/${host.namespace}`, "git", ...asked]).then(
       () => true,

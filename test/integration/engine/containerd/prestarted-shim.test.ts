@@ -23,13 +23,12 @@ describe("a shim that waits for the next container", { skip, timeout: 300_000 },
   after(async () => {
     const waiting = existsSync(pidFile()) ? waitingPid() : undefined;
     await world?.[Symbol.asyncDispose]();
-    if (waiting !== undefined)
-      await eventually("it ends with containerd", 20_000, () => !existsSync(`/proc/${waiting}/cwd`));
+    if (waiting !== undefined) await eventually("it ends with containerd", () => !existsSync(`/proc/${waiting}/cwd`));
   });
 
   const pidFile = () => join(world.root, "run/waiting/next/pid");
   const waitingPid = () => Number(readFileSync(pidFile(), "utf8"));
-  const oneWaits = () => eventually("a shim waits", 30_000, () => existsSync(pidFile()));
+  const oneWaits = () => eventually("a shim waits", () => existsSync(pidFile()));
   const makeOneWait = async () => {
     await runToEnd(world, specOf(["true"]));
     await oneWaits();
@@ -50,7 +49,7 @@ describe("a shim that waits for the next container", { skip, timeout: 300_000 },
     await oneWaits();
     assert.notEqual(waitingPid(), waiting);
     await world.containers.remove(id, { force: true, volumes: true }, never);
-    await eventually("it ends with its container", 20_000, () => !existsSync(`/proc/${waiting}/cwd`));
+    await eventually("it ends with its container", () => !existsSync(`/proc/${waiting}/cwd`));
   });
 
   test("may have died, or be too few", async () => {
@@ -74,12 +73,12 @@ describe("a shim that waits for the next container", { skip, timeout: 300_000 },
     process.kill(world.process.pid, "SIGKILL");
     const running = world.containers.find(id).state;
     assert.ok(running.kind === "running");
-    await eventually("containerd is back and knows the container", 60_000, async () => {
+    await eventually("containerd is back and knows the container", async () => {
       const { tasks } = await world.containerd.tasks.list({}).catch(() => ({ tasks: [] }));
       return tasks.some((task) => task.pid === running.pid);
     });
     writeFileSync(`/proc/${running.pid}/root/go`, "");
-    await eventually("its output arrives", 20_000, async () => (await logText(world, id)).stdout === "goes on\n");
+    await eventually("its output arrives", async () => (await logText(world, id)).stdout === "goes on\n");
 
     const exited = world.containers.wait(id, "not-running", never);
     process.kill(shimOf(id), "SIGKILL");

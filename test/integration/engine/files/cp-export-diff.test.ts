@@ -371,7 +371,7 @@ test("files of containers", async (t) => {
           "-c",
           `pgrep -af engine/files/[h]elper.ts | grep -c '${lab.host(1).execRoot}'; grep -c '${lab.host(1).execRoot}/files' /proc/mounts`,
         ];
-        await eventually("no helper and no mount is left", 20_000, async () => {
+        await eventually("no helper and no mount is left", async () => {
           return (await command(left)).stdout === "0\n0\n";
         });
       });

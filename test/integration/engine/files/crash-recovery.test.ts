@@ -14,7 +14,7 @@ async function kill(lab: TestLab): Promise<void> {
   const pid = (await readFile(lab.host(1).pidFile, "utf8").catch(() => "")).trim();
   if (pid === "") return;
   await command(["kill", "-9", pid]);
-  await eventually("weftd is gone", 5000, async () => (await command(["kill", "-0", pid])).code !== 0);
+  await eventually("weftd is gone", async () => (await command(["kill", "-0", pid])).code !== 0);
 }
 
 async function restart(lab: TestLab, environment: Readonly<Record<string, string>>): Promise<void> {
@@ -103,10 +103,10 @@ test("weftd killed with -9 among volumes and files", async (t) => {
       try {
         const helpers = async () =>
           (await command(["pgrep", "-f", `engine/files/helper.ts.*${lab.host(1).execRoot}`])).stdout.trim();
-        await eventually("the helper works", 5000, async () => (await helpers()) !== "");
-        await eventually("the volume is mounted for it", 5000, async () => (await ownMounts(lab)).length > 0);
+        await eventually("the helper works", async () => (await helpers()) !== "");
+        await eventually("the volume is mounted for it", async () => (await ownMounts(lab)).length > 0);
         await restart(lab, {});
-        await eventually("the helper is gone", 5000, async () => (await helpers()) === "");
+        await eventually("the helper is gone", async () => (await helpers()) === "");
       } finally {
         if (feeding.pid !== undefined) process.kill(-feeding.pid, "SIGKILL");
       }

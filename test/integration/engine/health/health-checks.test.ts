@@ -13,7 +13,7 @@ function health(lab: TestLab, name: string, field = "Status"): Promise<string> {
 }
 
 async function becomes(lab: TestLab, name: string, status: string): Promise<void> {
-  await eventually(`${name} is ${status}`, 15_000, async () => (await health(lab, name)) === status);
+  await eventually(`${name} is ${status}`, async () => (await health(lab, name)) === status);
 }
 
 test("health checks", async (t) => {
@@ -51,7 +51,7 @@ test("health checks", async (t) => {
       assert.match(await lab.ok(1, "ps", "--format", "{{.Status}}"), / \(healthy\)$/);
       assert.equal(await lab.ok(1, "ps", "-q", "--filter", "health=unhealthy"), "");
       assert.equal(await health(lab, "box", "FailingStreak"), "0");
-      await eventually("five results", 5000, async () => (await health(lab, "box", "Log | len")) === "5");
+      await eventually("five results", async () => (await health(lab, "box", "Log | len")) === "5");
       assert.match(
         await lab.ok(1, "inspect", "-f", "{{range .State.Health.Log}}{{.Output}}|{{end}}", "box"),
         /fine\n\|$/,
@@ -83,13 +83,13 @@ test("health checks", async (t) => {
       await new Promise((resolve) => setTimeout(resolve, 700));
       assert.equal(await last(), before);
       await lab.ok(1, "unpause", "box");
-      await eventually("it is probed again", 5000, async () => (await last()) !== before);
+      await eventually("it is probed again", async () => (await last()) !== before);
     });
 
     await t.test("over a restart of weftd the status stays, and probing goes on", async () => {
       const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
       process.kill(pid, "SIGKILL");
-      await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
       await startHost(lab.host(1), () => {}, {});
       assert.equal(await health(lab, "box"), "healthy");
       await lab.ok(1, "exec", "box", "rm", "/mark");

@@ -108,7 +108,7 @@ for (const [what, words] of [
       ({ stderr }: { readonly stderr: string }) => assert.match(stderr, new RegExp(disk)),
     );
     // containerd releases a file that it was writing a moment later.
-    await eventually("the disk has its room again", 30_000, async () => free - (await freeBytes()) < 20 << 20);
+    await eventually("the disk has its room again", async () => free - (await freeBytes()) < 20 << 20);
     assert.ok((await weftdBytes()) - memory < 200 << 20, "weftd holds no file in memory");
   });
 }

@@ -281,9 +281,9 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
     const name = "docker.io/library/foreign:1";
     const hasNames = (count: number) => async () => (await world.images.find(id)).repoTags.length === count;
     await images.create({ image: { name, target: (await images.get({ name: id })).image?.target ?? {} } });
-    await eventually("the name comes", 30_000, hasNames(1));
+    await eventually("the name comes", hasNames(1));
     await images.delete({ name });
-    await eventually("the name goes", 30_000, hasNames(0));
+    await eventually("the name goes", hasNames(0));
   });
 
   it("adds the anchor of an image that a kill left with its name alone, and drops stale leases", async () => {

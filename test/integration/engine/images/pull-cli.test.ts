@@ -36,7 +36,6 @@ async function withRegistry(lab: TestLab, body: () => Promise<void>): Promise<vo
   try {
     await eventually(
       "the registry answers",
-      10_000,
       async () => (await lab.inHost(1, "curl", "-s", "-o", "/dev/null", `http://127.0.0.1:${port}/v2/`)).code === 0,
     );
     await body();

@@ -19,7 +19,7 @@ const olderClients = ["docker-20", "docker-26.1", "docker-28"]
 async function killAndRestart(lab: TestLab): Promise<void> {
   const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
   if (existsSync(`/proc/${pid}`)) process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(1), () => {});
 }
 
@@ -38,7 +38,7 @@ test("images, complete", { timeout: 1_800_000 }, async (t) => {
       await t.test("commit makes an image of what a container has written, and of its configuration", async () => {
         const script = "echo hi > /new; rm /etc/group; mkdir -p /d/e; ln -s e /d/l; echo up; exec sleep 1000";
         await ok("run", "-d", "--name", "c1", "-e", "K=v", "--label", "who=me", "toolbox", "sh", "-c", script);
-        await eventually("the container is up", 10_000, async () => (await ok("logs", "c1")) === "up");
+        await eventually("the container is up", async () => (await ok("logs", "c1")) === "up");
         const changes = ["--change", 'CMD ["cat","/new"]', "--change", "EXPOSE 81", "--change", "LABEL a=b"];
         const id = await ok("commit", "-a", "Ann <ann@x>", "-m", "why", ...changes, "c1", "made:1");
         assert.match(id, /^sha256:[0-9a-f]{64}$/);
@@ -258,7 +258,7 @@ test("images, complete", { timeout: 1_800_000 }, async (t) => {
         async () => {
           const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
           process.kill(pid, "SIGKILL");
-          await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+          await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
           await startHost(lab.host(1), () => {}, { environment: { WEFT_CRASH_AFTER: "task.pause" } });
           const before = await ok("images", "-aq");
           await fails(["commit", "c1", "made:3"], /./);

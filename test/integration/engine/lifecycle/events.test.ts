@@ -80,7 +80,7 @@ test("events", async (t) => {
         "sleep",
         "1000",
       );
-      await eventually("it is healthy", 10_000, async () => (await events(lab, "event=health_status")).length > 0);
+      await eventually("it is healthy", async () => (await events(lab, "event=health_status")).length > 0);
       const first = actions(await events(lab, "container=old"));
       const [run, end] = [first.indexOf("exec_die"), first.indexOf("health_status: healthy")];
       assert.ok(run > 0 && end > run, first.join());
@@ -127,15 +127,15 @@ test("events", async (t) => {
         socket.on("data", (chunk) => (seen += String(chunk)));
         const ended = new Promise((resolve) => socket.once("end", resolve));
         socket.write("hello\u0018b\r");
-        await eventually("the process answers", 10_000, async () => /hello.*b/.test(seen));
+        await eventually("the process answers", async () => /hello.*b/.test(seen));
         socket.write("\u0018");
         socket.write("a");
         await ended;
-        await eventually("it is told", 10_000, async () => (await events(lab, "event=detach")).length === 1);
+        await eventually("it is told", async () => (await events(lab, "event=detach")).length === 1);
         // A client that closes its connection without a word also counts as detached.
         const other = await hijack(lab, path);
         other.destroy();
-        await eventually("it is told", 10_000, async () => (await events(lab, "event=detach")).length === 2);
+        await eventually("it is told", async () => (await events(lab, "event=detach")).length === 2);
         assert.equal(await lab.ok(1, "inspect", "-f", "{{.State.Running}}", "term"), "true");
         await assert.rejects(hijack(lab, `${path}&detachKeys=ctrl-`), /status 400/);
         await lab.ok(1, "rm", "-f", "term");
@@ -148,7 +148,6 @@ test("events", async (t) => {
       const clients = [1, 2, 3].map(() => lab.docker(1, "attach", "--no-stdin", "shared"));
       await eventually(
         "all are attached",
-        10_000,
         async () => (await events(lab, "event=attach", "container=shared")).length === 3,
       );
       await lab.ok(1, "exec", "shared", "touch", "/go");

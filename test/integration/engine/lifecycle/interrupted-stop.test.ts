@@ -1,7 +1,7 @@
 // Kills weftd in the middle of `docker stop`, `kill` and `restart`. The next weftd must complete them.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { eventually, restart, scaledTimeout, withLab } from "../../../support/lab.ts";
+import { eventually, restart, withLab } from "../../../support/lab.ts";
 
 /** Exits with 0 at SIGTERM, so that the policy `on-failure` does not start it again. */
 const obedient = "trap 'exit 0' TERM; echo up; while :; do sleep 0.1; done";
@@ -11,7 +11,7 @@ test("a stop or restart that weftd's death interrupts is completed", async (t) =
   await withLab("wstop", 1, async (lab) => {
     const inspect = (name: string, format: string) => lab.ok(1, "inspect", "-f", format, name);
     const until = (what: string, read: () => Promise<string>, expected: string) =>
-      eventually(what, scaledTimeout(30_000), async () => (await read()) === expected);
+      eventually(what, async () => (await read()) === expected);
     const untilLog = (name: string, log: string) => until(`${name} logs ${log}`, () => lab.ok(1, "logs", name), log);
     const untilState = (name: string, state: string) =>
       until(`${name} is ${state}`, () => inspect(name, "{{.State.Status}} {{.State.ExitCode}}"), state);

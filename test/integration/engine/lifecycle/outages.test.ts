@@ -103,7 +103,7 @@ async function untilTidy(world: EngineWorld, what: string): Promise<void> {
     last = await inventory(world);
     return isDeepStrictEqual(last.found, last.wanted);
   };
-  await eventually(what, 0, isTidy).catch((error: unknown) => {
+  await eventually(what, isTidy).catch((error: unknown) => {
     assert.deepEqual(
       last.found,
       last.wanted,

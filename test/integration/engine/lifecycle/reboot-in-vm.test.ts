@@ -14,7 +14,7 @@ import { bootControlledMachine, type ControlledMachine } from "../../../support/
 const home = fileURLToPath(new URL("../../../..", import.meta.url));
 const address = "10.30.10.111";
 const fixed = "10.77.0.50";
-const patienceMs = 600_000;
+const underEmulation = { timeoutMs: 600_000 };
 
 /** The containers after the boot. The second and the third ran when the power went. */
 const expected = ["/stopped exited", "/always running", "/own running", "/no exited"].join("\n");
@@ -64,7 +64,7 @@ async function bootHost(directory: string): Promise<Host> {
     // On a busy machine weftd may give up waiting for containerd. systemd would start it again, too.
     const weftd = `until ${installed}/tools/package/weftd ${flags}; do sleep 1; done`;
     await ok(`mkdir /run/weft; : >${log}; (${weftd}) >>${log} 2>&1 &`);
-    await eventually("weftd answers", patienceMs, async () => readFileSync(log, "utf8").includes('"msg":"ready"'));
+    await eventually("weftd answers", async () => readFileSync(log, "utf8").includes('"msg":"ready"'), underEmulation);
     const seconds = () => ((performance.now() - start) / 1000).toFixed(0);
     return { machine, ok, seconds, [Symbol.asyncDispose]: () => machine[Symbol.asyncDispose]() };
   } catch (error) {
@@ -77,7 +77,7 @@ async function bootHost(directory: string): Promise<Host> {
 async function answers({ machine }: Host, port: number, name: string): Promise<void> {
   const ask = `ip netns exec outside nc -w 30 ${address} ${port}`;
   const isThere = async () => (await machine.run(ask)).stdout.trim() === name;
-  await eventually(`${name} answers on port ${port}`, patienceMs, isThere);
+  await eventually(`${name} answers on port ${port}`, isThere, underEmulation);
 }
 
 async function prepare(host: Host, toolbox: string): Promise<void> {
@@ -105,7 +105,9 @@ async function lookAfterBoot(host: Host, t: TestContext): Promise<void> {
   const { ok, seconds } = host;
   t.diagnostic(`weftd answers after ${seconds()} s`);
   const states = () => ok("docker inspect -f '{{.Name}} {{.State.Status}}' stopped always own no");
-  await eventually("all that is to run runs", patienceMs, async () => (await states()) === expected).catch(() => {});
+  await eventually("all that is to run runs", async () => (await states()) === expected, underEmulation).catch(
+    () => {},
+  );
   assert.equal(await states(), expected);
   t.diagnostic(`the last container with a restart policy runs after ${seconds()} s`);
   await answers(host, 8081, "always");

@@ -118,7 +118,7 @@ test("a host boots again after a power cut", async (t) => {
     await lab.ok(1, ...create, "--name", "web", ...mode, "--hostname", "web", "toolbox", ...serves);
     for (const host of [1, 2]) {
       await prepare(lab, host);
-      await eventually("the service's task runs", 60_000, async () => (await tasksOn(lab, host)).length === 1);
+      await eventually("the service's task runs", async () => (await tasksOn(lab, host)).length === 1);
     }
 
     for (const host of [2, 1]) {
@@ -134,7 +134,7 @@ test("a host boots again after a power cut", async (t) => {
         part.diagnostic(`weftd answers after ${seconds()} s`);
         const expected = kinds.map(({ name, after }) => `${name} ${after === "runs" ? "running" : "exited"}`);
         let after: readonly Seen[] = [];
-        await eventually("all that is to run runs", 60_000, async () => {
+        await eventually("all that is to run runs", async () => {
           after = await look(lab, host);
           return after.every(({ name, state }) => expected.includes(`${name} ${state}`));
         }).catch(() => {});
@@ -166,7 +166,7 @@ test("a host boots again after a power cut", async (t) => {
       });
 
       await t.test(`${what}: its service's task is back, once`, async (part) => {
-        const [task] = await eventually("one task runs, and answers", 60_000, async () => {
+        const [task] = await eventually("one task runs, and answers", async () => {
           const found = await tasksOn(lab, host);
           return found.length === 1 && (await answerOf(lab, host, 8080)) === "web" && found;
         });

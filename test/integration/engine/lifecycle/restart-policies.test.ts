@@ -18,12 +18,12 @@ async function stateOf(lab: TestLab, name: string): Promise<string> {
 }
 
 const reaches = (lab: TestLab, name: string, wanted: RegExp) =>
-  eventually(`${name} is ${wanted}`, 20_000, async () => wanted.test(await stateOf(lab, name)));
+  eventually(`${name} is ${wanted}`, async () => wanted.test(await stateOf(lab, name)));
 
 async function crash(lab: TestLab): Promise<void> {
   const pid = Number(readFileSync(lab.host(1).pidFile, "utf8"));
   process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
 }
 
 function killQuietly(pid: number): void {
@@ -53,14 +53,14 @@ test("restart policies", async (t) => {
       await reaches(lab, "loops", /^restarting true [3-9] 4$/);
       // The pauses grow, and the container runs for a moment in between.
       const says = (verb: string, words: RegExp, ...rest: readonly string[]) =>
-        eventually(`${verb} says so`, 30_000, async () => {
+        eventually(`${verb} says so`, async () => {
           return words.test((await lab.docker(1, verb, "loops", ...rest)).stderr);
         });
       await says("attach", /restarting container/);
       await says("rm", /is restarting: stop the container before removing/);
       await says("exec", /is restarting, wait until the container is running/, "true");
       await says("top", /is restarting, wait until the container is running/);
-      await eventually("ps says so", 30_000, async () =>
+      await eventually("ps says so", async () =>
         /^Restarting \(4\)/.test(await lab.ok(1, "ps", "--filter", "status=restarting", "--format", "{{.Status}}")),
       );
       await lab.ok(1, "stop", "loops");
@@ -88,11 +88,7 @@ test("restart policies", async (t) => {
       await startHost(lab.host(1), () => {}, {});
       await reaches(lab, "always", /^running false/);
       const before = Number((await stateOf(lab, "waits")).split(" ")[2]);
-      await eventually(
-        "it is tried again",
-        20_000,
-        async () => Number((await stateOf(lab, "waits")).split(" ")[2]) > before,
-      );
+      await eventually("it is tried again", async () => Number((await stateOf(lab, "waits")).split(" ")[2]) > before);
       assert.match(await stateOf(lab, "lives"), /^exited false 1 137$/);
       assert.match(await stateOf(lab, "thrice"), /^exited false 2 3$/);
     });
@@ -135,14 +131,14 @@ test("restart policies", async (t) => {
     await t.test("a restart that the death of weftd interrupts is no stop by the user", async () => {
       await run("halfway", "unless-stopped", "trap 'echo asked' TERM; echo ready; while :; do sleep 1 & wait; done");
       const said = (word: string) => async () => (await lab.ok(1, "logs", "halfway")).includes(word);
-      await eventually("it heeds signals", 20_000, said("ready"));
+      await eventually("it heeds signals", said("ready"));
       const pid = Number(await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "halfway"));
       const restarting = lab.docker(1, "restart", "-t", "1000", "halfway");
-      await eventually("it was asked to end", 20_000, said("asked"));
+      await eventually("it was asked to end", said("asked"));
       await crash(lab);
       assert.equal((await restarting).code, 1);
       killQuietly(pid);
-      await eventually("its process is gone", 20_000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("its process is gone", async () => !existsSync(`/proc/${pid}`));
       await startHost(lab.host(1), () => {}, {});
       await reaches(lab, "halfway", /^running/);
       await lab.ok(1, "rm", "-f", "halfway");
@@ -161,11 +157,11 @@ test("restart policies", async (t) => {
           await crash(lab);
           await startHost(lab.host(1), () => {}, {});
         }
-        await eventually("it runs again", 60_000, async () => {
+        await eventually("it runs again", async () => {
           const pid = await pidOf("survives");
           return pid !== 0 && pid !== before;
         });
-        await eventually("the old process is gone", 20_000, async () => !existsSync(`/proc/${before}`));
+        await eventually("the old process is gone", async () => !existsSync(`/proc/${before}`));
         await reaches(lab, "does-not", /^exited false 0 (255|137)$/);
         await lab.ok(1, "start", "does-not");
       }

@@ -21,11 +21,7 @@ test("the log, its followers and its driver go on after an edit of the files", a
     for (const edit of edits) {
       assert.equal((await command(["sh", "-c", `cd ${dataRoot}/containers/${id} && ${edit}`])).code, 0);
       await lab.ok(1, "exec", id, "sh", "-c", `echo '${edit}' >/proc/1/fd/1`);
-      await eventually(
-        `a line arrives after ${edit}`,
-        20_000,
-        async () => followed.includes(edit) && sent.includes(edit),
-      );
+      await eventually(`a line arrives after ${edit}`, async () => followed.includes(edit) && sent.includes(edit));
       assert.equal(await lab.ok(1, "logs", "--tail", "1", id), edit);
     }
     assert.deepEqual(followed.trim().split("\n"), edits);

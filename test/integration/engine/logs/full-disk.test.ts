@@ -9,7 +9,7 @@ import { command, eventually, type TestLab, withLab } from "../../../support/lab
 async function restart(lab: TestLab, between: () => Promise<unknown> = async () => {}): Promise<void> {
   const pid = Number(readFileSync(lab.host(1).pidFile, "utf8"));
   process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
   await between();
   await startHost(lab.host(1), () => {}, {});
 }
@@ -34,14 +34,13 @@ test("a full disk", async (t) => {
         // The disk is so full that neither the log nor the shim's own file can grow.
         writeFileSync(`${place}/ballast`, Buffer.alloc(4 << 20));
         await go("/go1");
-        await eventually("it has written all", 30_000, has("/done1"));
+        await eventually("it has written all", has("/done1"));
       });
 
       await t.test("so does one that sends both streams to one", async () => {
         await lab.ok(1, "exec", "both", "touch", "/go");
         await eventually(
           "it has written all",
-          30_000,
           async () => (await lab.docker(1, "exec", "both", "ls", "/done")).code === 0,
         );
         await lab.ok(1, "rm", "-f", "both");
@@ -50,15 +49,15 @@ test("a full disk", async (t) => {
       await t.test("also past a restart of weftd", async () => {
         await restart(lab);
         await go("/go2");
-        await eventually("it has written all", 30_000, has("/done2"));
+        await eventually("it has written all", has("/done2"));
       });
 
       await t.test("with space again the log goes on, and says that something is missing", async () => {
         rmSync(`${place}/ballast`);
         await lab.ok(1, "exec", "writes", "true");
         await go("/go3");
-        await eventually("it has written all", 30_000, has("/done3"));
-        await eventually("docker logs tells of the loss", 10_000, async () =>
+        await eventually("it has written all", has("/done3"));
+        await eventually("docker logs tells of the loss", async () =>
           /\[weftd: \d+ bytes of output are missing here/.test((await lab.docker(1, "logs", "writes")).stderr),
         );
         await lab.ok(1, "rm", "-f", "writes");
@@ -70,7 +69,7 @@ test("a full disk", async (t) => {
         const limits = ["--log-opt", "max-size=10k", "--log-opt", "max-file=2"];
         await lab.ok(1, "run", "-d", "--name", "writes", ...limits, "toolbox", "sh", "-c", script);
         const last = (line: string) =>
-          eventually(`the log has ${line}`, 20_000, async () => {
+          eventually(`the log has ${line}`, async () => {
             return (await lab.docker(1, "logs", "--tail", "1", "writes")).stdout.trim() === line;
           });
         const { files, ffree } = statfsSync(place);
@@ -92,7 +91,7 @@ test("a full disk", async (t) => {
           mkdirSync(log.trim());
         });
         await go("/go3");
-        await eventually("it has written all", 30_000, has("/done3"));
+        await eventually("it has written all", has("/done3"));
       });
     } finally {
       await lab.docker(1, "rm", "-f", "writes");
@@ -112,10 +111,10 @@ test("a full disk", async (t) => {
 
       await fill();
       await lab.docker(1, "exec", "weaves", "touch", "/go");
-      await eventually("a start has failed", 20_000, async () => log().includes("a restart policy's start failed"));
+      await eventually("a start has failed", async () => log().includes("a restart policy's start failed"));
       assert.match(log(), /cannot store a container's state/);
       rmSync(`${own}/ballast`);
-      await eventually("it runs again", 30_000, async () => /^true [1-9]/.test(await state()));
+      await eventually("it runs again", async () => /^true [1-9]/.test(await state()));
 
       await fill();
       await lab.ok(1, "stop", "-t", "1", "weaves");

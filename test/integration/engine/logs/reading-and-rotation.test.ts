@@ -65,7 +65,7 @@ test("logs", async (t) => {
       const shim = await shimOf(lab, "held");
       const weftd = Number(readFileSync(lab.host(1).pidFile, "utf8"));
       // weftd is stopped first, so that it cannot release the shim between the look and the kill.
-      await eventually("the shim is held back", 20_000, async () => {
+      await eventually("the shim is held back", async () => {
         process.kill(weftd, "SIGSTOP");
         if (isStopped(shim)) return true;
         process.kill(weftd, "SIGCONT");
@@ -73,7 +73,7 @@ test("logs", async (t) => {
         return false;
       });
       process.kill(weftd, "SIGKILL");
-      await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${weftd}`));
+      await eventually("weftd has ended", async () => !existsSync(`/proc/${weftd}`));
       assert.ok(isStopped(shim));
       await startHost(lab.host(1), () => {}, {});
       assert.ok((await timed(() => lab.ok(1, "rm", "-f", "held"))) < promptMs);
@@ -94,7 +94,7 @@ test("logs", async (t) => {
         assert.ok((await followed).stdout === expected);
         const directory = `${lab.host(1).dataRoot}/containers/${id}`;
         const names = () => readdirSync(directory).filter((name) => name.includes("-json.log."));
-        await eventually("all old files are compressed", 10_000, async () => {
+        await eventually("all old files are compressed", async () => {
           const all = names();
           return all.length > 4 && all.every((name) => /\.\d+\.gz$/.test(name));
         });

@@ -26,13 +26,13 @@ async function openServers(namespace: string, folder: string) {
   const closed = once(child, "close");
   const arrivals: Arrival[] = [];
   createInterface(child.stdout).on("line", (line) => arrivals.push(JSON.parse(line)));
-  await eventually("the servers listen", 20_000, () => arrivals.length > 0);
+  await eventually("the servers listen", () => arrivals.length > 0);
   const at = (port: number) => arrivals.filter((arrival) => arrival.port === port);
   return {
     at,
     /** Everything that has come to a port, as soon as it contains `last`. */
     text: (port: number, last: string) =>
-      eventually(`"${last}" arrives at port ${port}`, 20_000, () => {
+      eventually(`"${last}" arrives at port ${port}`, () => {
         const text = unpacked(at(port));
         return text.includes(last) && text;
       }),
@@ -206,10 +206,10 @@ test("log drivers", async (t) => {
           script,
         );
         await run("--rm", "syslog syslog-address=tcp://127.0.0.1:5001 cache-disabled=true", count(1, 3000));
-        await eventually("the output is kept", 20_000, () => readdirSync(host.dataRoot).includes("unsent-logs"));
+        await eventually("the output is kept", () => readdirSync(host.dataRoot).includes("unsent-logs"));
         const pid = await docker("inspect", "-f", "{{.State.Pid}}", "stays");
         process.kill(weftdIn(host.pidFile) ?? assert.fail("weftd is not running"), "SIGKILL");
-        await eventually("weftd has ended", 20_000, () => weftdIn(host.pidFile) === undefined);
+        await eventually("weftd has ended", () => weftdIn(host.pidFile) === undefined);
         writeFileSync(`/proc/${pid}/root/go`, "");
         const byDefault = logFlags("gelf gelf-address=udp://127.0.0.1:5100 labels-regex=service.name$");
         await startHost(host, () => {}, { arguments: byDefault, environment });
@@ -217,11 +217,7 @@ test("log drivers", async (t) => {
         assert.deepEqual(numbersIn(await servers.text(5000, "line-4000")), upTo(4000));
         assert.deepEqual(numbersIn(await servers.text(5001, "line-3000")), upTo(3000));
         assert.deepEqual(numbersIn(await docker("logs", "stays")), upTo(4000));
-        await eventually(
-          "what was sent is deleted",
-          20_000,
-          () => readdirSync(`${host.dataRoot}/unsent-logs`).length === 0,
-        );
+        await eventually("what was sent is deleted", () => readdirSync(`${host.dataRoot}/unsent-logs`).length === 0);
       },
     );
 
@@ -252,11 +248,7 @@ test("log drivers", async (t) => {
       const id = await run("-d", "syslog syslog-address=tcp://127.0.0.1:5002 cache-disabled=true", "echo secret");
       await servers.text(5002, "secret");
       assert.match((await lab.docker(1, "logs", id)).output, /configured logging driver does not support reading/);
-      await eventually(
-        "no copy",
-        20_000,
-        () => !readdirSync(`${host.dataRoot}/containers/${id}`).includes(`${id}-json.log`),
-      );
+      await eventually("no copy", () => !readdirSync(`${host.dataRoot}/containers/${id}`).includes(`${id}-json.log`));
       const failed = run("--rm", "splunk splunk-url=http://127.0.0.1:5300", "true");
       await assert.rejects(failed, /failed to initialize logging driver: splunk: splunk-token is expected/);
     });

@@ -142,7 +142,7 @@ describe("streams of containers over a private containerd", { skip, timeout: 1_8
       return existsSync(path) ? (readFileSync(path, "utf8").split(") ")[1]?.split(" ") ?? []) : [];
     };
     const [, shim = ""] = statOf(pidOf(world, id));
-    await eventually("its shim is stopped, or was too quick for that", 20_000, () => {
+    await eventually("its shim is stopped, or was too quick for that", () => {
       const [state = "ended"] = statOf(shim);
       return state === "T" || state === "ended";
     });

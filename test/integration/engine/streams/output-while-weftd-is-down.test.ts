@@ -23,7 +23,7 @@ async function pidOf(lab: TestLab): Promise<number> {
 async function kill(lab: TestLab): Promise<void> {
   const pid = await pidOf(lab);
   process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
 }
 
 const start = (lab: TestLab, environment: Readonly<Record<string, string>> = {}) =>
@@ -52,11 +52,10 @@ test("10 MB of output while weftd does not read", async (t) => {
       const root = await rootOf(lab, "writes");
       await kill(lab);
       await command(["touch", `${root}/go`]);
-      await eventually("the container has written all", 20_000, async () => existsSync(`${root}/done`));
+      await eventually("the container has written all", async () => existsSync(`${root}/done`));
       await start(lab);
       await eventually(
         "the last line is in the log",
-        20_000,
         async () => (await lab.ok(1, "logs", "-n", "1", "writes")) === String(lines),
       );
       assert.equal(await logOf(lab, "writes"), expected);
@@ -68,7 +67,7 @@ test("10 MB of output while weftd does not read", async (t) => {
       const root = await rootOf(lab, "ends");
       await kill(lab);
       await command(["touch", `${root}/go`]);
-      await eventually("the container has ended", 20_000, async () => !existsSync(root));
+      await eventually("the container has ended", async () => !existsSync(root));
       await start(lab);
       assert.equal(await lab.ok(1, "wait", "ends"), "5");
       assert.equal(await logOf(lab, "ends"), expected);
@@ -80,7 +79,6 @@ test("10 MB of output while weftd does not read", async (t) => {
       const attached = lab.docker(1, "run", "--name", "held", "toolbox", "sh", "-c", script);
       await eventually(
         "it runs",
-        10_000,
         async () => (await lab.docker(1, "inspect", "-f", "{{.State.Running}}", "held")).stdout === "true\n",
       );
       const root = await rootOf(lab, "held");
@@ -88,7 +86,7 @@ test("10 MB of output while weftd does not read", async (t) => {
       process.kill(pid, "SIGSTOP");
       try {
         await command(["touch", `${root}/go`]);
-        await eventually("the container has ended", 20_000, async () => !existsSync(root));
+        await eventually("the container has ended", async () => !existsSync(root));
       } finally {
         process.kill(pid, "SIGCONT");
       }
@@ -104,17 +102,16 @@ test("10 MB of output while weftd does not read", async (t) => {
       const root = await rootOf(lab, "crashes");
       await kill(lab);
       await command(["touch", `${root}/go`]);
-      await eventually("the container has written all", 20_000, async () => existsSync(`${root}/done`));
+      await eventually("the container has written all", async () => existsSync(`${root}/done`));
       for (const step of ["log.announce@20", "log.write@25", "log.rotate@2"]) {
         // weftd may die before it has answered.
         await start(lab, { WEFT_CRASH_AFTER: step }).catch(() => {});
         const pid = await pidOf(lab);
-        await eventually(`weftd has died after ${step}`, 20_000, async () => !existsSync(`/proc/${pid}`));
+        await eventually(`weftd has died after ${step}`, async () => !existsSync(`/proc/${pid}`));
       }
       await start(lab);
       await eventually(
         "the last line is in the log",
-        20_000,
         async () => (await lab.ok(1, "logs", "-n", "1", "crashes")) === String(lines),
       );
       assert.equal(await logOf(lab, "crashes"), expected);

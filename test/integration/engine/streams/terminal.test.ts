@@ -23,7 +23,7 @@ async function enter(text: string): Promise<void> {
 }
 
 function shows(pattern: RegExp): Promise<string> {
-  return eventually(`the screen shows ${pattern}`, 20_000, async () => {
+  return eventually(`the screen shows ${pattern}`, async () => {
     const text = await screen();
     return pattern.test(text) ? text : undefined;
   });
@@ -84,9 +84,7 @@ test("a terminal on a container", async (t) => {
         await enter("docker run -it --rm --name busy toolbox sh");
         await shows(/\/ # $/m);
         await enter("sleep 1000");
-        await eventually("it sleeps", 20_000, async () =>
-          /sleep 1000/.test((await lab.docker(1, "top", "busy")).stdout),
-        );
+        await eventually("it sleeps", async () => /sleep 1000/.test((await lab.docker(1, "top", "busy")).stdout));
         await press("C-c");
         await enter("echo still-here");
         await shows(/^still-here/m);
@@ -106,7 +104,7 @@ test("a terminal on a container", async (t) => {
         await press("Enter");
         await enter("clear; docker attach keep");
         const terminal = (await tmux("display-message", "-p", "-t", session, "#{pane_tty}")).trim();
-        await eventually("keys go to the container", 20_000, async () => {
+        await eventually("keys go to the container", async () => {
           return (await command(["stty", "-F", terminal, "-a"])).stdout.includes("-icanon");
         });
         await press("Enter");

@@ -65,22 +65,17 @@ test("a share", async (t) => {
       );
       await eventually(
         "all of them wait",
-        60_000,
         async () => (await processesAt(share)) === 4 && (await processesAt(host.dataRoot)) === many + 1,
       );
 
       await ok("run --rm --network street -v other:/etc toolbox ping -c1 neighbour");
       await ok(`${service} --name free ${image} sleep 1000`);
-      await eventually("the other service runs", 60_000, async () => (await ok("ps -qf name=free")) !== "");
+      await eventually("the other service runs", async () => (await ok("ps -qf name=free")) !== "");
       await ok("service rm stuck");
 
       await restart(lab, 1, {});
       await Promise.all(waiting);
-      await eventually(
-        "the waiting processes have ended",
-        60_000,
-        async () => (await processesAt(host.dataRoot)) === 0,
-      );
+      await eventually("the waiting processes have ended", async () => (await processesAt(host.dataRoot)) === 0);
       await ok("rm -f mounts");
       assert.ok(!readFileSync("/proc/mounts", "utf8").includes(volume));
     });

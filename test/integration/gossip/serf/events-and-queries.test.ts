@@ -47,16 +47,16 @@ test("serf hears our events and gets answers, and we hear its events", {
     );
     // The first attempt comes too early, and is repeated.
     node.join([parseIp(theirs)]);
-    await eventually("it is a member", 20_000, async () => node.members().includes("theirs"));
+    await eventually("it is a member", async () => node.members().includes("theirs"));
     assert.equal(came, 1);
-    await eventually("and so are we", 20_000, async () =>
+    await eventually("and so are we", async () =>
       /ours +127\.0\.7\.1:27946 +alive/.test((await serf(["members"])).stdout),
     );
 
     node.userEvent("jl 192.0.2.1 n e", "join 10.0.0.2 255.255.255.0 02:42:0a:00:00:02");
-    await eventually("serf has the event", 20_000, async () => log.includes("jl 192.0.2.1 n e"));
+    await eventually("serf has the event", async () => log.includes("jl 192.0.2.1 n e"));
     assert.equal((await serf(["event", "jl theirs", "leave"])).code, 0);
-    await eventually("we have theirs", 20_000, async () => heard.includes("jl theirs: leave"));
+    await eventually("we have theirs", async () => heard.includes("jl theirs: leave"));
     assert.equal(heard.length, 1, "once, although it comes by several ways");
 
     const asked = (await serf(["query", "-timeout=2s", "peerlookup", "n 10.0.0.2"])).stdout;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
-import { eventually, scaledTimeout, withLab } from "../../../support/lab.ts";
+import { eventually, withLab } from "../../../support/lab.ts";
 import { hashes, password } from "./hashes.ts";
 
 const script = (name: string, text: string) => `mkdir -p /tmp/cgi-bin; cat > /tmp/cgi-bin/${name} <<'END'
@@ -36,7 +36,7 @@ test("a sign-in in front of a service", { skip: process.getuid?.() === 0 ? false
       );
     const answers = async (expected: RegExp, ...more: readonly string[]) => {
       for (const number of [1, 2]) {
-        await eventually(`${expected} on host ${number}`, scaledTimeout(60_000), async () => {
+        await eventually(`${expected} on host ${number}`, async () => {
           const answer = await ask(number, ...more);
           assert.doesNotMatch(answer, /root/);
           return expected.test(answer);

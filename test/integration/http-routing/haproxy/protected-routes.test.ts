@@ -50,7 +50,7 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
     await serve(services, ["localhost"]);
     assert.equal(await outcome(request), "503 -");
     await serve(services);
-    await eventually("the sign-in is back", 10_000, async () => (await outcome(request)) === "200 a");
+    await eventually("the sign-in is back", async () => (await outcome(request)) === "200 a");
     assert.equal(await site.pid(), pid);
     await serve({
       a: own("a.example", { auth: "http://127.0.0.1:PORT/verify" }),
@@ -339,7 +339,7 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
     const outcomes = async () => new Set(await Promise.all(Array.from({ length: 3 }, () => outcome("a.example/"))));
     const onlyA = new Set(["200 a"]);
     await serve(services);
-    await eventually("b is left out", 10_000, async () => (await outcomes()).isSubsetOf(onlyA));
+    await eventually("b is left out", async () => (await outcomes()).isSubsetOf(onlyA));
     const pid = await site.pid();
     await serve(services, ["a", "b"]);
     await serve(services);

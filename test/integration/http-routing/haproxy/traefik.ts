@@ -59,7 +59,7 @@ export async function startTraefik(services: Services, taskPort: number, trusted
       api.close().closeAllConnections();
     },
   };
-  await eventually("Traefik has read the labels", 60_000, async () => {
+  await eventually("Traefik has read the labels", async () => {
     return (await send(traefik.ports, "ready.test/").catch(() => undefined))?.status === 418;
   }).catch(async (error: unknown) => {
     await traefik[Symbol.asyncDispose]();

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
-import { command, eventually, scaledTimeout, withLab } from "../../../support/lab.ts";
+import { command, eventually, withLab } from "../../../support/lab.ts";
 
 const settings = `
 entryPoints:
@@ -33,9 +33,7 @@ test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? fa
     await formSwarm(lab);
     const answers = async (port: number, host: string, expected: RegExp, path = "/app/index.html") => {
       const url = `http://${lab.host(1).address}:${port}${path}`;
-      await eventually(`${host} answers ${expected}`, scaledTimeout(120_000), async () =>
-        expected.test(await requestFrom(lab, url, host)),
-      );
+      await eventually(`${host} answers ${expected}`, async () => expected.test(await requestFrom(lab, url, host)));
     };
     for (const name of ["front", "back"]) await lab.ok(1, "network", "create", "-d", "overlay", name);
     await lab.ok(1, "config", "create", "settings", `${directory}/traefik.yml`);
@@ -105,7 +103,7 @@ test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? fa
     const to = ["--cacert", pem, "--resolve", `public.example:443:${lab.host(1).address}`];
     const byTls = (version: string) =>
       requestFrom(lab, "https://public.example/app/", "public.example", ...to, "--tls-max", version);
-    await eventually("HTTPS is served", scaledTimeout(60_000), async () => (await byTls("1.3")) === "public 200");
+    await eventually("HTTPS is served", async () => (await byTls("1.3")) === "public 200");
     assert.equal(await byTls("1.2"), "403");
 
     // Labels and settings count at once, without new proxies.

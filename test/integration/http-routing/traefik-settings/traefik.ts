@@ -55,7 +55,7 @@ export async function askTraefik(given: Case, services: readonly LabelledService
   });
   const providers = ["swarm|docker", ...(given.files === undefined ? [] : ["file"])];
   let routers: TraefikRouters = {};
-  await eventually("Traefik has read all providers", 120_000, async () => {
+  await eventually("Traefik has read all providers", async () => {
     assert.equal(traefik.exitCode, null, "Traefik refuses the settings");
     const text = await fetch(`http://${address}:28080/api/rawdata`).then((response) => response.text(), String);
     const isComplete = providers.every((name) => new RegExp(`@(${name})":`).test(text));

@@ -24,7 +24,7 @@ function namespaceAt(path: string): Place {
 
 async function allGoOn(act: string, talks: Readonly<Record<string, Pings>>): Promise<void> {
   const goOn = ([name, talk]: readonly [string, Pings]) =>
-    talk.goesOn(limitMs).catch((cause) => assert.fail(`${act}: ${name}: ${String(cause)}`));
+    talk.goesOn().catch((cause) => assert.fail(`${act}: ${name}: ${String(cause)}`));
   await Promise.all(Object.entries(talks).map(goOn));
 }
 
@@ -58,7 +58,7 @@ async function isBack(act: string, places: readonly Place[], before: readonly (r
 async function kill(lab: TestLab): Promise<void> {
   const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
   process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 10_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
 }
 
 test("an overlay, docker_gwbridge and an IPv6 network are put right", { timeout: 1_800_000 }, async (t) => {
@@ -109,9 +109,7 @@ test("an overlay, docker_gwbridge and an IPv6 network are put right", { timeout:
       assert.match(await overlay.sh(`bridge fdb del ${peer} dev ${tunnel} master && echo deleted`), /deleted/);
       // Repairs happen in order, so this one shows that the first event has been handled.
       await overlay.sh(`ip neigh del 10.77.9.12 dev ${tunnel}`);
-      await eventually("the neighbour is restored", limitMs, async () =>
-        /neighbour\.ensure/.test((await repairs()).join()),
-      );
+      await eventually("the neighbour is restored", async () => /neighbour\.ensure/.test((await repairs()).join()));
       assert.doesNotMatch((await repairs()).join("\n"), /fdb\.ensure/);
     });
 
@@ -194,7 +192,7 @@ test("an overlay, docker_gwbridge and an IPv6 network are put right", { timeout:
       await lab.ok(1, "run", "--rm", "--network", "container:dd", "toolbox", "true");
       const routes = await d.sh("ip route");
       await d.sh("ip route del default");
-      await eventually("the route is back", limitMs, async () => (await d.sh("ip route")) === routes);
+      await eventually("the route is back", async () => (await d.sh("ip route")) === routes);
       await join("ip route del default");
       await sleep(300);
       assert.doesNotMatch(await d.sh("ip route"), /default/);
@@ -207,7 +205,7 @@ test("an overlay, docker_gwbridge and an IPv6 network are put right", { timeout:
       await lab.ok(1, "restart", "-t", "0", "dd");
       const again = namespaceAt(await keyOf("dd"));
       await again.sh("ip route del default");
-      await eventually("the route is back", limitMs, async () => /default via/.test(await again.sh("ip route")));
+      await eventually("the route is back", async () => /default via/.test(await again.sh("ip route")));
     });
   });
 });

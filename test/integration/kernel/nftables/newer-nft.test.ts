@@ -33,7 +33,7 @@ test("ports and virtual IPs come and go beside the sets of a newer nft, also aft
     const serves = async (name: string, port: number) => {
       const options = ["-d", "--no-resolve-image", "--stop-signal", "KILL", "--network", "back", "-p", `${port}:80`];
       await lab.ok(1, "service", "create", "--name", name, ...options, ...page);
-      await eventually(`${name} answers at its virtual IP and its port`, 60_000, async () => {
+      await eventually(`${name} answers at its virtual IP and its port`, async () => {
         const inside = await lab.docker(1, "exec", "client", "curl", "-sm", "2", `http://${name}`);
         const outside = await lab.inHost(1, "curl", "-sm", "2", `http://${address}:${port}`);
         return inside.stdout.includes("hello") && outside.stdout.includes("hello");

@@ -34,15 +34,15 @@ test("fixed addresses of a service and of its slots", async (t) => {
       (await runs()).map((row) => row.replace(/^running (\d+) \S+ \[(.*)\]$/, "$1=$2")).sort();
     const wanted = ["1=10.77.5.20/24", "2=10.77.5.21/24", "3=10.77.5.22/24"];
     const settled = (what: string, slots: readonly string[]) =>
-      eventually(what, 60_000, async () => (await addressOfSlots()).join() === slots.join());
+      eventually(what, async () => (await addressOfSlots()).join() === slots.join());
     const answersEverywhere = async () => {
       for (const host of [1, 2]) {
         for (const slot of [1, 2, 3]) {
-          await eventually(`slot ${slot} from host ${host}`, 15_000, async () =>
+          await eventually(`slot ${slot} from host ${host}`, async () =>
             (await said(host, `10.77.5.${19 + slot}`)).startsWith(`slot${slot}-`),
           );
         }
-        await eventually("the virtual IP", 15_000, async () => (await said(host, "10.77.5.100")).startsWith("slot"));
+        await eventually("the virtual IP", async () => (await said(host, "10.77.5.100")).startsWith("slot"));
       }
     };
 
@@ -97,7 +97,7 @@ test("fixed addresses of a service and of its slots", async (t) => {
         "2",
         "web",
       );
-      await eventually("all tasks are others", 60_000, async () => {
+      await eventually("all tasks are others", async () => {
         const after = await runs();
         return after.length === 3 && !after.some((row) => before.includes(row));
       });
@@ -107,7 +107,7 @@ test("fixed addresses of a service and of its slots", async (t) => {
 
     await t.test("and over a move to another node", async () => {
       await lab.ok(1, "node", "update", "--availability", "drain", "host2");
-      await eventually("all on host 1", 60_000, async () => {
+      await eventually("all on host 1", async () => {
         const nodes = rowsOf(
           await lab.ok(
             1,

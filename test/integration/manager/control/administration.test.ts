@@ -146,7 +146,7 @@ test("a swarm is administered by the docker CLI", { timeout: 1_800_000 }, async 
 
     await t.test("a node that has left is removed", async () => {
       await lab.ok(2, "swarm", "leave");
-      await eventually("the node is down", 30_000, async () => {
+      await eventually("the node is down", async () => {
         return (await manager(`node inspect ${worker} --format {{.Status.State}}`)) === "down";
       });
       await manager(`node rm ${worker}`);
@@ -154,7 +154,7 @@ test("a swarm is administered by the docker CLI", { timeout: 1_800_000 }, async 
     });
 
     await t.test("all of it was reported", async () => {
-      const reported = (line: string) => eventually(`told: ${line}`, 5000, async () => events.lines.includes(line));
+      const reported = (line: string) => eventually(`told: ${line}`, async () => events.lines.includes(line));
       const host = await lab.ok(2, "info", "--format", "{{.Name}}");
       for (const line of [
         "node create name=",

@@ -256,7 +256,7 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     const last = { taskId: "last-of-theirs", status: { state: TaskState.RUNNING } as never };
     await theirs.updateTaskStatus({ sessionId: foreign, updates: [last] });
     const stateOf = (id: string) => objects.get("task", id)?.status?.state;
-    await eventually("a report that came later is taken", 10_000, async () => {
+    await eventually("a report that came later is taken", async () => {
       return stateOf("last-of-theirs") === TaskState.RUNNING;
     });
     for (const id of ["task-of-mine", "task-of-theirs"]) {
@@ -318,7 +318,7 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     await assert.rejects(publish(other.id, "task-of-theirs"), refused(denied, /cannot publish logs of another node/));
     await publish(worker.id, "task-of-theirs");
     await publish(other.id, "task-of-theirs", other, "genuine");
-    await eventually("what its own node says is told", 10_000, async () => reported.includes("genuine"));
+    await eventually("what its own node says is told", async () => reported.includes("genuine"));
     assert.ok(!reported.includes("forged"), reported.join());
     lines.abort();
     await reading;

@@ -169,7 +169,7 @@ describe("the limits of port 2377", { timeout: 1_800_000 }, () => {
       socket.on("close", () => ended.add(i));
       return socket;
     });
-    await eventually("the oldest are ended", 10_000, async () => ended.size >= 72);
+    await eventually("the oldest are ended", async () => ended.size >= 72);
     assert.ok(ended.size < 200, `${ended.size} were ended`);
     await answered();
     for (const socket of silent) socket.destroy();

@@ -13,7 +13,7 @@ const lost = 3;
 async function killWeftd(lab: TestLab, host: number, signal: NodeJS.Signals = "SIGKILL"): Promise<void> {
   const pid = Number(await readFile(lab.host(host).pidFile, "utf8"));
   process.kill(pid, signal);
-  await eventually("weftd has ended", 5000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
 }
 
 /** Connects or disconnects a host's cable. Without it nothing arrives, and no connection is closed. */
@@ -24,7 +24,7 @@ async function setCable(lab: TestLab, host: number, state: "up" | "down"): Promi
 
 /** Waits until `look` succeeds. Returns the seconds since `start`. */
 async function secondsUntil(start: number, what: string, look: () => Promise<boolean>): Promise<number> {
-  await eventually(what, 60_000, look);
+  await eventually(what, look);
   return Math.round((performance.now() - start) / 100) / 10;
 }
 
@@ -69,17 +69,17 @@ test("a worker that dies, and one that only seems to", async (t) => {
     await lab.ok(1, ...create, "--name", "web", "--network", "cloth", "--replicas", "6", "toolbox", "sleep", "1000");
     const says = ["sh", "-c", "echo one; echo two; sleep 1000"];
     await lab.ok(1, ...create, "--name", "talks", "--mode", "global", "toolbox", ...says);
-    await eventually("all run", 30_000, async () => (await runningOn("web")).length === 6);
-    await eventually("on each node", 30_000, async () => (await runningOn("talks")).length === 3);
+    await eventually("all run", async () => (await runningOn("web")).length === 6);
+    await eventually("on each node", async () => (await runningOn("talks")).length === 3);
     for (const host of [1, 2])
-      await eventually("known by name", 10_000, async () => (await addressesOf(host, "tasks.web")).length === 6);
+      await eventually("known by name", async () => (await addressesOf(host, "tasks.web")).length === 6);
 
     await t.test("a weftd that is killed and started again loses no task", async () => {
       const before = (await tasks("web")).map((row) => row.split(" ")[0]);
       await killWeftd(lab, 2);
       await startHost(lab.host(2), () => {}, {});
       assert.equal(await status(2), "Ready Active");
-      await eventually("named again", 20_000, async () => (await addressesOf(1, "tasks.web")).length === 6);
+      await eventually("named again", async () => (await addressesOf(1, "tasks.web")).length === 6);
       assert.deepEqual(
         (await tasks("web")).map((row) => row.split(" ")[0]),
         before,
@@ -99,7 +99,7 @@ test("a worker that dies, and one that only seems to", async (t) => {
         before.map((row) => row.split(" ")[0]),
       );
       await startHost(lab.host(2), () => {}, {});
-      await eventually("named again", 20_000, async () => (await addressesOf(1, "tasks.web")).length === 6);
+      await eventually("named again", async () => (await addressesOf(1, "tasks.web")).length === 6);
     });
 
     await t.test(
@@ -149,15 +149,15 @@ test("a worker that dies, and one that only seems to", async (t) => {
     await t.test("when it has power again it is ready, and what was replaced ends there", async () => {
       await setCable(lab, lost, "up");
       await startHost(lab.host(lost), () => {}, {});
-      await eventually("ready", 20_000, async () => (await status(lost)) === "Ready Active");
-      await eventually("one task of the global service there", 20_000, async () =>
+      await eventually("ready", async () => (await status(lost)) === "Ready Active");
+      await eventually("one task of the global service there", async () =>
         (await runningOn("talks")).includes(`host${lost}`),
       );
-      await eventually("no old task runs", 20_000, async () => {
+      await eventually("no old task runs", async () => {
         const names = await lab.ok(lost, "ps", "--format", "{{.Names}}");
         return rowsOf(names).every((name) => !name.startsWith("web."));
       });
-      await eventually("six names", 10_000, async () => (await addressesOf(1, "tasks.web")).length === 6);
+      await eventually("six names", async () => (await addressesOf(1, "tasks.web")).length === 6);
     });
 
     await t.test("a node that leaves is down at once", async () => {

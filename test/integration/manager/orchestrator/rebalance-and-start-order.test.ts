@@ -45,7 +45,7 @@ test("services are balanced, and start in order", { timeout: 1_800_000 }, async 
       const nodes = (await lab.ok(1, "service", "ps", "web", ...running, "{{.Node}}")).split("\n");
       return ["host1", "host2", "host3"].map((host) => nodes.filter((node) => node === host).length).join(" ");
     };
-    await eventually("six replicas", 60_000, async () => (await count("web")) === "6/6");
+    await eventually("six replicas", async () => (await count("web")) === "6/6");
     await lab.ok(1, "node", "update", "--availability", "active", "host3");
 
     await t.test("a dry run prints the moves and changes nothing", async () => {
@@ -76,7 +76,7 @@ test("services are balanced, and start in order", { timeout: 1_800_000 }, async 
       const urls = lab.hosts.map(({ address }) => `http://${address}:${published}/`);
       const outside = `/run/netns/${lab.lab.switchNamespace}`;
       for (const url of urls) {
-        await eventually(`the mesh answers at ${url}`, 30_000, async () => {
+        await eventually(`the mesh answers at ${url}`, async () => {
           return (await command(["nsenter", `--net=${outside}`, "curl", "-sf", url])).code === 0;
         });
       }
@@ -86,11 +86,7 @@ test("services are balanced, and start in order", { timeout: 1_800_000 }, async 
         async (more) => {
           await more(20);
           assert.match(rebalance(lab, 1).stdout, /2 moves started/);
-          await eventually(
-            "balanced",
-            60_000,
-            async () => (await spread()) === "2 2 2" && (await count("web")) === "6/6",
-          );
+          await eventually("balanced", async () => (await spread()) === "2 2 2" && (await count("web")) === "6/6");
           await more(100);
         },
         4,
@@ -111,16 +107,12 @@ test("services are balanced, and start in order", { timeout: 1_800_000 }, async 
         (await lab.ok(1, "service", "ps", "--no-trunc", "--format", "{{.Error}}", name)).replaceAll('"', "");
       await create("shop", ...label("db"));
       const missing = "waiting for service db to be created and run";
-      await eventually("the reason", 20_000, async () => (await errorOf("shop")) === missing);
+      await eventually("the reason", async () => (await errorOf("shop")) === missing);
       assert.match(await lab.ok(1, "service", "ps", "--format", "{{.CurrentState}}", "shop"), /^Ready/);
       // The task is healthy as soon as the file exists.
       await create("db", "--health-cmd", "test -e /tmp/well", "--health-interval", "500ms", "--health-retries", "100");
-      await eventually(
-        "the other reason",
-        20_000,
-        async () => (await errorOf("shop")) === "waiting for service db to run",
-      );
-      const container = await eventually("db's container", 30_000, async () => {
+      await eventually("the other reason", async () => (await errorOf("shop")) === "waiting for service db to run");
+      const container = await eventually("db's container", async () => {
         for (const { number } of lab.hosts) {
           const id = await lab.ok(number, "ps", "-q", "--filter", "label=com.docker.swarm.service.name=db");
           if (id !== "") return { number, id };
@@ -129,7 +121,7 @@ test("services are balanced, and start in order", { timeout: 1_800_000 }, async 
       });
       assert.equal(await count("shop"), "0/1");
       await lab.ok(container.number, "exec", container.id, "touch", "/tmp/well");
-      await eventually("the shop opens", 30_000, async () => (await count("shop")) === "1/1");
+      await eventually("the shop opens", async () => (await count("shop")) === "1/1");
       assert.equal(await errorOf("shop"), "");
 
       const refused = await lab.docker(1, "service", "update", "-d", "--label-add", "weft.start-after=shop", "db");

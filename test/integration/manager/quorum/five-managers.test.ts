@@ -95,11 +95,15 @@ async function managers(lab: TestLab, number: number): Promise<Managers> {
 const leaderIn = (seen: Managers) => [...seen].find(([, status]) => status === "Leader")?.[0];
 
 async function whole(lab: TestLab): Promise<number> {
-  return await eventually("all five are there, and vote", 180_000, async () => {
-    const seen = await managers(lab, 1);
-    const isWhole = [...seen.values()].filter((status) => status === "Reachable").length === 4;
-    return isWhole && (await votersOf(lab.host(1))) === all.length && leaderIn(seen);
-  });
+  return await eventually(
+    "all five are there, and vote",
+    async () => {
+      const seen = await managers(lab, 1);
+      const isWhole = [...seen.values()].filter((status) => status === "Reachable").length === 4;
+      return isWhole && (await votersOf(lab.host(1))) === all.length && leaderIn(seen);
+    },
+    { timeoutMs: 180_000 },
+  );
 }
 
 /** The running containers of `web` by host. */
@@ -155,7 +159,7 @@ const harms: Readonly<Record<string, (round: Round) => Promise<readonly number[]
     process.kill(pid, "SIGSTOP");
     try {
       const other = (leader % all.length) + 1;
-      await eventually("another one leads", 60_000, async () => {
+      await eventually("another one leads", async () => {
         const now = leaderIn(await managers(lab, other));
         return now !== undefined && now !== leader;
       });
@@ -204,7 +208,7 @@ test("five managers go on whatever happens to one or two of them", async (t) => 
       const found = await containers(lab);
       return found.every((ids) => /^\w{64}$/.test(ids)) && found;
     };
-    await eventually("web runs once on each host", 90_000, isEverywhere);
+    await eventually("web runs once on each host", isEverywhere);
     assert.equal((await callDocker(lab.host(1), "POST", "/services/create", { Name: "counter", ...idle })).status, 201);
 
     const random = seededRandom(seed);
@@ -216,16 +220,16 @@ test("five managers go on whatever happens to one or two of them", async (t) => 
         const name = names[round < names.length ? round : random.below(names.length)] as string;
         await t.test(`round ${round + 1}: ${name}`, async (part) => {
           const leader = await whole(lab);
-          const before = await eventually("web runs once on each host", 120_000, isEverywhere);
+          const before = await eventually("web runs once on each host", isEverywhere);
           const start = performance.now();
           const goesOn = async () => {
             const since = performance.now();
-            await eventually("changes are taken", 90_000, () => users.lastMs > since);
+            await eventually("changes are taken", () => users.lastMs > since);
             part.diagnostic(`changes again after ${((users.lastMs - start) / 1000).toFixed(1)} s`);
           };
           const lost = await harms[name]?.({ lab, leader, random, goesOn });
           await whole(lab);
-          const after = await eventually("web runs once on each host", 120_000, isEverywhere);
+          const after = await eventually("web runs once on each host", isEverywhere);
           const isKept = (_: string, at: number) => lost?.includes(at + 1) === false;
           assert.deepEqual(after.filter(isKept), before.filter(isKept));
         });

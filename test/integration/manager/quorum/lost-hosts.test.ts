@@ -29,7 +29,7 @@ async function leader(lab: TestLab, seenFrom: number): Promise<number | undefine
 /** Waits until host 1 lists a manager again. If an election was still open, that one may have won it. */
 async function untilBack(lab: TestLab, number: number): Promise<void> {
   const isBack = (line: string) => [`host${number} Reachable`, `host${number} Leader`].includes(line);
-  await eventually(`host ${number} is back`, 60_000, async () => (await managers(lab, 1)).some(isBack));
+  await eventually(`host ${number} is back`, async () => (await managers(lab, 1)).some(isBack));
 }
 
 test("a swarm of three managers loses hosts", async (t) => {
@@ -45,8 +45,8 @@ test("a swarm of three managers loses hosts", async (t) => {
         assert.equal(joined, "This node joined a swarm as a manager.");
         await lab.ok(3, "swarm", "join", "--token", token, at(2));
         const all = ["host1 Leader", "host2 Reachable", "host3 Reachable"];
-        await eventually("all three are there", 60_000, async () => (await managers(lab, 3)).join() === all.join());
-        await eventually("all three vote", 60_000, async () => (await votersOf(lab.host(1))) === 3);
+        await eventually("all three are there", async () => (await managers(lab, 3)).join() === all.join());
+        await eventually("all three vote", async () => (await votersOf(lab.host(1))) === 3);
         assert.equal(await lab.ok(2, "info", "--format", "{{.Swarm.Managers}} {{.Swarm.ControlAvailable}}"), "3 true");
         const worker = await lab.ok(3, "swarm", "join-token", "-q", "worker");
         await dockerd.ok("swarm", "join", "--advertise-addr", own, "--token", worker, at(2));
@@ -64,7 +64,7 @@ test("a swarm of three managers loses hosts", async (t) => {
           "sleep",
           "9999",
         );
-        await eventually("web runs everywhere", 90_000, async () => (await running(lab)) === 4);
+        await eventually("web runs everywhere", async () => (await running(lab)) === 4);
       });
 
       const containers = () => Promise.all([lab.ok(2, "ps", "-q"), lab.ok(3, "ps", "-q"), dockerd.ok("ps", "-q")]);
@@ -73,20 +73,14 @@ test("a swarm of three managers loses hosts", async (t) => {
         const before = await containers();
         const start = performance.now();
         await lab.powerOff(1);
-        await eventually("a change is taken", 60_000, async () => {
+        await eventually("a change is taken", async () => {
           return (
             (await lab.docker(3, "config", "create", `c${Math.round(performance.now())}`, "/etc/hostname")).code === 0
           );
         });
         part.diagnostic(`changes again after ${((performance.now() - start) / 1000).toFixed(1)} s`);
-        await eventually("host 2 misses it", 60_000, async () =>
-          (await managers(lab, 2)).includes("host1 Unreachable"),
-        );
-        await eventually(
-          "dockerd is connected",
-          60_000,
-          async () => (await statusOf(lab, dockerd.namespace)) === "Ready",
-        );
+        await eventually("host 2 misses it", async () => (await managers(lab, 2)).includes("host1 Unreachable"));
+        await eventually("dockerd is connected", async () => (await statusOf(lab, dockerd.namespace)) === "Ready");
         assert.deepEqual(await containers(), before);
         await lab.powerOn(1);
         await untilBack(lab, 1);
@@ -102,22 +96,18 @@ test("a swarm of three managers loses hosts", async (t) => {
           await lab.inHost(3, "sysctl", "-w", "net.ipv4.conf.all.promote_secondaries=1");
           const pid = weftdIn(lab.host(3).pidFile);
           process.kill(pid as number, "SIGKILL");
-          await eventually("weftd has ended", 20_000, () => weftdIn(lab.host(3).pidFile) === undefined);
+          await eventually("weftd has ended", () => weftdIn(lab.host(3).pidFile) === undefined);
           await address("add", now);
           await address("del", before);
           await startHost(lab.host(3), () => {});
           const seen = () =>
             lab.ok(1, "node", "inspect", "host3", "--format", "{{.ManagerStatus.Addr}} {{.Status.Addr}}");
-          await eventually("the others know it", 60_000, async () => (await seen()) === `${now}:2377 ${now}`);
+          await eventually("the others know it", async () => (await seen()) === `${now}:2377 ${now}`);
           await untilBack(lab, 3);
           await lab.ok(3, "config", "create", "by-the-moved-one", "/etc/hostname");
           await address("add", before);
           await address("del", now);
-          await eventually(
-            "it moves back while it runs",
-            60_000,
-            async () => (await seen()) === `${before}:2377 ${before}`,
-          );
+          await eventually("it moves back while it runs", async () => (await seen()) === `${before}:2377 ${before}`);
           await untilBack(lab, 3);
           await lab.ok(3, "config", "create", "by-the-same-one", "/etc/hostname");
         },
@@ -130,7 +120,7 @@ test("a swarm of three managers loses hosts", async (t) => {
         await lab.powerOff(led);
         await lab.powerOff(other);
         const tried = async (...args: readonly string[]) => (await lab.docker(stays, ...args)).output;
-        await eventually("nobody leads", 60_000, async () => noLeader.test(await tried("info")));
+        await eventually("nobody leads", async () => noLeader.test(await tried("info")));
         assert.match(await tried("network", "create", "-d", "overlay", "late"), noLeader);
         assert.deepEqual(await found(lab, stays), ["WEFT414"]);
         assert.match(await lab.ok(stays, "service", "ls"), /web/);
@@ -138,11 +128,11 @@ test("a swarm of three managers loses hosts", async (t) => {
         const onCloth = await tried("run", "--rm", "--network", "cloth", "toolbox", "true");
         assert.match(onCloth, /cloth: the swarm's leader gives containers their addresses\. The swarm does not have a/);
         await lab.powerOn(other);
-        await eventually("a change is taken", 90_000, async () => {
+        await eventually("a change is taken", async () => {
           return (await lab.docker(stays, "network", "create", "-d", "overlay", "late")).code === 0;
         });
         await lab.powerOn(led);
-        await eventually("web runs everywhere", 120_000, async () => (await running(lab)) === 4);
+        await eventually("web runs everywhere", async () => (await running(lab)) === 4);
       });
 
       await t.test("one is cut off and made to go on alone by mistake: the others keep what they have", async () => {
@@ -150,12 +140,12 @@ test("a swarm of three managers loses hosts", async (t) => {
         const [cut, stays] = [1, 2, 3].filter((number) => number !== led) as [number, number];
         const plug = (way: string) => lab.inHost(cut, "ip", "link", "set", "eth0", way);
         await plug("down");
-        await eventually("it has no leader", 60_000, async () => noLeader.test((await lab.docker(cut, "info")).output));
+        await eventually("it has no leader", async () => noLeader.test((await lab.docker(cut, "info")).output));
         await lab.ok(led, "config", "create", "acknowledged", "/etc/hostname");
         await lab.ok(cut, "swarm", "init", "--force-new-cluster", "--advertise-addr", lab.host(cut).address);
         await plug("up");
         for (const number of [led, stays]) {
-          await eventually("the others say so", 60_000, async () => {
+          await eventually("the others say so", async () => {
             return /The swarm has split in two/.test((await lab.docker(number, "info")).output);
           });
           assert.match(await lab.ok(number, "config", "ls"), /acknowledged/);
@@ -167,8 +157,8 @@ test("a swarm of three managers loses hosts", async (t) => {
         await lab.ok(led, "node", "rm", "--force", `host${cut}`);
         const token = await lab.ok(led, "swarm", "join-token", "-q", "manager");
         await lab.ok(cut, "swarm", "join", "--token", token, at(led));
-        await eventually("all three vote", 60_000, async () => (await votersOf(lab.host(led))) === 3);
-        await eventually("web runs everywhere", 120_000, async () => (await running(lab)) === 4);
+        await eventually("all three vote", async () => (await votersOf(lab.host(led))) === 3);
+        await eventually("web runs everywhere", async () => (await running(lab)) === 4);
       });
 
       await t.test("two are given up, and come back: they are workers of the swarm that went on", async () => {
@@ -181,7 +171,7 @@ test("a swarm of three managers loses hosts", async (t) => {
         await Promise.all([lab.powerOn(2), lab.powerOn(3)]);
         for (const number of [2, 3]) {
           const names = async () => (await lab.ok(number, "ps", "-a", "--format", "{{.Names}}")).replace(/\..*/gm, "");
-          await eventually(`host ${number} runs what the swarm wants`, 120_000, async () => (await names()) === "late");
+          await eventually(`host ${number} runs what the swarm wants`, async () => (await names()) === "late");
           assert.match((await lab.docker(number, "service", "ls")).output, /Worker nodes can't be used/);
           assert.equal(await lab.ok(number, "info", "--format", "{{.Swarm.Error}}"), "");
         }

@@ -61,10 +61,10 @@ test("a manager whose etcd is older than that of the others is refused", async (
     assert.equal((await join("worker")).code, 0);
     await lab.ok(1, "node", "promote", "host2");
     const warning = async () => (await lab.ok(2, "info", "-f", "{{.Swarm.Error}}")).includes("install etcd 3.5");
-    await eventually("the promoted node says so", 60_000, warning);
+    await eventually("the promoted node says so", warning);
     await restart(lab, 2, { environment: newer });
     const isManager = async () => (await lab.ok(2, "info", "-f", "{{.Swarm.ControlAvailable}}")) === "true";
-    await eventually("with another etcd it is a manager", 90_000, isManager);
+    await eventually("with another etcd it is a manager", isManager);
   });
 });
 
@@ -88,7 +88,7 @@ test("three managers on unequal hosts", async (t) => {
     };
     /** A manager reads its own copy of the records. */
     const hasAll = (number: number) =>
-      eventually(`host ${number} has all`, 60_000, async () => {
+      eventually(`host ${number} has all`, async () => {
         const found = (await lab.ok(number, "config", "ls", "--format", "{{.Name}}")).split("\n");
         return acknowledged.every((name) => found.includes(name));
       });
@@ -100,37 +100,37 @@ test("three managers on unequal hosts", async (t) => {
       for (const number of [2, 3]) {
         await lab.ok(number, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
       }
-      await eventually("all three vote", 90_000, async () => (await votersOf(lab.host(1))) === 3);
+      await eventually("all three vote", async () => (await votersOf(lab.host(1))) === 3);
       for (const number of [1, 2, 3]) await change(number);
       for (const number of [1, 2, 3]) await hasAll(number);
       // The manager with the newer etcd counts: without it there is no majority.
       await lab.powerOff(2);
-      await eventually("a change is taken", 60_000, () => isDone(change(3)));
+      await eventually("a change is taken", () => isDone(change(3)));
       await lab.powerOn(2);
       await hasAll(2);
     });
 
     await t.test("its disk is full: the others work, and it is back when there is space", async () => {
       await using ballast = await keepFull(dataRoot);
-      await eventually("it is missed", 120_000, async () => {
+      await eventually("it is missed", async () => {
         return (await isDone(change(1, 900_000))) && (await statusOf(lab, 3)) === "unreachable";
       });
       await change(2);
-      await eventually("the doctor says so", 60_000, async () =>
+      await eventually("the doctor says so", async () =>
         (await findingsOn(lab, 3)).some(({ code, what }) => code === "WEFT314" && /data root's disk/.test(what)),
       );
       const message = () => lab.ok(1, "node", "inspect", "-f", "{{.Status.Message}}", "host3");
-      await eventually("it says so", 60_000, async () => /its disk is full/.test(await message()));
+      await eventually("it says so", async () => /its disk is full/.test(await message()));
       const service = ["--name", "web", "--mode", "global", "toolbox", "sleep", "9999"];
       await lab.ok(1, "service", "create", "-d", "--no-resolve-image", ...service);
       const task = () =>
         lab.ok(1, "service", "ps", "web", "-f", "node=host3", "--format", "{{.CurrentState}} {{.Error}}");
-      await eventually("it gets no task", 60_000, async () => /^Pending .*full disk on 1 node/.test(await task()));
+      await eventually("it gets no task", async () => /^Pending .*full disk on 1 node/.test(await task()));
       await ballast.disposeAsync();
-      await eventually("it is back", 120_000, async () => (await statusOf(lab, 3)) === "reachable");
+      await eventually("it is back", async () => (await statusOf(lab, 3)) === "reachable");
       await hasAll(3);
       await change(3);
-      await eventually("it gets its task", 120_000, async () => /^Running/.test(await task()));
+      await eventually("it gets its task", async () => /^Running/.test(await task()));
     });
   };
   await withLab("wmodds", 3, body, { prepare });

@@ -12,10 +12,10 @@ test("a dead manager is removed right after its demotion", async () => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", address);
     const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");
     for (const number of [2, 3]) await lab.ok(number, "swarm", "join", "--token", token, `${address}:2377`);
-    await eventually("all three vote", 60_000, async () => (await votersOf(lab.host(1))) === 3);
+    await eventually("all three vote", async () => (await votersOf(lab.host(1))) === 3);
     process.kill(weftdIn(lab.host(2).pidFile) ?? assert.fail("no weftd"), "SIGKILL");
     const state = () => lab.ok(3, "node", "inspect", "-f", "{{.Status.State}}", "host2");
-    await eventually("it is down", 120_000, async () => (await state()) === "down");
+    await eventually("it is down", async () => (await state()) === "down");
     assert.match((await lab.docker(3, "node", "rm", "host2")).stderr, /must be demoted/);
 
     await lab.ok(3, "node", "demote", "host2");

@@ -47,7 +47,7 @@ function freeze(lab: TestLab, host: number): Disposable {
 
 /** Lets `harm` hit the leader. @returns the seconds until another manager has accepted a write. */
 async function failOver(lab: TestLab, harm: (leader: number) => Promise<() => Promise<unknown>>): Promise<string> {
-  const leader = await eventually("all three are there", 0, async () => {
+  const leader = await eventually("all three are there", async () => {
     const shown = await lab.ok(1, "node", "ls", "--format", "{{.Status}} {{.ManagerStatus}}").catch(() => "");
     // A former leader that was cut off for a moment may not know yet.
     const seen = await Promise.all(lab.hosts.map(({ number }) => leaderSeenBy(lab, number)));
@@ -57,7 +57,7 @@ async function failOver(lab: TestLab, harm: (leader: number) => Promise<() => Pr
   const start = performance.now();
   const repair = await harm(leader);
   try {
-    await eventually("another one leads", 0, async () => ((await leaderSeenBy(lab, other)) ?? leader) !== leader);
+    await eventually("another one leads", async () => ((await leaderSeenBy(lab, other)) ?? leader) !== leader);
     await write(lab, other);
     return `writes again after ${((performance.now() - start) / 1000).toFixed(1)} s`;
   } finally {
@@ -70,10 +70,10 @@ async function play(t: test.TestContext, lab: TestLab): Promise<void> {
   await lab.ok(1, "swarm", "init", "--advertise-addr", address);
   const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");
   for (const host of [2, 3]) await lab.ok(host, "swarm", "join", "--token", token, `${address}:2377`);
-  await eventually("all vote", 0, async () => (await votersOf(lab.host(1))) === 3);
+  await eventually("all vote", async () => (await votersOf(lab.host(1))) === 3);
   const create = ["service", "create", "-d", "--no-resolve-image", "--name", "web", "--mode", "global", "-p", "80:80"];
   await lab.ok(1, ...create, "toolbox", "sleep", "9999");
-  await eventually("web runs", 0, async () => (await lab.ok(1, "service", "ls")).includes("3/3"));
+  await eventually("web runs", async () => (await lab.ok(1, "service", "ls")).includes("3/3"));
   const replaced = await watchReplacements(lab, ["web"]);
 
   await t.test("all have a twentieth of a core", async (part) => {

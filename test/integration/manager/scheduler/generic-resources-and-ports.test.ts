@@ -13,7 +13,7 @@ const rowsOf = (text: string) => text.split("\n").filter((row) => row !== "");
 async function restartWith(lab: TestLab, host: number, ...flags: readonly string[]): Promise<void> {
   const pid = Number(await readFile(lab.host(host).pidFile, "utf8"));
   process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 5000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(host), () => {}, { arguments: flags });
 }
 
@@ -75,7 +75,7 @@ test("generic resources, and ports of the mesh", async (t) => {
       ];
       assert.deepEqual(info, wanted);
       const format = "{{json .Description.Resources.GenericResources}}";
-      await eventually("the manager knows", 30_000, async () => {
+      await eventually("the manager knows", async () => {
         return (await lab.ok(1, "node", "inspect", "-f", format, "host2")) === JSON.stringify(wanted);
       });
       await lab.ok(
@@ -91,7 +91,7 @@ test("generic resources, and ports of the mesh", async (t) => {
         "sleep",
         "1000",
       );
-      await eventually("two run", 30_000, async () => (await running("gpu")).length === 2);
+      await eventually("two run", async () => (await running("gpu")).length === 2);
       const given = "{{range .GenericResources}}{{.NamedResourceSpec.Value}}{{end}}";
       const ids = await running("gpu");
       assert.deepEqual(rowsOf(await lab.ok(1, "inspect", "-f", given, ...ids)).sort(), ["UUID1", "UUID2"]);
@@ -107,7 +107,7 @@ test("generic resources, and ports of the mesh", async (t) => {
       );
       await lab.ok(1, "service", "rm", "gpu");
       await lab.ok(1, ...create, "--name", "apples", "--generic-resource", "apples=2", "toolbox", "sleep", "1000");
-      await eventually("its apples", 30_000, async () => (await running("apples")).length === 1);
+      await eventually("its apples", async () => (await running("apples")).length === 1);
       assert.equal((await lab.ok(1, "service", "ps", "--format", "{{.Node}}", "apples")).trim(), "host2");
       await lab.ok(1, "service", "rm", "apples");
     });
@@ -123,7 +123,7 @@ test("generic resources, and ports of the mesh", async (t) => {
       await lab.ok(1, ...create, "--name", "range", "-p", "9080-9082:80-82", "toolbox", "sh", "-c", serves);
       for (const host of [1, 2]) {
         for (const offset of [0, 1, 2]) {
-          await eventually(`port ${9080 + offset} of host ${host}`, 30_000, async () => {
+          await eventually(`port ${9080 + offset} of host ${host}`, async () => {
             return (await get(host, 9080 + offset)) === String(80 + offset);
           });
         }
@@ -142,13 +142,13 @@ test("generic resources, and ports of the mesh", async (t) => {
           return (await lab.ok(1, "service", "inspect", "-f", format, service)).trim();
         };
         await lab.ok(1, ...create, "--name", "any", "-p", "80", "-p", "81", "toolbox", "sh", "-c", serves);
-        await eventually("ports", 10_000, async () => (await published("any")) === "30000 30001");
-        for (const host of [1, 2]) await eventually("answers", 30_000, async () => (await get(host, 30001)) === "81");
+        await eventually("ports", async () => (await published("any")) === "30000 30001");
+        for (const host of [1, 2]) await eventually("answers", async () => (await get(host, 30001)) === "81");
         await lab.ok(1, "service", "update", "-d", "--no-resolve-image", "--env-add", "A=b", "any");
         assert.equal(await published("any"), "30000 30001");
         await lab.ok(1, ...create, "--name", "fixed", "-p", "30002:80", "toolbox", "sh", "-c", serves);
         await lab.ok(1, ...create, "--name", "more", "-p", "80", "toolbox", "sh", "-c", serves);
-        await eventually("passes over what is taken", 10_000, async () => (await published("more")) === "30003");
+        await eventually("passes over what is taken", async () => (await published("more")) === "30003");
         await lab.ok(1, "service", "rm", "any", "fixed", "more");
       },
     );
@@ -167,7 +167,7 @@ test("generic resources, and ports of the mesh", async (t) => {
         "sleep",
         "1000",
       );
-      await eventually("both run", 30_000, async () => (await running("udp")).length === 2);
+      await eventually("both run", async () => (await running("udp")).length === 2);
       const stack = new DisposableStack();
       using _stack = stack;
       const servers = await Promise.all(
@@ -194,7 +194,7 @@ test("generic resources, and ports of the mesh", async (t) => {
       await lab.ok(1, "node", "update", "--availability", "pause", `host${dies.host}`);
       await lab.ok(dies.host, "kill", dies.id);
       const other = served === "on-host1" ? "on-host2" : "on-host1";
-      await eventually("the other answers", 30_000, async () => (await ask(1))[0] === other);
+      await eventually("the other answers", async () => (await ask(1))[0] === other);
       assert.deepEqual(new Set(await ask(5)), new Set([other]));
     });
 
@@ -232,14 +232,14 @@ test("generic resources, and ports of the mesh", async (t) => {
           "sleep",
           "1000",
         );
-        const ids = await eventually("all have found the others", 60_000, async () => {
+        const ids = await eventually("all have found the others", async () => {
           const all = (await Promise.all([1, 2].map(membersOn))).flat();
           const seen = await Promise.all(all.map(({ host, id }) => lab.docker(host, "exec", id, "sh", "-c", found)));
           return all.length === 3 && seen.every(({ stdout }) => stdout.trim() === "3") && all;
         });
         assert.deepEqual(await addressesOf("guest", "tasks.member"), [], "they are not healthy yet");
         for (const { host, id } of ids) await lab.ok(host, "exec", id, "touch", "/tmp/let-in");
-        await eventually("they are healthy", 30_000, async () => (await running("member")).length === 3);
+        await eventually("they are healthy", async () => (await running("member")).length === 3);
         assert.equal((await addressesOf("guest", "tasks.member")).length, 3);
         assert.deepEqual(await addressesOf("guest", "member"), [await virtualIpOf("member")]);
       },
@@ -261,15 +261,15 @@ test("generic resources, and ports of the mesh", async (t) => {
           "true",
           "member",
         );
-        await eventually("all are new", 60_000, async () => {
+        await eventually("all are new", async () => {
           return (await lab.ok(1, "service", "inspect", "-f", "{{.UpdateStatus.State}}", "member")) === "completed";
         });
         await lab.ok(1, "service", "rm", "member");
         await lab.ok(1, ...create, "--name", "member", "--network", "club", "toolbox", "sleep", "1000");
-        await eventually("it runs", 30_000, async () => (await running("member")).length === 1);
+        await eventually("it runs", async () => (await running("member")).length === 1);
         const after = await virtualIpOf("member");
         assert.notEqual(after, before);
-        await eventually("the guest has heard of it", 10_000, async () =>
+        await eventually("the guest has heard of it", async () =>
           (await addressesOf("guest", "member")).includes(after),
         );
         assert.deepEqual(await addressesOf("guest", "member"), [after]);

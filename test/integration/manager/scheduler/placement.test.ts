@@ -40,23 +40,19 @@ test("services get their places, addresses and ports, or the reason why not", { 
         `service create -d --no-resolve-image --name picky ${constraint} --network fabric toolbox sleep 1000`,
       );
       const wanted = "no suitable node (scheduling constraints not satisfied on 1 node)";
-      await eventually("the reason", 20_000, async () => (await errorOf(lab, "picky")) === wanted);
+      await eventually("the reason", async () => (await errorOf(lab, "picky")) === wanted);
       await manager("node update --label-add zone=east host1");
       await running(lab, "picky", 1);
       assert.equal(await errorOf(lab, "picky"), "");
       await manager("service create -d --no-resolve-image --name journal --log-driver loki toolbox sleep 1000");
       const missing = "no suitable node (missing plugin on 1 node)";
-      await eventually("the missing driver", 20_000, async () => (await errorOf(lab, "journal")) === missing);
+      await eventually("the missing driver", async () => (await errorOf(lab, "journal")) === missing);
     });
 
     await t.test("ports are given from 30000 on, and not to two services", async () => {
       await manager("service create -d --no-resolve-image --name any --publish 80 toolbox sleep 1000");
       const port = "{{range .Endpoint.Ports}}{{.PublishedPort}}{{end}}";
-      await eventually(
-        "a port",
-        20_000,
-        async () => (await lab.ok(1, "service", "inspect", "any", "-f", port)) === "30000",
-      );
+      await eventually("a port", async () => (await lab.ok(1, "service", "inspect", "any", "-f", port)) === "30000");
       await refused(
         "service create -d --no-resolve-image --name other --publish 30000:80 toolbox sleep 1000",
         /port '30000' is already in use by service 'any' \(\w+\) as an ingress port/,
@@ -69,7 +65,7 @@ test("services get their places, addresses and ports, or the reason why not", { 
         "service create -d --no-resolve-image --name many --replicas 5 --network narrow toolbox sleep 1000",
       );
       const wanted = /no available IPv4 addresses on this network's address pools: narrow/;
-      await eventually("the reason", 20_000, async () => wanted.test(await errorOf(lab, "many")));
+      await eventually("the reason", async () => wanted.test(await errorOf(lab, "many")));
       await manager("service rm many");
     });
 
@@ -119,7 +115,6 @@ async function running(lab: TestLab, service: string, replicas: number): Promise
   const filter = ["--filter", `name=${service}`, "--format", "{{.Replicas}}"];
   await eventually(
     `${service} runs`,
-    30_000,
     async () => (await lab.ok(1, "service", "ls", ...filter)) === `${replicas}/${replicas}`,
   );
 }

@@ -43,17 +43,21 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
     };
     const tasks = () => lab.ok(1, "service", "ps", "db", "--no-trunc", "--format", "{{.ID}} {{.Error}}");
     const untilWrites = (host: number) =>
-      eventually(`a task writes on host${host}`, 120_000, async () => {
+      eventually(`a task writes on host${host}`, async () => {
         const [id] = (await lab.ok(host, "ps", "-q", "--filter", "name=db.1")).split("\n");
         const log = join(files(host, "logs"), "log");
         return id !== "" && existsSync(log) && readFileSync(log, "utf8").endsWith(`${id}\n`);
       });
     let [source, target] = [2, 3];
     const assertMoved = async () => {
-      const { oldCopies } = await eventually("the move is done", 180_000, async () => {
-        const last = await lastMove();
-        return last?.to === `host${target}` && last.oldCopies.length > 0 && last;
-      });
+      const { oldCopies } = await eventually(
+        "the move is done",
+        async () => {
+          const last = await lastMove();
+          return last?.to === `host${target}` && last.oldCopies.length > 0 && last;
+        },
+        { timeoutMs: 180_000 },
+      );
       const [data = "", logs = ""] = oldCopies;
       await untilWrites(target);
       assert.equal(await sh(describe, files(target, "data")), await sh(describe, files(source, data)));
@@ -68,7 +72,7 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
     const assertHasNoCopy = (host: number) => assert.deepEqual(copiesOn(host), []);
     const assertStayed = async () => {
       await untilWrites(source);
-      await eventually("the target has cleaned up", 60_000, () => copiesOn(target).length === 0);
+      await eventually("the target has cleaned up", () => copiesOn(target).length === 0);
     };
 
     await formSwarm(lab);
@@ -105,10 +109,8 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
       await sh('mount -t tmpfs -o size=50m weft-test "$1"', volumesOf(3));
       try {
         await set(2, "drain");
-        await eventually("the task says why", 60_000, async () =>
-          /5\d MB free, and the move needs/.test(await tasks()),
-        );
-        await eventually("the doctor says why", 60_000, async () =>
+        await eventually("the task says why", async () => /5\d MB free, and the move needs/.test(await tasks()));
+        await eventually("the doctor says why", async () =>
           /WEFT622[\s\S]*MB free/.test((await weftOn(lab, 1, "doctor")).output),
         );
       } finally {
@@ -147,11 +149,11 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
       await t.test(`the ${role} is killed after ${step}, and the move ${outcome}`, async () => {
         const host = { source, target, leader: 1 }[role];
         await restart(lab, host, { environment: { WEFT_CRASH_AFTER: step } });
-        await eventually("the move begins", 60_000, async () => (await move(target, "--detach")).code === 0);
-        await eventually("weftd is killed", 120_000, () => weftdIn(lab.host(host).pidFile) === undefined);
+        await eventually("the move begins", async () => (await move(target, "--detach")).code === 0);
+        await eventually("weftd is killed", () => weftdIn(lab.host(host).pidFile) === undefined);
         await restart(lab, host);
         if (outcome === "goes on") return await assertMoved();
-        await eventually("the move has failed", 60_000, async () => (await lastMove())?.phase === "failed");
+        await eventually("the move has failed", async () => (await lastMove())?.phase === "failed");
         await assertStayed();
       });
     }
@@ -159,7 +161,7 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
     await t.test("the target loses its power during the copy, and the drain ends when it is back", async () => {
       await restart(lab, target, { environment: { WEFT_CRASH_AFTER: "move.received" } });
       await set(source, "drain");
-      await eventually("weftd is killed", 120_000, () => weftdIn(lab.host(target).pidFile) === undefined);
+      await eventually("weftd is killed", () => weftdIn(lab.host(target).pidFile) === undefined);
       await lab.powerOff(target);
       await untilWrites(source);
       await lab.powerOn(target);

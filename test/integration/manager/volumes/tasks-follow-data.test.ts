@@ -20,7 +20,7 @@ async function nextTask(lab: TestLab, change: () => Promise<unknown>): Promise<r
   const running = async () => /^Running (\w+) host(\d) Running/.exec(await taskOf(lab).catch(() => "")) ?? undefined;
   const before = await running();
   await change();
-  const [, id, host] = await eventually("a new task runs", 90_000, async () => {
+  const [, id, host] = await eventually("a new task runs", async () => {
     const task = await running();
     return task?.[1] !== before?.[1] && task;
   });
@@ -34,8 +34,7 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
     const update = (...words: readonly string[]) => lab.ok(1, "service", "update", "-d", ...words, "db");
     const weft = (host: number, ...words: readonly string[]) =>
       succeeds(words.join(" "), () => weftOn(lab, host, ...words));
-    const says = (text: RegExp) =>
-      eventually(`the task says ${text}`, 90_000, async () => text.test(await taskOf(lab)));
+    const says = (text: RegExp) => eventually(`the task says ${text}`, async () => text.test(await taskOf(lab)));
     const [file, key] = [join(dataRoot, "host3.weft"), join(dataRoot, "passphrase")];
     const restore = ["restore", "--passphrase-file", key, "--volume"];
 

@@ -101,7 +101,7 @@ async function table({ namespace, docker, ok }: Engine, advertise: string): Prom
       assert.equal(code, 0, output);
       return stdout.trim().split("\n");
     };
-    await eventually("the service is named", 60_000, async () =>
+    await eventually("the service is named", async () =>
       (await ask("me", ["A tasks.web"])).some((line) => line.includes("NOERROR A 10.")),
     );
     const vip = await ok("service", "inspect", "-f", "{{range .Endpoint.VirtualIPs}}{{.Addr}}{{end}}", "web");

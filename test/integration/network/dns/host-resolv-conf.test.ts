@@ -36,7 +36,7 @@ test("containers and the host's resolv.conf", async (t) => {
     const file = `${host.dataRoot}.resolv.conf`;
     await writeFile(file, "");
     process.kill(weftdIn(host.pidFile) ?? assert.fail("no weftd"), "SIGTERM");
-    await eventually("weftd has ended", 20_000, () => weftdIn(host.pidFile) === undefined);
+    await eventually("weftd has ended", () => weftdIn(host.pidFile) === undefined);
     const script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"';
     await startHost(host, () => {}, {
       through: ["unshare", "--mount", "--propagation", "private", "sh", "-c", script, file],
@@ -56,7 +56,7 @@ test("containers and the host's resolv.conf", async (t) => {
       return /^PING \S+ \(([\d.]+)\)/.exec(stdout)?.[1];
     };
     const resolves = (container: string, name: string, address: string) =>
-      eventually(`${container} finds ${name}`, 20_000, async () => (await resolved(container, name)) === address);
+      eventually(`${container} finds ${name}`, async () => (await resolved(container, name)) === address);
     await lab.ok(1, "network", "create", "--subnet", "10.88.0.0/24", "back");
     await run("db", "--network", "back", "--ip", "10.88.0.50");
     await run("edited", "--network", "back");
@@ -68,7 +68,7 @@ test("containers and the host's resolv.conf", async (t) => {
       for (const last of [1, 2]) {
         await writeFile(file, `nameserver 192.0.2.${last}\nsearch zone${last}.test\n`);
         for (const container of ["plain", "onhost", "db"]) {
-          await eventually(`${container} has the new file`, 20_000, async () =>
+          await eventually(`${container} has the new file`, async () =>
             (await lab.ok(1, "exec", container, "cat", "/etc/resolv.conf")).includes(`search zone${last}.test`),
           );
           await resolves(container, "wiki", `198.51.100.${last}`);

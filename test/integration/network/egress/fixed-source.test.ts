@@ -124,7 +124,7 @@ test("outgoing connections of a service with weft.egress", { timeout: 900_000 },
 
     await t.test("they go through another service, and stop with it", async () => {
       await setEgress("service:vpn");
-      await eventually("nothing leaves", 60_000, async () => (await pageAt(task, url)) === undefined);
+      await eventually("nothing leaves", async () => (await pageAt(task, url)) === undefined);
       assert.match(await reported(lab, 1, "WEFT803"), /no healthy task of service vpn/);
       await lab.ok(1, ...webService("vpn", ...on(3), "--cap-add", "NET_ADMIN", "--sysctl", "net.ipv4.ip_forward=1"));
       const vpn = await taskNamespace(lab, 3, "vpn");
@@ -161,7 +161,7 @@ test("outgoing connections of a service with weft.egress", { timeout: 900_000 },
     await t.test("without the label they leave from their host, and nothing is left", async () => {
       await lab.ok(1, "service", "update", "--detach", "--label-rm", "weft.egress", "mail");
       await untilPage(task, url, exactly(lab.host(1).address));
-      await eventually("the tables are gone", 60_000, async () => {
+      await eventually("the tables are gone", async () => {
         const listings = await Promise.all([1, 2, 3].map((host) => lab.inHost(host, "nft", "list", "tables")));
         return listings.every(({ stdout }) => !stdout.includes("egress"));
       });

@@ -72,11 +72,7 @@ function insideTests(): void {
 
     for (const command of ["firewall-cmd --reload", "systemctl restart firewalld"]) {
       inDebian(command);
-      await eventually(
-        `our bridges are back after ${command}`,
-        30_000,
-        async () => passes("docker0") && passes("own0"),
-      );
+      await eventually(`our bridges are back after ${command}`, async () => passes("docker0") && passes("own0"));
       await check();
     }
 

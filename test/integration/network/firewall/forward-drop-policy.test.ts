@@ -86,7 +86,7 @@ inOwnMachine(import.meta.filename, () => {
       if (firewall.reload !== undefined) {
         shell(firewall.reload);
         assert.equal(count(), 0, "reloading took it away");
-        await eventually("the rule is put back", 20_000, () => count() === 1);
+        await eventually("the rule is put back", () => count() === 1);
         await check();
         assert.equal(count(), 1);
       }
@@ -175,14 +175,14 @@ function forwardingTests(): void {
     const owner = spawn("nft", ["-i"], { stdio: ["pipe", "ignore", "inherit"] });
     using _ = { [Symbol.dispose]: () => void owner.kill() };
     owner.stdin.write(`add table ip filter { flags owner; }\nadd chain ip filter FORWARD ${hook}\n`);
-    await eventually("the rule is put back", 20_000, () => shell("nft list chains").includes("FORWARD"));
+    await eventually("the rule is put back", () => shell("nft list chains").includes("FORWARD"));
     const warnings: string[] = [];
     const log = { ...silentLog, warn: (message: string) => void warnings.push(message) };
     shell(`nft 'add table ip6 filter; add chain ip6 filter FORWARD ${hook}'`);
     await using world = await openWorld({ log });
     assert.match(shell("nft list chain ip6 filter FORWARD"), /weft/);
     shell("nft flush chain ip6 filter FORWARD");
-    await eventually("the rule is put back", 20_000, () => shell("nft list chain ip6 filter FORWARD").includes("weft"));
+    await eventually("the rule is put back", () => shell("nft list chain ip6 filter FORWARD").includes("weft"));
     assert.equal(warnings.length, 1, warnings.join("\n"));
     assert.match(
       warnings.join(),

@@ -47,7 +47,7 @@ async function run(world: World, name: string, n: number, change: Partial<Sandbo
   assert.ok(endpoint?.mac !== undefined && endpoint.ipv4 !== undefined);
   const sh = (command: string) => shell(`nsenter --net=${path} sh -c '${command}'`);
   // A bridge's new port drops frames for a moment.
-  await eventually("the port forwards", 5000, () => !/state (?!forwarding)/.test(shell("bridge link")));
+  await eventually("the port forwards", () => !/state (?!forwarding)/.test(shell("bridge link")));
   const [ip, ipv6] = [endpoint.ipv4.address, endpoint.ipv6?.address ?? ""];
   return { request, path, link: "eth0", mac: endpoint.mac, ip, ipv6, port, sh };
 }
@@ -129,7 +129,7 @@ inOwnMachine(import.meta.filename, () => {
     await world.room.containers.recovered(new Set([a.request.sandboxId, b.request.sandboxId]), signal);
     await check();
     shell("nft flush ruleset");
-    await eventually("the table is back", 5000, () => shell("nft list tables bridge") !== "");
+    await eventually("the table is back", () => shell("nft list tables bridge") !== "");
     await check();
     for (const { request } of [a, b]) await world.room.containers.closeSandbox(request.sandboxId, signal);
     assert.equal(shell("nft list tables bridge"), "");
@@ -192,7 +192,7 @@ inOwnMachine(import.meta.filename, () => {
       for (const n of [1, 2, 3, 4]) assert.equal(await isRouter(await run(world, `c${n}`, n)), false, `b${n}`);
       const lan = { ...(await run(world, "unused", 3)), path: "/run/netns/wn-out" };
       shell("ip link set eth0 master b3");
-      await eventually("the LAN's router is taken", 5000, () => isRouter(lan));
+      await eventually("the LAN's router is taken", () => isRouter(lan));
     } finally {
       shell("ip link del b3");
     }

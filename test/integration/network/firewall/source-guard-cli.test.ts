@@ -18,7 +18,7 @@ test("a host says that it lacks the guard, gets it by a restart, and restores a 
     await lab.ok(1, "service", "create", "-d", "--no-resolve-image", ...options, "toolbox", "sh", "-c", page);
     const isPublished = async () =>
       (await lab.inHost(1, "curl", "-sm2", `http://${address}:8080/`)).stdout === "hello\n";
-    await eventually("the port answers", 20_000, isPublished);
+    await eventually("the port answers", isPublished);
     const task = await lab.ok(1, "ps", "-q");
     await lab.ok(1, "run", "-d", "--name", "plain", "--network", "cloth", "toolbox", "sleep", "600");
     const inside = async (container: string, ...words: readonly string[]) => {
@@ -34,13 +34,13 @@ test("a host says that it lacks the guard, gets it by a restart, and restores a 
     assert.match((await lab.docker(1, "info")).output, /WARNING: the source guard is off.*CONFIG_NF_TABLES_BRIDGE/);
 
     await restart(lab, 1);
-    await eventually("the guard is in force", 20_000, async () => !(await canForge()));
+    await eventually("the guard is in force", async () => !(await canForge()));
     assert.doesNotMatch((await lab.docker(1, "info")).output, /source guard/);
     await lab.ok(1, "exec", "plain", "ping", "-c1", "-w5", target);
 
     await succeeds("nft flush ruleset", () => inside(task, "nft", "flush ruleset"));
-    await eventually("the port answers again", 5000, isPublished);
-    await eventually("the name and the virtual IP answer again", 5000, async () => {
+    await eventually("the port answers again", isPublished);
+    await eventually("the name and the virtual IP answer again", async () => {
       return (await lab.docker(1, "exec", task, "curl", "-sm2", "http://web/")).stdout === "hello\n";
     });
     assert.equal(await lab.ok(1, "ps", "-q", "--filter", "name=web"), task);

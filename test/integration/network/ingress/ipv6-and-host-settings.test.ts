@@ -23,7 +23,7 @@ function ipv6(): void {
   const entry6Of = (host: Host) => `fd77:6566:7400::a00:${world.hosts.indexOf(host) + 2}`;
   const forwards = (host: Host) => host.sh("cat /proc/sys/net/ipv6/conf/all/forwarding").trim() === "1";
   const hears = (host: Host, n: number) =>
-    eventually(`${host.name} takes an advertisement`, 20_000, () => {
+    eventually(`${host.name} takes an advertisement`, () => {
       advertise(world, n);
       return host.sh("ip -6 route").includes(`2001:db8:${n}::/64`);
     });

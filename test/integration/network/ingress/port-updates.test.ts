@@ -26,7 +26,7 @@ async function changePorts(lab: TestLab): Promise<void> {
   const urls = (port: number) => lab.hosts.map(({ address }) => `http://${address}:${port}/`);
   const ask = (url: string) => command(["nsenter", `--net=${outside}`, "curl", "-s", "-m", "3", url]);
   const answering = async (port: number) => {
-    for (const url of urls(port)) await eventually(`${url} answers`, 60_000, async () => (await ask(url)).code === 0);
+    for (const url of urls(port)) await eventually(`${url} answers`, async () => (await ask(url)).code === 0);
   };
   const assertNoneFailed = ({ answered, failed, failures, bodies }: RequestReport, tasks: number) => {
     assert.equal(failed, 0, failures.join("\n"));
@@ -41,7 +41,7 @@ async function changePorts(lab: TestLab): Promise<void> {
   const options = ["--replicas", "4", "-p", "8080:80", "--stop-signal", "SIGQUIT", ...update, ...health];
   const run = ["sh", "-c", `echo '${config}' >/tmp/c && exec nginx -c /tmp/c`];
   await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, appImage, ...run);
-  await eventually("four replicas", 60_000, async () => {
+  await eventually("four replicas", async () => {
     return (await lab.ok(1, "service", "ls", "--format", "{{.Replicas}}")) === "4/4";
   });
   await answering(8080);
@@ -49,7 +49,7 @@ async function changePorts(lab: TestLab): Promise<void> {
   let added: RequestReport | undefined;
   const kept = await underLoad(outside, urls(8080), async () => {
     await lab.ok(1, "service", "update", "-d", "--publish-rm", "8080:80", "--publish-add", "9090:80", "web");
-    await eventually("both new tasks answer", 60_000, async () => {
+    await eventually("both new tasks answer", async () => {
       const seen = new Set<string>();
       for (const url of [...urls(9090), ...urls(9090)]) seen.add((await ask(url)).stdout);
       return seen.size === 2 && !seen.has("");
@@ -63,8 +63,8 @@ async function changePorts(lab: TestLab): Promise<void> {
 
   const finished = await underLoad(outside, urls(9090), async () => {
     await lab.ok(1, "service", "update", "-d", "--update-delay", "0s", "web");
-    for (const url of urls(8080)) await eventually(`${url} refuses`, 60_000, async () => (await ask(url)).code === 7);
-    await eventually("all are new", 60_000, async () => {
+    for (const url of urls(8080)) await eventually(`${url} refuses`, async () => (await ask(url)).code === 7);
+    await eventually("all are new", async () => {
       const state = await lab.ok(1, "service", "inspect", "-f", "{{.UpdateStatus.State}}", "web");
       return state === "completed";
     });
@@ -95,7 +95,7 @@ async function askForPorts(lab: TestLab): Promise<void> {
     return targets.map(([, , , , , , port, target = ""]) => ({ port, target, address: addresses.get(target) }));
   };
 
-  const tasks = await eventually("both tasks are told of", 60_000, async () => {
+  const tasks = await eventually("both tasks are told of", async () => {
     const found = await listening("_http._tcp.web");
     return found.length === 2 && found;
   });
@@ -106,7 +106,7 @@ async function askForPorts(lab: TestLab): Promise<void> {
   }
   const ports = async (name: string) => (await listening(name)).map(({ port }) => port);
   assert.deepEqual(await ports("_8080._tcp.web"), ["80", "80"], "by the published port");
-  await eventually("the other service is told of", 60_000, async () => (await ports("_sql._tcp.db"))[0] === "5432");
+  await eventually("the other service is told of", async () => (await ports("_sql._tcp.db"))[0] === "5432");
   assert.deepEqual(await ports("_6379._tcp.db.front"), ["6379"]);
   assert.deepEqual(await ports("_http._tcp.db"), []);
 }

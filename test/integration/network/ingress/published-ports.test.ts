@@ -55,7 +55,7 @@ describe("published ports of services", { skip: isRoot ? false : "needs root" },
         ).replace(/\/\d+$/, "");
 
       const answers = (number: number, port: string) =>
-        eventually(`port ${port} answers on host${number}`, 20_000, async () => {
+        eventually(`port ${port} answers on host${number}`, async () => {
           return (await ask(3, lab.host(number).address, port)).task !== "";
         });
       await create("--name", "web", "--constraint", "node.hostname==host2", "-p", "8080:80");
@@ -81,24 +81,24 @@ describe("published ports of services", { skip: isRoot ? false : "needs root" },
 
       await create("--name", "many", "--replicas", "4", "-p", "8090:80");
       const seen = new Set<string>();
-      await eventually("all four answer", 20_000, async () => {
+      await eventually("all four answer", async () => {
         seen.add((await ask(3, lab.host(1).address, "8090")).task);
         return [...seen].filter((task) => task !== "").length === 4;
       });
 
       await create("--name", "hiding", "--label", "weft.client-address=hide", "-p", "8091:80");
-      await eventually("the client is hidden", 10_000, async () => {
+      await eventually("the client is hidden", async () => {
         const { client } = await ask(3, lab.host(1).address, "8091");
         return client === (await entryOf(1));
       });
 
       await lab.ok(1, "service", "update", "-d", "--publish-rm", "8080:80", "--publish-add", "8081:80", "web");
-      await eventually("the new port answers", 30_000, async () => {
+      await eventually("the new port answers", async () => {
         return (await ask(3, lab.host(2).address, "8081")).client === outside;
       });
-      await eventually("the old port is gone", 30_000, async () => (await ask(3, lab.host(2).address)).code === 7);
+      await eventually("the old port is gone", async () => (await ask(3, lab.host(2).address)).code === 7);
       await lab.ok(1, "service", "rm", "web");
-      await eventually("nothing answers", 15_000, async () => (await ask(3, lab.host(1).address, "8081")).code === 7);
+      await eventually("nothing answers", async () => (await ask(3, lab.host(1).address, "8081")).code === 7);
       await lab.ok(1, "run", "-d", "--name", "third", "-p", "8081:80", "toolbox", "sleep", "100");
     });
   });

@@ -45,7 +45,7 @@ function mesh(): void {
 
     test("so with SCTP: an association is opened through another node", async () => {
       const answered = sctp(task.ns.path, "answer", "3868");
-      await eventually("the task listens", 20_000, () => answered.isListening());
+      await eventually("the task listens", () => answered.isListening());
       const asked = sctp(world.outside.path, "ask", world.host(2).address, "13868");
       assert.deepEqual(await answered.output, `INIT for 3868 from ${world.outsideAddress}`);
       assert.deepEqual(await asked.output, `INIT ACK from 13868 of ${world.host(2).address}`);
@@ -229,7 +229,7 @@ function mesh(): void {
       const calls = load(() => world.host((turn++ % 3) + 1).address);
       for (let round = 0; round < 4; round++) {
         const next = await run(world.host((round % 3) + 1));
-        await eventually("the new task gets calls", 20_000, () => calls.tasks.has(next.address));
+        await eventually("the new task gets calls", () => calls.tasks.has(next.address));
         await old.host.ask({ kind: "drain", sandboxId: old.request.sandboxId, graceMs: 1 });
         await world.settled();
         await new Promise((resolve) => setTimeout(resolve, 100));
@@ -256,7 +256,7 @@ function mesh(): void {
       const found = report?.ports.find(({ publish }) => publish === "0.0.0.0:8080/tcp");
       assert.match(JSON.stringify(found), /failed to bind host port for 0\.0\.0\.0:8080\/tcp: address already in use/);
       await new Promise((resolve) => squatter.close(resolve));
-      await eventually("the port is published once it is free", 20_000, () =>
+      await eventually("the port is published once it is free", () =>
         call(busy.address)
           .then(({ task: name }) => name === task.address)
           .catch(() => false),
@@ -302,11 +302,11 @@ function mesh(): void {
       const first = await run(world.host(1), third);
       const own = await run(host, third);
       const calls = load(() => host.address, 8082);
-      await eventually("both get calls", 20_000, () => calls.tasks.size === 2);
+      await eventually("both get calls", () => calls.tasks.size === 2);
       host.isCutOff = true;
       await host.stop("SIGKILL");
       const between = calls.count;
-      await eventually("calls go on without weftd", 20_000, () => calls.count > between + 20);
+      await eventually("calls go on without weftd", () => calls.count > between + 20);
       // In the meantime another task comes, and one goes.
       const next = await run(world.host(3), third);
       await host.start();
@@ -314,12 +314,12 @@ function mesh(): void {
       await host.ask({ kind: "open", request: own.request });
       await host.ask({ kind: "recovered", sandboxes: [own.request.sandboxId] });
       const before = calls.count;
-      await eventually("calls go on before anything is known", 20_000, () => calls.count > before + 20);
+      await eventually("calls go on before anything is known", () => calls.count > before + 20);
       assert.ok(!calls.tasks.has(next.address));
       host.isCutOff = false;
       await world.tellAll(host);
       await host.ask({ kind: "synced" });
-      await eventually("the new task gets calls", 20_000, () => calls.tasks.has(next.address));
+      await eventually("the new task gets calls", () => calls.tasks.has(next.address));
       const { failures, count } = await calls.stop();
       assert.deepEqual(failures, [], `of ${count} calls`);
       const seen = await call(host.address, world.outside, { port: 8082 });

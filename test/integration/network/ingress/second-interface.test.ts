@@ -37,7 +37,7 @@ inOwnMachine(import.meta.filename, () => {
           ip -${family} rule add from ${ip} table 64`);
         await serve(world, { ...task, ns: host.ns }, 22, ip);
         for (const port of family === 4 ? [22, 8080, 8081] : [22, 8080]) {
-          await eventually("weftd has seen the rule", 60_000, () => host.sh("nft list ruleset").includes(ip));
+          await eventually("weftd has seen the rule", () => host.sh("nft list ruleset").includes(ip));
           using line = await dial(world, far, { ip, port, timeoutMs: 20_000 });
           assert.equal(line.client, source);
           assert.equal(await line.drain("big"), bigBytes);
@@ -59,7 +59,7 @@ inOwnMachine(import.meta.filename, () => {
       assert.equal(await line.say("still there"), "still there");
       assert.doesNotMatch(host.sh("ip -6 rule"), /fwmark/);
       host.sh(`ip rule del from ${ip} table 64`);
-      await eventually("the copies are gone", 60_000, () => copies() === 0);
+      await eventually("the copies are gone", () => copies() === 0);
       assert.doesNotMatch(host.sh("nft list tables"), /weft-replies/);
     });
   }

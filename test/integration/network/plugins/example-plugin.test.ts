@@ -38,12 +38,12 @@ async function withPlugin(name: string, engine: Engine, body: (plugin: Plugin) =
     const before = existsSync(log) ? begun() : 0;
     const words = [process.execPath, example, "--socket", socket, "--state", join(directory, "state.json")];
     startDetached(["nsenter", `--net=/run/netns/${engine.namespace}`, ...words], log);
-    await eventually("the plugin listens", 10_000, async () => begun() > before);
+    await eventually("the plugin listens", async () => begun() > before);
   };
   const end = () => command(["pkill", "-f", `plugin.mjs --socket ${socket}`]);
   const stop = async () => {
     await end();
-    await eventually("the plugin has ended", 10_000, async () => (await command(["test", "-e", socket])).code !== 0);
+    await eventually("the plugin has ended", async () => (await command(["test", "-e", socket])).code !== 0);
   };
   const quiet = /Activate|GetCapabilities|GetDefaultAddressSpaces|EndpointOperInfo/;
   try {
@@ -172,7 +172,7 @@ async function awayAndBack(lab: TestLab, { ok, docker }: Engine, plugin: Plugin)
   const bystander = await docker("network", "create", "unconcerned");
   assert.equal(bystander.code, 0, bystander.output);
   await plugin.start();
-  await eventually("the plugin hears of the container that went", 30_000, async () => {
+  await eventually("the plugin hears of the container that went", async () => {
     const { endpoints, pools } = plugin.state();
     const taken = Object.values(pools).flatMap((pool) => pool.taken);
     return Object.keys(endpoints).length === 1 && taken.length === 2 && taken.includes(address);
@@ -188,6 +188,6 @@ async function awayAndBack(lab: TestLab, { ok, docker }: Engine, plugin: Plugin)
 async function killWeftd(lab: TestLab): Promise<void> {
   const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
   process.kill(pid, "SIGKILL");
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(1), () => {}, {});
 }

@@ -43,7 +43,7 @@ async function flushRules(): Promise<void> {
   const tables = () => shell("nft list tables").split("\n").sort().join();
   const before = tables();
   shell("nft flush ruleset");
-  await eventually("the tables are back", 30_000, () => tables() === before);
+  await eventually("the tables are back", () => tables() === before);
 }
 
 inOwnMachine(import.meta.filename, () => {
@@ -65,7 +65,7 @@ inOwnMachine(import.meta.filename, () => {
       }
       assert.equal(await sender.stop(), "");
       const verdicts = () => new Set(world.flows.flatMap((event) => ("verdict" in event ? event.verdict : [])));
-      await eventually("the connection is logged", 30_000, () => verdicts().has("allowed"));
+      await eventually("the connection is logged", () => verdicts().has("allowed"));
       assert.deepEqual([...verdicts()], ["allowed"]);
     });
   }

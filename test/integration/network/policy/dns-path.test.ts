@@ -35,14 +35,14 @@ inOwnMachine(import.meta.filename, () => {
     using server = await serve(world.kernel, vpn, { ports: [53], addresses: [outsideIp] });
     const client = new Socket({ fd: world.kernel.openUnbound(crawler, "tcp4") }).on("error", () => {});
     client.connect(53, "127.0.0.11").write(dnsPacket.streamEncode({ questions: [{ name, type: "A" }] }));
-    await eventually("a query comes over TCP", 30_000, () => server.accepted[0]?.remoteAddress === crawler.ip);
+    await eventually("a query comes over TCP", () => server.accepted[0]?.remoteAddress === crawler.ip);
     client.destroy();
 
     // The overlay drops what it refuses to addresses without an identity, so only the flow log shows it.
     shell(`nsenter --net=${crawler.path} bash -c 'echo > /dev/udp/${outsideIp}/53'`);
     const logged = () =>
       world.flows.flatMap((flow) => (flow.kind === "connection" && flow.port === 53 ? flow.verdict : []));
-    await eventually("the program's query is logged", 30_000, () => logged().length > 0);
+    await eventually("the program's query is logged", () => logged().length > 0);
     assert.deepEqual(logged(), ["refused"]);
 
     await world.close(vpn);

@@ -38,7 +38,7 @@ function flowLines({ flows }: PolicyWorld): readonly string[] {
 }
 
 function recorded(world: PolicyWorld, line: string): Promise<boolean> {
-  return eventually(`the flow "${line}"`, 5000, () => flowLines(world).includes(line));
+  return eventually(`the flow "${line}"`, () => flowLines(world).includes(line));
 }
 
 inOwnMachine(import.meta.filename, () => {
@@ -70,7 +70,7 @@ inOwnMachine(import.meta.filename, () => {
     assert.ok(await calls(world, db, api.ip), "answers pass");
 
     await world.close(db);
-    await eventually("the tables are gone", 5000, () => !shell("nft list tables").includes("weft-policy"));
+    await eventually("the tables are gone", () => !shell("nft list tables").includes("weft-policy"));
     assert.match(shell("ip -d link show type bridge"), /^(?![\s\S]*nf_call_iptables 1)/);
     shell("sysctl -qw net.bridge.bridge-nf-call-iptables=1 net.bridge.bridge-nf-call-ip6tables=1");
   });
@@ -287,7 +287,7 @@ inOwnMachine(import.meta.filename, () => {
     };
     shell("nft flush ruleset");
     send("after the flush");
-    await eventually("the tables are back", 5000, () => shell("nft list tables").match(/weft-policy$/gm)?.length === 2);
+    await eventually("the tables are back", () => shell("nft list tables").match(/weft-policy$/gm)?.length === 2);
     await world.restart(() => send("without weftd"));
     send("before recovery");
     assert.deepEqual(await server.received(), []);

@@ -68,10 +68,10 @@ inOwnMachine(import.meta.filename, () => {
       const node = await world.task("node", "net");
       const ofNode = await send(world, node, "node");
       for (const { name, other, received } of members) {
-        await eventually(`${name} has the last datagrams`, 30_000, () => received.isSupersetOf(new Set(ofNode)));
+        await eventually(`${name} has the last datagrams`, () => received.isSupersetOf(new Set(ofNode)));
         assert.deepEqual(received, new Set([...ofNode, ...(other === "refused" ? [] : ofOther)]), name);
         if (other === undefined) continue;
-        await eventually(`the flow to ${name} is ${other}`, 30_000, () =>
+        await eventually(`the flow to ${name} is ${other}`, () =>
           world.flows.some(
             (flow) =>
               flow.kind === "connection" &&

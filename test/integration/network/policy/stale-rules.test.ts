@@ -55,7 +55,7 @@ inOwnMachine(import.meta.filename, () => {
     await world.run("db", "net", { "weft.allow.from": "none" });
     using other = spawn("nft", ["--interactive"]);
     other.stdin.write(`${oldCopy}\n`);
-    await eventually("the copy is loaded", 30_000, () => shell("nft list tables").includes("weft-policy-copy"));
+    await eventually("the copy is loaded", () => shell("nft list tables").includes("weft-policy-copy"));
     await assert.rejects(world.setServices({}), /another process keeps old rules/);
     other.stdin.end();
     await once(other, "exit");

@@ -111,7 +111,7 @@ test("published ports", async (t) => {
       // Another program has this port, and a container's port cannot be taken by another program.
       const other = listen(lab, 18085);
       try {
-        await eventually("the other program listens", 5000, async () =>
+        await eventually("the other program listens", async () =>
           (await lab.inHost(1, "ss", "-ltnH", "sport = :18085")).stdout.includes("18085"),
         );
         const refused = await lab.docker(
@@ -133,11 +133,7 @@ test("published ports", async (t) => {
       } finally {
         other.kill("SIGKILL");
       }
-      await eventually(
-        "the other program is gone",
-        5000,
-        async () => (await lab.docker(1, "start", "late")).code === 0,
-      );
+      await eventually("the other program is gone", async () => (await lab.docker(1, "start", "late")).code === 0);
       const taken = await lab.inHost(1, "busybox", "nc", "-l", "-p", "18085");
       assert.match(taken.output, /Address already in use/);
       await lab.ok(1, "rm", "-f", "late");
@@ -156,7 +152,6 @@ test("published ports", async (t) => {
       await lab.ok(1, "exec", "-d", "thousand", "httpd", "-p", "20999", "-h", "/etc");
       await eventually(
         "the last port answers",
-        5000,
         async () => (await get(lab, "http://127.0.0.1:20999/hostname")) === "ok",
       );
       assert.equal(await get(lab, "http://[::1]:20999/hostname"), "ok");
@@ -191,7 +186,7 @@ test("published ports", async (t) => {
         await run(lab, "several", "-p", "18081:80", "-p", "80", "-p", "18081-18090:80");
         const several = await ports(lab, "several");
         assert.equal(several.length, 6, several.join());
-        await eventually("it listens", 20_000, async () => {
+        await eventually("it listens", async () => {
           return (await lab.docker(1, "exec", "echo", "netstat", "-ltn")).stdout.includes(":90 ");
         });
         const { address } = lab.host(1);
@@ -206,13 +201,13 @@ test("published ports", async (t) => {
         client.stdout.on("data", (chunk: Buffer) => (heard += String(chunk)));
         const says = async (word: string) => {
           client.stdin.write(`${word}\n`);
-          await eventually(`${word} comes back`, 5000, async () => heard.includes(word));
+          await eventually(`${word} comes back`, async () => heard.includes(word));
         };
         try {
           await says("before");
           const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
           process.kill(pid, "SIGKILL");
-          await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+          await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
           await says("while it is down");
           await startHost(lab.host(1), () => {});
           await says("after");
@@ -222,7 +217,7 @@ test("published ports", async (t) => {
           assert.match(taken.output, /Address already in use/);
           await lab.ok(1, "rm", "-f", "echo", "several");
           await run(lab, "next", "-p", "18080:80");
-          await eventually("the next one answers", 20_000, async () => {
+          await eventually("the next one answers", async () => {
             return (await get(lab, "http://127.0.0.1:18080/hostname")) === "ok";
           });
         } finally {

@@ -25,7 +25,7 @@ test("a service's network settings are live", async (t) => {
     const published = async (address: string) =>
       distinct((await lab.inHost(1, "curl", "-s", "-m", "2", `http://${address}:8080/?[1-12]`)).stdout);
     const answers = (address: string, pattern: RegExp) =>
-      eventually(`the port answers ${pattern}`, 30_000, async () => pattern.test((await published(address)).join()));
+      eventually(`the port answers ${pattern}`, async () => pattern.test((await published(address)).join()));
     const tasksBehindName = async () =>
       distinct(await inClient("for i in $(seq 24); do curl -s -m 2 web || echo nobody; done | cut -d' ' -f1")).join();
     const [outside, entry] = [lab.host(1).address, lab.host(2).address];
@@ -55,9 +55,9 @@ test("a service's network settings are live", async (t) => {
       await update("--label-add", "weft.affinity=node");
       await answers(entry, /^host2 [^,]*$/);
       await update("--label-add", "weft.affinity=source");
-      await eventually("one task answers", 30_000, async () => /^host\d$/.test(await tasksBehindName()));
+      await eventually("one task answers", async () => /^host\d$/.test(await tasksBehindName()));
       await update("--label-rm", "weft.affinity");
-      await eventually("both answer", 30_000, async () => (await tasksBehindName()) === "host1,host2");
+      await eventually("both answer", async () => (await tasksBehindName()) === "host1,host2");
     });
 
     await t.test("weft.port.NAME", async () => {
@@ -65,10 +65,10 @@ test("a service's network settings are live", async (t) => {
         (await inClient("nslookup -type=SRV _admin._tcp.web.")).match(/(?<== 0 0 )\d+/g)?.join();
       for (const port of ["9000", "9001"]) {
         await update("--label-add", `weft.port.admin=${port}`);
-        await eventually(`port ${port}`, 30_000, async () => (await ports()) === `${port},${port}`);
+        await eventually(`port ${port}`, async () => (await ports()) === `${port},${port}`);
       }
       await update("--label-rm", "weft.port.admin");
-      await eventually("no such port", 30_000, async () => (await ports()) === undefined);
+      await eventually("no such port", async () => (await ports()) === undefined);
     });
 
     await t.test("weft.ipv6", async () => {
@@ -87,11 +87,11 @@ test("a service's network settings are live", async (t) => {
       await update("--label-add", "weft.affinity=node");
       await answers(entry, /^host2 [^,]*$/);
       process.kill(weftdIn(lab.host(1).pidFile) ?? assert.fail("no weftd"), "SIGUSR2");
-      await eventually("the manager has ended", 20_000, () => weftdIn(lab.host(1).pidFile) === undefined);
+      await eventually("the manager has ended", () => weftdIn(lab.host(1).pidFile) === undefined);
       await restart(lab, 2);
       await answers("[2001:db8::2]", /^host2 \[2001:db8::1\]$/);
       await startHost(lab.host(1), () => {});
-      await eventually("both tasks are known", 30_000, async () => {
+      await eventually("both tasks are known", async () => {
         return (await inClient("nslookup -type=A tasks.web.")).match(/10\.8\.0\.\d+/g)?.length === 2;
       });
       assert.equal(await tasksBehindName(), "host2");
@@ -107,7 +107,7 @@ test("a service's network settings are live", async (t) => {
         const addresses = async () => (await inClient("nslookup -type=A web.")).match(/10\.8\.0\.\d+/g)?.join();
         const old = await addresses();
         await update("--update-delay", "1h", "--label-add", "weft.ip.back=10.8.0.200");
-        await eventually("one task is new", 60_000, async () => {
+        await eventually("one task is new", async () => {
           return (await taskIds()) !== tasks && (await tasksBehindName()) === "host1,host2";
         });
         assert.equal(await addresses(), "10.8.0.200");
@@ -134,9 +134,9 @@ test("a service's network settings are live", async (t) => {
         ];
         await manager("service", "create", "-d", "--no-resolve-image", ...there, image, "sh", "-c", page);
         await runs(manager, "web", 2);
-        await eventually("both answer", 30_000, async () => /^[\da-f]{12},[\da-f]{12}$/.test(await tasksBehindName()));
+        await eventually("both answer", async () => /^[\da-f]{12},[\da-f]{12}$/.test(await tasksBehindName()));
         await update("--label-add", "weft.affinity=source");
-        await eventually("one answers", 30_000, async () => /^[\da-f]{12}$/.test(await tasksBehindName()));
+        await eventually("one answers", async () => /^[\da-f]{12}$/.test(await tasksBehindName()));
       });
     });
   });

@@ -24,13 +24,13 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
     /** Waits for a new task on this host, and until it has answered each of these flows. */
     const untilNewTaskAnswers = async (host: number, wanted: readonly Flow[] = flows) => {
       const format = '{{.ID}} {{.Label "com.docker.swarm.task.id"}}';
-      const [container = "", task = ""] = await eventually("a new task runs", 0, async () => {
+      const [container = "", task = ""] = await eventually("a new task runs", async () => {
         const found = (await lab.ok(host, "ps", "--filter", "name=echo", "--format", format)).split(" ");
         return found[1] !== undefined && !seen.has(found[1]) && found;
       });
       seen.add(task);
       for (const { target, firstAnswers } of wanted) {
-        await eventually(`the new task answers ${target}`, 0, () => firstAnswers.has(task));
+        await eventually(`the new task answers ${target}`, () => firstAnswers.has(task));
       }
       const startedAt = Date.parse(await lab.ok(host, "inspect", "-f", "{{.State.StartedAt}}", container));
       const delays = wanted.map(
@@ -47,7 +47,7 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
 
     await t.test("also after the service had no task", async () => {
       await lab.ok(1, "service", "scale", "-d", "echo=0");
-      await eventually("the task is gone", 0, async () => (await lab.ok(3, "ps", "-q")) === "");
+      await eventually("the task is gone", async () => (await lab.ok(3, "ps", "-q")) === "");
       await lab.ok(1, "service", "scale", "-d", "echo=1");
       await untilNewTaskAnswers(3);
     });
@@ -55,10 +55,10 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
     await t.test("also if the task was replaced while the client's weftd was not running", async () => {
       const { pidFile } = lab.host(2);
       process.kill(weftdIn(pidFile) ?? assert.fail("weftd runs"), "SIGUSR2");
-      await eventually("weftd has ended", 0, () => weftdIn(pidFile) === undefined);
+      await eventually("weftd has ended", () => weftdIn(pidFile) === undefined);
       const before = await lab.ok(3, "ps", "-q");
       await lab.ok(1, "service", "update", "-d", "--force", "echo");
-      await eventually("the task is replaced", 0, async () => !["", before].includes(await lab.ok(3, "ps", "-q")));
+      await eventually("the task is replaced", async () => !["", before].includes(await lab.ok(3, "ps", "-q")));
       await startHost(lab.host(2), () => {});
       await untilNewTaskAnswers(3);
     });
@@ -69,7 +69,7 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
       // The cable goes first, so that the dying task's kernel cannot close its connections.
       const unplug = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "ip", "link", "set", "p3", "down"];
       assert.equal((await lab.inHost(1, ...unplug)).code, 0);
-      const downAt = await eventually("the node is down", 0, async () => {
+      const downAt = await eventually("the node is down", async () => {
         const [state, at = ""] = (await lab.ok(1, ...ofHost3)).split(" ");
         return state === "down" && Date.parse(at.replaceAll('"', ""));
       });
@@ -85,7 +85,7 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
         "echo",
       );
       for (const { target, closes } of connections) {
-        const { reason, at } = await eventually(`${target} is reset`, 0, () => closes[0]);
+        const { reason, at } = await eventually(`${target} is reset`, () => closes[0]);
         t.diagnostic(`${target}: ${reason}, ${at - downAt} ms after the node was down`);
         assert.match(reason, /^(ECONNABORTED|ECONNRESET|EPIPE)$/);
         // The node's record is stored a moment after the decision.

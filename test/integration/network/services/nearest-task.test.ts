@@ -8,7 +8,7 @@ import { eventually, withLab } from "../../../support/lab.ts";
 
 /** Waits until 40 connections in a row reach exactly the tasks on these nodes. */
 function untilServedBy(from: string, url: string, nodes: string): Promise<unknown> {
-  return eventually(`${url} is served by ${nodes}`, 60_000, async () => {
+  return eventually(`${url} is served by ${nodes}`, async () => {
     const { code, stdout } = await inNamespace(
       from,
       "curl",

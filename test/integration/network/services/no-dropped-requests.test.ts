@@ -33,7 +33,7 @@ async function restart(lab: TestLab, number: number, signal: "TERM" | "KILL"): P
   const pid = (await readFile(lab.host(number).pidFile, "utf8")).trim();
   await command(["kill", `-${signal}`, pid]);
   // A process that has ended but still has an entry has no command line any more.
-  await eventually("weftd is gone", 20_000, async () => {
+  await eventually("weftd is gone", async () => {
     return (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")) === "";
   });
   await startHost(lab.host(number), () => {});
@@ -56,17 +56,17 @@ test("no request is dropped", async (t) => {
     const run = ["sh", "-c", `echo '${config}' >/tmp/c && exec nginx -c /tmp/c`];
     await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, ...update, appImage, ...run);
     const count = () => lab.ok(1, "service", "ls", "--filter", "name=web", "--format", "{{.Replicas}}");
-    await eventually("four replicas", 60_000, async () => (await count()) === "4/4");
+    await eventually("four replicas", async () => (await count()) === "4/4");
     // Tasks go on when weftd is stopped.
     const global = ["--mode", "global", "--network", "cloth", appImage, "sleep", "3600"];
     await lab.ok(1, "service", "create", "-d", "--name", "client", ...global);
     const clients: Client[] = [];
     for (const number of [1, 2]) {
-      const id = await eventually(`a client on host ${number}`, 30_000, async () => {
+      const id = await eventually(`a client on host ${number}`, async () => {
         return (await lab.ok(number, "ps", "-q", "--filter", "name=client.")) || undefined;
       });
       const asks = "for i in $(seq 16); do curl -sf --max-time 3 http://web/ && echo; done | sort -u";
-      await eventually(`it knows all four on host ${number}`, 30_000, async () => {
+      await eventually(`it knows all four on host ${number}`, async () => {
         return (await lab.ok(number, "exec", id, "sh", "-c", asks)).split("\n").filter(Boolean).length === 4;
       });
       const pid = await lab.ok(number, "inspect", "-f", "{{.State.Pid}}", id);
@@ -78,7 +78,7 @@ test("no request is dropped", async (t) => {
       urls: lab.hosts.map(({ address }) => `http://${address}:${published}/`),
     });
     for (const { address } of lab.hosts) {
-      await eventually(`the mesh answers on ${address}`, 20_000, async () => {
+      await eventually(`the mesh answers on ${address}`, async () => {
         const url = `http://${address}:${published}/`;
         return (
           (await command(["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "curl", "-sf", url])).code === 0
@@ -132,7 +132,7 @@ test("no request is dropped", async (t) => {
         }
       });
     const updated = () =>
-      eventually("updated", 90_000, async () => {
+      eventually("updated", async () => {
         return (
           (await lab.ok(1, "service", "inspect", "-f", "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}", "web")) ===
           "completed"
@@ -149,19 +149,15 @@ test("no request is dropped", async (t) => {
     });
     await undropped("scaled down and up", async (more) => {
       await lab.ok(1, "service", "scale", "-d", "web=1");
-      await eventually("one replica", 30_000, async () => (await count()) === "1/1");
+      await eventually("one replica", async () => (await count()) === "1/1");
       await more(50);
       await lab.ok(1, "service", "scale", "-d", "web=4");
-      await eventually("four replicas", 30_000, async () => (await count()) === "4/4");
+      await eventually("four replicas", async () => (await count()) === "4/4");
     });
     await undropped("a node is drained", async () => {
       await lab.ok(1, "node", "update", "--availability", "drain", "host3");
       const onThird = () => lab.ok(1, "node", "ps", "host3", "--filter", "desired-state=running", "-q");
-      await eventually(
-        "its tasks have moved",
-        30_000,
-        async () => (await onThird()) === "" && (await count()) === "4/4",
-      );
+      await eventually("its tasks have moved", async () => (await onThird()) === "" && (await count()) === "4/4");
       await lab.ok(1, "node", "update", "--availability", "active", "host3");
     });
     const restarts = [
@@ -176,14 +172,14 @@ test("no request is dropped", async (t) => {
     await t.test("a host without power takes only the requests that it holds", async (t) => {
       const onThird = () => lab.ok(1, "node", "ps", "host3", "--filter", "desired-state=running", "-q");
       await lab.ok(1, "service", "scale", "-d", "web=6");
-      await eventually("tasks on it", 30_000, async () => (await onThird()) !== "" && (await count()) === "6/6");
+      await eventually("tasks on it", async () => (await onThird()) !== "" && (await count()) === "6/6");
       const living = clients.map(({ urls, ...client }) => ({
         ...client,
         urls: urls.filter((url) => !url.includes(lab.host(3).address)),
       }));
       const reports = await loaded(async () => {
         await powerOff(lab, 3);
-        await eventually("replaced", 60_000, async () => (await onThird()) === "" && (await count()) === "6/6");
+        await eventually("replaced", async () => (await onThird()) === "" && (await count()) === "6/6");
       }, living);
       for (const [i, { answered, failed, failedOpening, failures, slowestMs }] of reports.entries()) {
         t.diagnostic(`${living[i]?.name}: ${answered} answered, ${failed} lost with it, slowest ${slowestMs} ms`);

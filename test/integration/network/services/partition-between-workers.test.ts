@@ -41,7 +41,7 @@ test("a task that only this node cannot reach gets none of its connections", { t
     };
     const eventuallyBy = async (hosts: string) => {
       const start = performance.now();
-      await eventually(`answers by ${hosts}`, 60_000, async () => (await answering()).every((who) => who === hosts));
+      await eventually(`answers by ${hosts}`, async () => (await answering()).every((who) => who === hosts));
       return Math.round((performance.now() - start) / 100) / 10;
     };
     await eventuallyBy("host1,host3");

@@ -168,7 +168,7 @@ export async function datagram(kernel: Kernel, ns: Netns): Promise<string | unde
 
 export async function until<T>(ask: () => Promise<T>, isFine: (answer: T) => boolean): Promise<T> {
   let answer: T | undefined;
-  await eventually("another answer", 20_000, async () => {
+  await eventually("another answer", async () => {
     answer = await ask();
     return isFine(answer);
   }).catch((error: unknown) => {

@@ -26,7 +26,7 @@ const createEverywhere = (docker: Docker, name: string, ...words: readonly strin
 };
 
 const isRunning = (docker: Docker, name: string, count: number) =>
-  eventually(`${name} runs ${count} times`, 60_000, async () => {
+  eventually(`${name} runs ${count} times`, async () => {
     const shown = await docker("service", "ls", "--filter", `name=${name}`, "--format", "{{.Replicas}}");
     return shown.startsWith(`${count}/${count}`);
   });
@@ -34,7 +34,7 @@ const isRunning = (docker: Docker, name: string, count: number) =>
 /** Asks `url` by `get` until `count` tasks have answered. Returns which client's address each of them saw. */
 async function whoAnswers(get: (url: string) => Promise<string>, url: string, count: number) {
   const seen = new Map<string, string>();
-  await eventually(`${count} tasks answer ${url}`, 40_000, async () => {
+  await eventually(`${count} tasks answer ${url}`, async () => {
     const [task = "", client = ""] = (await get(`${url}/cgi-bin/who`)).trim().split(" ");
     if (task !== "") seen.set(task, client.replace(/^\[::ffff:(.*)\]$/, "$1"));
     return seen.size === count;
@@ -107,7 +107,7 @@ async function underUs(t: Test, lab: TestLab, dockerds: readonly Dockerd[]): Pro
     const vip = await addressesOf(ours, "client", "web");
     assert.equal(vip.length, 1);
     for (const docker of [ours, ...dockerds.map(({ ok }) => ok)]) {
-      const tasks = await eventually("all tasks are known", 20_000, async () => {
+      const tasks = await eventually("all tasks are known", async () => {
         const found = await addressesOf(docker, "client", "tasks.web");
         return found.length === 1 + dockerds.length && found;
       });
@@ -124,7 +124,7 @@ async function underUs(t: Test, lab: TestLab, dockerds: readonly Dockerd[]): Pro
 
   await t.test("the lines of all come by docker service logs", async () => {
     const wanted = 1 + dockerds.length;
-    await eventually("a line of each", 20_000, async () => {
+    await eventually("a line of each", async () => {
       return (await ours("service", "logs", "--raw", "web")).split("told").length === wanted + 1;
     });
   });
@@ -132,10 +132,10 @@ async function underUs(t: Test, lab: TestLab, dockerds: readonly Dockerd[]): Pro
   await t.test("a task of dockerd that goes is sent nothing more", async () => {
     const node = await first.ok("info", "-f", "{{.Swarm.NodeID}}");
     await ours("node", "update", "--availability", "drain", node);
-    await eventually("its name is gone", 30_000, async () => {
+    await eventually("its name is gone", async () => {
       return (await addressesOf(ours, "client", "tasks.web")).length === dockerds.length;
     });
-    await eventually("its task is gone", 30_000, async () => (await containerOf(first.ok, "web")) === "");
+    await eventually("its task is gone", async () => (await containerOf(first.ok, "web")) === "");
     for (let i = 0; i < 6; i++) {
       assert.notEqual(await fromContainer(ours, "client")("http://web/cgi-bin/who"), "");
       assert.notEqual(await fromOutside(lab)(`http://${manager}:${published}/cgi-bin/who`), "");
@@ -145,7 +145,7 @@ async function underUs(t: Test, lab: TestLab, dockerds: readonly Dockerd[]): Pro
 
   await t.test("dockerd nodes go on reaching a container here whose name and networks change", async () => {
     const reached = (name: string) =>
-      eventually(`dockerd nodes reach ${name}`, 30_000, async () => {
+      eventually(`dockerd nodes reach ${name}`, async () => {
         const pings = dockerds.map(({ docker }) => docker("exec", "client", "ping", "-c", "1", "-W", "1", name));
         return (await Promise.all(pings)).every(({ code }) => code === 0);
       });
@@ -153,7 +153,7 @@ async function underUs(t: Test, lab: TestLab, dockerds: readonly Dockerd[]): Pro
     await reached("before");
     await ours("rename", "before", "after");
     await reached("after");
-    await eventually("nobody knows the old name", 10_000, async () => {
+    await eventually("nobody knows the old name", async () => {
       const known = await Promise.all(dockerds.map(({ ok }) => addressesOf(ok, "client", "before")));
       return known.flat().length === 0;
     });
@@ -194,7 +194,7 @@ async function underDockerd(t: Test, lab: TestLab, dockerd: Dockerd, address: st
     assert.equal((await join("worker")).code, 0);
     const id = await ours("info", "-f", "{{.Swarm.NodeID}}");
     await dockerd.ok("node", "promote", id);
-    await eventually("docker info says why", 20_000, async () => {
+    await eventually("docker info says why", async () => {
       return /was promoted to manager, but stays a worker/.test(await ours("info", "-f", "{{.Swarm.Error}}"));
     });
     await ours("swarm", "leave");

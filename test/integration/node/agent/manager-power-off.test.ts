@@ -35,12 +35,12 @@ test("a worker notices by itself that its manager's host is gone", async (t) => 
       const { stdout } = await lab.docker(2, "exec", "asks", "nslookup", "tasks.web");
       return [...stdout.matchAll(/^Address: ([\d.]+)$/gm)].map(([, address]) => address as string);
     };
-    await eventually("both tasks are named", 60_000, async () => (await named()).length === 2);
+    await eventually("both tasks are named", async () => (await named()).length === 2);
 
     await t.test("its tasks are out of the names within seconds", async (part) => {
       const start = performance.now();
       await setCable(lab, 1, "down");
-      await eventually("one name", 60_000, async () => (await named()).length === 1);
+      await eventually("one name", async () => (await named()).length === 1);
       const seconds = (performance.now() - start) / 1000;
       // This takes 1.5 s on an idle machine.
       part.diagnostic(`out of the names after ${seconds.toFixed(1)} s`);
@@ -56,8 +56,8 @@ test("a worker notices by itself that its manager's host is gone", async (t) => 
     await t.test("back when it has power again, and so is the session", async (part) => {
       const start = performance.now();
       await setCable(lab, 1, "up");
-      await eventually("two names", 40_000, async () => (await named()).length === 2);
-      await eventually("ready", 40_000, async () => {
+      await eventually("two names", async () => (await named()).length === 2);
+      await eventually("ready", async () => {
         const status = await lab.ok(1, "node", "ls", "--filter", "name=host2", "--format", "{{.Status}}");
         return status === "Ready";
       });

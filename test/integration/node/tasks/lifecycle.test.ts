@@ -30,7 +30,7 @@ async function tasksOf(lab: TestLab, service: string): Promise<readonly TaskLine
 
 /** Waits until some task of the service is in `state` and returns the newest such. */
 function taskIn(lab: TestLab, service: string, state: string): Promise<TaskLine> {
-  return eventually(`a task of ${service} is ${state}`, 30_000, async () => {
+  return eventually(`a task of ${service} is ${state}`, async () => {
     return (await tasksOf(lab, service)).find((task) => task.state.startsWith(state));
   });
 }
@@ -66,7 +66,7 @@ async function restart(
 }
 
 const ended = (pid: number) =>
-  eventually("weftd ends", 30_000, async () => {
+  eventually("weftd ends", async () => {
     try {
       process.kill(pid, 0);
       return false;
@@ -152,7 +152,7 @@ test("tasks of services", async (t) => {
       const mounts = () => readFileSync("/proc/mounts", "utf8").split(`${execRoot}/tasks/`).length - 1;
       assert.equal(mounts(), 1);
       await lab.ok(1, "service", "rm", "full");
-      await eventually("nothing of it is left", 20_000, async () => {
+      await eventually("nothing of it is left", async () => {
         return (await containersOf(lab, 1, "full", "-a")).length === 0 && mounts() === 0;
       });
     });
@@ -205,8 +205,8 @@ test("tasks of services", async (t) => {
         await lab.ok(1, "run", "-d", "--name", "holder", "-p", "8099:80", image, ...sleeper);
         await create(lab, "barred", "--publish", "mode=host,target=80,published=8099", image, ...sleeper);
         // After the third attempt, the next one is 20 s later. It must not come before the change.
-        await eventually("three tries", 60_000, async () => (await tasksOf(lab, "lacks")).length === 3);
-        await eventually("all rejected", 30_000, async () =>
+        await eventually("three tries", async () => (await tasksOf(lab, "lacks")).length === 3);
+        await eventually("all rejected", async () =>
           (await tasksOf(lab, "lacks")).every(({ state }) => state.startsWith("Rejected")),
         );
         assert.match((await taskIn(lab, "barred", "Failed")).error, /8099 failed: port is already allocated/);
@@ -229,7 +229,7 @@ test("tasks of services", async (t) => {
       const patient = ["--health-start-period", "60s", "--health-start-interval", "200ms"];
       await create(lab, "probed", "--restart-condition", "none", ...health, ...patient, image, ...sleeper);
       await taskIn(lab, "probed", "Starting");
-      const [id = ""] = await eventually("its container", 20_000, async () => {
+      const [id = ""] = await eventually("its container", async () => {
         const ids = await containersOf(lab, 1, "probed");
         return ids.length > 0 && ids;
       });
@@ -242,7 +242,7 @@ test("tasks of services", async (t) => {
 
     await t.test("logs: of all tasks, followed, and by task", async () => {
       await create(lab, "talks", "--replicas", "2", image, "sh", "-c", "echo out; echo err >&2; sleep 1000");
-      await eventually("both told both", 20_000, async () => {
+      await eventually("both told both", async () => {
         const { stdout, output } = await lab.docker(1, "service", "logs", "--raw", "talks");
         return stdout.split("out").length === 3 && output.split("err").length >= 3;
       });
@@ -257,7 +257,7 @@ test("tasks of services", async (t) => {
       async () => {
         await lab.ok(1, "network", "create", "-d", "overlay", "cloth");
         await create(lab, "lasts", "--replicas", "2", "--network", "cloth", "--restart-delay", "0s", image, ...sleeper);
-        await eventually("both run", 30_000, async () => {
+        await eventually("both run", async () => {
           return (await tasksOf(lab, "lasts")).filter(({ state }) => state.startsWith("Running")).length === 2;
         });
         const before = (await containersOf(lab, 1, "lasts")).sort();
@@ -265,7 +265,7 @@ test("tasks of services", async (t) => {
         for (const signal of ["SIGTERM", "SIGKILL"] as const) {
           await restart(lab, 1, signal);
           assert.deepEqual((await containersOf(lab, 1, "lasts")).sort(), before, signal);
-          await eventually("names are told again", 15_000, async () => {
+          await eventually("names are told again", async () => {
             return /10\.0\.1\.\d+.*10\.0\.1\.\d+/s.test(
               (await lab.docker(1, "exec", id, "nslookup", "tasks.lasts")).output,
             );
@@ -273,13 +273,9 @@ test("tasks of services", async (t) => {
         }
         await lab.ok(1, "rm", "-f", id);
         assert.match((await taskIn(lab, "lasts", "Failed")).error, /task: non-zero exit \(137\)/);
-        await eventually("another one runs", 20_000, async () => (await containersOf(lab, 1, "lasts")).length === 2);
+        await eventually("another one runs", async () => (await containersOf(lab, 1, "lasts")).length === 2);
         await lab.ok(1, "service", "rm", "lasts");
-        await eventually(
-          "nothing is left",
-          20_000,
-          async () => (await containersOf(lab, 1, "lasts", "-a")).length === 0,
-        );
+        await eventually("nothing is left", async () => (await containersOf(lab, 1, "lasts", "-a")).length === 0);
       },
     );
 
@@ -303,12 +299,12 @@ test("tasks of services", async (t) => {
       await diesAt("task.assigned", ["task.created", "task.starting", "task.started", ""], () =>
         create(lab, "crashes", ...words),
       );
-      await eventually("one runs", 30_000, async () => {
+      await eventually("one runs", async () => {
         const running = (await tasksOf(lab, "crashes")).filter(({ state }) => state.startsWith("Running"));
         return running.length === 1 && (await containersOf(lab, 1, "crashes")).length === 1;
       });
       await diesAt("task.drained", ["task.removed", ""], () => lab.ok(1, "service", "rm", "crashes"));
-      await eventually("nothing is left", 30_000, async () => {
+      await eventually("nothing is left", async () => {
         return (await containersOf(lab, 1, "crashes", "-a")).length === 0;
       });
     });
@@ -316,7 +312,7 @@ test("tasks of services", async (t) => {
     await t.test("a node that leaves takes its tasks' containers along, and nothing else", async () => {
       await lab.ok(1, "run", "-d", "--name", "plain", image, "sleep", "1000");
       await create(lab, "stays", "--replicas", "2", image, ...sleeper);
-      await eventually("both run", 20_000, async () => (await containersOf(lab, 1, "stays")).length === 2);
+      await eventually("both run", async () => (await containersOf(lab, 1, "stays")).length === 2);
       await lab.ok(1, "swarm", "leave", "--force");
       assert.equal(await lab.ok(1, "ps", "-a", "--format", "{{.Names}}"), "plain");
     });

@@ -35,7 +35,7 @@ const running = async (docker: Docker, service: string) =>
     .filter((state) => state.startsWith("Running")).length;
 
 const runs = (docker: Docker, service: string, count: number) =>
-  eventually(`${count} of ${service} run`, 40_000, async () => (await running(docker, service)) === count);
+  eventually(`${count} of ${service} run`, async () => (await running(docker, service)) === count);
 
 const createOn = (docker: Docker, name: string, ...words: readonly string[]) =>
   docker("service", "create", "-d", "--no-resolve-image", "--name", name, ...words);
@@ -47,7 +47,7 @@ async function underDockerd(t: import("node:test").TestContext, lab: TestLab, do
   await lab.ok(1, "swarm", "join", "--token", token, `${dockerdAddress}:2377`);
   const self = await manager("info", "-f", "{{.Swarm.NodeID}}");
   await manager("node", "update", "--availability", "drain", self);
-  await eventually("our node is ready", 20_000, async () => {
+  await eventually("our node is ready", async () => {
     return /Ready/.test(await manager("node", "ls", "--filter", "role=worker", "--format", "{{.Status}}"));
   });
 
@@ -87,30 +87,30 @@ async function underDockerd(t: import("node:test").TestContext, lab: TestLab, do
         ...talk,
       );
       await runs(manager, "web", 2);
-      await eventually("both lines", 15_000, async () => {
+      await eventually("both lines", async () => {
         return (await manager("service", "logs", "--raw", "web")).split("told").length === 3;
       });
       await manager("service", "update", "-d", "--update-monitor", "100ms", "--env-add", "NEW=1", "web");
-      await eventually("updated", 40_000, async () => {
+      await eventually("updated", async () => {
         return (
           (await manager("service", "inspect", "-f", "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}", "web")) ===
           "completed"
         );
       });
       await manager("service", "scale", "-d", "web=1");
-      await eventually("one is left", 20_000, async () => {
+      await eventually("one is left", async () => {
         const ids = await lab.ok(1, "ps", "-q", "--filter", "label=com.docker.swarm.service.name=web");
         return ids !== "" && !ids.includes("\n");
       });
       const node = await lab.ok(1, "info", "-f", "{{.Swarm.NodeID}}");
       await manager("node", "update", "--availability", "drain", node);
-      await eventually("the node is drained", 20_000, async () => (await lab.ok(1, "ps", "-q")) === "");
+      await eventually("the node is drained", async () => (await lab.ok(1, "ps", "-q")) === "");
       await manager("node", "update", "--availability", "active", node);
       await runs(manager, "web", 1);
 
       const sick = ["--health-cmd", "false", "--health-retries", "1", "--update-failure-action", "rollback"];
       await manager("service", "update", "-d", "--update-monitor", "5s", ...sick, "web");
-      await eventually("an unhealthy update is rolled back", 40_000, async () => {
+      await eventually("an unhealthy update is rolled back", async () => {
         return /^rollback/.test(
           await manager("service", "inspect", "-f", "{{with .UpdateStatus}}{{.State}}{{end}}", "web"),
         );
@@ -123,13 +123,13 @@ async function underDockerd(t: import("node:test").TestContext, lab: TestLab, do
       await runs(manager, "web", 2);
       assert.ok((await lab.ok(1, "ps", "--format", "{{.Names}}")).includes(task), "weftd's restart keeps the task");
       await manager("service", "rm", "web");
-      await eventually("nothing is left", 20_000, async () => (await lab.ok(1, "ps", "-aq")) === "");
+      await eventually("nothing is left", async () => (await lab.ok(1, "ps", "-aq")) === "");
     },
   );
 
   await t.test("dockerd manages, we run: why a task failed is reported", async () => {
     await createOn(manager, "fails", "--restart-condition", "none", image, "sh", "-c", "exit 3");
-    await eventually("the reason", 20_000, async () => {
+    await eventually("the reason", async () => {
       return /task: non-zero exit \(3\)/.test(
         await manager("service", "ps", "--no-trunc", "--format", "{{.Error}}", "fails"),
       );
@@ -166,28 +166,28 @@ async function underUs(t: import("node:test").TestContext, lab: TestLab, dockerd
       ...talk,
     );
     await runs(manager, "web", 2);
-    await eventually("both lines", 15_000, async () => {
+    await eventually("both lines", async () => {
       return (await manager("service", "logs", "--raw", "web")).split("s3cret").length === 3;
     });
     assert.match(await manager("service", "ps", "--format", "{{.Ports}}", "web"), /\*:\d+->80\/tcp/);
     await manager("service", "update", "-d", "--update-monitor", "100ms", "--env-add", "NEW=1", "web");
-    await eventually("updated", 60_000, async () => {
+    await eventually("updated", async () => {
       return (
         (await manager("service", "inspect", "-f", "{{if .UpdateStatus}}{{.UpdateStatus.State}}{{end}}", "web")) ===
         "completed"
       );
     });
     await manager("service", "scale", "-d", "web=1");
-    await eventually("one is left", 30_000, async () => !(await dockerd.ok("ps", "-q")).includes("\n"));
+    await eventually("one is left", async () => !(await dockerd.ok("ps", "-q")).includes("\n"));
     await manager("service", "rm", "web");
-    await eventually("nothing is left", 30_000, async () => (await dockerd.ok("ps", "-aq")) === "");
+    await eventually("nothing is left", async () => (await dockerd.ok("ps", "-aq")) === "");
   });
 
   await t.test("we manage, dockerd runs: a task without an image is tried again later and later", async () => {
     const late = "localhost:1/late:1";
     await createOn(manager, "late", late, ...sleeper);
     const tries = async () => (await manager("service", "ps", "-q", "late")).split("\n");
-    await eventually("three tries", 60_000, async () => (await tries()).length === 3);
+    await eventually("three tries", async () => (await tries()).length === 3);
     const times = await manager("inspect", "-f", "{{json .CreatedAt}}", ...(await tries()));
     const [third = 0, second = 0, first = 0] = times.split("\n").map((time) => Date.parse(JSON.parse(time)));
     assert.ok(second - first >= 5000 && third - second >= 10_000, times);

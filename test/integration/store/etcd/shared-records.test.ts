@@ -105,7 +105,7 @@ describe("a store that two hosts share", () => {
     const [one, two] = [host("one"), host("two")];
     await one.store.commit([put("swarm/version", "1"), put("swarm/a", "first"), put("swarm/keys", "of one")]);
     one.stand();
-    const leader = await eventually("it leads", 20_000, async () => one.election.leader);
+    const leader = await eventually("it leads", async () => one.election.leader);
     await one.store.moveOut({ client: one.client, term: leader.term, settle: async () => {} }, signal);
     one.copy();
     two.store.follow(two.client);
@@ -120,11 +120,7 @@ describe("a store that two hosts share", () => {
 
     await one.store.commit([put("swarm/version", "2"), { kind: "delete", key: "swarm/a" }, put("swarm/b", "second")]);
     assert.equal(await one.read(), "b=second keys=of one version=2");
-    await eventually(
-      "the other one has it",
-      20_000,
-      async () => (await two.read()) === "b=second keys=of two version=2",
-    );
+    await eventually("the other one has it", async () => (await two.read()) === "b=second keys=of two version=2");
 
     isOpen = false;
     // The host is in the state of one that was frozen: others have elected a new leader, and it does not know yet.
@@ -134,7 +130,7 @@ describe("a store that two hosts share", () => {
     await assert.rejects(one.store.commit([put("swarm/version", "3"), put("swarm/b", "late")]), /not the leader/);
     await two.store.lead(header?.revision ?? 0n, signal);
     await two.store.commit([put("swarm/version", "3"), put("swarm/b", "third")]);
-    await eventually("the former leader follows", 20_000, async () => (await one.read()).startsWith("b=third"));
+    await eventually("the former leader follows", async () => (await one.read()).startsWith("b=third"));
   });
 });
 
@@ -148,16 +144,16 @@ it("a host that connects anew goes on knowing who leads, and learns of the next 
     await member.start({ state: "new", token: "test", members: ["one"] }, signal);
     const [one, two] = [openHost("one", { member, parts }), openHost("two", { member, parts })];
     one.stand();
-    await eventually("it leads", 20_000, async () => one.election.leader);
+    await eventually("it leads", async () => one.election.leader);
     two.stand();
-    await eventually("the other one knows", 20_000, async () => two.election.leader);
+    await eventually("the other one knows", async () => two.election.leader);
     const seen: (string | undefined)[] = [];
     using _listening = two.election.changes.listen(() => seen.push(two.election.leader?.name));
     two.client.reconnect();
-    await eventually("it has looked again", 20_000, async () => seen.length > 0);
+    await eventually("it has looked again", async () => seen.length > 0);
     assert.deepEqual(new Set(seen), new Set(["one"]));
     await one.election.resign();
-    await eventually("it hears of the end", 20_000, async () => seen.includes(undefined) || seen.includes("two"));
+    await eventually("it hears of the end", async () => seen.includes(undefined) || seen.includes("two"));
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
@@ -227,7 +223,7 @@ it("a service whose tasks are too much for one transaction is made and removed",
     const one = openHost("one", { member, parts });
     await one.store.commit([put("swarm/version", "0")]);
     one.stand();
-    const leader = await eventually("it leads", 20_000, async () => one.election.leader);
+    const leader = await eventually("it leads", async () => one.election.leader);
     await one.store.moveOut({ client: one.client, term: leader.term, settle: async () => {} }, signal);
     one.copy();
 
@@ -242,9 +238,9 @@ it("a service whose tasks are too much for one transaction is made and removed",
       draft.put("service", create(ServiceSchema, { id: "web", spec: { ...spec, task }, specVersion: { index: 1n } }));
     });
     const count = () => objects.tasksOf("service", "web").length;
-    await eventually("all tasks are there", 60_000, async () => count() === 500);
+    await eventually("all tasks are there", async () => count() === 500);
     await objects.write((draft) => draft.delete("service", "web"));
-    await eventually("all tasks are gone", 60_000, async () => count() === 0);
+    await eventually("all tasks are gone", async () => count() === 0);
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
@@ -264,7 +260,7 @@ it("after many updates the files are no larger than after some, and all copies a
     const [one, two] = [openHost("one", { member, parts }), openHost("two", { member, parts })];
     await one.store.commit([put("swarm/version", "0")]);
     one.stand();
-    const leader = await eventually("it leads", 20_000, async () => one.election.leader);
+    const leader = await eventually("it leads", async () => one.election.leader);
     await one.store.moveOut({ client: one.client, term: leader.term, settle: async () => {} }, signal);
     one.copy();
     two.store.follow(two.client);
@@ -294,8 +290,7 @@ it("after many updates the files are no larger than after some, and all copies a
     const { entries } = await one.client.list("swarm/", { signal, timeoutMs: 10_000 });
     const text = (bytes: Uint8Array) => new TextDecoder().decode(bytes);
     const stored = entries.map(({ key, value }) => `${text(key).slice(6)}=${text(value)}`).join(" ");
-    for (const host of [one, two])
-      await eventually("the copy is equal", 20_000, async () => (await host.read()) === stored);
+    for (const host of [one, two]) await eventually("the copy is equal", async () => (await host.read()) === stored);
   } finally {
     await rm(directory, { recursive: true, force: true });
   }

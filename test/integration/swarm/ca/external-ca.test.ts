@@ -63,7 +63,7 @@ async function startCfssl(lab: TestLab, directory: string, roots: readonly strin
   const where = ["-address", "127.0.0.1", "-port", String(port)];
   const words = [`--net=/run/netns/${lab.host(1).namespace}`, cfssl, "serve", ...where, ...ca, ...tls];
   const child = spawn("nsenter", words, { stdio: "ignore", cwd: directory });
-  await eventually("cfssl listens", 20_000, async () => {
+  await eventually("cfssl listens", async () => {
     assert.equal(child.exitCode, null, "cfssl has ended");
     return (await lab.inHost(1, "sh", "-c", `ss -ltn | grep -q :${port}`)).code === 0;
   });

@@ -64,13 +64,13 @@ async function rotateWith(manager: Member, workers: readonly Member[]): Promise<
       assert.notEqual(root, before, `${await stateOf(members)}\n${output.slice(-300)}`);
       assert.ok(output.endsWith(root), output);
       for (const member of members) {
-        await eventually(`${member.name} has the new root`, 20_000, async () => {
+        await eventually(`${member.name} has the new root`, async () => {
           return (await readFile(`${member.directory}/swarm-root-ca.crt`, "utf8")).trim() === root;
         });
         const leaf = new X509Certificate(await readFile(`${member.directory}/swarm-node.crt`, "utf8"));
         assert.ok(leaf.verify(new X509Certificate(root).publicKey), `${member.name}'s certificate is of the new root`);
       }
-      await eventually("all ready", 30_000, async () => {
+      await eventually("all ready", async () => {
         const rows = (await ok(manager, "node", "ls", "--format", "{{.TLSStatus}} {{.Status}}")).split("\n");
         return rows.length === members.length && rows.every((row) => row === "Ready Ready");
       });
@@ -94,19 +94,15 @@ async function comeBackTo(manager: Member, lab: TestLab): Promise<void> {
     const before = await ok(manager, "swarm", "ca");
     const pid = Number(await readFile(lab.host(2).pidFile, "utf8"));
     process.kill(pid, "SIGKILL");
-    await eventually("weftd ends", 20_000, async () => !existsSync(`/proc/${pid}/exe`));
+    await eventually("weftd ends", async () => !existsSync(`/proc/${pid}/exe`));
     await ok(manager, "swarm", "ca", "--rotate", "--detach");
     const statuses = async () => (await ok(manager, "node", "ls", "--format", "{{.TLSStatus}}")).split("\n").sort();
-    await eventually(
-      "the manager has its own",
-      30_000,
-      async () => (await statuses()).join() === "Needs Rotation,Ready",
-    );
+    await eventually("the manager has its own", async () => (await statuses()).join() === "Needs Rotation,Ready");
     assert.equal(await ok(manager, "swarm", "ca"), before, "it waits");
     await ok(one, "swarm", "join", "--token", token, `${manager.address}:2377`);
     await startHost(lab.host(2), () => {});
-    await eventually("the rotation is over", 60_000, async () => (await ok(manager, "swarm", "ca")) !== before);
-    await eventually("all ready", 30_000, async () => (await statuses()).join() === "Ready,Ready,Ready");
+    await eventually("the rotation is over", async () => (await ok(manager, "swarm", "ca")) !== before);
+    await eventually("all ready", async () => (await statuses()).join() === "Ready,Ready,Ready");
   } catch (error) {
     // This text comes first, because a report only shows so many lines.
     throw new Error(`${await stateOf([manager, two, one])}\n${String(error)}`, { cause: error });

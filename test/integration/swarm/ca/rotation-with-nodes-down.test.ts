@@ -22,7 +22,7 @@ async function stopWeft(lab: TestLab, number: number): Promise<void> {
   process.kill(pid, "SIGKILL");
   // A process that has ended but still has an entry has no command line any more.
   const commandLine = () => readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "");
-  await eventually("weftd ends", 30_000, async () => (await commandLine()) === "");
+  await eventually("weftd ends", async () => (await commandLine()) === "");
 }
 
 const startWeft = (lab: TestLab, number: number) => startHost(lab.host(number), () => {});
@@ -38,21 +38,21 @@ async function statuses(lab: TestLab): Promise<ReadonlyMap<string, string>> {
 }
 
 const has = (lab: TestLab, hostname: string, wanted: RegExp) =>
-  eventually(`${hostname} is ${wanted}`, 60_000, async () => wanted.test((await statuses(lab)).get(hostname) ?? ""));
+  eventually(`${hostname} is ${wanted}`, async () => wanted.test((await statuses(lab)).get(hostname) ?? ""));
 
 /**
  * Checks that all nodes are ready and have the manager's root, in their own files too, and that they run the earlier
  * tasks and a new one.
  */
 async function isWhole(lab: TestLab, dockerd: Dockerd, service: string): Promise<void> {
-  await eventually("all are ready", 60_000, async () => {
+  await eventually("all are ready", async () => {
     const ready = [...(await statuses(lab)).values()].join() === "Ready Ready,Ready Ready,Ready Ready";
     return ready && !(await isRotating(lab));
   });
   const root = await rootOf(lab);
   const directories = [lab.host(1).dataRoot, lab.host(2).dataRoot, `${dockerd.socket.replace(/\/sock$/, "")}/data`];
   for (const directory of directories.map((path) => `${path}/swarm/certificates`)) {
-    await eventually(`the new root in ${directory}`, 20_000, async () => {
+    await eventually(`the new root in ${directory}`, async () => {
       return (await readFile(`${directory}/swarm-root-ca.crt`, "utf8")).trim() === root;
     });
     const leaf = new X509Certificate(await readFile(`${directory}/swarm-node.crt`, "utf8"));
@@ -60,7 +60,7 @@ async function isWhole(lab: TestLab, dockerd: Dockerd, service: string): Promise
   }
   await createEverywhere(lab, service);
   for (const name of ["before", service]) {
-    await eventually(`${name} runs everywhere`, 60_000, async () => {
+    await eventually(`${name} runs everywhere`, async () => {
       const format = ["--format", "{{.Node}} {{.CurrentState}}", "--filter", "desired-state=running"];
       const rows = (await lab.ok(1, "service", "ps", ...format, name)).split("\n");
       return rows.length === 3 && rows.every((row) => / Running /.test(row));
@@ -89,7 +89,7 @@ test("the root CA is rotated while workers are away", { skip, timeout: 1_800_000
       }
       await lab.ok(1, "tag", "toolbox:latest", image);
       await createEverywhere(lab, "before");
-      await eventually("it runs everywhere", 60_000, async () => {
+      await eventually("it runs everywhere", async () => {
         return (await lab.ok(1, "service", "ls", "--format", "{{.Replicas}}")).startsWith("3/3");
       });
 
@@ -134,7 +134,7 @@ test("the root CA is rotated while workers are away", { skip, timeout: 1_800_000
         await has(lab, dockerdName, /^Ready Ready$/);
         await dockerd.stop();
         await startWeft(lab, 2);
-        await eventually("the rotation is over", 60_000, async () => !(await isRotating(lab)));
+        await eventually("the rotation is over", async () => !(await isRotating(lab)));
         assert.notEqual(await rootOf(lab), before);
         await dockerd.start();
         await isWhole(lab, dockerd, "third");

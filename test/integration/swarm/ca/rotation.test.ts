@@ -23,7 +23,7 @@ async function kill(lab: TestLab, number: number): Promise<void> {
 }
 
 async function isGone(pid: string): Promise<void> {
-  await eventually("weftd is gone", 30_000, async () => {
+  await eventually("weftd is gone", async () => {
     // A process that has ended but still has an entry has no command line any more.
     return (await readFile(`/proc/${pid}/cmdline`, "utf8").catch(() => "")) === "";
   });
@@ -43,7 +43,7 @@ async function isSettled(lab: TestLab): Promise<boolean> {
   return code === 0 && isReady && !(await isRotating(lab));
 }
 
-const settled = (lab: TestLab) => eventually("settled", 60_000, () => isSettled(lab));
+const settled = (lab: TestLab) => eventually("settled", () => isSettled(lab));
 const rootOf = (lab: TestLab) => lab.ok(1, "swarm", "ca");
 const fileOf = (lab: TestLab, number: number, name: string) =>
   readFile(`${lab.host(number).dataRoot}/swarm/certificates/${name}`, "utf8");
@@ -57,7 +57,7 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
     const options = ["--replicas", "3", "-p", `${published}:80`, "--no-resolve-image"];
     await lab.ok(1, "service", "create", "-d", "--name", "web", ...options, "toolbox", "sh", "-c", serve);
     const replicas = () => lab.ok(1, "service", "ls", "--format", "{{.Replicas}}");
-    await eventually("three replicas", 60_000, async () => (await replicas()) === "3/3");
+    await eventually("three replicas", async () => (await replicas()) === "3/3");
     const containers = async (number: number) => (await lab.ok(number, "ps", "-q")).split("\n").sort().join();
     const tasks = await Promise.all([1, 2, 3].map(containers));
     const address = await lab.ok(1, "info", "--format", "{{.Swarm.NodeAddr}}");
@@ -87,7 +87,7 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
       assert.match(old.output, /remote CA does not match fingerprint. Expected: [0-9a-f]{64}/);
       const fresh = await lab.ok(1, "swarm", "join-token", "-q", "worker");
       await lab.ok(3, "swarm", "join", "--token", fresh, `${address}:2377`);
-      const down = await eventually("down", 30_000, async () =>
+      const down = await eventually("down", async () =>
         (await lab.ok(1, "node", "ls", "--format", "{{.ID}} {{.Status}}"))
           .split("\n")
           .find((row) => row.endsWith("Down")),
@@ -102,13 +102,13 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
         await kill(lab, 3);
         await lab.ok(1, "swarm", "ca", "--rotate", "--detach", "--quiet");
         const three = lab.host(3).hostname;
-        await eventually("two of three", 30_000, async () => {
+        await eventually("two of three", async () => {
           const statuses = await tlsStatuses(lab);
           return statuses.includes(`${three}=Needs Rotation`) && statuses.split("=Ready").length === 3;
         });
         await kill(lab, 1);
         await startHost(lab.host(1), () => {});
-        await eventually("active", 30_000, async () => (await lab.docker(1, "node", "ls")).code === 0);
+        await eventually("active", async () => (await lab.docker(1, "node", "ls")).code === 0);
         assert.equal(await isRotating(lab), true);
         assert.equal(await rootOf(lab), before);
         const chain = (await fileOf(lab, 1, "swarm-node.crt")).split("-----BEGIN").length - 1;
@@ -130,7 +130,7 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
         await startHost(lab.host(1), () => {}, { environment: { WEFT_CRASH_AFTER: step } }).catch(() => {});
         const pid = (await readFile(lab.host(1).pidFile, "utf8")).trim();
         if (step === steps[0]) {
-          await eventually("manager", 30_000, async () => (await lab.docker(1, "node", "ls")).code === 0);
+          await eventually("manager", async () => (await lab.docker(1, "node", "ls")).code === 0);
           await lab.docker(1, "swarm", "ca", "--rotate", "--detach", "--quiet");
         }
         await isGone(pid);
@@ -138,7 +138,7 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
       await startHost(lab.host(1), () => {});
       await settled(lab);
       assert.notEqual(await rootOf(lab), before);
-      await eventually("three replicas", 60_000, async () => (await replicas()) === "3/3");
+      await eventually("three replicas", async () => (await replicas()) === "3/3");
     });
 
     await t.test(

@@ -23,7 +23,7 @@ process.env["PATH"] = `${tools}/etcd/usr/bin:${process.env["PATH"]}`;
 type Docker = (...args: readonly string[]) => Promise<string>;
 
 const runs = (docker: Docker, name: string, count: number) =>
-  eventually(`${name} runs ${count} times`, 60_000, async () => {
+  eventually(`${name} runs ${count} times`, async () => {
     const shown = await docker("service", "ls", "--filter", `name=${name}`, "--format", "{{.Replicas}}");
     return shown.startsWith(`${count}/${count}`);
   });
@@ -35,7 +35,7 @@ const tasksOf = async (docker: Docker, name: string) =>
     .sort();
 
 const isReady = (docker: Docker, node: string) =>
-  eventually(`${node} is ready`, 60_000, async () => {
+  eventually(`${node} is ready`, async () => {
     return (await docker("node", "ls", "--filter", `id=${node}`, "--format", "{{.Status}}")) === "Ready";
   });
 
@@ -71,14 +71,14 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
 
   await t.test("with two managers, the check says which one to demote", async () => {
     const check = async () => (await swarmPart.check(runningAt(manager), new AbortController().signal))[0];
-    const found = await eventually("both are managers", 60_000, async () => {
+    const found = await eventually("both are managers", async () => {
       const first = await check();
       return first?.kind === "stops" && first;
     });
     assert.match(found.text, /^the swarm has 1 other manager, .* run: docker node demote wtakeaw$/);
     await manager.ok("node", "demote", "wtakeaw");
-    await eventually("one is left", 60_000, async () => (await check())?.kind === "comes");
-    await eventually("the other has a worker's certificate", 60_000, async () => {
+    await eventually("one is left", async () => (await check())?.kind === "comes");
+    await eventually("the other has a worker's certificate", async () => {
       const [first] = await swarmPart.check(runningAt(worker), new AbortController().signal);
       return first?.text.startsWith("this host stays a worker");
     });
@@ -99,7 +99,6 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
     assert.equal(certificateIn(lab.host(2).dataRoot), serial);
     await eventually(
       "the task runs here",
-      60_000,
       async () => (await second("ps", "-q", "-f", "status=running", "-f", "name=web")) !== "",
     );
     assert.deepEqual(await tasksOf(manager.ok, "web"), tasks);
@@ -114,7 +113,6 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
     await runs(first, "web", 2);
     await eventually(
       "the task runs here",
-      60_000,
       async () => (await first("ps", "-q", "-f", "status=running", "-f", "name=web")) !== "",
     );
     assert.deepEqual(await tasksOf(first, "web"), tasks);
@@ -123,7 +121,7 @@ async function hostByHost(t: import("node:test").TestContext, lab: TestLab, mana
 
   await t.test("the former worker becomes a second manager", async () => {
     await first("node", "promote", id);
-    await eventually("it is a manager", 90_000, async () => {
+    await eventually("it is a manager", async () => {
       return (await second("info", "-f", "{{.Swarm.ControlAvailable}} {{.Swarm.Managers}}")) === "true 2";
     });
     assert.deepEqual(await tasksOf(second, "web"), tasks);
@@ -142,7 +140,7 @@ function runningAt({ dataRoot, socket }: Dockerd): DockerHost {
 /** Waits until the container `client` gets a response from each task of `web`. */
 async function reachAll(docker: Docker, count: number): Promise<void> {
   const answers = new Set<string>();
-  await eventually(`${count} tasks answer`, 60_000, async () => {
+  await eventually(`${count} tasks answer`, async () => {
     const answer = await docker("exec", "client", "curl", "-sS", "-m", "5", "http://web/").catch(() => "");
     if (answer !== "") answers.add(answer);
     return answers.size === count;

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 import { toolboxArchive } from "../../../../src/lab/mod.ts";
 import { openAuthorizationPlugin } from "../../../support/authorization-plugin.ts";
 import { type Dockerd, withDockerd } from "../../../support/dockerd.ts";
-import { command, eventually, scaledTimeout, succeeds } from "../../../support/lab.ts";
+import { command, eventually, succeeds } from "../../../support/lab.ts";
 import { WholeHost } from "../../../support/whole-host.ts";
 
 const tools = fileURLToPath(new URL("../../../../.weft/tools/docker-28/usr", import.meta.url));
@@ -60,14 +60,14 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     assert.equal(await containersOf(worker), before.worker);
     assert.match((await host.run("docker volume prune -f")).stderr, /authorization denied by plugin guard: no/);
     assert.match(await host.ok("ip -br address show docker_gwbridge"), / 10\.76\.0\.1\/24/);
-    await eventually("the mesh answers", scaledTimeout(30_000), async () => {
+    await eventually("the mesh answers", async () => {
       return (await host.run(`curl -s -m 5 http://${here}:8080/`)).code === 0;
     });
 
     // The manager has learnt from dockerd's task where the volume is.
     const toManager = "--constraint-rm node.role==worker --constraint-add node.role==manager";
     await host.ok(`docker service update -d --no-resolve-image --label-add weft.volumes=keep ${toManager} db`);
-    await eventually("the task waits for its volume", scaledTimeout(30_000), async () => {
+    await eventually("the task waits for its volume", async () => {
       return /waiting for volume "data" .*constraints not satisfied/.test(
         await host.ok("docker service ps --no-trunc db"),
       );
@@ -88,7 +88,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     await host.ok("pid=$(cat /run/docker.pid); kill -9 $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done");
     await host.ok("ls /run/docker/netns/1-*; weft take-over");
     assert.equal(await host.ok("ls /run/docker/netns"), "");
-    await eventually("the container runs again", scaledTimeout(60_000), async () => {
+    await eventually("the container runs again", async () => {
       return (await host.ok("docker ps -q -f status=running -f name=member")) !== "";
     });
     await reaches(worker);
@@ -110,19 +110,19 @@ async function connect({ pid }: WholeHost): Promise<void> {
 }
 
 const runs = (host: WholeHost, count: number) =>
-  eventually(`web runs ${count} times`, scaledTimeout(60_000), async () => {
+  eventually(`web runs ${count} times`, async () => {
     const shown = await host.run("docker service ls --filter name=web --format '{{.Replicas}}'");
     return shown.stdout.startsWith(`${count}/${count}`);
   });
 
 const allReady = (host: WholeHost) =>
-  eventually("both nodes are ready", scaledTimeout(60_000), async () => {
+  eventually("both nodes are ready", async () => {
     return (await host.run("docker node ls --format '{{.Status}}'")).stdout.trim() === "Ready\nReady";
   });
 
 /** Waits until the worker's container reaches the plain one on the manager. */
 const reaches = ({ docker }: Dockerd) =>
-  eventually("the worker's container reaches the manager's by name", scaledTimeout(60_000), async () => {
+  eventually("the worker's container reaches the manager's by name", async () => {
     return (await docker("exec", "client", "ping", "-c", "1", "-W", "2", "member")).code === 0;
   });
 

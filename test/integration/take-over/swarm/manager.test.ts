@@ -22,7 +22,7 @@ const create = (docker: Docker, name: string, ...words: readonly string[]) =>
   docker("service", "create", "-d", "-q", "--no-resolve-image", "--name", name, "--stop-signal", "KILL", ...words);
 
 const runs = (docker: Docker, name: string, count: number) =>
-  eventually(`${name} runs ${count} times`, 60_000, async () => {
+  eventually(`${name} runs ${count} times`, async () => {
     const shown = await docker("service", "ls", "--filter", `name=${name}`, "--format", "{{.Replicas}}");
     return shown.startsWith(`${count}/${count}`);
   });
@@ -31,7 +31,7 @@ const addressOf = (docker: Docker, container: string, network: string) =>
   docker("inspect", "-f", `{{(index .NetworkSettings.Networks "${network}").IPAddress}}`, container);
 
 const allReady = (docker: Docker, count: number) =>
-  eventually("all nodes are ready", 60_000, async () => {
+  eventually("all nodes are ready", async () => {
     const states = (await docker("node", "ls", "--format", "{{.Status}}")).split("\n");
     return states.length === count && states.every((state) => state === "Ready");
   });
@@ -103,7 +103,7 @@ async function goOn(t: import("node:test").TestContext, lab: TestLab, manager: D
     `/run/netns/${lab.lab.switchNamespace}`,
     [`http://${address}:8081/`],
     async (more) => {
-      await eventually("the take-over is over", 600_000, async () => isOver);
+      await eventually("the take-over is over", async () => isOver, { timeoutMs: 600_000 });
       await more(20);
     },
     1,
@@ -147,14 +147,14 @@ async function goOn(t: import("node:test").TestContext, lab: TestLab, manager: D
       [8090, 3],
     ]) {
       const answers = new Set<string>();
-      await eventually(`the mesh leads from port ${port} to ${count} tasks`, 60_000, async () => {
+      await eventually(`the mesh leads from port ${port} to ${count} tasks`, async () => {
         const { code, stdout } = await command([...outside, `http://${address}:${port}/`]);
         if (code === 0) answers.add(stdout);
         return answers.size === count;
       });
     }
     for (const docker of [ours, newer.ok, older.ok]) {
-      const found = await eventually("the names of old and new tasks", 30_000, async () => {
+      const found = await eventually("the names of old and new tasks", async () => {
         const [old, late] = [await namesOf(docker, "tasks.web"), await namesOf(docker, "tasks.late")];
         return old.length === 2 && late.length === 3 && [...old, ...late];
       });
@@ -168,7 +168,7 @@ async function goOn(t: import("node:test").TestContext, lab: TestLab, manager: D
     await allReady(manager.ok, 3);
     await runs(manager.ok, "own", 1);
     assert.equal((await manager.docker("service", "inspect", "late")).code, 1);
-    await eventually("tasks that dockerd does not know are gone", 60_000, async () => {
+    await eventually("tasks that dockerd does not know are gone", async () => {
       const left = await Promise.all(workers.map(({ ok }) => ok("ps", "-q", "--filter", "name=late")));
       return left.every((ids) => ids === "");
     });

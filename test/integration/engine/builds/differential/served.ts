@@ -26,7 +26,7 @@ export async function serveFiles(namespace: string): Promise<AsyncDisposable> {
   const httpd = ["busybox", "httpd", "-f", "-p", "127.0.0.1:8123", "-h", join(directory, "served")];
   const server = spawn("nsenter", [inside, ...httpd], { stdio: "ignore" });
   const ask = ["nsenter", inside, "curl", "-sf", "http://127.0.0.1:8123/file.txt"];
-  await eventually("the files are served", 20_000, async () => (await command(ask)).code === 0);
+  await eventually("the files are served", async () => (await command(ask)).code === 0);
   return {
     async [Symbol.asyncDispose]() {
       const ended = once(server, "exit");

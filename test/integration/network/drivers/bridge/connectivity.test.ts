@@ -217,7 +217,7 @@ inOwnMachine(import.meta.filename, () => {
       assert.ok(await answered(20_000), "published while asked");
       await room.containers.closeSandbox(first.id, signal);
       // The client's socket may still have answers from before.
-      await eventually("the stopped one answers no more", 20_000, async () => !(await answered(150)));
+      await eventually("the stopped one answers no more", async () => !(await answered(150)));
       await room.containers.openSandbox(world.request("filler", "front"), signal);
       const again = await room.containers.openSandbox(world.request("dns2", "front", { publish: dns }), signal);
       assert.notEqual(again.endpoints[0]?.ipv4?.address, first.endpoints[0]?.ipv4?.address);

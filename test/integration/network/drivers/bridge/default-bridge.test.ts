@@ -15,7 +15,7 @@ async function pidOf(lab: TestLab): Promise<number> {
 async function end(lab: TestLab): Promise<void> {
   const pid = await pidOf(lab);
   process.kill(pid, "SIGTERM");
-  await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
 }
 
 function inside(lab: TestLab, options: readonly string[], script: string): Promise<string> {
@@ -116,7 +116,7 @@ test("the default bridge", async (t) => {
         async () => {
           await write({ bip: "10.63.0.1/24", mtu: 1400, labels: ["a=b"], ipv6: false });
           process.kill(await pidOf(lab), "SIGHUP");
-          await eventually("the reload is told", 5000, async () => (await log()).includes("need a restart"));
+          await eventually("the reload is told", async () => (await log()).includes("need a restart"));
           const warning = (await log()).split("\n").find((line) => line.includes("need a restart")) ?? "";
           for (const key of ["bip", "mtu", "ipv6", "fixed-cidr", "dns"])
             assert.ok(warning.includes(`"${key}"`), warning);
@@ -172,7 +172,7 @@ test("the default bridge", async (t) => {
             [networks, 8081],
             [networks, 8082],
           ] as const)
-            await eventually(`${address}:${port} answers`, 20_000, () => answers(address, port));
+            await eventually(`${address}:${port} answers`, () => answers(address, port));
           assert.equal(await answers(networks, 8080), false);
           assert.equal(await answers(daemons, 8082), false);
           await lab.ok(1, "rm", "-f", "on-bridge", "on-open", "on-bound");

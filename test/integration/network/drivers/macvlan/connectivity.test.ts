@@ -223,7 +223,7 @@ test("macvlan networks", async (t) => {
         const before = await show();
         const pid = Number(await readFile(lab.host(1).pidFile, "utf8"));
         process.kill(pid, "SIGKILL");
-        await eventually("weftd has ended", 20_000, async () => !existsSync(`/proc/${pid}`));
+        await eventually("weftd has ended", async () => !existsSync(`/proc/${pid}`));
         assert.equal((await lab.inHost(2, "busybox", "ping", "-c1", "-W2", "10.30.10.193")).code, 0, "without weftd");
         await startHost(lab.host(1), () => {});
         assert.equal(await show(), before);
@@ -255,8 +255,8 @@ test("macvlan networks", async (t) => {
       await inHost(lab, 1, "ip", "link", "set", "up0", "up");
       await inHost(lab, 1, "ip", "link", "set", "up1", "up");
       await inHost(lab, 1, "ip", "addr", "add", "10.32.0.1/24", "dev", "up1");
-      await eventually("the interface is back", 40_000, () => reaches(lab, 1, "waits", "10.32.0.1"));
-      await eventually("and its default route", 10_000, async () =>
+      await eventually("the interface is back", () => reaches(lab, 1, "waits", "10.32.0.1"));
+      await eventually("and its default route", async () =>
         /default via 10\.32\.0\.1/.test(await lab.ok(1, "exec", "waits", "ip", "route")),
       );
       await lab.ok(1, "rm", "-f", "waits");
@@ -298,13 +298,11 @@ test("macvlan networks", async (t) => {
         await lab.ok(1, "service", "rm", "both");
         await eventually(
           "the networks can be removed",
-          30_000,
           async () => (await lab.docker(1, "network", "rm", "lan", "inner")).code === 0,
         );
         for (const host of [1, 2])
           await eventually(
             "its part on each node goes as well",
-            30_000,
             async () => !/ lan | inner /.test(await lab.ok(host, "network", "ls")),
           );
       },

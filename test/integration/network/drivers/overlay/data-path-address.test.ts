@@ -58,7 +58,7 @@ test("management and data on different interfaces", async (t) => {
         await lab.ok(1, "run", "-d", "--name", "here", "--network", "cloth", "toolbox", "sleep", "3600");
         await lab.ok(2, "run", "-d", "--name", "there", "--network", "cloth", "toolbox", "sleep", "3600");
         const ping = (...count: readonly string[]) => lab.docker(1, "exec", "here", "ping", ...count, "-W2", "there");
-        await eventually("they reach each other", 15_000, async () => (await ping("-c1")).code === 0);
+        await eventually("they reach each other", async () => (await ping("-c1")).code === 0);
         const act = async () => {
           // Reports to the manager and records by gossip belong to the captured traffic.
           await lab.ok(2, "run", "--rm", "--network", "cloth", "toolbox", "true");

@@ -65,7 +65,7 @@ async function pingAcross(members: readonly Member[]): Promise<void> {
   }
   for (const from of boxes) {
     for (const to of boxes.filter(({ name }) => name !== from.name)) {
-      await eventually(`${from.name} pings ${to.name}`, 30_000, () => {
+      await eventually(`${from.name} pings ${to.name}`, () => {
         const pinging = from.ok("exec", "box", "ping", "-c", "1", "-W", "2", to.inside);
         return pinging.then(
           (output) => output.includes(" 0% packet loss"),
@@ -99,7 +99,7 @@ async function onTheWire(
     members.filter((to) => to !== from).map((to) => `${from.address} > ${to.address} ${port}`),
   );
   // The kernel delivers the last frames after a while.
-  await eventually("frames both ways", 10_000, async () => (await seen()).isSupersetOf(new Set(wanted)));
+  await eventually("frames both ways", async () => (await seen()).isSupersetOf(new Set(wanted)));
   assert.deepEqual(sorted(await seen()), sorted(wanted));
 }
 
@@ -160,7 +160,7 @@ async function underUs(
     const what = ["--name", "web", "-p", `${published}:80`, image, "sh", "-c", serve];
     await one.ok("service", "create", ...how, ...what);
     const act = () =>
-      eventually("an answer by way of the other host", 60_000, async () => {
+      eventually("an answer by way of the other host", async () => {
         const outside = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
         const url = `http://${one.address}:${published}/`;
         return (await command([...outside, "curl", "-sS", "-f", "-m", "2", url])).code === 0;

@@ -21,7 +21,7 @@ test("an overlay with IPv6", async (t) => {
       (await inClient(`nslookup -type=AAAA ${name}.`)).match(/fd[\da-f:]+$/gm) ?? [];
     /** Waits until the requests to the service over IPv6 are answered by these hosts' tasks, and all of them are. */
     const answeredBy = (...hosts: readonly string[]) =>
-      eventually(`${hosts.join(" and ")} answer`, 30_000, async () => {
+      eventually(`${hosts.join(" and ")} answer`, async () => {
         const seen = await inClient(
           "for i in $(seq 16); do curl -6 -s -m 2 http://web/ || echo nobody; done | sort -u",
         );
@@ -29,7 +29,7 @@ test("an overlay with IPv6", async (t) => {
       });
     /** Waits until host 2's requests to the published port of host 1 over IPv6 get exactly these answers. */
     const publishedAnswers = (...answers: readonly string[]) =>
-      eventually(`the port answers ${answers.join(" and ")}`, 30_000, async () => {
+      eventually(`the port answers ${answers.join(" and ")}`, async () => {
         const { stdout } = await lab.inHost(2, "curl", "-s", "-m", "2", "http://[2001:db8::1]:8080/?[1-6]");
         return isDeepStrictEqual(new Set(stdout.trim().split("\n")), new Set(answers));
       });
@@ -46,9 +46,7 @@ test("an overlay with IPv6", async (t) => {
       await lab.ok(2, "run", "-d", "--name", "far", "--network", "both", "--ip", "10.8.0.101", image, "sleep", "9999");
       const format = "{{with .NetworkSettings.Networks.both}}{{.GlobalIPv6Address}}/{{.GlobalIPv6PrefixLen}}{{end}}";
       assert.equal(await lab.ok(2, "inspect", "-f", format, "far"), "fd00:8::a08:65/64");
-      await eventually("it answers", 30_000, async () =>
-        /1 packets received/.test(await inClient("ping -6 -c1 -W1 far")),
-      );
+      await eventually("it answers", async () => /1 packets received/.test(await inClient("ping -6 -c1 -W1 far")));
       assert.match(await inClient("ping -6 -c1 -W30 -s 4000 far"), /4008 bytes from fd00:8::a08:65/);
       assert.match(await inClient("nslookup fd00:8::a08:65"), /name = far\.both/);
     });
@@ -83,9 +81,7 @@ test("an overlay with IPv6", async (t) => {
       assert.match(chosen.output, /cannot choose the IPv6 address fd00:8::9: .* --ip/);
       const off = ["--sysctl", "net.ipv6.conf.all.disable_ipv6=1"];
       await lab.ok(2, "run", "-d", "--name", "four", "--network", "both", ...off, image, "sleep", "9999");
-      await eventually("it answers", 30_000, async () =>
-        /1 packets received/.test(await inClient("ping -c1 -W1 four")),
-      );
+      await eventually("it answers", async () => /1 packets received/.test(await inClient("ping -c1 -W1 four")));
       assert.deepEqual(await ipv6Of("four"), []);
     });
 
@@ -105,11 +101,9 @@ test("an overlay with IPv6", async (t) => {
         const token = await manager("swarm", "join-token", "-q", "worker");
         await dockerd.ok("swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
         await runs(manager, "web", 3);
-        await eventually("dockerd's task answers", 30_000, async () =>
-          /^wsixdk /.test(await inClient("curl -s -m 2 web")),
-        );
+        await eventually("dockerd's task answers", async () => /^wsixdk /.test(await inClient("curl -s -m 2 web")));
         assert.deepEqual(await ipv6Of("web"), []);
-        await eventually("dockerd's task answers IPv6 clients of the port", 30_000, async () =>
+        await eventually("dockerd's task answers IPv6 clients of the port", async () =>
           /^wsixdk /.test((await lab.inHost(2, "curl", "-s", "-m", "2", "http://[2001:db8::1]:8080/")).stdout),
         );
         await dockerd.ok("run", "--rm", "--network", "auto", image, "true");
@@ -125,7 +119,7 @@ test("an overlay with IPv6", async (t) => {
         await manager("service", "rm", "web");
         const state = async (host: number) => (await lab.inHost(host, "sh", "-c", "ip addr; nft list ruleset")).stdout;
         for (const host of [1, 2]) {
-          await eventually("nothing is left", 60_000, async () => !/fd77|mesh6/.test(await state(host)));
+          await eventually("nothing is left", async () => !/fd77|mesh6/.test(await state(host)));
         }
         await restart(lab, 2);
         assert.match(await state(2), /table ip6 weft-closed/);

@@ -31,11 +31,7 @@ async function answering(from: Box, target: string): Promise<number> {
 }
 
 function untilAllAnswer(from: Box, target: string, count = 3): Promise<unknown> {
-  return eventually(
-    `${count} containers answer ${target}`,
-    scaledTimeout(20_000),
-    async () => (await answering(from, target)) === count,
-  );
+  return eventually(`${count} containers answer ${target}`, async () => (await answering(from, target)) === count);
 }
 
 async function runAvahi(lab: TestLab, host: number): Promise<string> {
@@ -70,7 +66,7 @@ async function withPrograms(t: TestContext, lab: TestLab, client: Box): Promise<
 
   await t.test("avahi finds a name on another host", async () => {
     const [socket] = await Promise.all([runAvahi(lab, 2), runAvahi(lab, 3)]);
-    await eventually("printer3.local is known on host2", 60_000, async () => {
+    await eventually("printer3.local is known on host2", async () => {
       const client = connect(socket);
       client.write("RESOLVE-HOSTNAME-IPV4 printer3.local\n");
       return /^\+ .* printer3\.local 10\.8\.0\.\d+/.test(await text(client).catch(() => ""));
@@ -82,7 +78,6 @@ async function withPrograms(t: TestContext, lab: TestLab, client: Box): Promise<
     await untilPage(client.namespace, "http://10.8.0.200/", /^host3$/);
     await eventually(
       "the other one is the backup",
-      60_000,
       async () => !(await lab.ok(2, "exec", backup, "ip", "address")).includes("10.8.0.200"),
     );
     await lab.ok(3, "rm", "-f", master);
@@ -110,7 +105,7 @@ test("an overlay with weft.multicast", { timeout: scaledTimeout(900_000) }, asyn
       for (const target of ["224.0.0.1", "255.255.255.255", "10.8.0.255"]) await untilAllAnswer(one, target);
       const format = "{{.NetworkSettings.Networks.lan.GlobalIPv6Address}}";
       const all = await Promise.all([1, 2, 3].map((host) => lab.ok(host, "inspect", "-f", format, `lan${host}`)));
-      await eventually("an IPv6 group reaches all", 20_000, async () => {
+      await eventually("an IPv6 group reaches all", async () => {
         const { stdout } = await inBox(two, "ping", "-n", "-c3", "-i0.2", "-W1", "-I", all[1] ?? "", "ff02::1%eth0");
         return all.every((address) => stdout.includes(`from ${address}: `));
       });
@@ -147,7 +142,6 @@ test("an overlay with weft.multicast", { timeout: scaledTimeout(900_000) }, asyn
       const namespace = `${lab.host(1).execRoot}/netns/1-${(await lab.ok(1, "network", "inspect", "-f", "{{.Id}}", "lan")).slice(0, 10)}`;
       await eventually(
         "one host is left",
-        60_000,
         async () => (await inNamespace(namespace, "bridge", "fdb")).stdout.match(/^00:00:00:00:00:00/gm)?.length === 1,
       );
     });

@@ -213,7 +213,7 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
     await one.join(a);
     assert.equal(await one.reaches(a, b), false);
     await two.join(b);
-    await eventually("a reaches b", 20_000, () => one.reaches(a, b));
+    await eventually("a reaches b", () => one.reaches(a, b));
     assert.ok(await two.reaches(b, a));
     assert.deepEqual(
       [...one.published.values()].map((p) => `${formatCidr(p.address)} ${p.mac} ${p.vtep}`),
@@ -301,18 +301,14 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
 
   test("a peer that goes takes its entries along, and one that comes back is reached again", async () => {
     await two.join(c);
-    await eventually("a reaches c", 20_000, () => one.reaches(a, c));
+    await eventually("a reaches c", () => one.reaches(a, c));
     await two.leave(b);
-    await eventually(
-      "the neighbour entry goes",
-      20_000,
-      async () => !(await one.entries("neigh")).includes("10.77.1.3"),
-    );
+    await eventually("the neighbour entry goes", async () => !(await one.entries("neigh")).includes("10.77.1.3"));
     assert.ok(!(await one.entries("fdb")).includes("02:42:0a:4d:01:03 dst"));
     assert.equal(await one.reaches(a, b), false);
     assert.ok(await one.reaches(a, c), "the others are not touched");
     await two.join(b);
-    await eventually("a reaches b again", 20_000, () => one.reaches(a, b));
+    await eventually("a reaches b again", () => one.reaches(a, b));
   });
 
   test("a container that moves is reached at once, though it was heard through the tunnel a moment ago", async () => {
@@ -327,17 +323,13 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
     // The container is back on the other host.
     await one.leave(c);
     await two.join(c);
-    await eventually("the record comes", 20_000, async () => (await one.entries("neigh")).includes("10.77.1.4"));
+    await eventually("the record comes", async () => (await one.entries("neigh")).includes("10.77.1.4"));
     assert.ok(await one.reaches(a, c), "on the other host, by the first frame");
   });
 
   test("an endpoint that moves here while its old record is still around is reached here", async () => {
     await two.leave(c);
-    await eventually(
-      "the neighbour entry goes",
-      20_000,
-      async () => !(await one.entries("neigh")).includes("10.77.1.4"),
-    );
+    await eventually("the neighbour entry goes", async () => !(await one.entries("neigh")).includes("10.77.1.4"));
     const stale: OverlayPeer = {
       endpointId: "stale",
       address: c.ipv4 as NonNullable<Endpoint["ipv4"]>,
@@ -349,7 +341,7 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
     await one.inside(undefined, "nsenter", `--net=${one.overlayPath}`, "--", ...learn(c));
     await one.join(c);
     assert.ok(await one.reaches(a, c), "a does not reach c, which is here");
-    await eventually("b reaches c across", 20_000, () => two.reaches(b, c));
+    await eventually("b reaches c across", () => two.reaches(b, c));
     await one.ask({ kind: "peer", endpointId: "stale", peer: undefined });
     assert.ok(await one.reaches(a, c));
     await one.leave(c);
@@ -366,11 +358,10 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
     await two.leave(b);
     await eventually(
       "entries of the killed one go",
-      20_000,
       async () => !(await one.entries("fdb")).includes("02:42:0a:4d:01:03 dst"),
     );
     await two.join(b);
-    await eventually("a reaches b after the restart", 20_000, () => one.reaches(a, b));
+    await eventually("a reaches b after the restart", () => one.reaches(a, b));
   });
 
   test("many peers at once", async () => {
@@ -407,7 +398,7 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
     }
     await one.join(a);
     await two.join(b);
-    await eventually("a reaches b the second time", 20_000, () => one.reaches(a, b));
+    await eventually("a reaches b the second time", () => one.reaches(a, b));
     await one.leave(a);
     await two.leave(b);
   });

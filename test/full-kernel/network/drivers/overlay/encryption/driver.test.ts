@@ -58,7 +58,7 @@ const peerIn = async (host: Host, peer: Host) =>
 async function isHeard(host: Host, text: string, control: () => Promise<void>): Promise<boolean> {
   const before = (await host.heard()).filter((one) => one === "control").length;
   await control();
-  await eventually("the control is heard", scaledTimeout(2000), async () => {
+  await eventually("the control is heard", async () => {
     return (await host.heard()).filter((one) => one === "control").length > before;
   });
   return (await host.heard()).includes(text);
@@ -204,7 +204,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     assert.ok(await reaches(two, b, a));
     // The first host does.
     await one.exec("nft", "flush", "chain", "ip", "weft-encrypted", "leading");
-    await eventually("the rule is back", scaledTimeout(2000), () => reaches(one, a, b));
+    await eventually("the rule is back", () => reaches(one, a, b));
     assert.equal(await clearOf(wire, secretVni), 0);
   });
 
@@ -220,11 +220,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     await load.goesOn();
     assert.equal(await clearOf(wire, secretVni), 0);
     assert.equal(await isHeard(one, text, control(world)), false);
-    await eventually(
-      "the guards are back",
-      scaledTimeout(1000),
-      async () => (await networkIn(one))?.isGuarded === true,
-    );
+    await eventually("the guards are back", async () => (await networkIn(one))?.isGuarded === true);
   });
 
   await t.test("a firewall that rejects what came out of ESP does not send it back in clear", async () => {
@@ -234,7 +230,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     assert.equal(await reaches(two, b, a), false);
     assert.equal(await reaches(two, pb, pa), false);
     assert.match(await one.exec("nft", "list", "table", "inet", "others"), /counter packets [1-9]/);
-    await eventually("the plain network's frame is quoted", scaledTimeout(1000), async () => {
+    await eventually("the plain network's frame is quoted", async () => {
       return Object.hasOwn((await wire.seen()).clear, `${one.address} ${two.address} ${plainVni}`);
     });
     assert.equal(await clearOf(wire, secretVni), 0);
@@ -267,7 +263,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       bent[at] = (bent[at] as number) ^ 1;
       await wire.send(one, bent);
     }
-    await eventually("they are counted", scaledTimeout(1000), async () => {
+    await eventually("they are counted", async () => {
       return Number((await peerIn(one, two))?.unauthentic) === before + 3;
     });
     assert.equal((await peerIn(one, two))?.isEncrypted, true);
@@ -279,7 +275,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       const before = Number((await peerIn(one, two))?.receivedPackets);
       const frame = await wire.last(two, one);
       for (let i = 0; i < 3; i++) await wire.send(one, frame);
-      await eventually("they are counted", scaledTimeout(1000), async () => {
+      await eventually("they are counted", async () => {
         return Number((await peerIn(one, two))?.receivedPackets) === before + 3;
       });
       assert.equal(Number((await peerIn(one, two))?.replayed), 0);
@@ -319,7 +315,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       await pause(scaledTimeout(200));
       const slept = load.answered;
       await rotate(world, one);
-      await eventually("the sleeper does not understand any more", scaledTimeout(2000), async () => {
+      await eventually("the sleeper does not understand any more", async () => {
         const before = load.answered;
         await pause(500);
         return load.answered === before;
@@ -327,7 +323,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       assert.ok(slept > 10);
       await two.keys(keysAt(world.time));
       const before = load.answered;
-      await eventually("it is back", scaledTimeout(1000), async () => load.answered > before);
+      await eventually("it is back", async () => load.answered > before);
       const { sent, lost } = await load.lost();
       // Only one run of consecutive requests is lost, between the second rotation and the arrival of the keys.
       const gap = lost.length === 0 ? 0 : (lost.at(-1) as number) - (lost[0] as number) + 1;
@@ -342,7 +338,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       await two.keys(keysAt(world.time, 7));
       assert.equal(await reaches(one, a, b), false);
       assert.equal(await clearOf(wire, secretVni), 0);
-      await eventually("the report says so", scaledTimeout(1000), async () => {
+      await eventually("the report says so", async () => {
         const peer = await peerIn(two, one);
         return (
           Number(peer?.unauthentic) > 0 && !peer?.isEncrypted && /other keys than this host's/.test(peer?.reason ?? "")
@@ -400,7 +396,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
       }
       assert.equal(await clearOf(wire, secretVni), 0);
       await three.leave(secret, c);
-      await eventually("nobody has states for it", scaledTimeout(1000), async () => {
+      await eventually("nobody has states for it", async () => {
         const states = await Promise.all(hosts.map((host) => host.exec("ip", "xfrm", "state")));
         return states[2] === "" && states.every((text) => !text.includes(three.address));
       });
@@ -411,7 +407,7 @@ async function checks(t: TestContext, world: World): Promise<void> {
     await one.leave(secret, a);
     await two.leave(secret, b);
     for (const host of hosts) {
-      await eventually("nothing is left", scaledTimeout(1000), async () => {
+      await eventually("nothing is left", async () => {
         return (await host.exec("ip", "xfrm", "state")) + (await host.exec("ip", "xfrm", "policy")) === "";
       });
       assert.doesNotMatch(await host.exec("nft", "list", "tables"), /weft-encrypted/);

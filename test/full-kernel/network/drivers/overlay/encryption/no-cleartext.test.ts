@@ -51,7 +51,7 @@ async function noteTags(
 }
 
 async function untilKeysAre(host: Host, sending: number): Promise<void> {
-  await eventually(`${host.address} sends with key ${sending}`, scaledTimeout(10_000), async () => {
+  await eventually(`${host.address} sends with key ${sending}`, async () => {
     return (await encryptionOf(host)).keyTags[1] === sending;
   });
 }
@@ -61,7 +61,7 @@ const pidOf = async (lab: TestLab, number: number) => Number(await readFile(lab.
 async function killAndRestart(lab: TestLab, number: number, environment: Readonly<Record<string, string>> = {}) {
   const pid = await pidOf(lab, number);
   process.kill(pid, "SIGKILL");
-  await eventually("weftd is gone", scaledTimeout(2000), async () => !existsSync(`/proc/${pid}`));
+  await eventually("weftd is gone", async () => !existsSync(`/proc/${pid}`));
   await startHost(lab.host(number), () => {}, { environment });
 }
 
@@ -193,7 +193,7 @@ async function underLoad(t: TestContext, world: World): Promise<void> {
       const { encryption } = await rotateKeys(first);
       tags.add(encryption.next);
       for (const host of [first, second]) await untilKeysAre(host, encryption.sending);
-      await eventually("frames under the key's number", scaledTimeout(5000), async () => {
+      await eventually("frames under the key's number", async () => {
         const states = await securityStates(first.namespace);
         const spi = (await securityPolicies(first.namespace)).find(
           ({ destination }) => destination === second.address,
@@ -226,7 +226,7 @@ async function underLoad(t: TestContext, world: World): Promise<void> {
     for (const number of [2, 1]) {
       const killed = performance.now();
       await killAndRestart(lab, number);
-      await eventually(`host ${number} has its keys again`, scaledTimeout(20_000), async () => {
+      await eventually(`host ${number} has its keys again`, async () => {
         return (await encryptionOf(labHostAs(lab, number))).keyTags.length === 3;
       });
       for (const { pings } of flows) await pings.goesOn();
@@ -266,12 +266,12 @@ async function moves(t: TestContext, world: World): Promise<void> {
     const options = ["--mode", "global", "--network", "inner", "--no-resolve-image"];
     const serve = "hostname > /tmp/index.html; exec httpd -f -p 80 -h /tmp";
     await first.docker("service", "create", "-d", "--name", "web", ...options, image, "sh", "-c", serve);
-    await eventually("three tasks run", scaledTimeout(30_000), async () => {
+    await eventually("three tasks run", async () => {
       return (await first.docker("service", "ls", "--format", "{{.Replicas}}")).startsWith("3/3");
     });
     const task = await third.docker("ps", "-q", "--filter", "label=com.docker.swarm.service.name=web");
     const seen = new Set<string>();
-    await eventually("all three tasks answer", scaledTimeout(20_000), async () => {
+    await eventually("all three tasks answer", async () => {
       const asked = ["docker", "-H", `unix://${third.socket}`, "exec", task, "curl", "-s", "-m", "5", "http://web/"];
       const { stdout } = await command(asked);
       if (stdout.trim() !== "") seen.add(stdout.trim());
@@ -287,7 +287,7 @@ async function without(t: TestContext, { lab, hosts }: World): Promise<void> {
   await t.test("a host without ESP refuses a container, and says why", async () => {
     await third.docker("rm", "-f", "two");
     await killAndRestart(lab, 3, { WEFT_WITHOUT: "esp" });
-    await eventually("the node is ready again", scaledTimeout(20_000), async () => {
+    await eventually("the node is ready again", async () => {
       return (await third.docker("info", "-f", "{{.Swarm.LocalNodeState}}")) === "active";
     });
     const refused = await lab.docker(3, "run", "--rm", "--network", "sealed", image, "true");
@@ -300,7 +300,7 @@ async function without(t: TestContext, { lab, hosts }: World): Promise<void> {
   await t.test("services' tasks run where they can", async () => {
     const options = ["--replicas", "4", "--network", "inner", "--no-resolve-image"];
     await first.docker("service", "create", "-d", "--name", "able", ...options, image, "sleep", "100000");
-    await eventually("four tasks run", scaledTimeout(60_000), async () => {
+    await eventually("four tasks run", async () => {
       return (await first.docker("service", "ls", "--format", "{{.Replicas}}")).startsWith("4/4");
     });
     const running = await first.docker("service", "ps", "-f", "desired-state=running", "--format", "{{.Node}}", "able");
@@ -316,14 +316,14 @@ async function end(t: TestContext, { hosts, wire, vnis, tags }: World): Promise<
     async () => {
       await first.docker("rm", "-f", "one");
       for (const network of ["sealed", "inner"]) {
-        await eventually(`${network} can be removed`, scaledTimeout(20_000), async () => {
+        await eventually(`${network} can be removed`, async () => {
           const done = await command(["docker", "-H", `unix://${first.socket}`, "network", "rm", network]);
           return done.code === 0;
         });
       }
       for (const host of hosts) {
         await untilUnsecured(host, hosts);
-        await eventually("no guard is left", scaledTimeout(10_000), async () => {
+        await eventually("no guard is left", async () => {
           const { stdout } = await command(["nsenter", `--net=/run/netns/${host.namespace}`, "nft", "list", "tables"]);
           return !stdout.includes("weft-encrypted");
         });

@@ -60,7 +60,7 @@ export function addressOf(host: Host, container: string, network: string): Promi
 /** Waits until a ping is answered. Earlier ones may be lost, because gossip has not told everything yet. */
 export async function reaches(host: Host, container: string, target: string): Promise<void> {
   const once = ["exec", container, "ping", "-c", "1", "-W", "2", target];
-  await eventually(`${container} reaches ${target}`, scaledTimeout(20_000), async () => {
+  await eventually(`${container} reaches ${target}`, async () => {
     const done = await command(["docker", "-H", `unix://${host.socket}`, ...once]);
     return done.code === 0;
   });
@@ -156,7 +156,7 @@ function assertParameters(state: State, tags: readonly number[]): void {
 
 /** Waits until a host has no more states for the peers. They are removed a moment after the last endpoint. */
 export async function untilUnsecured(host: Host, peers: readonly Host[]): Promise<void> {
-  await eventually(`no states between ${host.address} and others`, scaledTimeout(10_000), async () => {
+  await eventually(`no states between ${host.address} and others`, async () => {
     const [states, policies] = [await securityStates(host.namespace), await securityPolicies(host.namespace)];
     const ends = [...states, ...policies].flatMap(({ source, destination }) => [source, destination]);
     return !peers.some(({ address }) => ends.includes(address));

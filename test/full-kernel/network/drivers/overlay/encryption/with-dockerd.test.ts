@@ -5,15 +5,7 @@ import { writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { type Dockerd, plugIn, withDockerd } from "../../../../../support/dockerd.ts";
 import { openWire, type Wire } from "../../../../../support/wire.ts";
-import {
-  command,
-  eventually,
-  installAppArmor,
-  joinSwarm,
-  scaledTimeout,
-  type TestLab,
-  withLab,
-} from "../../../../support.ts";
+import { command, eventually, installAppArmor, joinSwarm, type TestLab, withLab } from "../../../../support.ts";
 import {
   assertNeverInClear,
   assertNothingLost,
@@ -56,7 +48,7 @@ async function allReachAll(hosts: readonly Host[], network: string): Promise<rea
   // The containers start one after the other, because dockerd gives up on an attachment after twenty seconds.
   for (const [at, host] of hosts.entries()) {
     addresses.push(
-      await eventually(`host ${at} runs a container on ${network}`, scaledTimeout(20_000), () =>
+      await eventually(`host ${at} runs a container on ${network}`, () =>
         idle(host, `c${at}`, network).catch(async () => {
           await command(["docker", "-H", `unix://${host.socket}`, "rm", "-f", `c${at}`]);
           return undefined;
@@ -75,7 +67,7 @@ async function allReachAll(hosts: readonly Host[], network: string): Promise<rea
  * to be asked again.
  */
 async function leaveSwarm({ address, socket, docker }: Host): Promise<void> {
-  await eventually(`${address} has left`, scaledTimeout(20_000), async () => {
+  await eventually(`${address} has left`, async () => {
     await command(["docker", "-H", `unix://${socket}`, "swarm", "leave", "--force"]);
     return (await docker("info", "-f", "{{.Swarm.LocalNodeState}}")) === "inactive";
   });
@@ -120,7 +112,7 @@ async function underOurManager(t: TestContext, world: World): Promise<void> {
         tags.add(encryption.next);
         for (const host of hosts) {
           const others = hosts.filter((other) => other !== host);
-          await eventually(`${host.address} sends with the new key`, scaledTimeout(10_000), async () => {
+          await eventually(`${host.address} sends with the new key`, async () => {
             return assertSecured(host, others, [...tags], encryption.sending).then(
               () => true,
               () => false,
@@ -137,12 +129,12 @@ async function underOurManager(t: TestContext, world: World): Promise<void> {
     const options = ["--mode", "global", "--network", "sealed", "--no-resolve-image"];
     const serve = "hostname > /tmp/index.html; exec httpd -f -p 80 -h /tmp";
     await ours.docker("service", "create", "-d", "--name", "web", ...options, image, "sh", "-c", serve);
-    await eventually("four tasks run", scaledTimeout(40_000), async () => {
+    await eventually("four tasks run", async () => {
       return (await ours.docker("service", "ls", "--format", "{{.Replicas}}")).startsWith("4/4");
     });
     for (const [at, host] of hosts.entries()) {
       const seen = new Set<string>();
-      await eventually(`all tasks answer host ${at}`, scaledTimeout(20_000), async () => {
+      await eventually(`all tasks answer host ${at}`, async () => {
         const asked = ["exec", `c${at}`, "curl", "-s", "-m", "5", "http://web/"];
         const { stdout } = await command(["docker", "-H", `unix://${host.socket}`, ...asked]);
         if (stdout.trim() !== "") seen.add(stdout.trim());

@@ -57,7 +57,7 @@ test("encryption, as a user of Docker meets it", async (t) => {
     await t.test("a locked manager tells docker info what is the matter, and where it is", async () => {
       const pid = Number(readFileSync(lab.host(1).pidFile, "utf8"));
       process.kill(pid, "SIGKILL");
-      await eventually("weftd ends", 30_000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("weftd ends", async () => !existsSync(`/proc/${pid}`));
       // This setting is for the next check too, so that it works on any kernel.
       await startHost(lab.host(1), () => {}, { environment: { WEFT_WITHOUT: "esp" } });
       const format = "{{.Swarm.LocalNodeState}}|{{.Swarm.NodeAddr}}|{{.Swarm.Error}}";

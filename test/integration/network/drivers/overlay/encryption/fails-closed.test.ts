@@ -56,7 +56,7 @@ test("a host that cannot encrypt keeps out of encrypted networks", { timeout: 1_
     await t.test("a service's tasks do not start here, and say why", async () => {
       const create = ["service", "create", "-d", "--no-resolve-image", "--network", "locked"];
       await lab.ok(1, ...create, "--name", "svc", "toolbox", "sleep", "999");
-      await eventually("the task says why", 30_000, async () => {
+      await eventually("the task says why", async () => {
         const tasks = await lab.ok(1, "service", "ps", "--no-trunc", "--format", "{{.CurrentState}} {{.Error}}", "svc");
         return /encrypt/i.test(tasks) && !/^Running/m.test(tasks);
       });
@@ -65,7 +65,7 @@ test("a host that cannot encrypt keeps out of encrypted networks", { timeout: 1_
 
     await t.test("nothing is left of all that", async () => {
       await lab.ok(1, "rm", "-f", "web");
-      await eventually("everything is as before", 20_000, async () => {
+      await eventually("everything is as before", async () => {
         return JSON.stringify(await traces(lab)) === JSON.stringify(before);
       });
       assert.doesNotMatch((await lab.inHost(1, "nft", "list", "tables")).output, /weft-encrypted/);

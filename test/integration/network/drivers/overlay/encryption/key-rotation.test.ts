@@ -84,7 +84,7 @@ test("keys on demand, and hosts that cannot encrypt", async (t) => {
         assert.equal(refused.code, 125);
         assert.match(refused.output, /Could not attach to network \S+: cannot join encrypted network "sealed": .*ESP/);
         assert.equal(await lab.ok(number, "ps", "-aq"), "");
-        await eventually("nothing is left", 5000, async () => {
+        await eventually("nothing is left", async () => {
           const tables = await lab.inHost(number, "nft", "list", "tables");
           return !/encrypt/.test(tables.stdout);
         });
@@ -99,7 +99,7 @@ test("keys on demand, and hosts that cannot encrypt", async (t) => {
       await lab.ok(1, ...made, "--name", "all", "--mode", "global", "toolbox", "sleep", "1000");
       const errors = async (name: string) =>
         (await lab.ok(1, "service", "ps", name, "--no-trunc", "--format", "{{.Error}}")).split("\n");
-      await eventually("they say so", 10_000, async () => {
+      await eventually("they say so", async () => {
         const [one] = await errors("web");
         const all = await errors("all");
         return (
@@ -125,7 +125,7 @@ test("keys on demand, and hosts that cannot encrypt", async (t) => {
           if (turn % 3 === 0) {
             const name = `there${turn}`;
             await lab.ok(2, "run", "-d", "--name", name, "--network", "cloth", "toolbox", "sleep", "1000");
-            await eventually(`${name} is known`, 20_000, () => hears(lab, "here", name));
+            await eventually(`${name} is known`, () => hears(lab, "here", name));
           }
           const { code, output, stdout } = await rotating;
           assert.equal(code, 0, output);
@@ -143,7 +143,7 @@ test("keys on demand, and hosts that cannot encrypt", async (t) => {
     await t.test("a node that slept through two rotations comes back, and names go both ways", async () => {
       const pid = Number(readFileSync(lab.host(2).pidFile, "utf8"));
       process.kill(pid, "SIGKILL");
-      await eventually("it is gone", 5000, async () => !existsSync(`/proc/${pid}`));
+      await eventually("it is gone", async () => !existsSync(`/proc/${pid}`));
       for (let turn = 0; turn < 2; turn++) {
         // The second rotation waits until all nodes that are up have the keys of the first.
         const rotated = await weftOn(lab, 1, "rotate-keys");
@@ -152,10 +152,10 @@ test("keys on demand, and hosts that cannot encrypt", async (t) => {
       }
       await lab.ok(1, "run", "-d", "--name", "meanwhile", "--network", "cloth", "toolbox", "sleep", "1000");
       await startHost(lab.host(2), () => {});
-      await eventually("it knows what came meanwhile", 20_000, async () => {
+      await eventually("it knows what came meanwhile", async () => {
         return (await lab.docker(2, "exec", "there0", "nslookup", "meanwhile.")).code === 0;
       });
-      await eventually("its own are known again", 20_000, () => hears(lab, "here", "there0"));
+      await eventually("its own are known again", () => hears(lab, "here", "there0"));
       const ping = await lab.docker(2, "exec", "there0", "ping", "-c", "1", "-W", "2", "meanwhile");
       assert.equal(ping.code, 0, ping.output);
     });
