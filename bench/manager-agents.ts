@@ -3,6 +3,7 @@
 import { EngineError } from "../src/base/errors.ts";
 import type { ContainerRecord } from "../src/engine/mod.ts";
 import type { TaskEngine } from "../src/node/mod.ts";
+import { FakeVolumes } from "../src/node/tasks/fake-volumes.ts";
 import { testDefaults } from "../src/node/tasks/testing.ts";
 import { joinRequest, openTestNode } from "../src/node/testing.ts";
 
@@ -48,7 +49,7 @@ function idleEngine(): TaskEngine {
   return {
     containers: containers as TaskEngine["containers"],
     images: images as TaskEngine["images"],
-    volumes: { list: async () => [], events: () => new DisposableStack() },
+    volumes: new FakeVolumes(),
     filesDirectory: "/nonexistent",
     defaults: () => testDefaults,
   };

@@ -3594,6 +3594,11 @@ components:
           items:
             type: string
           description: The other nodes that have a volume of this name.
+        supersededCopies:
+          description: Copies that were given up for this one, and may have other writes. Their nodes rename them when they can.
+          type: array
+          items:
+            $ref: "#/components/schemas/SupersededCopy"
         state:
           type: string
           enum:
@@ -3602,7 +3607,7 @@ components:
             - pending
             - unused
             - waiting
-          description: The task is `waiting` for the node with its data, `pending` for any other reason, or `displaced` to another node.
+          description: The task is `waiting` for its data, `pending` for any other reason, or `displaced` to another node.
         reason:
           type: string
           description: The task's message in one of these three states.
@@ -3658,6 +3663,16 @@ components:
         - isDrain
         - error
         - oldCopies
+    SupersededCopy:
+      type: object
+      properties:
+        node:
+          type: string
+        name:
+          type: string
+      required:
+        - node
+        - name
     Error:
       type: object
       properties:

@@ -157,6 +157,7 @@ export function fakeVolumes(): Volumes {
     return found;
   };
   return {
+    isKept: () => false,
     list: async () => [...volumes.values()],
     find,
     create: async ({ name = "anonymous", driver, labels, options }) => {

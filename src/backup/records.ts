@@ -1,8 +1,9 @@
 import { join } from "node:path";
 import type { Log } from "../base/log.ts";
 import { parseStored } from "../base/stored-json.ts";
-import { type ContainerState, containerCodec, ensureDataDirectory, volumeCodec } from "../engine/mod.ts";
+import { type ContainerState, containerCodec, ensureDataDirectory, volumeCodec, withoutFiles } from "../engine/mod.ts";
 import { type Change, type Entry, envelopeSchema, openSqliteStore, type RecordCodec } from "../store/mod.ts";
+import { ObjectStore } from "../swarm/mod.ts";
 import type { BackupContents } from "./contents.ts";
 
 /**
@@ -42,12 +43,13 @@ export async function adoptRecords(
   for (const { key, value } of await store.list("volume/")) {
     // The backup may lack the volume's files. The next start then makes an empty directory.
     const next = edited({ key, value }, volumeCodec, ({ isDirectoryMade: _, ...volume }) => ({
-      ...volume,
+      ...(Object.hasOwn(contents.digests, `volumes/${volume.name}`) ? volume : withoutFiles(volume)),
       mountpoint: moved(volume.mountpoint),
     }));
     changes.push({ kind: "put", key, value: next.bytes });
   }
   if (changes.length > 0) await store.commit(changes);
+  await ObjectStore.markRestored(store);
 }
 
 /** The labels of a volume in another host's store. */

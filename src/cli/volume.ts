@@ -50,7 +50,8 @@ ${onManager}`,
   {
     name: "volume use",
     summary: "Choose which node's copy of a volume to use",
-    details: `New tasks start on that node. No file is copied or deleted. ${onManager}`,
+    details: `New tasks start on that node. With weft.volumes=keep, a task on another node stops, and its copy is renamed.
+No file is copied or deleted. ${onManager}`,
     takes: [volume, { name: "NODE", about: "a node that has a volume of that name" }],
     options: { service },
     example: "weft volume use shop_data host2",
@@ -58,6 +59,12 @@ ${onManager}`,
       const body = { name, node, service: value("service") };
       const statuses = await callWeft("POST /weft/volumes/use", { body }, signal);
       printLine(`New tasks use the volume ${name} on ${node}.`);
+      const others = statuses.flatMap(({ supersededCopies = [] }) => supersededCopies);
+      for (const other of new Set(others.filter((copy) => copy.name === name).map((copy) => copy.node))) {
+        printLine(
+          `${other} stops using its copy and renames it. If ${other} is cut off, its task writes on until it is back.`,
+        );
+      }
       for (const { service, taskNode } of statuses.filter(({ state }) => state === "displaced")) {
         const command = shell`docker service update --force ${service}`;
         printLine(`${service} still runs with the copy on ${taskNode}. To move it, run: ${command}`);
@@ -91,7 +98,11 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
     otherCopies.join(","),
   ]);
   const notes = new Set(
-    statuses.flatMap(({ service, reason, move }) => [
+    statuses.flatMap(({ name, service, reason, move, supersededCopies = [] }) => [
+      ...supersededCopies.map(
+        ({ node, name: kept }) =>
+          `${node} has a superseded copy of ${name}, ${kept === name ? "and may still write to it" : `set aside as ${kept}`}\n`,
+      ),
       ...(reason === "" ? [] : [`${service}: ${reason}\n`]),
       ...(move && (move.phase !== "moved" || move.error !== "") ? [`${describeMove(move)}\n`] : []),
     ]),

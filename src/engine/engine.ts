@@ -221,6 +221,8 @@ export interface Volumes {
     readonly options: Readonly<Record<string, string>>;
   }): Promise<Volume>;
   remove(name: string, force: boolean): Promise<void>;
+  /** Whether a service keeps this volume, so that it counts as used without a container. */
+  isKept(name: string): boolean;
   /** Removes unused volumes that `isWanted` accepts. */
   prune(
     isWanted: (volume: Volume) => boolean,

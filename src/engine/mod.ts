@@ -119,7 +119,15 @@ export { locate } from "./user-paths/locate.ts";
 export { UserPath } from "./user-paths/user-path.ts";
 export { volumePath } from "./volumes/directories.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
-export { checkVolumeName, isVolumeName, oldCopyName, volumeCodec, volumeWarnings } from "./volumes/model.ts";
+export {
+  checkVolumeName,
+  isVolumeName,
+  oldCopyName,
+  volumeCodec,
+  volumeWarnings,
+  withIdentity,
+  withoutFiles,
+} from "./volumes/model.ts";
 export { type HostVolumes, openVolumes, type VolumesOptions } from "./volumes/open.ts";
 export { isRsyncPass, type RsyncConnection, type RsyncPass } from "./volumes/rsync.ts";
 export { VolumeTransfers } from "./volumes/transfers.ts";

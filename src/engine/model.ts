@@ -354,6 +354,18 @@ export interface Volume {
   readonly anonymous: boolean;
   /** Set once the directory has been made. If it is missing after that, data was lost. */
   readonly isDirectoryMade?: true;
+  /** Set if it was restored from a backup without its files, until a container uses it. */
+  readonly lacksFiles?: true;
+  /** Set once a service with `weft.volumes=keep` has its data in this volume. */
+  readonly identity?: VolumeIdentity;
+  /** The name that it had until a newer generation on another node superseded it. */
+  readonly setAsideFrom?: string;
+}
+
+/** Says which data a volume holds. Among the copies with one id, the highest generation is the current one. */
+export interface VolumeIdentity {
+  readonly id: string;
+  readonly generation: number;
 }
 
 export type { PortBinding };

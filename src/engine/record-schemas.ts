@@ -237,4 +237,7 @@ export const volumeSchema = schemaOf<model.Volume>({
   options: stringMap,
   anonymous: boolean,
   isDirectoryMade: mark,
+  lacksFiles: mark,
+  identity: schemaOf<model.VolumeIdentity>({ id: string, generation: number }).optional(),
+  setAsideFrom: string.optional(),
 });

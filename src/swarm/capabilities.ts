@@ -15,6 +15,8 @@ const capabilities = [
   "task-calls",
   /** Sends and receives volumes. */
   "volume-moves",
+  /** Stores the identities of kept volumes, and checks them before a task starts. */
+  "volume-identity",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -263,8 +263,10 @@ export interface VolumeStatus {
   readonly taskNode: string | null;
   /** The other nodes that have a volume of this name. */
   readonly otherCopies: readonly string[];
+  /** Earlier generations, which may have writes that the current copy lacks. */
+  readonly supersededCopies: readonly { readonly node: string; readonly name: string }[];
   /**
-   * The task is `waiting` for the node with its data, `pending` for any other reason, or `displaced` to another node.
+   * The task is `waiting` for its data, `pending` for any other reason, or `displaced` to another node.
    */
   readonly state: "in use" | "unused" | "waiting" | "pending" | "displaced";
   /** The task's message in one of these three states. */

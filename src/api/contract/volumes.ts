@@ -28,11 +28,15 @@ const volumeStatus = namedObject("VolumeStatus", {
   move: volumeMove.nullable().describe("The last move to or from that node."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
+  supersededCopies: z
+    .array(namedObject("SupersededCopy", { node: z.string(), name: z.string() }))
+    .optional()
+    .describe(
+      "Copies that were given up for this one, and may have other writes. Their nodes rename them when they can.",
+    ),
   state: z
     .enum(["displaced", "in use", "pending", "unused", "waiting"])
-    .describe(
-      "The task is `waiting` for the node with its data, `pending` for any other reason, or `displaced` to another node.",
-    ),
+    .describe("The task is `waiting` for its data, `pending` for any other reason, or `displaced` to another node."),
   reason: z.string().describe("The task's message in one of these three states."),
 });
 export type VolumeStatus = JsonOf<typeof volumeStatus>;

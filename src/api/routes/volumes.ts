@@ -32,7 +32,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       filters.match("name", volume.name) &&
       filters.exact("driver", volume.driver) &&
       filters.labels(volume.labels) &&
-      (dangling === undefined || dangling !== used.has(volume.name)),
+      (dangling === undefined || dangling !== (used.has(volume.name) || modules.volumes.isKept(volume.name))),
   );
   return json({ Volumes: volumes.map(volumeJson), Warnings: null });
 }

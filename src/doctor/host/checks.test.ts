@@ -86,6 +86,7 @@ const dbVolume = {
   nodeId: "id2",
   move: null,
   otherCopies: [],
+  supersededCopies: [],
   reason: "",
 };
 const usage = { owner: "container dns.1", entries: 5, failedInserts: 50, unansweredPackets: 5 };
@@ -276,7 +277,12 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT412", { swarm: { ...swarm, state: "locked" } }, /this manager is locked/],
   ["WEFT413", { swarm: { ...swarm, nodes: [{ ...node, isDown: true }] } }, /host2 .* is down/],
   ["WEFT620", { serviceVolumes: [{ ...dbVolume, state: "displaced" }] }, /db runs on host1 without .* on host2/],
-  ["WEFT621", { serviceVolumes: [{ ...dbVolume, state: "waiting" }] }, /db waits for node host2/],
+  ["WEFT621", { serviceVolumes: [{ ...dbVolume, state: "waiting" }] }, /db waits .* on node host2/],
+  [
+    "WEFT629",
+    { serviceVolumes: [{ ...dbVolume, state: "in use", supersededCopies: [{ node: "host3", name: "data.old-1" }] }] },
+    /data.old-1 on host3 is a superseded/,
+  ],
   [
     "WEFT622",
     {

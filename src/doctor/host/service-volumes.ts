@@ -2,13 +2,15 @@ import { shell } from "../../base/foreign-text.ts";
 import type { VolumeStatus } from "../../swarm/mod.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 
-/** Names the tasks that run without their data, or wait for it, and the moves that have failed. */
+/** Names the tasks that run without their data, or wait for it, the moves that have failed, and superseded copies. */
 export const serviceVolumesCheck: HostCheck = {
   name: "volumes of services",
   seen: ({ serviceVolumes }) =>
     serviceVolumes === undefined ? "this host manages no services" : `${serviceVolumes.length} local volumes`,
-  find: ([, { serviceVolumes = [] }]) =>
-    serviceVolumes.flatMap((status) => problemOf(status) ?? moveProblemOf(status) ?? []),
+  find: ([, { serviceVolumes = [] }]) => [
+    ...serviceVolumes.flatMap((status) => problemOf(status) ?? moveProblemOf(status) ?? []),
+    ...new Map(serviceVolumes.flatMap(supersededProblemsOf).map((problem) => [problem.what, problem])).values(),
+  ],
 };
 
 function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatus): Cause | undefined {
@@ -25,11 +27,11 @@ function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatu
   }
   if (state !== "waiting") return undefined;
   return cause("WEFT621", "error", {
-    what: `a task of service ${service} waits for node ${node}, which has its volume ${name}`,
+    what: `a task of service ${service} waits for its volume ${name}, which was last on node ${node}`,
     evidence: [reason],
     remedy: [
-      `make ${node} available again`,
-      `or restore the volume on another node and run: ${useCopyOn("NODE")}`,
+      `make ${node} available again, with the volume`,
+      `or restore the volume on any node and run: ${useCopyOn("NODE")}`,
       `or go on without the data: ${shell`weft volume start-empty ${name}`}`,
     ].join("; "),
   });
@@ -42,4 +44,21 @@ function moveProblemOf({ name, service, move }: VolumeStatus): Cause | undefined
     evidence: [move.error],
     remedy: `remove the cause, then drain the node again or run: ${shell`weft volume move ${name} ${move.to ?? "NODE"}`}`,
   });
+}
+
+function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonly Cause[] {
+  return supersededCopies.map(({ node, name: kept }) =>
+    cause("WEFT629", "warning", {
+      what: `volume ${kept} on ${node} is a superseded copy of ${name}, and may have writes that the current one lacks`,
+      evidence: [
+        kept === name ? `${node} has not set it aside: it is away, or a container uses it` : "it is set aside",
+      ],
+      remedy: [
+        kept === name
+          ? `bring ${node} back or shut it down, and stop other containers that use the volume there`
+          : `take what you need from it, then run on ${node}: ${shell`docker volume rm ${kept}`}`,
+        `or switch back to it: ${shell`weft volume use ${name} ${node}`}`,
+      ].join("; "),
+    }),
+  );
 }

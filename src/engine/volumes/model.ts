@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { EngineError } from "../../base/errors.ts";
 import { checkStored } from "../../base/stored-json.ts";
 import type { RecordCodec } from "../../store/mod.ts";
-import type { MountPoint, Volume } from "../model.ts";
+import type { MountPoint, Volume, VolumeIdentity } from "../model.ts";
 import { volumeSchema } from "../record-schemas.ts";
 
 export const volumeCodec: RecordCodec<Volume> = {
@@ -52,10 +52,24 @@ export function checkVolumeName(name: string): void {
   throw new EngineError("invalid", `create ${name}: ${reason}`);
 }
 
-/** The name under which a move sets a copy of the volume aside. */
-export function oldCopyName(name: string, moveId: string): string {
-  const suffix = `.old-${moveId.slice(0, 8)}`;
+/** The name under which a copy of the volume is set aside. @param tag makes it unique, such as the id of a move. */
+export function oldCopyName(name: string, tag: string): string {
+  const suffix = `.old-${tag.slice(0, 8)}`;
   return `${name.slice(0, maxNameLength - suffix.length)}${suffix}`;
 }
 
 export const anonymousLabel = "com.docker.volume.anonymous";
+
+export function asUsed({ lacksFiles: _, ...volume }: Volume): Volume {
+  return volume;
+}
+
+export function withIdentity(volume: Volume, { id, generation }: VolumeIdentity): Volume {
+  const { [anonymousLabel]: _, ...labels } = volume.labels;
+  return { ...asUsed(volume), labels, anonymous: false, identity: { id, generation } };
+}
+
+/** The record of a volume that is restored without its files. No kept service takes it for its data. */
+export function withoutFiles({ identity: _identity, setAsideFrom: _from, ...volume }: Volume): Volume {
+  return { ...volume, lacksFiles: true };
+}

@@ -4,19 +4,28 @@ import { join } from "node:path";
 import { Hub, KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { EngineError, hasCode } from "../../base/errors.ts";
+import { EngineError } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import type { EngineEvent, Volumes } from "../engine.ts";
-import type { Volume } from "../model.ts";
+import type { Volume, VolumeIdentity } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { runProgram } from "../user-paths/program.ts";
 import { checkDirectory, makeDirectory, volumePath } from "./directories.ts";
 import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
-import { anonymousLabel, checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec } from "./model.ts";
+import { type KeptNames, openKeptNames } from "./kept-names.ts";
+import {
+  anonymousLabel,
+  asUsed,
+  checkVolumeName,
+  isOtherwiseMade,
+  isVolumeName,
+  volumeCodec,
+  withIdentity,
+} from "./model.ts";
 import { MountedVolumes, mountPointsIn } from "./mounted.ts";
 import { installStaged, makeStaged, removeStaged, renameDurably, type StagedVolume } from "./staging.ts";
 
@@ -40,7 +49,13 @@ export interface HostVolumes extends Volumes {
    * Gives a volume another name and other labels, unless it is gone or that name exists. Repeat it after a crash.
    * @throws {EngineError} `conflict` if it is mounted.
    */
-  rename(name: string, to: Pick<Volume, "name" | "labels">): Promise<void>;
+  rename(name: string, to: Pick<Volume, "name" | "labels" | "setAsideFrom">): Promise<void>;
+  /** Stores the identity that `choose` returns, if any. The volume cannot change meanwhile, and stops being anonymous. */
+  identify(name: string, choose: (volume: Volume | undefined) => VolumeIdentity | undefined): Promise<void>;
+  /** Sets the names for which `isKept` is true. */
+  keep(names: readonly string[]): Promise<void>;
+  /** Calls the listener when a record has changed, or a volume with an identity has lost a holder. */
+  changes(listener: () => void): Disposable;
   /** The users that have acquired the volume. A running container has its id. */
   holdersOf(name: string): readonly string[];
   /** Creates an anonymous volume. The caller has chosen its name and stored it before. */
@@ -81,7 +96,7 @@ export async function openVolumes(options: VolumesOptions, signal: AbortSignal):
   for (const volume of await completeCreations([...volumes.values()], collection, options)) {
     volumes.set(volume.name, volume);
   }
-  return new LocalVolumes(options, collection, volumes, signal);
+  return new LocalVolumes({ ...options, kept: await openKeptNames(options) }, collection, volumes, signal);
 }
 
 /**
@@ -105,18 +120,19 @@ async function completeCreations(
 }
 
 class LocalVolumes implements HostVolumes {
-  readonly #options: VolumesOptions;
+  readonly #options: VolumesOptions & { readonly kept: KeptNames };
   readonly #collection: Collection<Volume>;
   readonly #volumes: Map<string, Volume>;
   readonly #stopping: AbortSignal;
   readonly #mutex = new KeyedMutex();
   readonly #events = new Hub<EngineEvent>();
+  readonly #changes = new Hub<void>();
   readonly #mounted = new MountedVolumes();
   /** The ids of the containers that use a volume, by its name. */
   readonly #users = new Map<string, Set<string>>();
 
   constructor(
-    options: VolumesOptions,
+    options: VolumesOptions & { readonly kept: KeptNames },
     collection: Collection<Volume>,
     volumes: Map<string, Volume>,
     stopping: AbortSignal,
@@ -185,14 +201,13 @@ class LocalVolumes implements HostVolumes {
         mountpoint: join(this.#directory(name), "_data"),
         createdAt: this.#options.clock.wall().toISOString(),
       };
-      await this.#collection.put(name, volume);
-      this.#volumes.set(name, volume);
+      await this.#put(volume);
       this.#emit("create", name);
       return volume;
     });
   }
 
-  rename(name: string, to: Pick<Volume, "name" | "labels">): Promise<void> {
+  rename(name: string, to: Parameters<HostVolumes["rename"]>[1]): Promise<void> {
     return this.#mutex.run(name, async () => {
       const old = this.#volumes.get(name);
       if (old === undefined || this.#volumes.has(to.name)) return;
@@ -202,13 +217,36 @@ class LocalVolumes implements HostVolumes {
       // After a crash in between, the old record has no directory, so no container starts with it.
       await renameDurably(this.#directory(name), this.#directory(to.name));
       crashPoint("volume.renamed");
-      const volume = { ...old, ...to, mountpoint: join(this.#directory(to.name), "_data") };
+      const { identity: _identity, setAsideFrom: _from, ...rest } = old;
+      const volume = { ...rest, ...to, mountpoint: join(this.#directory(to.name), "_data") };
       const collection = this.#collection;
       await this.#options.store.commit([collection.putChange(to.name, volume), collection.deleteChange(name)]);
       this.#volumes.set(to.name, volume).delete(name);
       this.#emit("create", to.name);
       this.#emit("destroy", name);
     });
+  }
+
+  identify(name: string, choose: Parameters<HostVolumes["identify"]>[1]): Promise<void> {
+    return this.#mutex.run(name, async () => {
+      const volume = this.#volumes.get(name);
+      const identity = choose(volume);
+      if (volume !== undefined && identity !== undefined) await this.#put(withIdentity(volume, identity));
+    });
+  }
+
+  async #put(volume: Volume): Promise<void> {
+    await this.#collection.put(volume.name, volume);
+    this.#volumes.set(volume.name, volume);
+    this.#changes.emit();
+  }
+
+  keep(names: readonly string[]): Promise<void> {
+    return this.#options.kept.replace(names);
+  }
+
+  isKept(name: string): boolean {
+    return this.#options.kept.has(name) || this.#options.kept.has(this.#volumes.get(name)?.setAsideFrom ?? "");
   }
 
   holdersOf(name: string): readonly string[] {
@@ -223,6 +261,7 @@ class LocalVolumes implements HostVolumes {
   async acquire(name: string, user: string, attributes?: Readonly<Record<string, string>>): Promise<Volume> {
     const volume = await this.find(name);
     await checkDirectory(volume, this.#stopping);
+    if (volume.lacksFiles) await this.#mutex.run(name, async () => this.#put(asUsed(await this.find(name))));
     await this.#mounted.acquire(volume, user, this.#stopping);
     if (attributes !== undefined) this.#emit("mount", name, attributes);
     return volume;
@@ -233,6 +272,7 @@ class LocalVolumes implements HostVolumes {
     if (volume === undefined) return;
     const had = await this.#mounted.release(volume, user);
     if (had && attributes !== undefined) this.#emit("unmount", name, attributes);
+    if (had && volume.identity !== undefined) this.#changes.emit();
   }
 
   claim(names: readonly string[], containerId: string): void {
@@ -268,7 +308,7 @@ class LocalVolumes implements HostVolumes {
   async releaseAnonymous(name: string, containerId: string): Promise<void> {
     await this.#mutex.run(name, async () => {
       this.unclaim([name], containerId);
-      if (this.#volumes.get(name)?.anonymous === true && !this.#users.has(name)) await this.#delete(name);
+      if (this.#volumes.get(name)?.anonymous === true && !this.#isUsed(name)) await this.#delete(name);
     });
   }
 
@@ -338,19 +378,21 @@ class LocalVolumes implements HostVolumes {
     const deleted: string[] = [];
     let reclaimedBytes = 0;
     for (const volume of await this.list()) {
-      if (this.#users.has(volume.name) || !isWanted(volume)) continue;
+      if (this.#isUsed(volume.name) || !isWanted(volume)) continue;
       const bytes = await this.#bytesOf(volume);
-      try {
-        await this.remove(volume.name, true);
-      } catch (error) {
-        // Somebody has started to use the volume meanwhile.
-        if (hasCode(error, "conflict")) continue;
-        throw error;
-      }
-      deleted.push(volume.name);
-      reclaimedBytes += bytes;
+      await this.#mutex.run(volume.name, async () => {
+        // Somebody may have replaced the volume meanwhile, or started to use it.
+        if (this.#volumes.get(volume.name) !== volume || this.#isUsed(volume.name)) return;
+        await this.#delete(volume.name);
+        deleted.push(volume.name);
+        reclaimedBytes += bytes;
+      });
     }
     return { deleted, reclaimedBytes };
+  }
+
+  #isUsed(name: string): boolean {
+    return this.#users.has(name) || this.isKept(name);
   }
 
   async #bytesOf(volume: Volume): Promise<number> {
@@ -362,11 +404,16 @@ class LocalVolumes implements HostVolumes {
     return this.#events.listen(listener);
   }
 
+  changes(listener: () => void): Disposable {
+    return this.#changes.listen(listener);
+  }
+
   #directory(name: string): string {
     return join(this.#options.dataRoot, "volumes", name);
   }
 
   #emit(action: string, name: string, attributes: Readonly<Record<string, string>> = {}): void {
+    if (action === "create" || action === "destroy") this.#changes.emit();
     const timeMs = this.#options.clock.wall().getTime();
     this.#events.emit({
       type: "volume",

@@ -112,7 +112,8 @@ export class Services implements ServiceChanges, NodeStreams {
   }
 
   rebindVolume(request: VolumeRebinding): Promise<void> {
-    return this.#write((draft) => rebindVolume(draft, request));
+    const id = this.#newId();
+    return this.#write((draft) => rebindVolume(draft, request, id));
   }
 
   moveVolume(request: VolumeRebinding): Promise<string> {

@@ -193,6 +193,7 @@ function volumeServices({ volumes }: LeaderDependencies): Partial<ServiceImpl<ty
       await volumes.report(callerOf(context).nodeId, report);
       return {};
     },
+    watch: (_request, context) => volumes.watch(callerOf(context).nodeId, context.signal),
   };
 }
 

@@ -92,6 +92,7 @@ export class Term implements LeaderDependencies, Disposable {
 
   async start(): Promise<void> {
     const options = this.#options;
+    await options.objects.afterRestore(() => this.volumes.awaitReports());
     await this.dispatcher.start();
     this.#closed.signal.throwIfAborted();
     this.underlay.start();

@@ -1,7 +1,9 @@
 // The real orchestrator, scheduler and volume tracker together.
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
+import { newSwarmId } from "../../base/ids.ts";
 import { silentLog } from "../../base/log.ts";
+import { seededRandom } from "../../base/random.ts";
 import { ownCapabilities } from "../../swarm/capabilities.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { isCurrent, withVolumeWarnings } from "../../swarm/volumes/status.ts";
@@ -49,13 +51,14 @@ export const withLabel = (value: string | undefined) => (spec: ServiceSpec) => {
 
 /** Three nodes with 1000 bytes each. Of equal nodes the scheduler takes n1. */
 export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Disposable) {
+  const random = seededRandom(seed + 1000);
   let tracker: VolumeTracker;
   const world = await ServiceWorld.open({
     nodes: nodes.length,
     seed,
     scheduler: ({ objects, clock }) => {
       const loops = new DisposableStack();
-      const options = { objects, clock, log: silentLog };
+      const options = { objects, clock, random, log: silentLog };
       const pointers = { addresses: new AddressPointers(), ports: new PortPointers() };
       tracker = loops.use(new VolumeTracker(options));
       tracker.start();
@@ -68,6 +71,8 @@ export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Dispos
   for (const id of nodes) {
     const description = create(NodeDescriptionSchema, {
       ...ownCapabilities,
+      // These nodes report only what a test says. test/data-histories has nodes with identities.
+      weftCapabilities: ownCapabilities.weftCapabilities.filter((name) => name !== "volume-identity"),
       hostname: id,
       resources: { memoryBytes: 1000n },
     });
@@ -99,8 +104,9 @@ export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Dispos
       const present = names.map((name) => ({ name, isMounted }));
       return tracker.report(nodeId, create(VolumeReportSchema, { isComplete: true, present }));
     },
+    reportRemoval: (nodeId: string) => tracker.report(nodeId, create(VolumeReportSchema, { removed: ["data"] })),
     rebind: (nodeId: string, service = "") =>
-      world.objects.write((draft) => rebindVolume(draft, { name: "data", service, nodeId })),
+      world.objects.write((draft) => rebindVolume(draft, { name: "data", service, nodeId }, newSwarmId(random))),
     /** The node and the message of each slot's task, after ten minutes. */
     async shown(id: string) {
       await world.run(600_000);

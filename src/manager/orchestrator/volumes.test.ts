@@ -69,16 +69,16 @@ test("a kept volume is awaited after its node's removal, until it is given up or
 });
 
 test("a removed volume is forgotten with its service, but a task that waits for it goes on waiting", async () => {
-  const { world, deployOnN3, shown, report } = await openSwarm();
+  const { world, deployOnN3, shown, report, reportRemoval } = await openSwarm();
   const id = await deployOnN3({ label: "keep" });
   await report("n3", ["data"]);
   await world.setAvailability("n3", PAUSE);
   await world.updateService(id, withImage("v2"));
-  await report("n3", []);
+  await reportRemoval("n3");
   assert.match(await shown(id), /^waiting/);
   await report("n3", ["data"]);
   await world.updateService(id, withReplicas(0));
-  await report("n3", []);
+  await reportRemoval("n3");
   await world.removeService(id);
   assert.deepEqual(world.objects.list("volume"), []);
 });

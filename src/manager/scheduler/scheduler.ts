@@ -13,7 +13,7 @@ import { stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
-import { followTasks } from "../volumes/task-history.ts";
+import { adoptAnonymousVolumes, followTasks } from "../volumes/task-history.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
 import { NodeLoads } from "./node-loads.ts";
@@ -158,6 +158,7 @@ export class Scheduler implements Disposable {
     followTasks(draft, first.serviceId);
     for (const task of group) {
       if (this.#mustWait(draft, task)) continue;
+      adoptAnonymousVolumes(draft, task);
       this.#placeAmong(draft, { group: [task], replaced, ...nodesByVolumes(draft, task, all) }, tried);
     }
   }

@@ -1,5 +1,6 @@
 // Narrows the nodes for a task to those that have its volumes.
 import type { Draft, View } from "../../swarm/state/objects.ts";
+import { dataProblemOf } from "../../swarm/volumes/claims.ts";
 import { describeLocation, hostnameIn, type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
 import { isDrainedNode, movesOf, staysWithVolumes } from "../../swarm/volumes/moves.ts";
@@ -9,6 +10,7 @@ import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeMove_Phase } from "../../wire/gen/volumes_pb.ts";
 import { assignedTo, boundTo, putBinding } from "../volumes/bindings.ts";
+import { updateClaims } from "../volumes/task-claims.ts";
 import { constraintsOf, meetsConstraints } from "./constraints.ts";
 import { Filters } from "./filters.ts";
 import { NodeLoad, usesResources } from "./nodes.ts";
@@ -58,6 +60,7 @@ export function bindVolumes(draft: Draft, task: Task): void {
     const binding = existing === undefined ? use.binding : boundTo(draft, use, existing);
     putBinding(draft, use.name, assignedTo(draft, { ...use, binding }, task.nodeId));
   }
+  updateClaims(draft, task);
 }
 
 /** The node with data from before the service's first task. The service is bound to it even if that task never runs. */
@@ -95,6 +98,10 @@ interface Request {
 }
 
 function requiredNodes(view: View, { task, uses, all }: Request): VolumeNodes {
+  const [problem] = uses.flatMap(
+    (use) => dataProblemOf(view, use, use.nodeIds.length === 1 ? (use.nodeIds[0] ?? "") : "") ?? [],
+  );
+  if (problem !== undefined) return { loads: [], reason: problem };
   const loads = all.filter(({ node }) =>
     uses.every(({ nodeIds, binding }) =>
       nodeIds.length > 0 ? nodeIds.includes(node.id) : !binding.outdatedNodeIds.includes(node.id),
@@ -166,7 +173,7 @@ function fitsSoon(view: View, task: Task, load: NodeLoad): boolean {
   return filters.fits(later);
 }
 
-/** Whether a stopping task of the service, or of a removed one with its name, still has the volume on that node. */
+/** Whether a stopping task still has the volume on that node, and its service does not share it with this one. */
 function isStillWritten(
   view: View,
   { task, use, nodeId }: { readonly task: Task; readonly use: LocatedUse; readonly nodeId: string },
@@ -176,10 +183,14 @@ function isStillWritten(
   const isReady = view.get("node", nodeId)?.status?.state === NodeStatus_State.READY;
   if (!use.nodeIds.includes(nodeId) || !isReady) return false;
   const spec = view.get("service", task.serviceId)?.spec;
+  const goesOnSharing = (other: Task) => {
+    const next = { ...other, spec: view.get("service", other.serviceId)?.spec?.task };
+    return other.desiredState < TaskState.REMOVE && boundVolumesOf(spec, next).includes(use.name);
+  };
   return view
     .tasksOf("node", nodeId)
     .filter((other) => usesResources(other) && !isCurrent(other))
-    .filter((other) => other.serviceAnnotations?.name === use.binding.service)
+    .filter((other) => other.serviceAnnotations?.name === use.binding.service || (use.isKept && !goesOnSharing(other)))
     .some((other) => boundVolumesOf(spec, other).includes(use.name));
 }
 

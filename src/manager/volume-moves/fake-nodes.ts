@@ -4,14 +4,26 @@ import { EngineError } from "../../base/errors.ts";
 import { type Channel, type NodeHandlers, provide } from "../../swarm/calls/channel.ts";
 import { type RsyncData, VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 
+/** The volumes of a node. `delete` sets one aside. */
+interface Files {
+  get(name: string): number[] | undefined;
+  has(name: string): boolean;
+  set(name: string, numbers: number[]): void;
+  delete(name: string): void;
+}
+
 export class FakeDisk {
-  readonly volumes = new Map<string, number[]>();
+  readonly volumes: Files;
   /** By move and name. */
   readonly staged = new Map<string, number[]>();
   readonly setAside: number[][] = [];
   isFull = false;
   /** The move that has brought each volume. */
   readonly #movedBy = new Map<string, string>();
+
+  constructor(volumes: Files = new Map()) {
+    this.volumes = volumes;
+  }
 
   /** @param around wraps each call, to inject faults. */
   channel(around: (method: string, call: () => Promise<void>) => Promise<void>): Channel {

@@ -18,15 +18,16 @@ import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import type { VolumeRebinding } from "../../swarm/swarm.ts";
+import { claimOn } from "../../swarm/volumes/claims.ts";
 import { nodeNameOf, unavailabilityOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
 import { isUndecided, type Move, movesOf, nodeToCleanUp, toMove } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import { WeftVolumeMoveSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeMove_Phase as Phase, type VolumeMove, VolumeMoveSchema } from "../../wire/gen/volumes_pb.ts";
-import { boundTo, putBinding } from "../volumes/bindings.ts";
+import { bindServices, nextClaim } from "../volumes/bindings.ts";
 import { groupOf, nextTask, tasksUsing, type VolumeGroup } from "./group.ts";
-import { sourceProblemOf, targetProblemOf } from "./targets.ts";
+import { missingDataOf, sourceProblemOf, targetProblemOf } from "./targets.ts";
 
 /**
  * Begins a move for a user. Naming the node that has the data cancels a move, and naming the target again joins it.
@@ -107,9 +108,12 @@ export function switchBindings(draft: Draft, id: string): void {
   if (state !== undefined) throw new EngineError("unavailable", `node ${nodeNameOf(draft, move.targetId)} is ${state}`);
   for (const name of move.volumes) {
     const record = volumeRecordOf(draft, name);
-    for (const binding of record.bindings.filter(({ location }) => location?.nodeId === move.sourceId)) {
-      putBinding(draft, name, boundTo(draft, { record, binding }, move.targetId));
-    }
+    const services = record.bindings.flatMap(({ service, location }) =>
+      location?.nodeId === move.sourceId ? service : [],
+    );
+    const { identity } = claimOn({ name, record }, move.sourceId);
+    const claim = nextClaim(draft, record, { nodeId: move.targetId, id: identity?.id });
+    bindServices(draft, name, { services, nodeId: move.targetId, claim });
   }
   update(draft, id, { phase: Phase.SWITCHED });
 }
@@ -138,8 +142,10 @@ export function noteCleanUpError(draft: Draft, id: string, error: string): void 
   if (move?.phase === Phase.SWITCHED && move.error !== error) update(draft, id, { error });
 }
 
-/** A task that got a further volume on the source meanwhile could run on neither node. */
+/** The source must still have the data. A task that got a further volume there meanwhile could run on neither node. */
 function checkGroup(view: View, { volumes, sourceId }: Move): VolumeGroup {
+  const problem = missingDataOf(view, { nodeId: sourceId, volumes });
+  if (problem !== undefined) throw new EngineError("conflict", problem);
   const groups = volumes.map((name) => groupOf(view, name, sourceId));
   const [group] = groups;
   if (group !== undefined && groups.every((one) => one.volumes.join() === volumes.join())) return group;

@@ -88,6 +88,8 @@ export async function cleanUpMove(move: Move, context: MoveContext, signal: Abor
   const attempt = async () => {
     if (objects.get("node", nodeId) === undefined) return;
     for (const name of move.volumes) {
+      // A restored manager's move may have ended otherwise, and this copy may have the data.
+      await context.changed.until(() => volumeRecordOf(objects, name).unreportedNodeIds.length === 0, signal);
       // A new service may have been sent to this copy by a constraint.
       if (volumeRecordOf(objects, name).bindings.some(({ location }) => location?.nodeId === nodeId)) continue;
       await (nodeId === sourceId ? client.setVolumeAside : client.uninstallVolume)({ moveId, name }, signal, slowStep);

@@ -1,8 +1,9 @@
 // Which nodes can give and take a group of volumes. The nodes themselves check rsync and free space.
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { View } from "../../swarm/state/objects.ts";
+import { dataProblemOf } from "../../swarm/volumes/claims.ts";
 import { hasCopyOn, unavailabilityOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
+import { isKeptOn, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { Filters } from "../scheduler/filters.ts";
@@ -20,10 +21,23 @@ export function sourceProblemOf(view: View, { nodeId, volumes }: VolumeGroup): s
   if (state === "paused") return "is paused: make it active, or drain it";
   if (node?.status?.state !== NodeStatus_State.READY) return `is ${state === "drained" ? "not connected" : state}`;
   if (!hasCapability(node, "volume-moves")) return lacksMoves;
+  const missing = missingDataOf(view, { nodeId, volumes });
+  if (missing !== undefined) return `may not have the data: ${missing}`;
   const mounted = volumes.find((name) =>
     volumeRecordOf(view, name).copies.some((copy) => copy.nodeId === nodeId && copy.isMounted),
   );
   return mounted === undefined ? undefined : `mounts volume "${mounted}" from a directory or device of its own`;
+}
+
+/** Why one of the node's copies must not move, which would make it the newest generation. */
+export function missingDataOf(view: View, { nodeId, volumes }: Omit<VolumeGroup, "tasks">): string | undefined {
+  return volumes.flatMap((name) => {
+    const record = volumeRecordOf(view, name);
+    const bindings = record.bindings.filter(({ location }) => location?.nodeId === nodeId);
+    if (bindings.length === 0) return `services use another copy of volume "${name}"`;
+    const isKept = bindings.some(({ claim }) => claim?.identity) || isKeptOn(view, record, nodeId);
+    return (isKept ? dataProblemOf(view, { name, record }, nodeId) : undefined) ?? [];
+  })[0];
 }
 
 /** Why a node cannot take the group, as words that follow its name. */

@@ -5,17 +5,29 @@
 //      +------- it could not start ---------+                           |
 //      +------- the copy is removed, or `weft volume start-empty` ------+
 //
-// A volume that existed before the first task is bound at once. Once it is bound, only a user or a volume move
-// (../volume-moves/phases.ts) changes its node.
+// A volume that existed before the first task is bound at once. Once it is bound, only a user, a volume move
+// (../volume-moves/phases.ts) or a newer generation (identities.ts) changes its node.
 import { create, equals } from "@bufbuild/protobuf";
+import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
-import { hasCopyOn, hostnameIn, servicesOf, type VolumeUse, volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import {
+  bindingsAt,
+  copyOn,
+  hasCopyOn,
+  hostnameIn,
+  servicesOf,
+  type VolumeUse,
+  volumeRecordOf,
+} from "../../swarm/volumes/locations.ts";
 import { WeftVolumeSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import {
+  VolumeClaim_Accepts as Accepts,
   type VolumeBinding,
   VolumeBinding_FallbackSchema,
   VolumeBinding_LocationSchema,
   VolumeBindingSchema,
+  type VolumeClaim,
+  VolumeClaimSchema,
   type VolumeRecord,
   VolumeRecordSchema,
 } from "../../wire/gen/volumes_pb.ts";
@@ -25,8 +37,49 @@ type Use = Pick<VolumeUse, "record" | "binding">;
 /** How many bindings of removed services a volume retains. Jobs often get a new name for each run. */
 const maxRetainedBindings = 32;
 
-export function boundTo(view: View, { record, binding }: Use, nodeId: string): VolumeBinding {
-  return create(VolumeBindingSchema, { service: binding.service, location: locationOf(view, record, nodeId) });
+/** The binding once its service's data is known to be on a node. It shares the claim of the services that are there. */
+export function boundTo(draft: Draft, { record, binding }: Use, nodeId: string): VolumeBinding {
+  const [resident] = bindingsAt(record, nodeId);
+  const id = binding.claim?.identity?.id;
+  // The new copy supersedes the one that was given up, unless another service goes on with that.
+  const isInUse = record.bindings.some(
+    (other) => other.location && !other.isTentative && other.claim?.identity?.id === id,
+  );
+  const claim =
+    resident === undefined ? nextClaim(draft, record, { nodeId, id: isInUse ? undefined : id }) : resident.claim;
+  return create(VolumeBindingSchema, { service: binding.service, location: locationOf(draft, record, nodeId), claim });
+}
+
+/** The claim that makes a node's copy the newest generation of an identity. */
+export function nextClaim(
+  { nowMs }: Draft,
+  record: VolumeRecord,
+  { nodeId, id }: { readonly nodeId: string; readonly id: string | undefined },
+): VolumeClaim {
+  const known = [...record.copies, ...record.bindings.map(({ claim }) => claim)].map((one) => one?.identity);
+  // With the time, it also exceeds the generations that a manager has forgotten in a restore.
+  const generation = Math.max(
+    nowMs,
+    ...known.map((one) => (one !== undefined && one.id === id ? one.generation + 1 : 0)),
+  );
+  const accepts = copyOn(record, nodeId)?.lacksFiles === true ? Accepts.ANY : Accepts.EXISTING;
+  return create(VolumeClaimSchema, { accepts, identity: id === undefined ? undefined : { id, generation } });
+}
+
+/** Binds services to a node. Those that are bound to it already get the claim too, because they share the copy. */
+export function bindServices(
+  draft: Draft,
+  name: string,
+  {
+    services,
+    nodeId,
+    claim,
+  }: { readonly services: readonly string[]; readonly nodeId: string; readonly claim: VolumeClaim },
+): void {
+  const record = volumeRecordOf(draft, name);
+  for (const binding of bindingsAt(record, nodeId)) putBinding(draft, name, { ...binding, claim });
+  const location = locationOf(draft, record, nodeId);
+  for (const service of services) putBinding(draft, name, create(VolumeBindingSchema, { service, location, claim }));
 }
 
 /** The binding after a task was assigned to a node. */
@@ -46,10 +99,14 @@ export function failedOn(binding: VolumeBinding, nodeId: string): VolumeBinding 
 }
 
 /** The binding after its data was given up. No copy that exists now takes its place. */
-export function givenUp({ record, binding }: Use): VolumeBinding {
+export function givenUp(view: View, { record, binding }: Use): VolumeBinding {
   const known = [...record.copies, binding.fallback?.location, ...record.bindings.map(({ location }) => location)];
-  const outdatedNodeIds = [...new Set(known.flatMap((one) => one?.nodeId ?? []))];
-  return create(VolumeBindingSchema, { service: binding.service, outdatedNodeIds });
+  const mayHaveFiles = (nodeId: string) => {
+    const [node, copy] = [view.get("node", nodeId), copyOn(record, nodeId)];
+    return copy === undefined ? node === undefined || !hasCapability(node, "volume-identity") : !copy.lacksFiles;
+  };
+  const outdatedNodeIds = [...new Set(known.flatMap((one) => one?.nodeId ?? []))].filter(mayHaveFiles);
+  return create(VolumeBindingSchema, { service: binding.service, outdatedNodeIds, claim: binding.claim });
 }
 
 /** The binding after a volume of its name was created on a node. */
@@ -58,8 +115,8 @@ export function copyCreated(binding: VolumeBinding, nodeId: string): VolumeBindi
 }
 
 /** The binding after a user has removed the volume on a node. */
-export function copyRemoved(use: Use, nodeId: string): VolumeBinding {
-  const binding = use.binding.location?.nodeId === nodeId ? givenUp(use) : use.binding;
+export function copyRemoved(view: View, use: Use, nodeId: string): VolumeBinding {
+  const binding = use.binding.location?.nodeId === nodeId ? givenUp(view, use) : use.binding;
   return { ...binding, outdatedNodeIds: binding.outdatedNodeIds.filter((id) => id !== nodeId) };
 }
 

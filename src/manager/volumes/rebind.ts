@@ -1,40 +1,72 @@
 // A user's decision which copy of a volume has the data.
 import { EngineError } from "../../base/errors.ts";
 import { shell } from "../../base/foreign-text.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import type { VolumeRebinding } from "../../swarm/swarm.ts";
 import {
   bindingOf,
+  bindingsAt,
+  copyOn,
   hasCopyOn,
   hostnameIn,
   nodeNameOf,
+  servicesOf,
+  setAsideCopiesOf,
   volumeRecordOf,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
 import { isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
-import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
-import { boundTo, givenUp, putBinding } from "./bindings.ts";
+import type { VolumeBinding, VolumeClaim } from "../../wire/gen/volumes_pb.ts";
+import { bindServices, givenUp, nextClaim, putBinding, putVolumeRecord } from "./bindings.ts";
 import { followTasks } from "./task-history.ts";
 
-/** Changes only records: no file is touched and no task is stopped. @throws {EngineError} */
-export function rebindVolume(draft: Draft, request: VolumeRebinding): void {
+/** Changes only records: nodes then stop kept tasks on other copies, and set those aside. @throws {EngineError} */
+export function rebindVolume(draft: Draft, request: VolumeRebinding, newId: string): void {
   const { name, nodeId } = request;
-  const record = volumeRecordOf(draft, name);
   const tasks = draft
     .list("task")
     .filter((task) => isCurrent(task) && volumeUsesOf(draft, task).some((use) => use.name === name))
     .filter((task) => request.service === "" || request.service === serviceOf(task));
   const bindings = chooseBindings(draft, request, tasks);
   checkNotMoving(draft, request);
-  if (nodeId === "") checkUnused(draft, name, tasks);
-  else checkCopyExists(draft, request);
-  for (const binding of bindings) {
-    const use = { record, binding };
-    putBinding(draft, name, nodeId === "" ? givenUp(use) : boundTo(draft, use, nodeId));
+  if (nodeId === "") {
+    checkUnused(draft, name, tasks);
+    const record = volumeRecordOf(draft, name);
+    for (const binding of bindings) putBinding(draft, name, givenUp(draft, { record, binding }));
+  } else {
+    const services = bindings.map(({ service }) => service);
+    bindServices(draft, name, { services, nodeId, claim: chosenClaim(draft, request, { bindings, newId }) });
   }
+  putVolumeRecord(draft, name, { ...volumeRecordOf(draft, name), unreportedNodeIds: [] });
   for (const { serviceId } of tasks) followTasks(draft, serviceId);
+}
+
+function chosenClaim(
+  draft: Draft,
+  request: VolumeRebinding,
+  { bindings, newId }: { readonly bindings: readonly VolumeBinding[]; readonly newId: string },
+): VolumeClaim {
+  const { name, nodeId } = request;
+  const record = volumeRecordOf(draft, name);
+  const copy = copyOn(record, nodeId);
+  const setAside = copy
+    ? undefined
+    : setAsideCopiesOf(draft)
+        .get(name)
+        ?.findLast((one) => one.nodeId === nodeId);
+  if (setAside === undefined) checkCopyExists(draft, request);
+  const [id] = [...[...bindingsAt(record, nodeId), ...bindings].map(({ claim }) => claim), copy].flatMap(
+    (one) => one?.identity?.id ?? [],
+  );
+  // Services that stay with another copy keep its identity.
+  const staying = record.bindings.filter(
+    (other) => !bindings.includes(other) && other.location?.nodeId !== nodeId && other.claim?.identity?.id === id,
+  );
+  const isSplit = id !== undefined && servicesOf(draft, staying).size > 0;
+  return { ...nextClaim(draft, record, { nodeId, id: isSplit ? newId : id }), setAsideAs: setAside?.name ?? "" };
 }
 
 function chooseBindings(view: View, request: VolumeRebinding, tasks: readonly Task[]): readonly VolumeBinding[] {
@@ -77,9 +109,12 @@ function checkUnused(view: View, name: string, tasks: readonly Task[]): void {
 function checkCopyExists(view: View, { name, nodeId }: VolumeRebinding): void {
   const record = volumeRecordOf(view, name);
   // A node that reports no volumes has a copy if a task has used one there.
-  const hadTask = record.bindings.some(({ location, fallback, outdatedNodeIds }) =>
-    [location?.nodeId, fallback?.location?.nodeId, ...outdatedNodeIds].includes(nodeId),
-  );
+  const node = view.get("node", nodeId);
+  const hadTask =
+    !(node && hasCapability(node, "volume-identity")) &&
+    record.bindings.some(({ location, fallback, outdatedNodeIds }) =>
+      [location?.nodeId, fallback?.location?.nodeId, ...outdatedNodeIds].includes(nodeId),
+    );
   if (hadTask || hasCopyOn(record, nodeId)) return;
   const text = `node ${hostnameIn(view, record, nodeId)} has not reported a volume "${name}": restore or create it there first`;
   throw new EngineError("not-found", text);

@@ -1,4 +1,4 @@
-import { type Draft, madeIn, type View } from "../../swarm/state/objects.ts";
+import { type Draft, madeIn } from "../../swarm/state/objects.ts";
 import { isLive, startFailure, stateOf } from "../../swarm/state/tasks.ts";
 import { type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
@@ -6,9 +6,11 @@ import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
 import { assignedTo, boundTo, failedOn, putBinding } from "./bindings.ts";
+import { updateClaims } from "./task-claims.ts";
 
 /**
- * Updates a service's bindings from its tasks, also from those that dockerd or an earlier release has assigned.
+ * Updates a service's bindings from its tasks, also from those that dockerd or an earlier release has assigned, and then
+ * the tasks' claims from the bindings.
  * @returns false if the write is full and more is left.
  */
 export function followTasks(draft: Draft, serviceId: string): boolean {
@@ -29,11 +31,32 @@ export function followTasks(draft: Draft, serviceId: string): boolean {
     const binding = bindingAfter(draft, use, tasks);
     if (binding !== use.binding) putBinding(draft, use.name, binding);
   }
+  for (const task of assigned) {
+    if (draft.isFull) return false;
+    updateClaims(draft, task);
+  }
   return true;
 }
 
+/**
+ * Nodes report no anonymous volumes. If a kept service begins to mount one by its name, it is on the node where the
+ * slot has last run.
+ */
+export function adoptAnonymousVolumes(draft: Draft, task: Task): void {
+  for (const use of volumeUsesOf(draft, task)) {
+    const isUnknown = use.record.copies.length + use.record.bindings.length === 0;
+    if (!use.isKept || !isUnknown || !/^[0-9a-f]{64}$/.test(use.name)) continue;
+    const last = draft
+      .tasksOf("service", task.serviceId)
+      .filter((other) => other.slot === task.slot && (hasRun(other) || stateOf(other) === TaskState.STARTING))
+      .sort((a, b) => Number(madeIn(a) - madeIn(b)))
+      .at(-1);
+    if (last !== undefined) putBinding(draft, use.name, boundTo(draft, use, last.nodeId));
+  }
+}
+
 /** @param tasks those with this volume, the oldest first. */
-function bindingAfter(view: View, use: VolumeUse, tasks: readonly Task[]): VolumeBinding {
+function bindingAfter(draft: Draft, use: VolumeUse, tasks: readonly Task[]): VolumeBinding {
   const { record, binding } = use;
   const current = tasks.filter(isCurrent);
   // The service is being scaled down to one replica, and which one stays is not decided yet.
@@ -41,13 +64,16 @@ function bindingAfter(view: View, use: VolumeUse, tasks: readonly Task[]): Volum
   const nodeId = binding.location?.nodeId;
   if (nodeId !== undefined && !binding.isTentative) {
     const newest = current.at(-1);
-    return newest === undefined ? binding : assignedTo(view, use, newest.nodeId);
+    // A task with a claim is never displaced: it is stopped.
+    return newest === undefined || (use.isKept && newest.weftVolumes.some(({ name }) => name === use.name))
+      ? binding
+      : assignedTo(draft, use, newest.nodeId);
   }
   const ran = current.findLast(hasRun) ?? (record.bindings.includes(binding) ? undefined : tasks.findLast(hasRun));
-  if (ran !== undefined) return boundTo(view, use, ran.nodeId);
+  if (ran !== undefined) return boundTo(draft, use, ran.nodeId);
   const first = tasks.findLast((task) => task.nodeId === nodeId);
   if (first === undefined) return binding;
-  if (hasRun(first)) return boundTo(view, use, first.nodeId);
+  if (hasRun(first)) return boundTo(draft, use, first.nodeId);
   // The node of an orphaned task has not reported what it did.
   return isLive(first) || stateOf(first) === TaskState.ORPHANED ? binding : failedOn(binding, first.nodeId);
 }

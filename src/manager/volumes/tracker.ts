@@ -1,27 +1,24 @@
-import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
 import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
+import type { Random } from "../../base/random.ts";
 import { isVolumeName } from "../../engine/mod.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
-import {
-  hasCopyOn,
-  maxReportedVolumes,
-  servicesOf,
-  volumeRecordOf,
-  volumeUsesOf,
-} from "../../swarm/volumes/locations.ts";
-import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
-import { isCurrent } from "../../swarm/volumes/status.ts";
-import { type VolumeBinding, type VolumeCopy, VolumeCopySchema, type VolumeReport } from "../../wire/gen/volumes_pb.ts";
-import { copyCreated, copyRemoved, putVolumeRecord } from "./bindings.ts";
+import { maxReportedVolumes, servicesOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { VolumeAssignments, VolumeReport } from "../../wire/gen/volumes_pb.ts";
+import { VolumeAssignmentStreams } from "./assignments.ts";
+import { putVolumeRecord } from "./bindings.ts";
+import { putCopy, removeCopy } from "./copies.ts";
+import { awaitReports, settleIdentities, stopAwaiting } from "./identities.ts";
 import { followTasks } from "./task-history.ts";
 
 interface VolumeTrackerOptions {
   readonly objects: ObjectStore;
   readonly clock: Clock;
+  readonly random: Random;
   readonly log: Log;
 }
 
@@ -29,18 +26,25 @@ interface VolumeTrackerOptions {
 export class VolumeTracker implements Disposable {
   readonly #objects: ObjectStore;
   readonly #log: Log;
+  readonly #random: Random;
+  readonly #assignments: VolumeAssignmentStreams;
   readonly #stack = new DisposableStack();
   readonly #loop: ReconcileLoop;
   /** The names of the volumes that have a copy on a node, by the node's id. */
   readonly #namesOn = new Map<string, Set<string>>();
   /** The names of volumes that are on no node. Their records are only needed while their services exist. */
   readonly #unlocated = new Set<string>();
+  /** The names of volumes whose tasks wait for nodes' reports after a restore. */
+  readonly #awaiting = new Set<string>();
+  readonly #dirtyVolumes = new Set<string>();
   readonly #dirtyServices = new Set<string>();
   readonly #removedNodes = new Set<string>();
 
-  constructor({ objects, clock, log }: VolumeTrackerOptions) {
+  constructor({ objects, clock, random, log }: VolumeTrackerOptions) {
     this.#objects = objects;
     this.#log = log;
+    this.#random = random;
+    this.#assignments = new VolumeAssignmentStreams(objects);
     this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { name: "volumes", clock, log }));
   }
 
@@ -49,15 +53,19 @@ export class VolumeTracker implements Disposable {
     this.#stack.use(
       objects.changes.listen((changes) => {
         for (const change of changes) isolate(this.#log, change, () => this.#onChange(change));
-        if (this.#dirtyServices.size + this.#removedNodes.size > 0) this.#loop.trigger();
+        if (this.#dirtyVolumes.size + this.#dirtyServices.size + this.#removedNodes.size > 0) this.#loop.trigger();
       }),
     );
     for (const after of objects.list("volume")) {
       this.#onChange({ kind: "volume", id: after.id, before: undefined, after });
     }
-    for (const id of this.#namesOn.keys()) if (objects.get("node", id) === undefined) this.#removedNodes.add(id);
-    for (const { id } of objects.list("service"))
-      isolate(this.#log, { kind: "service", id }, () => this.#markService(id));
+    const awaited = [...this.#awaiting].flatMap((name) => volumeRecordOf(objects, name).unreportedNodeIds);
+    for (const id of [...this.#namesOn.keys(), ...awaited])
+      if (objects.get("node", id) === undefined) this.#removedNodes.add(id);
+    for (const after of objects.list("service")) {
+      const change = { kind: "service", id: after.id, before: undefined, after } as const;
+      isolate(this.#log, change, () => this.#onChange(change));
+    }
     this.#loop.trigger();
   }
 
@@ -74,22 +82,47 @@ export class VolumeTracker implements Disposable {
     if (known.size + added.size - removed.size > maxReportedVolumes) {
       throw new ConnectError(`a node may report at most ${maxReportedVolumes} volumes`, Code.ResourceExhausted);
     }
-    await this.#writeEach(removed.union(present), (draft, name) => {
-      const volume = present.get(name);
-      if (volume === undefined) removeCopy(draft, name, nodeId);
-      else putCopy(draft, name, create(VolumeCopySchema, { nodeId, isMounted: volume.isMounted }));
+    const setAside = new Set(report.present.map(({ setAsideFrom }) => setAsideFrom));
+    // A name that is both removed and present has been created again.
+    const gone = removed.union(new Set(report.removed).intersection(known));
+    await this.#writeEach(
+      gone.union(present).union(report.isComplete ? this.#awaiting : new Set<string>()),
+      (draft, name) => {
+        const volume = present.get(name);
+        if (gone.has(name)) removeCopy(draft, name, { nodeId, isDeleted: !report.isComplete && !setAside.has(name) });
+        if (volume !== undefined) putCopy(draft, nodeId, volume);
+        if (report.isComplete) stopAwaiting(draft, name, nodeId);
+        settleIdentities(draft, name, this.#random);
+      },
+    );
+  }
+
+  /** The node's assignments, now and after each change. Its complete report must be stored before. */
+  watch(nodeId: string, signal: AbortSignal): AsyncIterable<VolumeAssignments> {
+    return this.#assignments.stream(nodeId, signal);
+  }
+
+  /** Call it after a restore, before any node gets its tasks. */
+  async awaitReports(): Promise<void> {
+    const names = this.#objects.list("volume").flatMap(({ id, spec }) => (spec?.bindings.length ? id : []));
+    await this.#writeEach(names, (draft, name) => {
+      awaitReports(draft, name);
+      for (const { id } of servicesOf(draft, volumeRecordOf(draft, name).bindings).values()) followTasks(draft, id);
     });
   }
 
   #onChange(change: ObjectChange): void {
+    this.#assignments.note(change);
     if (change.kind === "service") {
-      this.#markService(change.id);
+      for (const task of this.#objects.tasksOf("service", change.id)) this.#markTask(task);
       if (change.after === undefined && this.#unlocated.size > 0) this.#loop.trigger();
     } else if (change.kind === "node" && change.after === undefined) this.#removedNodes.add(change.id);
-    else if (change.kind === "task" && change.after !== undefined) {
-      if (volumeUsesOf(this.#objects, change.after).length > 0) this.#dirtyServices.add(change.after.serviceId);
-    } else if (change.kind === "volume") {
+    else if (change.kind === "task" && change.after !== undefined) this.#markTask(change.after);
+    else if (change.kind === "volume") {
       const record = change.after?.spec;
+      if (record?.bindings.length) this.#dirtyVolumes.add(change.id);
+      if (record?.unreportedNodeIds.length) this.#awaiting.add(change.id);
+      else this.#awaiting.delete(change.id);
       if (record?.copies.length === 0 && record.bindings.every(({ location }) => !location))
         this.#unlocated.add(change.id);
       else this.#unlocated.delete(change.id);
@@ -100,32 +133,43 @@ export class VolumeTracker implements Disposable {
     }
   }
 
-  #markService(id: string): void {
-    const objects = this.#objects;
-    if (objects.tasksOf("service", id).some((task) => volumeUsesOf(objects, task).length > 0))
-      this.#dirtyServices.add(id);
+  #markTask(task: Task): void {
+    const uses = volumeUsesOf(this.#objects, task);
+    if (uses.length + task.weftVolumes.length > 0) this.#dirtyServices.add(task.serviceId);
+    for (const { name, isKept, binding } of uses) if (isKept && !binding.claim?.identity) this.#dirtyVolumes.add(name);
   }
 
   async #round(): Promise<void> {
-    const services = [...this.#dirtyServices];
-    this.#dirtyServices.clear();
-    try {
-      await this.#writeEach(services, (draft, id) => {
-        if (!followTasks(draft, id)) this.#dirtyServices.add(id);
-      });
-    } catch (error) {
-      for (const id of services) this.#dirtyServices.add(id);
-      throw error;
-    }
+    await this.#writeDirty(this.#dirtyVolumes, (draft, name) => {
+      settleIdentities(draft, name, this.#random);
+      for (const { id } of servicesOf(draft, volumeRecordOf(draft, name).bindings).values())
+        this.#dirtyServices.add(id);
+    });
+    await this.#writeDirty(this.#dirtyServices, (draft, id) => {
+      if (!followTasks(draft, id)) this.#dirtyServices.add(id);
+    });
     await this.#writeEach(this.#unlocated, (draft, name) => putVolumeRecord(draft, name, volumeRecordOf(draft, name)));
     for (const nodeId of this.#removedNodes) {
       // Bindings to the node stay, because its disk may still have the data.
-      await this.#writeEach(this.#namesOn.get(nodeId) ?? [], (draft, name) => {
+      await this.#writeEach([...(this.#namesOn.get(nodeId) ?? []), ...this.#awaiting], (draft, name) => {
         const record = volumeRecordOf(draft, name);
         putVolumeRecord(draft, name, { ...record, copies: record.copies.filter((copy) => copy.nodeId !== nodeId) });
+        stopAwaiting(draft, name, nodeId);
       });
       this.#namesOn.delete(nodeId);
       this.#removedNodes.delete(nodeId);
+    }
+  }
+
+  /** Empties the set. Its keys are put back if a write fails. */
+  async #writeDirty(dirty: Set<string>, act: (draft: Draft, key: string) => void): Promise<void> {
+    const keys = [...dirty];
+    dirty.clear();
+    try {
+      await this.#writeEach(keys, act);
+    } catch (error) {
+      for (const key of keys) dirty.add(key);
+      throw error;
     }
   }
 
@@ -142,33 +186,4 @@ export class VolumeTracker implements Disposable {
       });
     }
   }
-}
-
-function putCopy(draft: Draft, name: string, copy: VolumeCopy): void {
-  const record = volumeRecordOf(draft, name);
-  const { copies, bindings } = record;
-  const changed = hasCopyOn(record, copy.nodeId)
-    ? { copies: copies.map((old) => (old.nodeId === copy.nodeId ? copy : old)) }
-    : { copies: [...copies, copy], bindings: bindings.map((binding) => copyCreated(binding, copy.nodeId)) };
-  putVolumeRecord(draft, name, { ...record, ...changed });
-}
-
-function removeCopy(draft: Draft, name: string, nodeId: string): void {
-  const record = volumeRecordOf(draft, name);
-  const services = servicesOf(draft, record.bindings);
-  // A task that waits for the node goes on waiting: the volume may have been removed to restore it from a backup.
-  const isAwaited = (binding: VolumeBinding) => {
-    const service = services.get(binding.service);
-    if (service === undefined || !keepsVolumes(service.spec) || binding.location?.nodeId !== nodeId) return false;
-    return draft.tasksOf("service", service.id).some((task) => isCurrent(task) && task.nodeId === "");
-  };
-  putVolumeRecord(draft, name, {
-    ...record,
-    copies: record.copies.filter((copy) => copy.nodeId !== nodeId),
-    bindings: record.bindings.map((binding) =>
-      isAwaited(binding) ? binding : copyRemoved({ record, binding }, nodeId),
-    ),
-  });
-  // The copy with which a task runs elsewhere becomes its data.
-  for (const { id } of services.values()) followTasks(draft, id);
 }

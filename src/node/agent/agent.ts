@@ -29,11 +29,12 @@ import {
   type TaskStatus,
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
+import { Volumes } from "../../wire/gen/volumes_pb.ts";
 import type { TaskEngine, TaskLogs } from "../tasks/mod.ts";
 import type { CallServer } from "./call-server.ts";
 import { HeartbeatSender } from "./heartbeat-sender.ts";
 import { ResponseTimeout } from "./response-timeout.ts";
-import { reportVolumes } from "./volume-reports.ts";
+import { syncVolumes } from "./volume-sync.ts";
 
 // Reference: swarm-control-plane 8.1.
 const backoffStepMs = 100;
@@ -282,7 +283,8 @@ export class Agent {
           };
           loops.push(worker.heartbeats(onHeartbeat, until), worker.assignments(until), worker.logSubscriptions(until));
           const { calls, engine, log } = this.#options;
-          if (engine !== undefined) loops.push(reportVolumes(connection.transport, { engine, clock, log }, until));
+          if (engine !== undefined)
+            loops.push(syncVolumes(createClient(Volumes, connection.transport), { engine, clock, log }, until));
           const session = { manager: peer, transport: connection.transport, takesCalls: message.weftCalls };
           if (calls !== undefined) loops.push(calls.serve(session, until));
           loops.push(

@@ -1,61 +1,34 @@
-import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
-import { withSignal } from "../../base/async.ts";
-import type { Clock } from "../../base/clock.ts";
-import type { Log } from "../../base/log.ts";
-import { Wakeup } from "../../base/wakeup.ts";
-import { isMountedVolume } from "../../engine/mod.ts";
+import { isDeepStrictEqual } from "node:util";
+import { create } from "@bufbuild/protobuf";
+import { isMountedVolume, type Volume } from "../../engine/mod.ts";
 import { maxReportedVolumes } from "../../swarm/volumes/locations.ts";
-import { Volumes } from "../../wire/gen/volumes_pb.ts";
-import type { TaskEngine } from "../tasks/mod.ts";
+import { type VolumeReport, VolumeReportSchema } from "../../wire/gen/volumes_pb.ts";
 
-interface VolumeReportOptions {
-  readonly engine: () => Promise<Pick<TaskEngine, "volumes">>;
-  readonly clock: Clock;
-  readonly log: Log;
+export type ReportedVolumes = ReadonlyMap<string, Volume>;
+
+/** Kept volumes come first and then the oldest, because a volume that drops out of the report counts as removed. */
+export function volumesToReport(volumes: readonly Volume[]): ReportedVolumes {
+  const named = volumes
+    .filter(({ anonymous }) => !anonymous)
+    .sort(
+      (a, b) =>
+        Number(!a.identity) - Number(!b.identity) ||
+        Number(a.createdAt > b.createdAt) - Number(a.createdAt < b.createdAt),
+    );
+  return new Map(named.slice(0, maxReportedVolumes).map((volume) => [volume.name, volume]));
 }
 
-const retryMs = 5000;
-
-/** Reports this node's named volumes until the session ends. A report that fails does not end the session. */
-export async function reportVolumes(
-  transport: Transport,
-  { engine, clock, log }: VolumeReportOptions,
-  signal: AbortSignal,
-): Promise<void> {
-  const client = createClient(Volumes, transport);
-  const { volumes } = await withSignal(engine(), signal);
-  const changed = new Wakeup();
-  using listener = volumes.events(({ action }) => {
-    if (action === "create" || action === "destroy") changed.notify();
-  });
-  /** Whether each volume that the manager knows is mounted; undefined until it has accepted a complete report. */
-  let sent: ReadonlyMap<string, boolean> | undefined;
-  for (;;) {
-    // The oldest are reported, because a volume that drops out of the report would count as removed.
-    const named = (await volumes.list())
-      .filter(({ anonymous }) => !anonymous)
-      .sort((a, b) => Number(a.createdAt > b.createdAt) - Number(a.createdAt < b.createdAt))
-      .slice(0, maxReportedVolumes)
-      .map(({ name, options }) => ({ name, isMounted: isMountedVolume(options) }));
-    const current = new Map(named.map(({ name, isMounted }) => [name, isMounted]));
-    const present = named.filter(({ name, isMounted }) => sent?.get(name) !== isMounted);
-    const removed = [...(sent?.keys() ?? [])].filter((name) => !current.has(name));
-    const isComplete = sent === undefined;
-    try {
-      if (isComplete || present.length + removed.length > 0)
-        await client.report({ isComplete, present, removed }, { signal });
-      sent = current;
-    } catch (error) {
-      signal.throwIfAborted();
-      sent = undefined;
-      // Managers that run dockerd or an earlier release take no reports.
-      if (ConnectError.from(error).code === Code.Unimplemented) listener[Symbol.dispose]();
-      else {
-        log.info("cannot report this node's volumes, trying again", { error });
-        await clock.sleep(retryMs, signal);
-        continue;
-      }
-    }
-    await changed.wait(signal);
-  }
+/** The report of what has changed, if anything has. @param sent is undefined until a manager has accepted a report. */
+export function planReport(sent: ReportedVolumes | undefined, current: ReportedVolumes): VolumeReport | undefined {
+  const present = [...current.values()]
+    .filter((volume) => !isDeepStrictEqual(sent?.get(volume.name), volume))
+    .map(({ name, options, identity, lacksFiles = false, setAsideFrom = "" }) => {
+      return { name, isMounted: isMountedVolume(options), identity, lacksFiles, setAsideFrom };
+    });
+  const removed = [...(sent ?? [])].flatMap(([name, { createdAt }]) =>
+    current.get(name)?.createdAt === createdAt ? [] : name,
+  );
+  const isComplete = sent === undefined;
+  if (!isComplete && present.length + removed.length === 0) return undefined;
+  return create(VolumeReportSchema, { isComplete, present, removed });
 }

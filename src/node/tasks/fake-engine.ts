@@ -9,6 +9,7 @@ import type {
   MountPoint,
   TaskContainers,
 } from "../../engine/mod.ts";
+import { FakeVolumes } from "./fake-volumes.ts";
 import type { TaskFiles } from "./task-files.ts";
 import type { RunnerEngine } from "./task-runner.ts";
 import { testDefaults } from "./testing.ts";
@@ -16,6 +17,7 @@ import { testDefaults } from "./testing.ts";
 /** An engine whose containers behave as a test wants. */
 export class FakeEngine {
   readonly containers = new Map<string, ContainerRecord>();
+  readonly volumes = new FakeVolumes();
   readonly calls: string[] = [];
   readonly events = new Hub<EngineEvent>();
   readonly imageEvents = new Hub<EngineEvent>();
@@ -38,6 +40,7 @@ export class FakeEngine {
     };
     return {
       defaults: () => testDefaults,
+      volumes: this.volumes,
       files: {
         ensure: () => [],
         remove: () => this.calls.push("files.remove"),

@@ -23,7 +23,7 @@ import { TaskRecords } from "./task-records.ts";
 import { type RunnerContext, type RunnerEngine, TaskRunner } from "./task-runner.ts";
 import { isEnd } from "./task-status.ts";
 
-export interface ServiceTasksOptions extends Omit<RunnerContext, "save" | "starts"> {
+export interface ServiceTasksOptions extends Omit<RunnerContext, "save" | "starts" | "assignedTask"> {
   readonly records: TaskRecords;
   readonly scope: Scope;
   /** Called when a task has ended, because its networks may be unused now. */
@@ -42,9 +42,9 @@ export function openServiceTasks(
   const records = new TaskRecords(options);
   let opened: Promise<RunnerEngine> | undefined;
   const open = async (): Promise<RunnerEngine> => {
-    const { containers, images, filesDirectory, defaults } = await options.engine();
+    const { containers, images, volumes, filesDirectory, defaults } = await options.engine();
     await adoptContainers(containers, await records.tasks());
-    return { containers, images, defaults, files: new TaskFiles(filesDirectory) };
+    return { containers, images, volumes, defaults, files: new TaskFiles(filesDirectory) };
   };
   return new ServiceTasks({
     ...options,
@@ -229,6 +229,10 @@ export class ServiceTasks {
     return {
       ...this.#options,
       starts: this.#starts,
+      assignedTask: (id) => {
+        const runner = this.#runners.get(id);
+        return runner?.isAssigned ? runner.task : undefined;
+      },
       save: (task, status) => records.putTask({ task, status }),
       report: (taskId, status) => {
         if (isEnd(status)) onEnd();

@@ -61,6 +61,7 @@ function world(
       node: () => testNode,
       ensureNetworks: async () => {},
       checkAble,
+      assignedTask: () => undefined,
       ensureLocalImage: async () => {},
       dependencies: new Dependencies(records, silentLog),
       silent: new UnreachableRegistries(),

@@ -11,6 +11,7 @@ import {
   type ContainerDefaults,
   type ContainerLifecycle,
   type ContainerRecord,
+  type HostVolumes,
   type Images,
   isProbed,
   lostExit,
@@ -36,6 +37,7 @@ import type { TaskFiles } from "./task-files.ts";
 import { taskFiles } from "./task-payloads.ts";
 import type { StoredTask } from "./task-records.ts";
 import { isEnd, nextStatus, type StatusFields, statusOfContainer, statusOfPorts } from "./task-status.ts";
+import { claimVolume, untilVolumesReleased } from "./task-volumes.ts";
 
 /** How long to wait for nodes that cannot confirm that they no longer use a stopping task. */
 const drainMs = 2000;
@@ -45,6 +47,7 @@ const retryMs = 1000;
 export interface RunnerEngine {
   readonly containers: ContainerLifecycle;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
+  readonly volumes: Pick<HostVolumes, "identify">;
   readonly files: TaskFiles;
   readonly defaults: () => ContainerDefaults;
 }
@@ -59,6 +62,8 @@ export interface RunnerContext {
   readonly checkAble: (task: Task) => void;
   /** Gets an image from a manager, unless it is here. */
   readonly ensureLocalImage: (id: string, signal: AbortSignal) => Promise<void>;
+  /** Another task that the manager assigns to this node. */
+  readonly assignedTask: (id: string) => Task | undefined;
   readonly dependencies: Dependencies;
   readonly silent: UnreachableRegistries;
   readonly starts: StartLimiter;
@@ -97,7 +102,8 @@ export class TaskRunner {
   #status: TaskStatus;
   #desired: TaskState;
   readonly #isNewHere: boolean;
-  #isAssigned = true;
+  /** `stored`: it is from before a restart, and no manager has sent it since. */
+  #assignment: "stored" | "current" | "withdrawn";
   readonly #changed = new Condition();
   #isUnhealthy = false;
   #imageRemark: string | undefined;
@@ -110,6 +116,7 @@ export class TaskRunner {
     this.#task = task;
     this.#status = status;
     this.#isNewHere = isNewHere;
+    this.#assignment = isNewHere ? "current" : "stored";
     this.#desired = task.desiredState;
     if (this.#desired >= TaskState.SHUTDOWN) this.#halt();
   }
@@ -122,6 +129,10 @@ export class TaskRunner {
     return this.#status;
   }
 
+  get isAssigned(): boolean {
+    return this.#assignment !== "withdrawn";
+  }
+
   /** Whether the task's run has ended. Only its history is left. */
   get isOver(): boolean {
     return isEnd(this.#status);
@@ -129,6 +140,7 @@ export class TaskRunner {
 
   /** Takes a new version of the task. Its desired state never goes down. */
   update(task: Task): void {
+    if (this.#assignment === "stored") this.#assignment = "current";
     this.#task = task;
     if (task.desiredState > this.#desired) this.#desired = task.desiredState;
     if (this.#desired >= TaskState.SHUTDOWN) this.#halt();
@@ -137,7 +149,7 @@ export class TaskRunner {
 
   /** Called when the manager no longer assigns the task to this node, so that everything of it is removed. */
   unassign(): void {
-    this.#isAssigned = false;
+    this.#assignment = "withdrawn";
     this.#halt();
     this.#removed.resolve();
   }
@@ -264,9 +276,20 @@ export class TaskRunner {
     if (existing !== undefined) return existing;
     const { name, spec } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files });
     await untilBindsAnswer(spec, signal);
+    await this.#claimVolumes(engine, signal);
     const { id } = await this.#context.starts.run("create", () => engine.containers.create(spec, name, signal), signal);
     crashPoint("task.created");
     return engine.containers.find(id);
+  }
+
+  /** Called before the container's creation, which would make a missing volume, and again before its start. */
+  async #claimVolumes({ containers, volumes }: RunnerEngine, signal: AbortSignal): Promise<void> {
+    if (this.#task.weftVolumes.length === 0) return;
+    // Another copy may have superseded this node's while it was away.
+    await this.#changed.until(() => this.#assignment === "current", signal);
+    await untilVolumesReleased(this.#task, { ...this.#context, containers }, signal);
+    signal.throwIfAborted();
+    for (const claim of this.#task.weftVolumes) await claimVolume(volumes, claim);
   }
 
   async #ensureFiles(engine: RunnerEngine, signal: AbortSignal) {
@@ -288,6 +311,7 @@ export class TaskRunner {
     else {
       await this.#context.ensureNetworks(this.#task, signal);
       await this.#ensureFiles(engine, signal);
+      await this.#claimVolumes(engine, signal);
       await this.#context.starts.run("start", () => startContainer(containers, containerId, signal), signal);
       crashPoint("task.started");
     }
@@ -441,7 +465,7 @@ export class TaskRunner {
   async #advance(state: TaskState, message: string, more: StatusFields = {}): Promise<void> {
     if (state < this.#status.state) return;
     this.#status = nextStatus(this.#status, { ...more, state, message }, this.#context.clock.wall());
-    if (!this.#isAssigned) return;
+    if (!this.isAssigned) return;
     if (state >= TaskState.STARTING || state === TaskState.READY) await this.#save();
     this.#context.report(this.#task.id, this.#status);
   }

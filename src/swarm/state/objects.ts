@@ -96,6 +96,7 @@ interface PendingWrite {
 const fullBatchBytes = 1 << 20;
 /** About how many bytes a record has besides its spec. A task also has its networks, for example. */
 const usualBytes = 2048;
+const restoredKey = `${prefix}/restored`;
 
 /**
  * The manager's objects in memory. They follow the store, whoever writes to it. Own writes run one after another;
@@ -172,6 +173,19 @@ export class ObjectStore implements ClaimsView, Disposable {
   static async erase(store: Store): Promise<void> {
     const entries = await store.list(`${prefix}/`);
     if (entries.length > 0) await store.commit(entries.map(({ key }) => ({ kind: "delete", key })));
+  }
+
+  /** Notes that a manager's records come from a backup. This needs no key, so it works for a locked swarm too. */
+  static async markRestored(store: Store): Promise<void> {
+    if ((await store.get(versionKey)) === undefined) return;
+    await store.commit([{ kind: "put", key: restoredKey, value: new Uint8Array() }]);
+  }
+
+  /** Runs `act` if the records come from a backup, and it has not succeeded since. */
+  async afterRestore(act: () => Promise<void>): Promise<void> {
+    if ((await this.#store.get(restoredKey)) === undefined) return;
+    await act();
+    await this.#store.commit([{ kind: "delete", key: restoredKey }]);
   }
 
   get<K extends Kind>(kind: K, id: string): Objects[K] | undefined {

@@ -6,6 +6,7 @@ import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import {
   type VolumeBinding,
   VolumeBindingSchema,
+  type VolumeCopy,
   type VolumeRecord,
   VolumeRecordSchema,
 } from "../../wire/gen/volumes_pb.ts";
@@ -46,9 +47,29 @@ export function volumeUsesOf(view: Records, task: Task): readonly VolumeUse[] {
   });
 }
 
-export function hasCopyOn({ copies }: VolumeRecord, nodeId: string): boolean {
-  return copies.some((copy) => copy.nodeId === nodeId);
+export function copyOn({ copies }: VolumeRecord, nodeId: string): VolumeCopy | undefined {
+  return copies.find((copy) => copy.nodeId === nodeId);
 }
+
+export function hasCopyOn(record: VolumeRecord, nodeId: string): boolean {
+  return copyOn(record, nodeId) !== undefined;
+}
+
+/** The bindings whose data is certainly on this node. */
+export function bindingsAt({ bindings }: VolumeRecord, nodeId: string): readonly VolumeBinding[] {
+  return bindings.filter(({ location, isTentative }) => location?.nodeId === nodeId && !isTentative);
+}
+
+/** The copies that newer generations have superseded, by their former name. Each node's newest comes last. */
+export function setAsideCopiesOf(view: View): ReadonlyMap<string, readonly SetAsideCopy[]> {
+  const all = view
+    .list("volume")
+    .flatMap(({ id, spec }) => spec?.copies.flatMap((copy) => (copy.setAsideFrom ? { ...copy, name: id } : [])) ?? [])
+    .sort((a, b) => (a.name < b.name ? -1 : 1));
+  return Map.groupBy(all, ({ setAsideFrom }) => setAsideFrom);
+}
+
+export type SetAsideCopy = VolumeCopy & { readonly name: string };
 
 /** The host name of a node that the record names, also after the node was removed. */
 export function hostnameIn(view: Records, { bindings }: VolumeRecord, nodeId: string): string {

@@ -29,14 +29,18 @@ export function boundVolumesOf(spec: ServiceSpec | undefined, task: Task): reado
   return [...new Set(names)];
 }
 
+/** The names of the volumes that a service keeps in its first slots, whether or not it has had a task. */
+export function keptVolumesOf(spec: ServiceSpec): readonly string[] {
+  return keepsVolumes(spec) ? exampleTasks(spec).flatMap((task) => boundVolumesOf(spec, task)) : [];
+}
+
 /** @throws {EngineError} `invalid` if the service's label asks for what cannot be enforced. */
 export function checkVolumesLabel(spec: ServiceSpec): void {
   const value = spec.annotations?.labels[label];
   if (value === undefined || value === "ignore") return;
   const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
   if (value !== "keep") throw refuse(`${JSON.stringify(value)} is not keep or ignore`);
-  const length = Math.min(Math.max(Number(slotCountOf(spec) ?? 0n), 1), maxCheckedSlots);
-  const tasks = Array.from({ length }, (_, at) => ({ ...exampleTask(spec), slot: BigInt(at + 1) }));
+  const tasks = exampleTasks(spec);
   for (const { source } of localMountsOf(spec, spec.task)) {
     const cannot = `cannot keep volume ${JSON.stringify(source)}`;
     const names = tasks.map((task) => stableName(source, task));
@@ -114,6 +118,11 @@ function stableName(source: string, task: Task): string | undefined {
     if (error instanceof TemplateError) return undefined;
     throw error;
   }
+}
+
+function exampleTasks(spec: ServiceSpec): readonly Task[] {
+  const length = Math.min(Math.max(Number(slotCountOf(spec) ?? 0n), 1), maxCheckedSlots);
+  return Array.from({ length }, (_, at) => ({ ...exampleTask(spec), slot: BigInt(at + 1) }));
 }
 
 function exampleTask({ task, annotations }: ServiceSpec): Task {

@@ -9,7 +9,7 @@ import {
   type VolumeRecord,
 } from "../../wire/gen/volumes_pb.ts";
 import type { View } from "../state/objects.ts";
-import { servicesOf, volumeUsesOf } from "./locations.ts";
+import { bindingsAt, servicesOf, volumeUsesOf } from "./locations.ts";
 import { keepsVolumes } from "./mounts.ts";
 
 export type Move = VolumeMove & Pick<WeftVolumeMove, "id" | "meta">;
@@ -48,8 +48,7 @@ export function isDrainedNode(view: Pick<View, "get">, nodeId: string): boolean 
 
 /** Whether a service with `weft.volumes=keep` has its data in this node's copy. */
 export function isKeptOn(view: View, record: VolumeRecord, nodeId: string): boolean {
-  const bound = record.bindings.filter(({ location, isTentative }) => location?.nodeId === nodeId && !isTentative);
-  return [...servicesOf(view, bound).values()].some(({ spec }) => keepsVolumes(spec));
+  return [...servicesOf(view, bindingsAt(record, nodeId)).values()].some(({ spec }) => keepsVolumes(spec));
 }
 
 /** Whether the task may run on this node although it is drained, because it leaves only with its volumes. */

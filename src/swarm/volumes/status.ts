@@ -4,9 +4,18 @@ import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { View } from "../state/objects.ts";
 import { isLive, stateOf } from "../state/tasks.ts";
 import type { VolumeStatus } from "../swarm.ts";
-import { describeLocation, hostnameIn, unavailabilityOf, type VolumeUse, volumeUsesOf } from "./locations.ts";
+import { dataProblemOf, isOlder } from "./claims.ts";
+import {
+  describeLocation,
+  hostnameIn,
+  type SetAsideCopy,
+  setAsideCopiesOf,
+  unavailabilityOf,
+  type VolumeUse,
+  volumeUsesOf,
+} from "./locations.ts";
 import { lastMoveOf, moveNoteOf, moveStatusOf } from "./move-status.ts";
-import { isDrainedNode, isUndecided } from "./moves.ts";
+import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "./moves.ts";
 
 /** Whether the task runs or is about to. */
 export function isCurrent(task: Task): boolean {
@@ -38,8 +47,11 @@ function displacementOf(view: View, { name, record, binding }: VolumeUse, task: 
 /** One entry for each volume and service that uses it or has used it, sorted by their names. */
 export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
   const statuses = new Map<string, VolumeStatus>();
-  const add = (use: VolumeUse, task?: Task) =>
-    statuses.set(`${use.name} ${use.binding.service}`, statusOf(view, use, task));
+  const setAside = setAsideCopiesOf(view);
+  const add = (use: VolumeUse, task?: Task) => {
+    const supersededCopies = supersededCopiesOf(view, use, setAside.get(use.name) ?? []);
+    statuses.set(`${use.name} ${use.binding.service}`, { ...statusOf(view, use, task), supersededCopies });
+  };
   for (const { id: name, spec: record } of view.list("volume")) {
     if (record === undefined) continue;
     for (const binding of record.bindings) if (binding.location) add({ name, record, binding, isKept: false });
@@ -48,7 +60,15 @@ export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
   return [...statuses].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, status]) => status);
 }
 
-function statusOf(view: View, use: VolumeUse, task: Task | undefined): VolumeStatus {
+function supersededCopiesOf(view: View, { name, record, binding }: VolumeUse, setAside: readonly SetAsideCopy[]) {
+  const remaining = record.copies
+    .filter(({ nodeId, identity }) => nodeId !== binding.location?.nodeId && isOlder(identity, binding.claim?.identity))
+    .filter(({ nodeId }) => !movesOf(view, name).some((move) => nodeToCleanUp(move) === nodeId))
+    .map(({ nodeId }) => ({ nodeId, name }));
+  return [...setAside, ...remaining].map((copy) => ({ node: hostnameIn(view, record, copy.nodeId), name: copy.name }));
+}
+
+function statusOf(view: View, use: VolumeUse, task: Task | undefined): Omit<VolumeStatus, "supersededCopies"> {
   const { name, record, binding } = use;
   const hostname = (id: string | undefined) => (id ? hostnameIn(view, record, id) : null);
   const others = record.copies.filter(({ nodeId }) => nodeId !== binding.location?.nodeId);
@@ -65,7 +85,9 @@ function statusOf(view: View, use: VolumeUse, task: Task | undefined): VolumeSta
   if (task === undefined) return { ...known, state: "unused", reason: "" };
   if (stateOf(task) < TaskState.ASSIGNED) {
     const isMoving = move !== undefined && isUndecided(move);
-    const isAway = binding.location !== undefined && unavailabilityOf(view, binding.location.nodeId) !== undefined;
+    const nodeId = binding.location?.nodeId;
+    const isAway =
+      nodeId !== undefined && (unavailabilityOf(view, nodeId) ?? dataProblemOf(view, use, nodeId)) !== undefined;
     return {
       ...known,
       state: use.isKept && isAway && !isMoving ? "waiting" : "pending",

@@ -233,7 +233,7 @@ export type TaskUsage = Message<"weft.node.TaskUsage"> & {
   health: string;
 
   /**
-   * 100 is one CPU.
+   * 100 is one processor.
    *
    * @generated from field: double cpu_percent = 3;
    */

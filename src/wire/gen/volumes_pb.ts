@@ -13,7 +13,157 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file volumes.proto.
  */
 export const file_volumes: GenFile = /*@__PURE__*/
-  fileDesc("Cg12b2x1bWVzLnByb3RvEgR3ZWZ0IowBCgxWb2x1bWVSZXBvcnQSEwoLaXNfY29tcGxldGUYASABKAgSKgoHcHJlc2VudBgCIAMoCzIZLndlZnQuVm9sdW1lUmVwb3J0LlZvbHVtZRIPCgdyZW1vdmVkGAMgAygJGioKBlZvbHVtZRIMCgRuYW1lGAEgASgJEhIKCmlzX21vdW50ZWQYAiABKAgiFgoUVm9sdW1lUmVwb3J0UmVzcG9uc2UiVwoMVm9sdW1lUmVjb3JkEiAKBmNvcGllcxgBIAMoCzIQLndlZnQuVm9sdW1lQ29weRIlCghiaW5kaW5ncxgCIAMoCzITLndlZnQuVm9sdW1lQmluZGluZyIxCgpWb2x1bWVDb3B5Eg8KB25vZGVfaWQYASABKAkSEgoKaXNfbW91bnRlZBgCIAEoCCLIAgoNVm9sdW1lQmluZGluZxIPCgdzZXJ2aWNlGAEgASgJEi4KCGxvY2F0aW9uGAIgASgLMhwud2VmdC5Wb2x1bWVCaW5kaW5nLkxvY2F0aW9uEhQKDGlzX3RlbnRhdGl2ZRgDIAEoCBIuCghmYWxsYmFjaxgEIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5GYWxsYmFjaxIZChFvdXRkYXRlZF9ub2RlX2lkcxgFIAMoCRIXCg9mYWlsZWRfbm9kZV9pZHMYBiADKAkaLQoITG9jYXRpb24SDwoHbm9kZV9pZBgBIAEoCRIQCghob3N0bmFtZRgCIAEoCRpNCghGYWxsYmFjaxIuCghsb2NhdGlvbhgBIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5Mb2NhdGlvbhIRCgl3YXNfZW1wdHkYAiABKAgi0AIKClZvbHVtZU1vdmUSDwoHdm9sdW1lcxgBIAMoCRIRCglzb3VyY2VfaWQYAiABKAkSEQoJdGFyZ2V0X2lkGAMgASgJEiUKBXBoYXNlGAQgASgOMhYud2VmdC5Wb2x1bWVNb3ZlLlBoYXNlEg0KBWVycm9yGAUgASgJEiUKBWRyYWluGAYgASgLMhYud2VmdC5Wb2x1bWVNb3ZlLkRyYWluEg4KBm51bWJlchgHIAEoDRpJCgVEcmFpbhIXCg9ub2RlX3NwZWNfaW5kZXgYASABKAQSEgoKdGFyZ2V0X2lkcxgCIAMoCRITCgtpc19naXZlbl91cBgDIAEoCCJTCgVQaGFzZRILCgdDT1BZSU5HEAASCwoHU1RPUFBFRBABEgwKCFNXSVRDSEVEEAISCAoERE9ORRADEgwKCEFCT1JUSU5HEAQSCgoGRkFJTEVEEAUySQoHVm9sdW1lcxI+CgZSZXBvcnQSEi53ZWZ0LlZvbHVtZVJlcG9ydBoaLndlZnQuVm9sdW1lUmVwb3J0UmVzcG9uc2UiBIC1GAJiBnByb3RvMw", [file_callers]);
+  fileDesc("Cg12b2x1bWVzLnByb3RvEgR3ZWZ0IjAKDlZvbHVtZUlkZW50aXR5EgoKAmlkGAEgASgJEhIKCmdlbmVyYXRpb24YAiABKAEiwAEKC1ZvbHVtZUNsYWltEgwKBG5hbWUYASABKAkSJgoIaWRlbnRpdHkYAiABKAsyFC53ZWZ0LlZvbHVtZUlkZW50aXR5EioKB2FjY2VwdHMYAyABKA4yGS53ZWZ0LlZvbHVtZUNsYWltLkFjY2VwdHMSFAoMc2V0X2FzaWRlX2FzGAQgASgJIjkKB0FjY2VwdHMSDAoIRVhJU1RJTkcQABINCglJREVOVElDQUwQARIHCgNBTlkQAhIICgROT05FEAMiFQoTV2F0Y2hWb2x1bWVzUmVxdWVzdCJrChFWb2x1bWVBc3NpZ25tZW50cxIMCgRrZXB0GAEgAygJEiEKBmNsYWltcxgCIAMoCzIRLndlZnQuVm9sdW1lQ2xhaW0SJQoKc3VwZXJzZWRlZBgDIAMoCzIRLndlZnQuVm9sdW1lQ2xhaW0i4QEKDFZvbHVtZVJlcG9ydBITCgtpc19jb21wbGV0ZRgBIAEoCBIqCgdwcmVzZW50GAIgAygLMhkud2VmdC5Wb2x1bWVSZXBvcnQuVm9sdW1lEg8KB3JlbW92ZWQYAyADKAkafwoGVm9sdW1lEgwKBG5hbWUYASABKAkSEgoKaXNfbW91bnRlZBgCIAEoCBImCghpZGVudGl0eRgDIAEoCzIULndlZnQuVm9sdW1lSWRlbnRpdHkSEwoLbGFja3NfZmlsZXMYBCABKAgSFgoOc2V0X2FzaWRlX2Zyb20YBSABKAkiFgoUVm9sdW1lUmVwb3J0UmVzcG9uc2UidAoMVm9sdW1lUmVjb3JkEiAKBmNvcGllcxgBIAMoCzIQLndlZnQuVm9sdW1lQ29weRIlCghiaW5kaW5ncxgCIAMoCzITLndlZnQuVm9sdW1lQmluZGluZxIbChN1bnJlcG9ydGVkX25vZGVfaWRzGAMgAygJIoYBCgpWb2x1bWVDb3B5Eg8KB25vZGVfaWQYASABKAkSEgoKaXNfbW91bnRlZBgCIAEoCBImCghpZGVudGl0eRgDIAEoCzIULndlZnQuVm9sdW1lSWRlbnRpdHkSEwoLbGFja3NfZmlsZXMYBCABKAgSFgoOc2V0X2FzaWRlX2Zyb20YBSABKAki6gIKDVZvbHVtZUJpbmRpbmcSDwoHc2VydmljZRgBIAEoCRIuCghsb2NhdGlvbhgCIAEoCzIcLndlZnQuVm9sdW1lQmluZGluZy5Mb2NhdGlvbhIUCgxpc190ZW50YXRpdmUYAyABKAgSLgoIZmFsbGJhY2sYBCABKAsyHC53ZWZ0LlZvbHVtZUJpbmRpbmcuRmFsbGJhY2sSGQoRb3V0ZGF0ZWRfbm9kZV9pZHMYBSADKAkSFwoPZmFpbGVkX25vZGVfaWRzGAYgAygJEiAKBWNsYWltGAcgASgLMhEud2VmdC5Wb2x1bWVDbGFpbRotCghMb2NhdGlvbhIPCgdub2RlX2lkGAEgASgJEhAKCGhvc3RuYW1lGAIgASgJGk0KCEZhbGxiYWNrEi4KCGxvY2F0aW9uGAEgASgLMhwud2VmdC5Wb2x1bWVCaW5kaW5nLkxvY2F0aW9uEhEKCXdhc19lbXB0eRgCIAEoCCLQAgoKVm9sdW1lTW92ZRIPCgd2b2x1bWVzGAEgAygJEhEKCXNvdXJjZV9pZBgCIAEoCRIRCgl0YXJnZXRfaWQYAyABKAkSJQoFcGhhc2UYBCABKA4yFi53ZWZ0LlZvbHVtZU1vdmUuUGhhc2USDQoFZXJyb3IYBSABKAkSJQoFZHJhaW4YBiABKAsyFi53ZWZ0LlZvbHVtZU1vdmUuRHJhaW4SDgoGbnVtYmVyGAcgASgNGkkKBURyYWluEhcKD25vZGVfc3BlY19pbmRleBgBIAEoBBISCgp0YXJnZXRfaWRzGAIgAygJEhMKC2lzX2dpdmVuX3VwGAMgASgIIlMKBVBoYXNlEgsKB0NPUFlJTkcQABILCgdTVE9QUEVEEAESDAoIU1dJVENIRUQQAhIICgRET05FEAMSDAoIQUJPUlRJTkcQBBIKCgZGQUlMRUQQBTKOAQoHVm9sdW1lcxI+CgZSZXBvcnQSEi53ZWZ0LlZvbHVtZVJlcG9ydBoaLndlZnQuVm9sdW1lUmVwb3J0UmVzcG9uc2UiBIC1GAISQwoFV2F0Y2gSGS53ZWZ0LldhdGNoVm9sdW1lc1JlcXVlc3QaFy53ZWZ0LlZvbHVtZUFzc2lnbm1lbnRzIgSAtRgCMAFiBnByb3RvMw", [file_callers]);
+
+/**
+ * Which data a copy holds. The generation rises before another copy of the same id is written to.
+ *
+ * @generated from message weft.VolumeIdentity
+ */
+export type VolumeIdentity = Message<"weft.VolumeIdentity"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: double generation = 2;
+   */
+  generation: number;
+};
+
+/**
+ * Describes the message weft.VolumeIdentity.
+ * Use `create(VolumeIdentitySchema)` to create a new message.
+ */
+export const VolumeIdentitySchema: GenMessage<VolumeIdentity> = /*@__PURE__*/
+  messageDesc(file_volumes, 0);
+
+/**
+ * Which volume a task may mount. swarm/volumes/claims.ts has the rule.
+ *
+ * @generated from message weft.VolumeClaim
+ */
+export type VolumeClaim = Message<"weft.VolumeClaim"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: weft.VolumeIdentity identity = 2;
+   */
+  identity?: VolumeIdentity | undefined;
+
+  /**
+   * @generated from field: weft.VolumeClaim.Accepts accepts = 3;
+   */
+  accepts: VolumeClaim_Accepts;
+
+  /**
+   * The volume was set aside under this name, and gets its own back.
+   *
+   * @generated from field: string set_aside_as = 4;
+   */
+  setAsideAs: string;
+};
+
+/**
+ * Describes the message weft.VolumeClaim.
+ * Use `create(VolumeClaimSchema)` to create a new message.
+ */
+export const VolumeClaimSchema: GenMessage<VolumeClaim> = /*@__PURE__*/
+  messageDesc(file_volumes, 1);
+
+/**
+ * @generated from enum weft.VolumeClaim.Accepts
+ */
+export const VolumeClaim_Accepts = {
+  /**
+   * The node's volume of this name, which then gets the identity.
+   *
+   * @generated from enum value: EXISTING = 0;
+   */
+  EXISTING: 0,
+
+  /**
+   * Only a volume that has the identity.
+   *
+   * @generated from enum value: IDENTICAL = 1;
+   */
+  IDENTICAL: 1,
+
+  /**
+   * Also a new or empty volume.
+   *
+   * @generated from enum value: ANY = 2;
+   */
+  ANY: 2,
+
+  /**
+   * Managers do not know yet where the newest copy is.
+   *
+   * @generated from enum value: NONE = 3;
+   */
+  NONE: 3,
+} as const;
+
+/**
+ * @generated from enum weft.VolumeClaim.Accepts
+ */
+export type VolumeClaim_Accepts = (typeof VolumeClaim_Accepts)[keyof typeof VolumeClaim_Accepts] | UnknownEnum;
+
+/**
+ * Describes the enum weft.VolumeClaim.Accepts.
+ */
+export const VolumeClaim_AcceptsSchema: GenEnum<VolumeClaim_Accepts> = /*@__PURE__*/
+  enumDesc(file_volumes, 1, 0);
+
+/**
+ * @generated from message weft.WatchVolumesRequest
+ */
+export type WatchVolumesRequest = Message<"weft.WatchVolumesRequest"> & {
+};
+
+/**
+ * Describes the message weft.WatchVolumesRequest.
+ * Use `create(WatchVolumesRequestSchema)` to create a new message.
+ */
+export const WatchVolumesRequestSchema: GenMessage<WatchVolumesRequest> = /*@__PURE__*/
+  messageDesc(file_volumes, 2);
+
+/**
+ * @generated from message weft.VolumeAssignments
+ */
+export type VolumeAssignments = Message<"weft.VolumeAssignments"> & {
+  /**
+   * The volumes that no prune removes.
+   *
+   * @generated from field: repeated string kept = 1;
+   */
+  kept: string[];
+
+  /**
+   * The volumes that are yet to get their identity.
+   *
+   * @generated from field: repeated weft.VolumeClaim claims = 2;
+   */
+  claims: VolumeClaim[];
+
+  /**
+   * Another node has these identities. A copy of an earlier generation is set aside.
+   *
+   * @generated from field: repeated weft.VolumeClaim superseded = 3;
+   */
+  superseded: VolumeClaim[];
+};
+
+/**
+ * Describes the message weft.VolumeAssignments.
+ * Use `create(VolumeAssignmentsSchema)` to create a new message.
+ */
+export const VolumeAssignmentsSchema: GenMessage<VolumeAssignments> = /*@__PURE__*/
+  messageDesc(file_volumes, 3);
 
 /**
  * @generated from message weft.VolumeReport
@@ -42,7 +192,7 @@ export type VolumeReport = Message<"weft.VolumeReport"> & {
  * Use `create(VolumeReportSchema)` to create a new message.
  */
 export const VolumeReportSchema: GenMessage<VolumeReport> = /*@__PURE__*/
-  messageDesc(file_volumes, 0);
+  messageDesc(file_volumes, 4);
 
 /**
  * @generated from message weft.VolumeReport.Volume
@@ -59,6 +209,21 @@ export type VolumeReport_Volume = Message<"weft.VolumeReport.Volume"> & {
    * @generated from field: bool is_mounted = 2;
    */
   isMounted: boolean;
+
+  /**
+   * @generated from field: weft.VolumeIdentity identity = 3;
+   */
+  identity?: VolumeIdentity | undefined;
+
+  /**
+   * @generated from field: bool lacks_files = 4;
+   */
+  lacksFiles: boolean;
+
+  /**
+   * @generated from field: string set_aside_from = 5;
+   */
+  setAsideFrom: string;
 };
 
 /**
@@ -66,7 +231,7 @@ export type VolumeReport_Volume = Message<"weft.VolumeReport.Volume"> & {
  * Use `create(VolumeReport_VolumeSchema)` to create a new message.
  */
 export const VolumeReport_VolumeSchema: GenMessage<VolumeReport_Volume> = /*@__PURE__*/
-  messageDesc(file_volumes, 0, 0);
+  messageDesc(file_volumes, 4, 0);
 
 /**
  * @generated from message weft.VolumeReportResponse
@@ -79,7 +244,7 @@ export type VolumeReportResponse = Message<"weft.VolumeReportResponse"> & {
  * Use `create(VolumeReportResponseSchema)` to create a new message.
  */
 export const VolumeReportResponseSchema: GenMessage<VolumeReportResponse> = /*@__PURE__*/
-  messageDesc(file_volumes, 1);
+  messageDesc(file_volumes, 5);
 
 /**
  * What managers store about one volume name.
@@ -100,6 +265,13 @@ export type VolumeRecord = Message<"weft.VolumeRecord"> & {
    * @generated from field: repeated weft.VolumeBinding bindings = 2;
    */
   bindings: VolumeBinding[];
+
+  /**
+   * After the restore of a manager: the nodes that may have a newer copy, until they report.
+   *
+   * @generated from field: repeated string unreported_node_ids = 3;
+   */
+  unreportedNodeIds: string[];
 };
 
 /**
@@ -107,10 +279,10 @@ export type VolumeRecord = Message<"weft.VolumeRecord"> & {
  * Use `create(VolumeRecordSchema)` to create a new message.
  */
 export const VolumeRecordSchema: GenMessage<VolumeRecord> = /*@__PURE__*/
-  messageDesc(file_volumes, 2);
+  messageDesc(file_volumes, 6);
 
 /**
- * A volume of this name on one node. The copies of a name have unrelated files.
+ * A volume of this name on one node. Copies without a common identity have unrelated files.
  *
  * @generated from message weft.VolumeCopy
  */
@@ -126,6 +298,25 @@ export type VolumeCopy = Message<"weft.VolumeCopy"> & {
    * @generated from field: bool is_mounted = 2;
    */
   isMounted: boolean;
+
+  /**
+   * @generated from field: weft.VolumeIdentity identity = 3;
+   */
+  identity?: VolumeIdentity | undefined;
+
+  /**
+   * It was restored from a backup without its files, and no container has used it since.
+   *
+   * @generated from field: bool lacks_files = 4;
+   */
+  lacksFiles: boolean;
+
+  /**
+   * The name that it had until a newer generation superseded it.
+   *
+   * @generated from field: string set_aside_from = 5;
+   */
+  setAsideFrom: string;
 };
 
 /**
@@ -133,7 +324,7 @@ export type VolumeCopy = Message<"weft.VolumeCopy"> & {
  * Use `create(VolumeCopySchema)` to create a new message.
  */
 export const VolumeCopySchema: GenMessage<VolumeCopy> = /*@__PURE__*/
-  messageDesc(file_volumes, 3);
+  messageDesc(file_volumes, 7);
 
 /**
  * Which copy has the data of a service.
@@ -180,6 +371,13 @@ export type VolumeBinding = Message<"weft.VolumeBinding"> & {
    * @generated from field: repeated string failed_node_ids = 6;
    */
   failedNodeIds: string[];
+
+  /**
+   * Which volume at `location` has the data. While no location is certain, it has the identity that was given up.
+   *
+   * @generated from field: weft.VolumeClaim claim = 7;
+   */
+  claim?: VolumeClaim | undefined;
 };
 
 /**
@@ -187,7 +385,7 @@ export type VolumeBinding = Message<"weft.VolumeBinding"> & {
  * Use `create(VolumeBindingSchema)` to create a new message.
  */
 export const VolumeBindingSchema: GenMessage<VolumeBinding> = /*@__PURE__*/
-  messageDesc(file_volumes, 4);
+  messageDesc(file_volumes, 8);
 
 /**
  * @generated from message weft.VolumeBinding.Location
@@ -211,7 +409,7 @@ export type VolumeBinding_Location = Message<"weft.VolumeBinding.Location"> & {
  * Use `create(VolumeBinding_LocationSchema)` to create a new message.
  */
 export const VolumeBinding_LocationSchema: GenMessage<VolumeBinding_Location> = /*@__PURE__*/
-  messageDesc(file_volumes, 4, 0);
+  messageDesc(file_volumes, 8, 0);
 
 /**
  * @generated from message weft.VolumeBinding.Fallback
@@ -235,7 +433,7 @@ export type VolumeBinding_Fallback = Message<"weft.VolumeBinding.Fallback"> & {
  * Use `create(VolumeBinding_FallbackSchema)` to create a new message.
  */
 export const VolumeBinding_FallbackSchema: GenMessage<VolumeBinding_Fallback> = /*@__PURE__*/
-  messageDesc(file_volumes, 4, 1);
+  messageDesc(file_volumes, 8, 1);
 
 /**
  * A move of volumes from one node to another. manager/volume-moves/phases.ts explains the phases.
@@ -292,7 +490,7 @@ export type VolumeMove = Message<"weft.VolumeMove"> & {
  * Use `create(VolumeMoveSchema)` to create a new message.
  */
 export const VolumeMoveSchema: GenMessage<VolumeMove> = /*@__PURE__*/
-  messageDesc(file_volumes, 5);
+  messageDesc(file_volumes, 9);
 
 /**
  * What a drain has tried for these volumes.
@@ -327,7 +525,7 @@ export type VolumeMove_Drain = Message<"weft.VolumeMove.Drain"> & {
  * Use `create(VolumeMove_DrainSchema)` to create a new message.
  */
 export const VolumeMove_DrainSchema: GenMessage<VolumeMove_Drain> = /*@__PURE__*/
-  messageDesc(file_volumes, 5, 0);
+  messageDesc(file_volumes, 9, 0);
 
 /**
  * @generated from enum weft.VolumeMove.Phase
@@ -373,7 +571,7 @@ export type VolumeMove_Phase = (typeof VolumeMove_Phase)[keyof typeof VolumeMove
  * Describes the enum weft.VolumeMove.Phase.
  */
 export const VolumeMove_PhaseSchema: GenEnum<VolumeMove_Phase> = /*@__PURE__*/
-  enumDesc(file_volumes, 5, 0);
+  enumDesc(file_volumes, 9, 0);
 
 /**
  * @generated from service weft.Volumes
@@ -388,6 +586,16 @@ export const Volumes: GenService<{
     methodKind: "unary";
     input: typeof VolumeReportSchema;
     output: typeof VolumeReportResponseSchema;
+  },
+  /**
+   * What the node must do for kept volumes, whether or not it has their tasks. Each message is complete.
+   *
+   * @generated from rpc weft.Volumes.Watch
+   */
+  watch: {
+    methodKind: "server_streaming";
+    input: typeof WatchVolumesRequestSchema;
+    output: typeof VolumeAssignmentsSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_volumes, 0);

@@ -1,0 +1,68 @@
+// Stores what a node has reported about one volume.
+import { create } from "@bufbuild/protobuf";
+import { isVolumeName } from "../../engine/mod.ts";
+import type { Draft } from "../../swarm/state/objects.ts";
+import { claimOn, mismatchOf } from "../../swarm/volumes/claims.ts";
+import { bindingsAt, copyOn, hasCopyOn, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
+import { isKeptOn } from "../../swarm/volumes/moves.ts";
+import { isCurrent } from "../../swarm/volumes/status.ts";
+import {
+  VolumeClaim_Accepts as Accepts,
+  VolumeCopySchema,
+  type VolumeIdentity,
+  type VolumeReport_Volume,
+} from "../../wire/gen/volumes_pb.ts";
+import { bindServices, copyCreated, copyRemoved, putVolumeRecord } from "./bindings.ts";
+import { followTasks } from "./task-history.ts";
+
+/** Far above any time in milliseconds, and low enough that a next generation exists. */
+const maxGeneration = 2 ** 50;
+
+export function putCopy(draft: Draft, nodeId: string, volume: VolumeReport_Volume): void {
+  const { name, isMounted, lacksFiles } = volume;
+  const identity = volume.identity && isValid(volume.identity) ? volume.identity : undefined;
+  const setAsideFrom = isVolumeName(volume.setAsideFrom) ? volume.setAsideFrom : "";
+  const copy = create(VolumeCopySchema, { nodeId, isMounted, lacksFiles, identity, setAsideFrom });
+  const record = volumeRecordOf(draft, name);
+  const { copies, bindings } = record;
+  const changed = hasCopyOn(record, nodeId)
+    ? { copies: copies.map((old) => (old.nodeId === nodeId ? copy : old)) }
+    : { copies: [...copies, copy], bindings: bindings.map((binding) => copyCreated(binding, nodeId)) };
+  putVolumeRecord(draft, name, { ...record, ...changed });
+}
+
+function isValid({ id, generation }: VolumeIdentity): boolean {
+  return /^[a-z0-9]{25}$/.test(id) && Number.isInteger(generation) && generation > 0 && generation < maxGeneration;
+}
+
+/**
+ * A kept volume is given up only if a user has removed the very copy that had the data.
+ * @param isDeleted The node has seen the removal. Otherwise the volume may have moved, or the node was restored.
+ */
+export function removeCopy(
+  draft: Draft,
+  name: string,
+  { nodeId, isDeleted }: { readonly nodeId: string; readonly isDeleted: boolean },
+): void {
+  const record = volumeRecordOf(draft, name);
+  const claim = claimOn({ name, record }, nodeId);
+  const isProtected = claim.identity !== undefined || claim.accepts === Accepts.NONE || isKeptOn(draft, record, nodeId);
+  const isDataDeleted = isDeleted && mismatchOf(claim, copyOn(record, nodeId)) === undefined;
+  // A task goes on waiting: the volume may have been removed to restore it from a backup.
+  const isAwaited = [...servicesOf(draft, bindingsAt(record, nodeId)).values()].some(
+    ({ id, spec }) => keepsVolumes(spec) && draft.tasksOf("service", id).some(isCurrent),
+  );
+  const retained = isAwaited || (isProtected && !isDataDeleted) ? bindingsAt(record, nodeId) : [];
+  putVolumeRecord(draft, name, {
+    ...record,
+    copies: record.copies.filter((copy) => copy.nodeId !== nodeId),
+    bindings: record.bindings.map((binding) =>
+      retained.includes(binding) ? binding : copyRemoved(draft, { record, binding }, nodeId),
+    ),
+  });
+  if (isDataDeleted)
+    bindServices(draft, name, { services: [], nodeId, claim: { ...claim, accepts: Accepts.EXISTING } });
+  // The copy with which a task runs elsewhere becomes its data.
+  for (const { id } of servicesOf(draft, record.bindings).values()) followTasks(draft, id);
+}

@@ -1,0 +1,99 @@
+// Reports this node's volumes to the leader, and applies its assignments to them.
+import { type Client, Code, ConnectError } from "@connectrpc/connect";
+import { withSignal } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
+import { hasCode } from "../../base/errors.ts";
+import type { Log } from "../../base/log.ts";
+import { Wakeup } from "../../base/wakeup.ts";
+import { oldCopyName } from "../../engine/mod.ts";
+import { isOlder } from "../../swarm/volumes/claims.ts";
+import type { VolumeAssignments, VolumeClaim, Volumes } from "../../wire/gen/volumes_pb.ts";
+import { claimVolume, type TaskEngine } from "../tasks/mod.ts";
+import { planReport, type ReportedVolumes, volumesToReport } from "./volume-reports.ts";
+
+type LocalVolumes = TaskEngine["volumes"];
+type Leader = Client<typeof Volumes>;
+
+interface VolumeSyncOptions {
+  readonly engine: () => Promise<Pick<TaskEngine, "volumes">>;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+const retryMs = 5000;
+
+/** Runs until the session ends. A failure does not end the session. */
+export async function syncVolumes(leader: Leader, options: VolumeSyncOptions, signal: AbortSignal): Promise<void> {
+  const { engine, clock, log } = options;
+  const { volumes } = await withSignal(engine(), signal);
+  const persist = async (text: string, loop: () => Promise<void>) => {
+    for (;;) {
+      try {
+        await loop();
+      } catch (error) {
+        signal.throwIfAborted();
+        // Managers that run dockerd or an earlier release lack these calls.
+        if (ConnectError.from(error).code === Code.Unimplemented) return;
+        log.info(`${text}, trying again`, { error });
+      }
+      await clock.sleep(retryMs, signal);
+    }
+  };
+  const [toReport, toApply] = [new Wakeup(), new Wakeup()];
+  using _listener = volumes.changes(() => {
+    toReport.notify();
+    toApply.notify();
+  });
+  const reported = Promise.withResolvers<void>();
+  let assignments: VolumeAssignments | undefined;
+  await Promise.all([
+    persist("cannot report this node's volumes", async () => {
+      for (let sent: ReportedVolumes | undefined; ; await toReport.wait(signal)) {
+        const current = volumesToReport(await volumes.list());
+        const report = planReport(sent, current);
+        if (report !== undefined) await leader.report(report, { signal });
+        sent = current;
+        reported.resolve();
+      }
+    }),
+    persist("cannot follow the kept volumes", async () => {
+      // Before the report, the leader would leave out the kept volumes that it does not expect here.
+      await withSignal(reported.promise, signal);
+      for await (assignments of leader.watch({}, { signal })) toApply.notify();
+    }),
+    persist("cannot update the kept volumes", async () => {
+      for (; ; await toApply.wait(signal)) if (assignments !== undefined) await apply(assignments, { volumes, log });
+    }),
+  ]);
+}
+
+async function apply(
+  { kept, claims, superseded }: VolumeAssignments,
+  { volumes, log }: { readonly volumes: LocalVolumes; readonly log: Log },
+): Promise<void> {
+  const results = await Promise.allSettled([
+    volumes.keep(kept),
+    ...claims.map((claim) => bringBack(volumes, claim).then(() => claimVolume(volumes, claim))),
+    ...superseded.map((claim) => setAside(volumes, claim, log)),
+  ]);
+  // A conflict lasts until the volume changes, and managers show it.
+  for (const result of results)
+    if (result.status === "rejected" && !hasCode(result.reason, "conflict")) throw result.reason;
+}
+
+async function bringBack(volumes: LocalVolumes, { name, setAsideAs }: VolumeClaim): Promise<void> {
+  if (setAsideAs === "") return;
+  const copy = (await volumes.list()).find((volume) => volume.name === setAsideAs);
+  if (copy?.setAsideFrom === name) await volumes.rename(setAsideAs, { name, labels: copy.labels });
+}
+
+async function setAside(volumes: LocalVolumes, { name, identity }: VolumeClaim, log: Log): Promise<void> {
+  const all = await volumes.list();
+  const copy = all.find((volume) => volume.name === name);
+  if (copy === undefined || identity === undefined || !isOlder(copy.identity, identity)) return;
+  // Names made of generations sort by age.
+  const newName = oldCopyName(name, identity.generation.toString(36));
+  if (all.some((volume) => volume.name === newName)) return;
+  await volumes.rename(name, { name: newName, labels: copy.labels, setAsideFrom: name });
+  log.warn("a superseded copy of a volume is set aside", { volume: name, as: newName });
+}

@@ -1,0 +1,49 @@
+// The checks that every task with kept volumes passes before it starts, whatever its manager believes.
+import { withSignal } from "../../base/async.ts";
+import { EngineError, hasCode } from "../../base/errors.ts";
+import type { ContainerLifecycle, HostVolumes } from "../../engine/mod.ts";
+import { hasIdentityOf, mismatchOf } from "../../swarm/volumes/claims.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import type { VolumeClaim } from "../../wire/gen/volumes_pb.ts";
+
+/** Gives the volume the claimed identity. @throws {EngineError} `conflict` if the claim does not accept it. */
+export function claimVolume(volumes: Pick<HostVolumes, "identify">, claim: VolumeClaim): Promise<void> {
+  return volumes.identify(claim.name, (volume) => {
+    const mismatch = mismatchOf(claim, volume);
+    if (mismatch !== undefined) {
+      throw new EngineError("conflict", `volume "${claim.name}" on this node ${mismatch}: see weft volume ls`);
+    }
+    return hasIdentityOf(claim, volume) ? undefined : claim.identity;
+  });
+}
+
+/**
+ * Waits until no predecessor runs on the task's kept volumes: a task of the same service, or one that is being removed.
+ * A restored manager does not know all of them.
+ * @param assignedTask returns undefined for a task that the manager does not assign to this node.
+ */
+export async function untilVolumesReleased(
+  task: Task,
+  {
+    containers,
+    assignedTask,
+  }: {
+    readonly containers: Pick<ContainerLifecycle, "list" | "wait">;
+    readonly assignedTask: (id: string) => Task | undefined;
+  },
+  signal: AbortSignal,
+): Promise<void> {
+  const names = new Set(task.weftVolumes.map(({ name }) => name));
+  for (const { id, spec, state, mounts } of containers.list()) {
+    if (spec.task === undefined || state.kind !== "running" || !mounts.some(({ name }) => names.has(name))) continue;
+    const other = assignedTask(spec.task.id);
+    const isShared = other !== undefined && other.serviceId !== task.serviceId && other.desiredState < TaskState.REMOVE;
+    if (isShared || spec.task.id === task.id) continue;
+    try {
+      await withSignal(containers.wait(id, "not-running", signal), signal);
+    } catch (error) {
+      if (!hasCode(error, "not-found")) throw error;
+    }
+  }
+}

@@ -1,0 +1,69 @@
+// Which volume a task with `weft.volumes=keep` may mount. Its node enforces this rule. Managers apply it to the node's
+// reports, so that a task waits instead of being rejected.
+import { create } from "@bufbuild/protobuf";
+import { shell } from "../../base/foreign-text.ts";
+import type { VolumeIdentity } from "../../engine/mod.ts";
+import { VolumeClaim_Accepts as Accepts, type VolumeClaim, VolumeClaimSchema } from "../../wire/gen/volumes_pb.ts";
+import { hasCapability } from "../capabilities.ts";
+import type { View } from "../state/objects.ts";
+import { bindingsAt, copyOn, hostnameIn, type VolumeUse } from "./locations.ts";
+
+/** A volume, as its node stores or reports it. */
+interface Copy {
+  readonly identity?: VolumeIdentity | undefined;
+  readonly lacksFiles?: boolean;
+}
+
+type Named = Pick<VolumeUse, "name" | "record">;
+
+const maxNamedNodes = 3;
+
+/** Whether both are generations of the same data, and the first is the earlier one. */
+export function isOlder(one: VolumeIdentity | undefined, other: VolumeIdentity | undefined): boolean {
+  return one !== undefined && one.id === other?.id && one.generation < other.generation;
+}
+
+/** Whether the copy has the claimed identity, or a later generation of it. */
+export function hasIdentityOf({ identity }: VolumeClaim, copy: Copy | undefined): boolean {
+  return identity !== undefined && copy?.identity?.id === identity.id && !isOlder(copy.identity, identity);
+}
+
+/** Why the claim does not accept the copy, as words that follow the volume's name. */
+export function mismatchOf(claim: VolumeClaim, copy: Copy | undefined): string | undefined {
+  if (claim.accepts === Accepts.NONE) return "may be outdated, because the manager was restored from a backup";
+  if (claim.accepts === Accepts.ANY || hasIdentityOf(claim, copy)) return undefined;
+  if (copy === undefined) return "is missing";
+  if (copy.lacksFiles === true) return "was restored without its files";
+  if (claim.accepts === Accepts.EXISTING) return undefined;
+  return isOlder(copy.identity, claim.identity) ? "is an outdated copy" : "is not the one that had the service's data";
+}
+
+/** The claim for a task on this node. Only a node to which no service is bound may create the volume. */
+export function claimOn({ name, record }: Named, nodeId: string): VolumeClaim {
+  if (record.unreportedNodeIds.length > 0) return create(VolumeClaimSchema, { name, accepts: Accepts.NONE });
+  const bindings = bindingsAt(record, nodeId);
+  const claim = bindings.find((binding) => binding.claim !== undefined)?.claim;
+  const accepts = bindings.length === 0 ? Accepts.ANY : Accepts.EXISTING;
+  return { ...(claim ?? create(VolumeClaimSchema, { accepts })), name };
+}
+
+/** Why the volume's data is not known to be on this node, with the remedy. */
+export function dataProblemOf(view: Pick<View, "get">, volume: Named, nodeId: string): string | undefined {
+  const { name, record } = volume;
+  const hostname = (id: string) => hostnameIn(view, record, id);
+  const listed = (ids: readonly string[]) =>
+    [...ids.slice(0, maxNamedNodes).map(hostname), ...(ids.length > maxNamedNodes ? ["…"] : [])].join(", ");
+  const use = shell`weft volume use ${name} NODE`;
+  if (record.unreportedNodeIds.length > 0) {
+    const reason = `the manager was restored from a backup, and a newer copy of volume "${name}" may be on ${listed(record.unreportedNodeIds)}`;
+    return `${reason}; bring each of these nodes back or remove it, or choose a copy with: ${use}`;
+  }
+  const node = view.get("node", nodeId);
+  if (node === undefined || !hasCapability(node, "volume-identity")) return undefined;
+  const mismatch = mismatchOf(claimOn(volume, nodeId), copyOn(record, nodeId));
+  if (mismatch === undefined) return undefined;
+  const others = record.copies.map((copy) => copy.nodeId).filter((id) => id !== nodeId);
+  const hint = others.length === 0 ? "" : ` (other copies: ${listed(others)})`;
+  const remedy = `restore it, then choose the copy with: ${use}; or give the data up: ${shell`weft volume start-empty ${name}`}`;
+  return `volume "${name}" on node ${hostname(nodeId)} ${mismatch}${hint}; ${remedy}`;
+}
