@@ -84,21 +84,17 @@ scenario("a weftd that is killed and started again is not missed", { hosts: 4, s
   await world.settle();
 });
 
-scenario(
-  "a manager that is cut off calls nobody dead before Docker would",
-  { hosts: 5, seeds: [221] },
-  async (world) => {
-    await world.createNetwork("cloth");
-    for (const on of [1, 2, 3, 4, 5]) await world.finish(world.run(`c${on}`, { on, networks: ["cloth"] }));
-    await world.agree(5000);
-    const isAnyDown = () => world.hosts.some((host) => isDown(world, host));
-    world.partition((host) => host === 1);
-    await neverWithin(world, "down", 10_000, isAnyDown);
-    world.heal();
-    await neverWithin(world, "down", 20_000, isAnyDown);
-    await world.settle();
-  },
-);
+scenario("a manager that is cut off for 100 s calls nobody dead", { hosts: 5, seeds: [221] }, async (world) => {
+  await world.createNetwork("cloth");
+  for (const on of [1, 2, 3, 4, 5]) await world.finish(world.run(`c${on}`, { on, networks: ["cloth"] }));
+  await world.agree(5000);
+  const isAnyDown = () => world.hosts.some((host) => isDown(world, host));
+  world.partition((host) => host === 1);
+  await neverWithin(world, "down", 100_000, isAnyDown);
+  world.heal();
+  await neverWithin(world, "down", 20_000, isAnyDown);
+  await world.settle();
+});
 
 scenario(
   "a node that is cut off for a moment, or while a switch restarts, is out of traffic and back",

@@ -53,6 +53,8 @@ const maxRemoved = 32;
 const heartbeatFailure = "heartbeat failure";
 const unknownFailure = `heartbeat failure for node in "unknown" state`;
 
+const cutOff = "most nodes stopped responding at once; the manager may be cut off, and waits before it replaces tasks";
+
 interface NodeSession {
   readonly id: string;
   /** Counts the sessions of this dispatcher. */
@@ -125,6 +127,11 @@ export class Dispatcher implements Disposable {
         const message = this.#sessions.has(nodeId) ? heartbeatFailure : unknownFailure;
         this.#end(nodeId);
         this.#lost.overdue(nodeId, message);
+      },
+      onUnknown: (nodeId) => {
+        if (!this.#sessions.has(nodeId)) return;
+        this.#endSession(nodeId);
+        this.#lost.markUnknown(nodeId, cutOff, () => !this.#sessions.has(nodeId));
       },
       onChange: () => this.#refreshUnreachable(),
     });
@@ -340,9 +347,13 @@ export class Dispatcher implements Disposable {
   }
 
   #end(nodeId: string): void {
+    this.#endSession(nodeId);
+    this.#detector.forget(nodeId);
+  }
+
+  #endSession(nodeId: string): void {
     const session = this.#sessions.get(nodeId);
     this.#sessions.delete(nodeId);
-    this.#detector.forget(nodeId);
     session?.ended.abort(new ConnectError("node must disconnect", Code.Aborted));
   }
 
@@ -354,8 +365,9 @@ export class Dispatcher implements Disposable {
     const living = new Set<string>();
     const lost = new Set([...this.#lost.lost].map((nodeId) => this.#addressOf(nodeId)));
     const gone = new Set(lost);
-    for (const nodeId of this.#sessions.keys()) {
-      (this.#detector.isUnreachable(nodeId) ? gone : living).add(this.#addressOf(nodeId));
+    for (const nodeId of new Set([...this.#sessions.keys(), ...this.#advertised.keys()])) {
+      if (this.#detector.isUnreachable(nodeId)) gone.add(this.#addressOf(nodeId));
+      else if (this.#sessions.has(nodeId)) living.add(this.#addressOf(nodeId));
     }
     const next = [...gone].filter((address) => address !== "" && !living.has(address)).sort((a, b) => (a < b ? -1 : 1));
     const down = [...new Set([...lost, ...this.#removed]).difference(living)].filter((address) => address !== "");

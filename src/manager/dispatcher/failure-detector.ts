@@ -14,6 +14,8 @@ export interface FailureDetectorOptions {
   /** If undefined, only silence counts. */
   readonly probe: HostProbe | undefined;
   readonly onLost: (nodeId: string) => void;
+  /** Called repeatedly for an overdue node that gets more time, because most others were silent too. */
+  readonly onUnknown: (nodeId: string) => void;
   /** Called when the set of unreachable nodes has changed. */
   readonly onChange: () => void;
 }
@@ -83,11 +85,12 @@ export class FailureDetector implements Disposable {
   }
 
   #tick(): void {
-    const { clock, onLost, onChange } = this.#options;
+    const { clock, onLost, onUnknown, onChange } = this.#options;
     this.#lagMs += lagWeight * (Math.min(maxLagMs, clock.now() - this.#dueAt) - this.#lagMs);
-    const { lost, probe, isChanged } = this.#liveness.tick(clock.now(), this.#intervalMs);
+    const { lost, unknown, probe, isChanged } = this.#liveness.tick(clock.now(), this.#intervalMs);
     this.#tickLater();
     for (const nodeId of lost) onLost(nodeId);
+    for (const nodeId of unknown) onUnknown(nodeId);
     if (isChanged) onChange();
     for (const { nodeId, address } of probe) this.#probe(nodeId, address);
   }

@@ -11,6 +11,8 @@ const missedPeriods = 3;
 const unknownPeriods = 6;
 /** The periods that a daemon may miss while its process exists. docs/services.md states the resulting time. */
 const slowPeriods = 12;
+/** The periods for which most nodes may be silent at once, as while a switch restarts. Also in docs/services.md. */
+const cutOffPeriods = 24;
 
 // These apply to Weft's own agents.
 const fastPeriodMs = 500;
@@ -60,6 +62,7 @@ export function periodOf(
     unreachableMs: unreachablePeriods * meanMs,
     graceMs: missedPeriods * configuredMs,
     slowGraceMs: slowPeriods * configuredMs,
+    cutOffGraceMs: cutOffPeriods * configuredMs,
   };
   const batches = Math.max(1, Math.ceil(cluster.nodes / batchNodes));
   const batchAt = ((sessionNumber % batches) / batches) * meanMs;
@@ -84,7 +87,13 @@ export function unknownWatch(cluster: Cluster): Watch {
   const graceMs = unknownPeriods * periodMs;
   return {
     kind: "host",
-    policy: { probeMs: periodMs, unreachableMs: graceMs, graceMs, slowGraceMs: slowPeriods * periodMs },
+    policy: {
+      probeMs: periodMs,
+      unreachableMs: graceMs,
+      graceMs,
+      slowGraceMs: slowPeriods * periodMs,
+      cutOffGraceMs: graceMs,
+    },
   };
 }
 

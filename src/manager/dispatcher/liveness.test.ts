@@ -4,7 +4,7 @@ import { Liveness, type Watch } from "./liveness.ts";
 
 const host: Watch = {
   kind: "host",
-  policy: { probeMs: 900, unreachableMs: 1500, graceMs: 15_000, slowGraceMs: 60_000 },
+  policy: { probeMs: 900, unreachableMs: 1500, graceMs: 15_000, slowGraceMs: 60_000, cutOffGraceMs: 120_000 },
 };
 const grace: Watch = { kind: "grace", graceMs: 15_000 };
 const tickMs = 100;
@@ -135,8 +135,27 @@ describe("Liveness", () => {
     const { run, events } = setUp({ a: host, b: host, c: host, d: host });
     run(14_000, { heartbeat: ["d"] });
     assert.deepEqual(events, []);
-    run(2000, { heartbeat: ["d"] });
-    assert.deepEqual(events, ["15000 lost a", "15000 lost b", "15000 lost c", "15000 unreachable: "]);
+    run(110_000, { heartbeat: ["d"] });
+    const lost = ["120000 lost a", "120000 lost b", "120000 lost c"];
+    assert.deepEqual(events, ["15000 unreachable: a b c", ...lost, "120000 unreachable: "]);
+  });
+
+  it("gives the others Docker's time from when the first are back", () => {
+    const { run, events } = setUp({ a: host, b: host, c: host, d: host });
+    run(80_000);
+    run(10_000, { heartbeat: ["a"], answering: ["a", "b"] });
+    run(30_000, { heartbeat: ["a", "b", "c"] });
+    assert.deepEqual(
+      events.filter((event) => event.includes("lost")),
+      ["95000 lost d"],
+    );
+  });
+
+  it("does not wait longer for hosts that were shut down together", () => {
+    const { liveness, run, events } = setUp({ a: host, b: host });
+    for (const id of ["a", "b"]) liveness.closed(id);
+    run(16_000);
+    assert.deepEqual(events, ["15000 lost a", "15000 lost b", "15000 unreachable: "]);
   });
 
   it("notices half of them, and the only one", () => {

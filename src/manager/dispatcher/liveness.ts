@@ -7,7 +7,11 @@ import type { ProbeResult } from "../../swarm/host-probe.ts";
  * is lost after `graceMs`, and its tasks are replaced. While its kernel says that the daemon's process exists, the node
  * is only slow, and has `slowGraceMs`. Pure: `tick` is called regularly, the other methods on events.
  *
- * A node whose process ended is not unreachable, and neither are nodes if most are silent at once.
+ * A node whose process ended is not unreachable.
+ *
+ * If most hosts are silent at once, we are probably cut off ourselves, and their tasks still run. They keep their
+ * traffic for `graceMs`, are unknown from then on, and lost only after `cutOffGraceMs`. When enough of them are back,
+ * the others have `graceMs` to follow.
  *
  * Silence only counts while we were listening, not while our own machine was busy or suspended.
  */
@@ -20,6 +24,8 @@ interface LivenessPolicy {
   readonly graceMs: number;
   /** Silence after which the node is lost although its daemon's process exists. */
   readonly slowGraceMs: number;
+  /** Silence after which the node is lost although most others are silent too. */
+  readonly cutOffGraceMs: number;
 }
 
 /** How a node is watched: with its host, or only by its heartbeats. */
@@ -39,6 +45,8 @@ interface Watched {
   /** Whether the node has no connection, and did not lose it by silence. Its tasks keep their traffic. */
   isClosed: boolean;
   isUnreachable: boolean;
+  /** The listening time when the node was last silent together with most others. */
+  cutOffMs?: number;
   /** Set if the process said before its end that it would be back within this time. */
   returnsInMs?: number;
 }
@@ -46,6 +54,8 @@ interface Watched {
 interface Verdicts {
   /** Nodes that were silent for too long. They are no longer watched. */
   readonly lost: readonly string[];
+  /** Nodes that would be lost by now, if most others had not been silent too. */
+  readonly unknown: readonly string[];
   /** Nodes whose kernels should be asked, with their addresses. */
   readonly probe: readonly { readonly nodeId: string; readonly address: string }[];
   /** Whether the set of unreachable nodes has changed. */
@@ -119,24 +129,28 @@ export class Liveness {
     this.#lastTick = now;
     const isMass = this.#isMass();
     const lost: string[] = [];
+    const unknown: string[] = [];
     const probe: { readonly nodeId: string; readonly address: string }[] = [];
     let isChanged = false;
     for (const [nodeId, node] of this.#nodes) {
-      if (isLost(node, this.#listenedMs)) {
+      if (isMass && !node.isClosed && this.#isSilent(node)) node.cutOffMs = this.#listenedMs;
+      const isLate = isOverdue(node, this.#listenedMs);
+      if (isLate && !mayBeCutOff(node, this.#listenedMs)) {
         lost.push(nodeId);
         continue;
       }
+      if (isLate) unknown.push(nodeId);
       if (node.watch.kind === "grace") continue;
       const { policy } = node.watch;
       const goneMs = this.#listenedMs - node.seenMs;
       if (goneMs >= policy.probeMs) probe.push({ nodeId, address: node.address });
       if (node.isClosed) continue;
-      const isUnreachable = !isMass && goneMs >= policy.unreachableMs;
+      const isUnreachable = (isLate || !isMass) && goneMs >= policy.unreachableMs;
       if (isUnreachable !== node.isUnreachable) isChanged = true;
       node.isUnreachable = isUnreachable;
     }
     for (const nodeId of lost) this.#nodes.delete(nodeId);
-    return { lost, probe, isChanged: isChanged || lost.length > 0 };
+    return { lost, unknown, probe, isChanged: isChanged || lost.length > 0 };
   }
 
   #isSilent(node: Watched): boolean {
@@ -159,7 +173,12 @@ export class Liveness {
   }
 }
 
-function isLost({ watch, lastHeartbeatMs, existedMs, seenMs, returnsInMs = 0 }: Watched, nowMs: number): boolean {
+function mayBeCutOff({ watch, cutOffMs, lastHeartbeatMs }: Watched, nowMs: number): boolean {
+  if (watch.kind !== "host" || cutOffMs === undefined) return false;
+  return nowMs - cutOffMs < watch.policy.graceMs && nowMs - lastHeartbeatMs < watch.policy.cutOffGraceMs;
+}
+
+function isOverdue({ watch, lastHeartbeatMs, existedMs, seenMs, returnsInMs = 0 }: Watched, nowMs: number): boolean {
   const { graceMs, slowGraceMs } = watch.kind === "host" ? watch.policy : { ...watch, slowGraceMs: watch.graceMs };
   return (
     nowMs - seenMs >= graceMs ||

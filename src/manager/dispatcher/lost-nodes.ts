@@ -57,17 +57,25 @@ export class LostNodes implements Disposable {
 
   /** Called when a node's time to return is over. */
   overdue(nodeId: string, message: string): void {
-    const { objects, log } = this.#options;
-    const onLocked = () => {
-      const status = { state: NodeStatus_State.UNKNOWN, message: "the manager is locked; its tasks are running" };
-      objects
-        .write((draft) => {
-          if (this.#later.get(nodeId) === waiting) setNodeStatus(draft, nodeId, status);
-        })
-        .catch((error: unknown) => log.error("cannot store that a manager is locked", { node: nodeId, error }));
-    };
+    const onLocked = (): void =>
+      this.markUnknown(
+        nodeId,
+        "the manager is locked; its tasks are running",
+        () => this.#later.get(nodeId) === waiting,
+      );
     const waiting = giveUpUnlessLocked(nodeId, this.#options, { onLocked, giveUp: () => this.add(nodeId, message) });
     if (waiting !== undefined) this.#later.set(nodeId, waiting);
+  }
+
+  /** Stores that a node keeps its tasks and gets no new ones, if it is still awaited at the time of the write. */
+  markUnknown(nodeId: string, message: string, isAwaited: () => boolean): void {
+    const { objects, log } = this.#options;
+    log.info("a node's state is unknown", { node: nodeId, reason: message });
+    objects
+      .write((draft) => {
+        if (isAwaited()) setNodeStatus(draft, nodeId, { state: NodeStatus_State.UNKNOWN, message });
+      })
+      .catch((error: unknown) => log.error("cannot store that a node's state is unknown", { node: nodeId, error }));
   }
 
   add(nodeId: string, message: string): void {

@@ -6,6 +6,15 @@ import { NodeStatus_State, NodeStatusSchema } from "../../wire/gen/swarm_types_p
 import { keepReturnedTasks } from "./returned-tasks.ts";
 import { ServiceWorld } from "./testing.ts";
 import { type ServiceOptions, withImage } from "./testing-specs.ts";
+import { openSwarm } from "./testing-volumes.ts";
+
+async function bringBack(world: ServiceWorld, nodeId: string): Promise<void> {
+  await world.objects.write((draft) => {
+    const node = draft.get("node", nodeId) ?? assert.fail();
+    draft.put("node", { ...node, status: create(NodeStatusSchema, { state: NodeStatus_State.READY }) });
+    keepReturnedTasks(draft, nodeId);
+  });
+}
 
 /** Loses the first of two nodes, does `meanwhile`, and lets it return. @returns how many tasks run that ran before. */
 async function keptTasks(
@@ -19,11 +28,7 @@ async function keptTasks(
   assert.equal(before.length, 1);
   await world.setState("n1", NodeStatus_State.DOWN);
   await meanwhile(world, id);
-  await world.objects.write((draft) => {
-    const node = draft.get("node", "n1") ?? assert.fail();
-    draft.put("node", { ...node, status: create(NodeStatusSchema, { state: NodeStatus_State.READY }) });
-    keepReturnedTasks(draft, "n1");
-  });
+  await bringBack(world, "n1");
   await world.run(120_000);
   const running = world.running(id);
   assert.equal(running.length, spec.mode === "global" ? 2 : spec.replicas, world.show(id));
@@ -43,4 +48,17 @@ test("it keeps none that is replaced or outdated, and none if it was drained", a
     await keptTasks({ replicas: 2 }, (world) => world.setAvailability("n1", NodeSpec_Availability.DRAIN)),
     0,
   );
+});
+
+test("a task with the data takes over from its replacement, unless a user has chosen the new copy", async () => {
+  for (const isChosen of [false, true]) {
+    const { world, deployOnN3, shown, report, rebind } = await openSwarm();
+    const id = await deployOnN3();
+    await world.setState("n3", NodeStatus_State.DOWN);
+    assert.match(await shown(id), /^n1 got an empty volume/);
+    await report("n1", ["data"]);
+    if (isChosen) await rebind("n1");
+    await bringBack(world, "n3");
+    assert.equal(await shown(id), isChosen ? "n1" : "n3");
+  }
 });

@@ -1,6 +1,7 @@
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
+import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -9,6 +10,7 @@ import { hasEnded, isJob, isOfThisRun, isRunning, slotKey, slotsOf } from "./slo
 
 /**
  * Lets a node that was down keep its running tasks whose replacements have not started, and removes those replacements.
+ * A task that has its service's data also stays if its replacement runs, since that one runs without the data.
  * This belongs into the write that makes the node ready: an agent that has been asked to stop a task cannot undo that.
  */
 export function keepReturnedTasks(draft: Draft, nodeId: string): void {
@@ -26,8 +28,11 @@ export function keepReturnedTasks(draft: Draft, nodeId: string): void {
     for (const slot of slotsOf({ tasks })) {
       const task = slot.tasks.findLast(isGivenUp);
       if (task === undefined || isDirty(view, task) || !isOfThisRun(view, task) || draft.isFull) continue;
-      if (slot.live.some(hasStarted)) continue;
+      const dataNodeIds = volumeUsesOf(draft, task).map(({ binding }) => binding.location?.nodeId);
+      const hasData = !isJob(view) && dataNodeIds.length > 0 && dataNodeIds.every((id) => id === nodeId);
+      if (slot.live.some((other) => hasStarted(other) && (!hasData || other.nodeId === nodeId))) continue;
       draft.put("task", { ...task, desiredState: isJob(view) ? TaskState.COMPLETE : TaskState.RUNNING });
+      // The newest task of a slot counts as its current one, so replacements do not stay in its history.
       for (const replacement of slot.live) draft.put("task", { ...replacement, desiredState: TaskState.REMOVE });
     }
   }
