@@ -66,6 +66,8 @@ export const causes = {
   WEFT413: "a swarm node is down",
   WEFT414: "the swarm has no leader",
   WEFT415: "a swarm node has a full disk",
+  WEFT416: "this host has lost its swarm address",
+  WEFT417: "this node advertises an address outside the managers' network",
   ...managerCauses,
   WEFT501: "something between two hosts drops encrypted packets",
   WEFT502: "a host cannot decrypt what another one sends",

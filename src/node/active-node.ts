@@ -30,6 +30,7 @@ import { checkDemotion } from "./agent/demotion.ts";
 import { describeNode, type EngineFacts } from "./agent/description.ts";
 import { EncryptionSupport } from "./agent/encryption-support.ts";
 import { refusedPromotion } from "./agent/foreign-managers.ts";
+import { findMovedManagers } from "./agent/moved-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
@@ -229,6 +230,7 @@ export class ActiveNode implements AsyncDisposable {
     this.#scope.keep("swarm-ingress", (until) => this.worker.runIngress(until));
     this.#scope.keep("swarm-gossip", (until) => this.#gossip.run(until));
     this.#scope.keep("swarm-renewal", (until) => this.#renewal.run(until));
+    if (start.manager === undefined) this.#scope.keep("swarm-moved-managers", (until) => this.#findManagers(until));
     const { images } = options;
     if (start.manager !== undefined && images !== undefined) {
       const replicating = {
@@ -400,6 +402,25 @@ export class ActiveNode implements AsyncDisposable {
     }
   }
 
+  #findManagers(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    return findMovedManagers(
+      {
+        remotes: this.#remotes,
+        members: () => this.gossip?.members().filter(({ address }) => address !== this.advertiseAddress) ?? [],
+        isAlone: () => this.agent.lastError !== undefined && rejectionReason(this.agent.lastError) === "",
+        credentials: () => this.credentials,
+        onFound: (manager) => {
+          log.info("a manager answers at another address", { manager: manager.address });
+          this.#remotes.add(manager);
+          this.agent.reconnect();
+        },
+        clock,
+      },
+      signal,
+    );
+  }
+
   #reportManagers(): void {
     const now = JSON.stringify(this.managers);
     if (now === this.#reportedManagers) return;
@@ -440,7 +461,7 @@ export class ActiveNode implements AsyncDisposable {
       open: (keys) => openGossip({ bindAddress, advertiseAddress, portHostOrder: gossipPort, keys, onCutOff }),
       seeds: () => [
         ...this.managers.filter(({ nodeId }) => nodeId !== this.nodeId).map(({ address }) => hostOf(address)),
-        ...(manager?.livingPeers(gossipPeers) ?? []),
+        ...(manager?.gossipSeeds(gossipPeers) ?? []),
         ...formerPeers().slice(0, gossipPeers),
       ],
       recovered: continuity?.recovered,

@@ -1,10 +1,12 @@
 // A node goes on at another address, as after a restart of the daemon. Its tasks continue.
-import type { IpAddress } from "../base/ip.ts";
+import { type IpAddress, isUnspecified } from "../base/ip.ts";
 import type { Administration } from "../manager/mod.ts";
+import { localAddressTowards } from "../swarm/local-address.ts";
+import type { Member } from "../swarm/membership.ts";
 import type { InitRequest } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
-import { atTunnel } from "./addresses.ts";
-import { newAddresses } from "./advertised-addresses.ts";
+import { atTunnel, findAddress, hasAddress } from "./addresses.ts";
+import { advertisedAddresses, currentAddresses } from "./advertised-addresses.ts";
 import { checkReached } from "./check-advertised-address.ts";
 import type { LocalMembership } from "./local-membership.ts";
 import { parseNewAddresses } from "./requests.ts";
@@ -25,7 +27,9 @@ export async function moveManager(
   if (membership.own.isLocked) throw refusal("locked");
   const next = { ...before, addresses: parseNewAddresses(request, before, options) };
   await checkReached(next.addresses, before.addresses, options, signal);
-  await administration.goOnAlone(signal);
+  // A manager that cannot listen at its old address runs only after the move.
+  const isRunning = !membership.awaitsListenAddress;
+  if (isRunning) await administration.goOnAlone(signal);
   try {
     await membership.moveTo(next);
     await membership.goOn(next, signal);
@@ -34,6 +38,7 @@ export async function moveManager(
     await membership.takeUp(before, membership.closed);
     throw error;
   }
+  if (!isRunning) await administration.goOnAlone(signal);
   await membership.registered(signal);
   return before.nodeId;
 }
@@ -43,23 +48,42 @@ export async function moveManager(
  * @param hidden the tunnel address at which the managers want this worker.
  */
 export async function followHost(membership: LocalMembership, hidden?: IpAddress): Promise<void> {
-  const { options, underlay, closed } = membership;
-  underlay.refresh();
+  membership.underlay.refresh();
   try {
-    await membership.change(async () => {
-      const member = membership.joined;
-      const { node } = membership.runtime;
-      if (member === undefined || node === undefined || closed.aborted) return;
-      const found = await newAddresses(member, node, membership.own.store?.objects, options);
-      const tunnel = member.role === "worker" ? (hidden ?? (found && underlay.refuge)) : undefined;
-      const addresses = tunnel === undefined ? found : atTunnel(member.addresses, tunnel);
-      if (addresses === undefined || tunnel === node.advertiseAddress) return;
-      options.log.info("this node goes on at another address", { from: node.advertiseAddress });
-      const next = { ...member, addresses };
-      await membership.moveTo(next);
-      await membership.takeUp(next, closed);
-    });
+    await membership.change(() => reconcileAddresses(membership, hidden));
   } catch (error) {
-    options.log.error("cannot follow this host to its new address", { error });
+    membership.options.log.error("cannot follow this host to its new address", { error });
   }
+}
+
+async function reconcileAddresses(membership: LocalMembership, hidden: IpAddress | undefined): Promise<void> {
+  const { joined: member, options, runtime, underlay, closed } = membership;
+  if (member === undefined || closed.aborted) return;
+  if (membership.awaitsListenAddress) return await membership.takeUp(member, closed);
+  const { node } = runtime;
+  if (node === undefined) return;
+  const links = options.kernel.links("host");
+  const addresses = await currentAddresses(member, membership.own.store?.objects, links);
+  const now = await advertisedAddresses({ ...member, addresses });
+  const isMoved =
+    !isUnspecified(now.advertiseAddress) &&
+    (now.advertiseAddress !== node.advertiseAddress || now.dataPathAddress !== node.dataPathAddress);
+  const isLost = !hasAddress(links, node.advertiseAddress) || !hasAddress(links, node.dataPathAddress);
+  // Tunnels are encrypted, so they may leave by any interface.
+  const isRoaming = isLost && (isMoved || (addresses.advertise === undefined && (await hasRouteToManager(member))));
+  const tunnel = member.role === "worker" ? (hidden ?? (isRoaming ? underlay.refuge : undefined)) : undefined;
+  if (closed.aborted || tunnel === node.advertiseAddress) return;
+  if (tunnel === undefined && !isMoved) {
+    // An address that was found by the route is stored only when that route has led to a manager.
+    const proven = runtime.isRegistered ? findAddress(links, node.advertiseAddress) : undefined;
+    return membership.noteAddresses({ ...addresses, lastSeen: addresses.lastSeen ?? proven }, links);
+  }
+  options.log.info("this node goes on at another address", { from: node.advertiseAddress });
+  const next = { ...member, addresses: tunnel === undefined ? addresses : atTunnel(member.addresses, tunnel) };
+  await membership.moveTo(next);
+  await membership.takeUp(next, closed);
+}
+
+async function hasRouteToManager({ managers }: Member): Promise<boolean> {
+  return !isUnspecified(await localAddressTowards(managers[0]?.address ?? ""));
 }

@@ -10,7 +10,7 @@ import {
   tryParseIp,
 } from "../base/ip.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
-import type { SwarmAddresses } from "../swarm/membership.ts";
+import type { LinkAddress, SwarmAddresses } from "../swarm/membership.ts";
 import { underlayDevice } from "../underlay/mod.ts";
 
 export const defaultListenAddress = "0.0.0.0:2377";
@@ -62,9 +62,18 @@ export function onHost(advertise: ManagerAddresses["advertise"], links: readonly
   return hasAddress(links, advertise.address) ? { ...advertise, isOnHost: true } : advertise;
 }
 
-/** Whether this host has the address. The tunnels' device does not count, because it borrows those that the host lacks. */
 export function hasAddress(links: readonly LinkInfo[], wanted: IpAddress): boolean {
-  return links.some((link) => link.name !== underlayDevice && link.addresses.some(({ address }) => address === wanted));
+  return findAddress(links, wanted) !== undefined;
+}
+
+/** Where this host has the address. The tunnels' device does not count, because it borrows those that the host lacks. */
+export function findAddress(links: readonly LinkInfo[], wanted: IpAddress | undefined): LinkAddress | undefined {
+  for (const { name, addresses } of links) {
+    const found = addresses.find(({ address }) => address === wanted);
+    if (found !== undefined && name !== underlayDevice)
+      return { address: found.address, prefix: found.prefix, link: name };
+  }
+  return undefined;
 }
 
 /**

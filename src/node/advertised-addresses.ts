@@ -1,11 +1,12 @@
-import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../base/clock.ts";
-import { type IpAddress, isUnspecified } from "../base/ip.ts";
-import type { Member, SwarmAddresses } from "../swarm/membership.ts";
+import { contains, type IpAddress } from "../base/ip.ts";
+import type { LinkInfo } from "../kernel/mod.ts";
+import { localAddressTowards } from "../swarm/local-address.ts";
+import type { LinkAddress, Member, SwarmAddresses } from "../swarm/membership.ts";
 import { managersOf } from "../swarm/other-managers.ts";
 import type { ObjectStore } from "../swarm/state/objects.ts";
-import { followLinks, hasAddress, onHost, resolveNewAddresses } from "./addresses.ts";
-import { localAddressTowards } from "./local-address.ts";
+import type { LostAddress } from "../swarm/swarm.ts";
+import { findAddress, followLinks, hasAddress, onHost, resolveNewAddresses } from "./addresses.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
 /**
@@ -20,15 +21,12 @@ export interface AdvertisedAddresses {
   readonly dataPathAddress: IpAddress;
 }
 
-/**
- * The addresses that a user gave, or else the one on the route to a manager.
- * @param known replaces the search for that one.
- */
-export async function advertisedAddresses(
-  { addresses, managers }: Pick<Member, "addresses" | "managers">,
-  known?: IpAddress,
-): Promise<AdvertisedAddresses> {
-  const given = addresses.advertise?.address ?? known;
+/** The addresses that a user gave, or else the one that the node has used, or else the one on the route to a manager. */
+export async function advertisedAddresses({
+  addresses,
+  managers,
+}: Pick<Member, "addresses" | "managers">): Promise<AdvertisedAddresses> {
+  const given = knownAddress(addresses);
   const advertiseAddress = given ?? (await localAddressTowards(managers[0]?.address ?? ""));
   return { advertiseAddress, dataPathAddress: addresses.dataPath ?? advertiseAddress };
 }
@@ -54,63 +52,84 @@ export function watchHost(
 }
 
 /**
- * The addresses with which a running node goes on; undefined if what it advertises is still right, or if there are no
- * better ones.
- */
-export async function newAddresses(
-  member: Member,
-  { advertiseAddress, dataPathAddress }: AdvertisedAddresses,
-  objects: ObjectStore | undefined,
-  options: Pick<SwarmOptions, "kernel" | "log">,
-): Promise<SwarmAddresses | undefined> {
-  const known = hasAddress(options.kernel.links("host"), advertiseAddress) ? advertiseAddress : undefined;
-  const addresses = await currentAddresses(member, objects, options);
-  const now = await advertisedAddresses({ ...member, addresses }, known);
-  const isSame = isDeepStrictEqual(now, { advertiseAddress, dataPathAddress });
-  return isSame || isUnspecified(now.advertiseAddress) ? undefined : addresses;
-}
-
-/**
- * A member's addresses, as its host has them now. An address that came from an interface follows the interface. If a
- * manager's host has got another address, for example by DHCP, the manager moves there and notifies the other managers.
+ * A member's addresses, as its host has them now. An address that came from an interface follows the interface. If the
+ * host has got another address on the same network, for example by DHCP, the node moves there.
+ * @param objects the swarm's records, if this node is a manager.
  */
 export async function currentAddresses(
   member: Member,
   objects: ObjectStore | undefined,
-  { kernel, log }: Pick<SwarmOptions, "kernel" | "log">,
+  links: readonly LinkInfo[],
 ): Promise<SwarmAddresses> {
-  const links = kernel.links("host");
   const followed = followLinks(member.addresses, links);
   const { advertise } = member.addresses;
-  if (advertise === undefined) return followed;
-  // A former manager looks for its address anew, like every worker.
-  if (objects === undefined && advertise.isFound === true) return { ...followed, advertise: undefined };
-  const before = { ...followed, advertise: onHost(advertise, links) };
-  // The address may lead here from outside. This host then never had it.
-  if (hasAddress(links, advertise.address) || advertise.isOnHost !== true) return before;
-  const now = await nextAddress(member, followed, objects);
-  if (now === undefined || !hasAddress(links, now)) {
-    log.warn("this host has lost the address by which the swarm knows it", { address: advertise.address });
-    return before;
+  // A former manager that found its address by itself goes on like every worker.
+  if (advertise === undefined || (objects === undefined && advertise.isFound === true)) {
+    const lastSeen =
+      findAddress(links, knownAddress(followed)) ?? (await replacementOf(member, links)) ?? followed.lastSeen;
+    return { ...followed, advertise: undefined, lastSeen };
   }
-  log.warn("this host has a new address, and announces it to the swarm", { from: advertise.address, to: now });
-  const next = resolveNewAddresses({ listenAddress: "", advertiseAddress: now, dataPathAddress: "" }, followed, links);
-  const isDataGiven = objects === undefined || followed.dataPathLink !== undefined;
-  const dataPath = isDataGiven ? followed.dataPath : next.dataPath;
-  return { ...followed, ...next, advertise: { ...advertise, ...next.advertise }, dataPath };
+  const present = findAddress(links, advertise.address);
+  const before = { ...followed, advertise: onHost(advertise, links), lastSeen: present ?? followed.lastSeen };
+  // The address may lead here from outside. This host then never had it.
+  if (present !== undefined || advertise.isOnHost !== true) return before;
+  const managers = otherManagers(member, objects);
+  // The only manager waits for a user: it may be a restored copy, and dockerd workers would not find it again.
+  if (objects !== undefined && managers.length === 0) return before;
+  const now =
+    objects === undefined || advertise.link !== undefined
+      ? findAddress(links, followed.advertise?.address)
+      : await replacementOf({ ...member, managers }, links);
+  if (now === undefined) return before;
+  const next = resolveNewAddresses(
+    { listenAddress: "", advertiseAddress: now.address, dataPathAddress: "" },
+    followed,
+    links,
+  );
+  const dataPath = objects !== undefined && followed.dataPath === advertise.address ? undefined : followed.dataPath;
+  return { ...followed, ...next, advertise: { ...advertise, ...next.advertise }, dataPath, lastSeen: now };
+}
+
+/** Describes the advertised address if this host has had it and lacks it now. */
+export function lostAddressOf(
+  member: Member,
+  objects: ObjectStore | undefined,
+  links: readonly LinkInfo[],
+): LostAddress | undefined {
+  const { advertise, lastSeen } = member.addresses;
+  const address = advertise?.isOnHost === true ? advertise.address : lastSeen?.address;
+  if (address === undefined || hasAddress(links, address)) return undefined;
+  const move =
+    objects !== undefined && otherManagers(member, objects).length === 0
+      ? "move the swarm with: docker swarm init --force-new-cluster --advertise-addr NEW"
+      : "let this node leave the swarm and join it again";
+  return {
+    what: `this host no longer has ${address}${lastSeen === undefined ? "" : ` (${lastSeen.link})`}, by which the swarm knows it`,
+    remedy: `the node continues when the address is back; if it is gone permanently, ${move}`,
+  };
+}
+
+export function knownAddress({ advertise, lastSeen }: SwarmAddresses): IpAddress | undefined {
+  return advertise?.address ?? lastSeen?.address;
+}
+
+function otherManagers(member: Member, objects: ObjectStore | undefined): Member["managers"] {
+  return managersOf(objects?.list("node") ?? [], member).filter(({ address }) => address !== "");
 }
 
 /**
- * The address that replaces one that this host has lost. The only manager of a swarm gets none, because its workers
- * look for it at the old one.
+ * The address on the route to a manager, if it is on the interface or in the subnet of the lost one. While a VPN is
+ * away, that route is the default route, and overlay traffic would cross the public network unencrypted.
  */
-async function nextAddress(
-  member: Member,
-  { advertise }: SwarmAddresses,
-  objects: ObjectStore | undefined,
-): Promise<IpAddress | undefined> {
-  if (objects === undefined) return advertise?.address;
-  const [other] = managersOf(objects.list("node"), member).filter(({ address }) => address !== "");
-  if (other === undefined) return undefined;
-  return advertise?.link === undefined ? await localAddressTowards(other.address) : advertise.address;
+async function replacementOf(
+  { addresses, managers }: Member,
+  links: readonly LinkInfo[],
+): Promise<LinkAddress | undefined> {
+  const lost = knownAddress(addresses);
+  if (lost === undefined) return undefined;
+  const found = findAddress(links, await localAddressTowards(managers[0]?.address ?? ""));
+  if (found === undefined) return undefined;
+  // Releases up to 0.3.0 stored neither the interface nor the prefix.
+  const { link, prefix = found.prefix } = addresses.lastSeen ?? {};
+  return found.link === link || (found.prefix === prefix && contains(found, lost)) ? found : undefined;
 }

@@ -2,14 +2,16 @@ import { KeyedMutex } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { messageOf } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
+import type { LinkInfo } from "../kernel/mod.ts";
 import type { LocalManager } from "../manager/mod.ts";
 import type { Change } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { announceLock } from "../swarm/locked-manager.ts";
-import { type Member, type Membership, MembershipStore } from "../swarm/membership.ts";
+import { type Member, type Membership, MembershipStore, type SwarmAddresses } from "../swarm/membership.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
+import type { LostAddress } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
-import { currentAddresses } from "./advertised-addresses.ts";
+import { currentAddresses, lostAddressOf } from "./advertised-addresses.ts";
 import { ClockBehind, expiredRoot, loadCredentials, loadManagerCredentials } from "./credentials.ts";
 import { erase } from "./leave.ts";
 import { NodeRuntime, type NodeRuntimeListener } from "./node-runtime.ts";
@@ -24,7 +26,7 @@ const clockCheckMs = 3000;
 export interface MembershipListener
   extends Pick<
     NodeRuntimeListener,
-    "onGossip" | "onResources" | "formerPeers" | "onRole" | "onSuccessor" | "onForward"
+    "onGossip" | "onResources" | "formerPeers" | "onRole" | "onSuccessor" | "onForward" | "onBegin" | "onManagerReached"
   > {
   /** Called with the tunnel address at which the managers want this worker. */
   onHidden(address: IpAddress): void;
@@ -46,6 +48,7 @@ export class LocalMembership {
   readonly #store: MembershipStore;
   #record: Membership | undefined;
   #error = "";
+  #lostAddress: LostAddress | undefined;
   #retry: Disposable | undefined;
   #lockNotice: Disposable | undefined;
 
@@ -71,7 +74,14 @@ export class LocalMembership {
       ...listener,
       underlay,
       onTunnel: (nodeId, socket) => underlay.accept(nodeId, socket),
-      onManagers: (managers) => this.#remember({ managers }),
+      onManagers: (managers) => {
+        const before = this.joined;
+        this.#remember({ managers });
+        if (before?.role !== "worker" || !hasOnlyManagerMoved(before.managers, managers)) return;
+        // A user has moved it, perhaps to another network.
+        this.#remember({ addresses: { ...before.addresses, lastSeen: undefined } });
+        listener.onManagerReached();
+      },
       onDataPathPort: (dataPathPort) => this.#remember({ dataPathPort }),
     };
     this.runtime = new NodeRuntime(options, this.own, received, closed);
@@ -89,6 +99,25 @@ export class LocalMembership {
   /** The reason why the node's work has not begun. */
   get error(): string {
     return this.#error;
+  }
+
+  get lostAddress(): LostAddress | undefined {
+    return this.#lostAddress;
+  }
+
+  /** Whether the node's work has not begun because this host lacks the address to listen on. */
+  get awaitsListenAddress(): boolean {
+    return this.#error.includes("EADDRNOTAVAIL");
+  }
+
+  /** Stores the addresses with which the node works, and checks that this host has the advertised one. */
+  noteAddresses(addresses: SwarmAddresses, links: readonly LinkInfo[]): void {
+    if (JSON.stringify(addresses) !== JSON.stringify(this.joined?.addresses)) this.#remember({ addresses });
+    const lost = this.joined && lostAddressOf(this.joined, this.own.store?.objects, links);
+    if (lost !== undefined && this.#lostAddress === undefined) {
+      this.options.log.warn("this host has lost the address by which the swarm knows it", { ...lost });
+    }
+    this.#lostAddress = lost;
   }
 
   /** Runs one change of the membership at a time. */
@@ -109,8 +138,13 @@ export class LocalMembership {
   /** Begins the node's work again. If it fails, `error` has the reason. */
   async takeUp(before: Member, signal: AbortSignal): Promise<void> {
     try {
-      const addresses = await currentAddresses(before, this.own.store?.objects, this.options);
-      if (JSON.stringify(addresses) !== JSON.stringify(before.addresses)) this.#remember({ addresses });
+      const links = this.options.kernel.links("host");
+      const addresses = await currentAddresses(before, this.own.store?.objects, links);
+      const [from, to] = [before.addresses.advertise?.address, addresses.advertise?.address];
+      if (to !== undefined && to !== from) {
+        this.options.log.warn("this host has a new address, and announces it to the swarm", { from, to });
+      }
+      this.noteAddresses(addresses, links);
       await this.goOn({ ...before, addresses }, signal);
     } catch (error) {
       this.#error = messageOf(fromRpc(error));
@@ -187,6 +221,7 @@ export class LocalMembership {
   }
 
   async stop(): Promise<void> {
+    this.#lostAddress = undefined;
     this.#retry?.[Symbol.dispose]();
     this.#lockNotice?.[Symbol.dispose]();
     await this.runtime.end();
@@ -219,4 +254,10 @@ export class LocalMembership {
       .save(this.#record)
       .catch((error: unknown) => this.options.log.error("cannot store what is known of the swarm", { error }));
   }
+}
+
+function hasOnlyManagerMoved(before: Member["managers"], [only, ...others]: Member["managers"]): boolean {
+  return (
+    others.length === 0 && before.some(({ nodeId, address }) => nodeId === only?.nodeId && address !== only.address)
+  );
 }

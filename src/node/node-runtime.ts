@@ -13,7 +13,11 @@ export type NodeRuntimeListener = Pick<
   ActiveNodeStart,
   "onGossip" | "formerPeers" | "onResources" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
 > &
-  Pick<RunningManagerStart, "onSuccessor" | "onTunnel" | "onForward">;
+  Pick<RunningManagerStart, "onSuccessor" | "onTunnel" | "onForward"> & {
+    readonly onBegin: () => Promise<void>;
+    /** Called when a manager has answered for the first time since the node began, or since that manager moved. */
+    readonly onManagerReached: () => void;
+  };
 
 /** This node's work in its swarm: its manager, if it is one, and its agent. */
 export class NodeRuntime {
@@ -96,9 +100,11 @@ export class NodeRuntime {
     node.agent.registered(node.signal).then(
       () => {
         this.#isRegistered = true;
+        this.#listener.onManagerReached();
       },
       () => {}, // closed before it was ready
     );
+    await this.#listener.onBegin();
   }
 
   /** Settles when a manager has accepted the node; at once if it does not run. */

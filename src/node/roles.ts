@@ -10,8 +10,8 @@ import { addressOf } from "../swarm/other-managers.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
 import { findManagerProblem, type ManagerSupport } from "../swarm/state/manager-support.ts";
 import { defaultManagerPort } from "./addresses.ts";
+import { advertisedAddresses } from "./advertised-addresses.ts";
 import { eraseManager } from "./leave.ts";
-import { localAddressTowards } from "./local-address.ts";
 import type { LocalMembership } from "./local-membership.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
@@ -79,9 +79,9 @@ export async function managerSupport(programs: readonly string[]): Promise<Manag
 
 /** Turns the member into a manager: it must have an address where the others reach it. */
 export async function asManager(member: Member): Promise<Member> {
-  const { addresses, managers } = member;
+  const { addresses } = member;
   const advertise = addresses.advertise ?? {
-    address: await localAddressTowards(managers[0]?.address ?? ""),
+    address: (await advertisedAddresses(member)).advertiseAddress,
     portHostOrder: addresses.listen.portHostOrder || defaultManagerPort,
     isOnHost: true as const,
     isFound: true as const,

@@ -2,7 +2,7 @@ import { type LocalManager, noLeader } from "../manager/mod.ts";
 import type { Membership } from "../swarm/membership.ts";
 import { rpcText } from "../swarm/rpc-errors.ts";
 import { nodeLabelWarnings } from "../swarm/service-labels.ts";
-import type { SwarmInfo } from "../swarm/swarm.ts";
+import type { LostAddress, SwarmInfo } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import type { NodeRuntime } from "./node-runtime.ts";
@@ -14,11 +14,13 @@ export function swarmInfoOf(
     readonly own: Pick<LocalManager, "isLocked" | "managing">;
     readonly runtime: Pick<NodeRuntime, "node" | "isRegistered">;
     readonly error: string;
+    readonly lostAddress: LostAddress | undefined;
     /** A problem that does not keep the node from working. */
     readonly warning: string;
   },
 ): SwarmInfo {
-  const { own, runtime, error, warning } = parts;
+  const { own, runtime, error, warning, lostAddress } = parts;
+  const lost = lostAddress && `${lostAddress.what}: ${lostAddress.remedy}`;
   const { node } = runtime;
   const control = own.managing?.control;
   const nodes = control?.nodes() ?? [];
@@ -37,8 +39,9 @@ export function swarmInfoOf(
     state: state(),
     nodeId: member?.nodeId ?? "",
     nodeAddress: node?.advertiseAddress ?? member?.addresses.advertise?.address ?? "",
+    lostAddress,
     controlAvailable: control !== undefined,
-    error: own.isLocked ? refusal("locked").message : error || withoutLeader || node?.error || warning || doubt,
+    error: own.isLocked ? refusal("locked").message : lost || error || withoutLeader || node?.error || warning || doubt,
     remoteManagers: node?.managers ?? [],
     aloneMs: node?.agent.aloneMs ?? 0,
     isLeaderless,

@@ -12,6 +12,7 @@ import { rpcText } from "../swarm/rpc-errors.ts";
 import { decodeNetwork, encodeNetworkSpec } from "../swarm/state/network-codec.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { ActiveNode } from "./active-node.ts";
+import { knownAddress } from "./advertised-addresses.ts";
 
 const attachTimeoutMs = 20_000;
 const attachRetryMs = 200;
@@ -22,8 +23,9 @@ export interface SwarmNetworksOptions {
   readonly role: () => SwarmNetworks["role"];
   readonly node: () => ActiveNode | undefined;
   readonly managing: () => Pick<RunningManager, "control" | "leaderClient"> | undefined;
-  /** The membership of a locked manager; undefined if the node is none. */
-  readonly locked?: () => Member | undefined;
+  /** The membership of a node that is locked or could not begin its work. Its containers keep their networks. */
+  readonly waiting?: () => Member | undefined;
+  readonly isLocked?: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -31,7 +33,7 @@ export interface SwarmNetworksOptions {
 /** The cluster's networks, as this host's network module sees them. */
 export class ClusterNetworks implements SwarmNetworks {
   readonly #options: SwarmNetworksOptions;
-  /** Attachments in use, remembered while the manager was locked. */
+  /** Attachments in use, remembered while the node waits. */
   #kept: Set<string> | undefined;
 
   constructor(options: SwarmNetworksOptions) {
@@ -43,15 +45,15 @@ export class ClusterNetworks implements SwarmNetworks {
   }
 
   get isLocked(): boolean {
-    return this.#options.locked?.() !== undefined;
+    return this.#options.isLocked?.() === true;
   }
 
   get dataPath(): SwarmNetworks["dataPath"] {
     const node = this.#options.node();
     if (node !== undefined) return { address: node.dataPathAddress, portHostOrder: node.dataPathPort };
-    const locked = this.#options.locked?.();
-    const address = locked?.addresses.dataPath ?? locked?.addresses.advertise?.address;
-    return address && { address, portHostOrder: locked?.dataPathPort ?? defaultDataPathPort };
+    const waiting = this.#options.waiting?.();
+    const address = waiting && (waiting.addresses.dataPath ?? knownAddress(waiting.addresses));
+    return address && { address, portHostOrder: waiting?.dataPathPort ?? defaultDataPathPort };
   }
 
   list(): readonly Network[] {
@@ -91,7 +93,7 @@ export class ClusterNetworks implements SwarmNetworks {
     signal: AbortSignal,
   ): Promise<{ readonly attachmentId: string; readonly networkId: string; readonly addresses: readonly Cidr[] }> {
     const node = this.#options.node();
-    if (node === undefined) throw refusal(this.#options.locked?.() === undefined ? "noSwarm" : "locked");
+    if (node === undefined) throw refusal(this.isLocked ? "locked" : "noSwarm");
     const { target } = request;
     // A new leader is elected much sooner, so nobody waits for one that has been away for longer than this.
     const timeout = this.#options.clock.timeout(attachTimeoutMs - node.agent.aloneMs);
@@ -138,14 +140,14 @@ export class ClusterNetworks implements SwarmNetworks {
   async keepOnly(attachmentIds: ReadonlySet<string>): Promise<void> {
     const node = this.#options.node();
     if (node === undefined) {
-      if (this.#options.locked?.() !== undefined) this.#kept = new Set(attachmentIds);
+      if (this.#options.waiting?.() !== undefined) this.#kept = new Set(attachmentIds);
       return;
     }
     void node.worker.claims.keepOnly(attachmentIds, node.signal).catch(() => {}); // only ever ended by the node's own end
   }
 
-  /** Called when the manager has been unlocked, so that waiting releases happen now. */
-  async unlocked(): Promise<void> {
+  /** Called when the node's work has begun, so that waiting releases happen now. */
+  async begun(): Promise<void> {
     const kept = this.#kept;
     this.#kept = undefined;
     if (kept !== undefined) await this.keepOnly(kept);
@@ -178,7 +180,7 @@ export class ClusterNetworks implements SwarmNetworks {
     const managing = this.#options.managing();
     if (managing !== undefined) return managing;
     if (this.role === "none") throw refusal("noSwarm");
-    if (this.#options.locked?.() !== undefined) throw refusal("locked");
+    if (this.isLocked) throw refusal("locked");
     if (act === "remove") throw refusal("notManager");
     const text =
       "Cannot create a multi-host network from a worker node. Please create the network from a manager node.";

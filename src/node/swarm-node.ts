@@ -80,9 +80,11 @@ export class SwarmNode implements Swarm {
         this.peerTable.reopened();
         this.gossipChanges.emit();
       },
+      onBegin: () => this.networks.begun(),
       onResources: (update) => this.resources.update(update),
       formerPeers: () => this.peerTable.absentHosts(),
       onHidden: (address) => void followHost(this.#member, address), // logs its failure
+      onManagerReached: () => void followHost(this.#member), // logs its failure
       onRole: (role, credentials) => void changeRole(this.#member, role, credentials), // logs its failure
       onSuccessor: (successor, credentials) => void changeRole(this.#member, "worker", credentials, [successor]), // logs its failure
     };
@@ -112,7 +114,8 @@ export class SwarmNode implements Swarm {
       role: () => this.#role(),
       node: () => runtime.node,
       managing: () => this.#own.managing,
-      locked: () => (this.#own.isLocked ? this.#member.joined : undefined),
+      isLocked: () => this.#own.isLocked,
+      waiting: () => (this.#own.isLocked || this.#member.error !== "" ? this.#member.joined : undefined),
     });
   }
 
@@ -165,8 +168,8 @@ export class SwarmNode implements Swarm {
   }
 
   info(): SwarmInfo {
-    const { record, runtime, error, warning, underlay } = this.#member;
-    return swarmInfoOf(record, { own: this.#own, runtime, error, warning: warning || underlay.problem });
+    const { record, runtime, error, warning, underlay, lostAddress } = this.#member;
+    return swarmInfoOf(record, { own: this.#own, runtime, error, lostAddress, warning: warning || underlay.problem });
   }
 
   async init(request: InitRequest, signal: AbortSignal): Promise<string> {
@@ -251,7 +254,6 @@ export class SwarmNode implements Swarm {
       }
       await this.#own.unlock(key);
       await this.#member.takeUp(membership, signal);
-      await this.networks.unlocked();
     });
     if (this.#member.error !== "") {
       throw new EngineError("internal", `swarm component could not be started: ${this.#member.error}`);
@@ -334,7 +336,9 @@ export class SwarmNode implements Swarm {
     if (this.#member.record === undefined) throw refusal("noSwarm");
     if (isLocked) throw refusal("locked");
     if (this.#member.error === refusal("expired").message) throw refusal("expired");
-    throw refusal(this.#role() === "manager" ? "preparing" : "notManager");
+    if (this.#role() !== "manager") throw refusal("notManager");
+    const { code, message } = refusal("preparing");
+    throw new EngineError(code, `${message} ${this.info().error}`.trim());
   }
 
   #role(): "none" | "worker" | "manager" {

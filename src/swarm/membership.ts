@@ -1,11 +1,16 @@
 import * as z from "zod";
-import type { IpAddress } from "../base/ip.ts";
+import type { Cidr, IpAddress } from "../base/ip.ts";
 import { Secret } from "../base/secret.ts";
 import { checkStored, field, schemaOf } from "../base/stored-json.ts";
 import { type Change, Collection, type Seal, type Store } from "../store/mod.ts";
 import type { NodeSpec_Availability } from "../wire/gen/swarm_specs_pb.ts";
 import type { Role } from "./ca/model.ts";
 import type { ManagerPeer } from "./remotes.ts";
+
+/** An address of this host, with the name of its interface. */
+export interface LinkAddress extends Cidr {
+  readonly link: string;
+}
 
 export interface SwarmAddresses {
   readonly listen: { readonly address: IpAddress; readonly portHostOrder: number };
@@ -25,6 +30,8 @@ export interface SwarmAddresses {
   readonly dataPath: IpAddress | undefined;
   /** The name of the interface, if the user gave this in place of `dataPath`. */
   readonly dataPathLink?: string;
+  /** Where this host last had the advertised address. The node stays on that network, also while it is away. */
+  readonly lastSeen?: LinkAddress | undefined;
 }
 
 /** This node's record of its swarm. It is written before each change begins, so that a restart can continue it. */
@@ -97,6 +104,7 @@ const addresses = schemaOf<SwarmAddresses>({
   }).optional(),
   dataPath: port.address.optional(),
   dataPathLink: string.optional(),
+  lastSeen: schemaOf<LinkAddress>({ address: port.address, prefix: number, link: string }).optional(),
 });
 const storedSchema = z.discriminatedUnion("kind", [
   schemaOf<Omit<Joiner, "token"> & { readonly token: string }>({

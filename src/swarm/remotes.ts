@@ -64,6 +64,11 @@ export class Remotes {
     this.#former = undefined;
   }
 
+  /** Adds an address at which a manager has answered. */
+  add(peer: ManagerPeer): void {
+    this.#observe(peer, step);
+  }
+
   /** Replaces the list with the managers' own, except `former`. Ignores entries without an address and empty lists. */
   replace(managers: readonly WeightedPeer[]): void {
     const named = managers.filter(({ peer }) => peer !== undefined && peer.addr !== "");

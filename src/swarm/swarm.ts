@@ -372,10 +372,17 @@ export interface JoinTokens {
   readonly manager: Secret<string>;
 }
 
+/** Tells a user that this host lacks the address that it advertises. */
+export interface LostAddress {
+  readonly what: string;
+  readonly remedy: string;
+}
+
 export interface SwarmInfo {
   readonly state: "inactive" | "pending" | "active" | "error" | "locked";
   readonly nodeId: string;
   readonly nodeAddress: string;
+  readonly lostAddress?: LostAddress | undefined;
   readonly controlAvailable: boolean;
   readonly error: string;
   readonly remoteManagers: readonly { readonly nodeId: string; readonly address: string }[];

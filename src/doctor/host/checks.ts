@@ -14,7 +14,7 @@ import { peerCheck } from "./peers.ts";
 import { programCheck } from "./programs.ts";
 import type { Fill, HostReadings } from "./readings.ts";
 import { serviceVolumesCheck } from "./service-volumes.ts";
-import { findOldEncryption, findSwarmProblems } from "./swarm.ts";
+import { findOldEncryption, findStrayAddress, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
 import { vulnerabilityCheck } from "./vulnerabilities.ts";
@@ -199,7 +199,11 @@ export const hostChecks: readonly HostCheck[] = [
   {
     name: "swarm",
     seen: ({ swarm }) => swarm.state,
-    find: ([, now]) => [...findSwarmProblems(withoutLostPaths(now)), ...findOldEncryption(now)],
+    find: ([, now]) => [
+      ...findSwarmProblems(withoutLostPaths(now)),
+      ...findStrayAddress(now.swarm),
+      ...findOldEncryption(now),
+    ],
   },
   underlayCheck,
   tunnelPathCheck,

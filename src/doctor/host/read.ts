@@ -3,6 +3,7 @@ import type { IpAddress } from "../../base/ip.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
+import type { LinkInfo } from "../../kernel/mod.ts";
 import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../kernel/mod.ts";
 import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
 import { hasFullDisk, type Swarm } from "../../swarm/mod.ts";
@@ -13,6 +14,7 @@ import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
 import { readPrograms } from "./programs.ts";
 import type { Counters, Fill, HostReadings, ReadNetwork, Runtime, SwarmReadings, TakenPort } from "./readings.ts";
+import { readStrayAddress } from "./stray-address.ts";
 
 export interface ReadOptions {
   readonly node: string;
@@ -49,7 +51,7 @@ export async function readHost(
     .filter(({ destination, link }) => destination.prefix > 0 && !own.has(link))
     .map(({ destination, link }) => ({ destination, link }));
   const [swarm, encryption, firewall, used, strictLinks, counters] = await Promise.all([
-    readSwarm(options),
+    readSwarm(options, links),
     networks.encryption(),
     readFirewall(networks, signal, known),
     readNetworks(options),
@@ -115,15 +117,27 @@ async function readTakenPorts({ ports }: FirewallReport): Promise<readonly Taken
   return Promise.all(taken.map(async (port) => ({ ...port, holder: await findPortHolder(port.publish) })));
 }
 
-async function readSwarm({ swarm, gossip, dataPath }: ReadOptions): Promise<SwarmReadings> {
-  const { state, error, controlAvailable, aloneMs, isLeaderless, remoteManagers } = swarm.info();
+async function readSwarm(
+  { swarm, gossip, dataPath, kernel }: ReadOptions,
+  links: readonly LinkInfo[],
+): Promise<SwarmReadings> {
+  const { state, error, controlAvailable, aloneMs, isLeaderless, remoteManagers, nodeAddress, lostAddress } =
+    swarm.info();
+  const managers = remoteManagers.map(({ address }) => address);
+  const own = dataPath()?.address;
+  // A data path address that differs is a user's choice, and tunnels are encrypted on any interface.
+  const mayStray = own === nodeAddress && swarm.underlay.here() === undefined;
   const nodes = controlAvailable ? await swarm.nodes() : [];
   const problems = gossip()?.problems();
   return {
     state,
     error,
     aloneMs,
-    managers: remoteManagers.map(({ address }) => address),
+    managers,
+    lostAddress,
+    strayAddress: mayStray
+      ? await readStrayAddress(own, { managers, links, routes: kernel.routes("host") })
+      : undefined,
     isLeaderless,
     nodes: nodes.map(nodeReadings),
     dataPort: dataPath()?.portHostOrder,

@@ -4,7 +4,7 @@ import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport, TableUsage } from "../../network/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
-import type { PendingChange, VolumeStatus } from "../../swarm/mod.ts";
+import type { PendingChange, SwarmInfo, VolumeStatus } from "../../swarm/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
 
@@ -140,9 +140,19 @@ export interface Counters {
   readonly beyondAllowance: Readonly<Record<string, number>>;
 }
 
+/** An address for overlay traffic on the default route's interface, while another interface leads to a manager. */
+export interface StrayAddress {
+  readonly address: IpAddress;
+  readonly link: string;
+  readonly manager: string;
+  readonly managerLink: string;
+}
+
 export interface SwarmReadings {
   readonly state: "inactive" | "pending" | "active" | "error" | "locked";
   readonly error: string;
+  readonly lostAddress?: SwarmInfo["lostAddress"];
+  readonly strayAddress?: StrayAddress | undefined;
   /** How long no manager has answered; 0 while one does. */
   readonly aloneMs: number;
   /** The addresses of the managers that this node knows. */

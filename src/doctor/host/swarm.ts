@@ -16,6 +16,7 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       }),
     ];
   }
+  if (swarm.lostAddress !== undefined) return [cause("WEFT416", "error", { ...swarm.lostAddress, evidence: [] })];
   if (state === "error") {
     return [
       cause("WEFT402", "error", {
@@ -70,6 +71,18 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
     ];
   });
   return [...nodeProblems, ...gossipProblems(swarm)];
+}
+
+export function findStrayAddress({ strayAddress }: SwarmReadings): readonly Cause[] {
+  if (strayAddress === undefined) return [];
+  const { address, link, manager, managerLink } = strayAddress;
+  return [
+    cause("WEFT417", "warning", {
+      what: `this node advertises ${address} on ${link}, outside the managers' network: overlay traffic to it may be lost, or cross a public network unencrypted`,
+      evidence: [`${link} has the default route, but the manager at ${manager} is reached by ${managerLink}`],
+      remedy: shell`let this node leave the swarm, and join it again with --advertise-addr ${managerLink}`,
+    }),
+  ];
 }
 
 function leaderless({ nodes, silent }: SwarmReadings): Cause {

@@ -162,16 +162,18 @@ export class Manager implements AsyncDisposable {
   }
 
   /**
-   * Addresses of up to `limit` other nodes that were not lost, in random order. A restarted manager needs them to get
-   * back into the gossip.
+   * Addresses of up to `limit` other nodes, in random order. A restarted manager needs them to get back into the gossip.
+   * Nodes that are down count only if all are: they may be looking for this manager at an old address.
    */
-  livingPeers(limit: number): readonly string[] {
-    const living = this.objects
+  gossipSeeds(limit: number): readonly string[] {
+    const others = this.objects
       .list("node")
-      .filter(({ id, status }) => id !== this.#options.nodeId && status !== undefined && status.addr !== "")
-      .filter(({ status }) => status?.state !== NodeStatus_State.DOWN)
-      .map(({ status }) => status?.addr ?? "");
-    return shuffled(living, this.#options.random).slice(0, limit);
+      .flatMap(({ id, status }) =>
+        id !== this.#options.nodeId && status !== undefined && status.addr !== "" ? status : [],
+      );
+    const living = others.filter(({ state }) => state !== NodeStatus_State.DOWN);
+    const addresses = (living.length > 0 ? living : others).map(({ addr }) => addr);
+    return shuffled(addresses, this.#options.random).slice(0, limit);
   }
 
   get credentials(): NodeCredentials {

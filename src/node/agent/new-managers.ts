@@ -22,19 +22,23 @@ export async function confirmNewManagers(
   const { remotes, connect, clock } = options;
   while (remotes.former !== undefined) {
     for (const peer of remotes.list().filter(({ address }) => address !== remotes.former)) {
-      const connection = connect(peer);
-      try {
-        // Anybody may make this call. It proves that the address belongs to a manager, because the server's certificate
-        // must be one's.
-        await createClient(CA, connection.transport).getRootCACertificate({}, { signal, timeoutMs: responseTimeoutMs });
-        remotes.observe(peer, "good");
-        return;
-      } catch {
-        signal.throwIfAborted();
-      } finally {
-        connection.close();
-      }
+      if (await isManagerAt(connect(peer), signal)) return remotes.observe(peer, "good");
     }
     await clock.sleep(retryMs, signal);
+  }
+}
+
+/** Whether a manager of this swarm answers. Closes the connection. */
+export async function isManagerAt(connection: ManagerConnection, signal: AbortSignal): Promise<boolean> {
+  try {
+    // Anybody may make this call. It proves that the address belongs to a manager, because the server's certificate
+    // must be one's.
+    await createClient(CA, connection.transport).getRootCACertificate({}, { signal, timeoutMs: responseTimeoutMs });
+    return true;
+  } catch {
+    signal.throwIfAborted();
+    return false;
+  } finally {
+    connection.close();
   }
 }

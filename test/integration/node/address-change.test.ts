@@ -109,11 +109,7 @@ test("a swarm follows its manager to another address", { timeout: 1_800_000 }, a
       });
       assert.deepEqual(await addressesOf(lab), everywhere(third));
       assert.deepEqual(await kept(), before);
-      // Nobody could tell this node the new address, so it leaves and joins there.
-      await lab.ok(3, "rm", "-f", "asks");
-      await lab.ok(3, "swarm", "leave", "--force");
-      await joinAs(lab, 3, await lab.ok(1, "swarm", "join-token", "worker"));
-      await lab.ok(3, "run", "-d", "--name", "asks", "--network", "cloth", image, "sleep", "1000");
+      for (const host of [2, 3]) await eventually("the worker has found the manager", isReady(lab, host));
       await eventually("the service is reached", isReached(lab, 3));
     });
 

@@ -1,6 +1,6 @@
 import { createSocket } from "node:dgram";
 import { familyOf, type IpAddress, parseIp, tryParseIp } from "../base/ip.ts";
-import { hostOf } from "../swarm/host-of.ts";
+import { hostOf } from "./host-of.ts";
 
 /** This host's address on the route to a manager; 0.0.0.0 or :: if there is no route. Sends no packet. */
 export async function localAddressTowards(manager: string): Promise<IpAddress> {
