@@ -871,6 +871,44 @@ paths:
                 $ref: "#/components/schemas/HttpPreview"
         default:
           $ref: "#/components/responses/Error"
+  /weft/http/openings:
+    post:
+      operationId: postHttpOpenings
+      summary: Preview which routes would lose protection by changes of services
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                services:
+                  default: []
+                  description: Docker's specs of the services to create or update. Give existing networks by ID, and new ones by name.
+                  type: array
+                  items: {}
+                removed:
+                  default: []
+                  description: The names of the services to remove.
+                  type: array
+                  items:
+                    type: string
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  openings:
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/RouteOpening"
+                required:
+                  - openings
+        default:
+          $ref: "#/components/responses/Error"
   /weft/http/disable:
     post:
       operationId: postHttpDisable
@@ -2841,6 +2879,9 @@ components:
         certificate:
           type: string
           description: The certificate for HTTPS, such as `automatic, 71 days`, or why there is none.
+        protection:
+          description: Such as `password` or `sign-in by auth`; empty for none. Releases up to 0.3.0 do not send it.
+          type: string
         leadsTo:
           type: string
           description: The address to which requests are redirected; empty if they are served.
@@ -2927,6 +2968,25 @@ components:
       required:
         - notes
         - routes
+    RouteOpening:
+      type: object
+      properties:
+        route:
+          type: string
+        service:
+          type: string
+          description: The service that has the route.
+        effect:
+          type: string
+          description: Such as `loses its password`.
+        lock:
+          type: string
+          description: The locked stack that would reject the change; empty if there is none.
+      required:
+        - route
+        - service
+        - effect
+        - lock
     PeerStatus:
       type: object
       properties:

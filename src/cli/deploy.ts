@@ -61,9 +61,10 @@ If a service fails, its last log lines are printed, the services are rolled back
     const deployment = { stack, images, shouldPrune: given.has("prune") };
     const changes = deploy.planChanges(deployment, swarm);
     const notes = stack.notes.map(({ owner, key, text }) => `${visible(`Note: ${owner}, ${key}: ${text}`)}\n`);
+    const openings = await deploy.checkRouteOpenings(api, { ...deployment, swarm, changes });
     print(
-      `${notes.join("")}${formatChanges(changes)}`,
-      { stack: stack.name, notes: stack.notes, changes },
+      `${notes.join("")}${deploy.formatRouteOpenings(openings)}${formatChanges(changes)}`,
+      { stack: stack.name, notes: stack.notes, changes, openings },
       given.has("json"),
     );
     if (given.has("dry-run")) return 0;

@@ -292,17 +292,21 @@ export function formatStoppedRoutes(status: Status): string {
 /** The output of `weft http status`. Pure. */
 export function formatStatus(status: Status): string {
   const { isEnabled, routes, nodes } = status;
+  const hasProtected = routes.some(({ protection = "" }) => protection !== "");
   const cells = [
-    ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", "STATUS"],
-    ...routes.map(({ route, service, running, wanted, certificate, leadsTo, fault: problem }) => [
+    ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", ...(hasProtected ? ["PROTECTION"] : []), "STATUS"],
+    ...routes.map(({ route, service, running, wanted, certificate, protection, leadsTo, fault: problem }) => [
       route,
       service,
       `${running}/${wanted}`,
       certificate,
+      ...(hasProtected ? [protection || (problem === "" ? "none" : "-")] : []),
       problem || (isEnabled ? (leadsTo === "" ? "served" : `leads to ${leadsTo}`) : "HTTP routing is not enabled"),
     ]),
   ];
-  const widths = [0, 1, 2, 3].map((column) => Math.max(...cells.map((row) => (row[column] ?? "").length)));
+  const widths = (cells[0] ?? [])
+    .slice(0, -1)
+    .map((_, column) => Math.max(...cells.map((row) => (row[column] ?? "").length)));
   const lines = cells.map((row) => row.map((cell, column) => cell.padEnd(widths[column] ?? 0)).join("  "));
   if (!isEnabled) return `${lines.join("\n")}\nHTTP routing is not enabled. Run: weft http enable\n`;
   const missing = nodes

@@ -57,6 +57,7 @@ const lockCommands: readonly Command[] = [
     name: "policy lock",
     summary: "Reject changes that would leave a stack's services unprotected",
     details: `You can still edit a list of rules, but not remove it, set it to "any", or switch to audit mode.
+Its HTTP routes cannot lose their protection, or their requests to another stack.
 The lock survives docker stack rm. Run it on a manager.`,
     takes: [lockArgument],
     example: "weft policy lock shop",

@@ -10,4 +10,5 @@ export { observeSwarm } from "./rollout/observe.ts";
 export { type Change, checkStack, planChanges } from "./rollout/plan.ts";
 export { resolveImages } from "./rollout/resolve-images.ts";
 export { rollOut } from "./rollout/roll-out.ts";
+export { checkRouteOpenings, formatRouteOpenings } from "./rollout/route-openings.ts";
 export { translateProject } from "./stack/translate.ts";

@@ -3,6 +3,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { byEnd, type ProxyCertificate, readCertificate } from "./certificates.ts";
 import type { Refusal } from "./haproxy/refusal.ts";
+import { isProtected } from "./middlewares.ts";
 import type { RoutedService } from "./model.ts";
 import { decodeService } from "./node-messages.ts";
 
@@ -57,7 +58,7 @@ export class ReceivedRoutes {
       const service = this.#services.get(id);
       if (service === undefined) continue;
       this.#refused.add(JSON.stringify(service));
-      this.#services.delete(id);
+      this.#keep(id, service);
       this.#log.error("HAProxy refuses what a service asks for, so it is not served", {
         service: service.name,
         reason,
@@ -76,11 +77,20 @@ export class ReceivedRoutes {
     this.#services.delete(id);
     if (data === undefined) return;
     try {
-      const service = decodeService(data);
-      if (!this.#refused.has(JSON.stringify(service))) this.#services.set(id, service);
+      this.#keep(id, decodeService(data));
     } catch (error) {
       this.#log.error("cannot serve a service by HTTP", { service: id, reason: messageOf(error) });
     }
+  }
+
+  /** The protected routes of a refused service are closed, so that no open route gets their requests. */
+  #keep(id: string, service: RoutedService): void {
+    const guarded = service.entries.filter(({ middlewares }) => isProtected(middlewares));
+    const closed = [...(service.closed ?? []), ...guarded];
+    const versions = [service, ...(closed.length === 0 ? [] : [{ ...service, entries: [], closed }])];
+    const accepted = versions.find((one) => !this.#refused.has(JSON.stringify(one)));
+    if (accepted === undefined) this.#services.delete(id);
+    else this.#services.set(id, accepted);
   }
 
   #receiveCertificate(id: string, data: Uint8Array | undefined): void {

@@ -5,6 +5,7 @@ import type { ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
 import { type FaultCode, hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
 import { type Failure, pauseMs } from "./orders/schedule.ts";
+import { describeProtection, readAccess } from "./protection/access.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
 /** One route, as users see it. */
@@ -16,6 +17,8 @@ export interface RouteReport {
   readonly wanted: number;
   /** The certificate for HTTPS, such as `automatic, 71 days`, or why there is none. */
   readonly certificate: string;
+  /** Such as `password` or `sign-in by auth`; empty if everybody may use it. */
+  readonly protection: string;
   /** The address to which requests are redirected; empty if they are served. */
   readonly leadsTo: string;
   /** Why the route is not served; empty if it is. */
@@ -63,12 +66,14 @@ export function reportRoutes(
   proxies: readonly ProxySettings[],
   certificates: CertificateFacts,
 ): readonly RouteReport[] {
+  const state = { services: services.map(({ service }) => service), facts: swarm };
   const rows = services.flatMap(({ service, running, wanted }): readonly RouteReport[] => {
     const read = readService(service, swarm, proxies);
     if (read === undefined) return [];
     const { redirects = [], cluster = "", name } = read.service;
     const entries = shownEntries(read.service);
-    const row = { service: name, running, wanted, leadsTo: "" };
+    const row = { service: name, running, wanted, leadsTo: "", protection: "" };
+    const access = readAccess(service, state);
     const isMissing = cluster !== "" && !proxies.some((one) => one.cluster === cluster);
     const missing = isMissing ? `there are no proxies ${cluster}: ${shell`weft http enable --cluster ${cluster}`}` : "";
     const leading = new Map(redirects.map(({ host, path, to }) => [`${host}${path}`, to]));
@@ -87,7 +92,16 @@ export function reportRoutes(
       const own = isShut ? withoutCertificate : running === 0 ? "no running task" : "";
       const problem =
         missing || (leadsTo === "" ? own || (blocked.find((one) => one.route === route)?.reason ?? "") : "");
-      return { ...row, route, certificate: certificateOf(host, certificates), leadsTo, fault: problem, faultCode: "" };
+      const protection = describeProtection(access, route);
+      return {
+        ...row,
+        route,
+        protection,
+        certificate: certificateOf(host, certificates),
+        leadsTo,
+        fault: problem,
+        faultCode: "",
+      };
     });
     const refused = read.faults.map(
       ({ route, reason, code }): RouteReport => ({

@@ -63,7 +63,7 @@ export function priorityOf({ priority, path }: Pick<Match, "priority" | "path">,
 }
 
 /** Orders by priority, then by the length of a path without a priority. Of equal ones, a protected route wins. */
-function rankOf(entry: Entry, host: string, { isTls }: { readonly isTls: boolean }): number {
+export function rankOf(entry: Entry, host: string, { isTls }: { readonly isTls: boolean }): number {
   const given = priorityOf(entry, host);
   // Such routes keep their order, and win only over priority 1, which is how a route for all other requests is written.
   const [priority, detail] =

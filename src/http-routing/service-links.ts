@@ -4,17 +4,20 @@ import { hasTraefik } from "./labels/traefik.ts";
 import { traefikLinks } from "./labels/traefik-names.ts";
 import { changedPeer, networksOf } from "./peers.ts";
 import { proxySetOf } from "./proxy-sets.ts";
-import { isRouted } from "./service.ts";
+import { isRouted, namesSecrets } from "./service.ts";
 
-/** The names by which other services' labels may affect this service. Cheap. */
-export function namesConsumed(service: Service): readonly string[] {
+/**
+ * The names by which other services' labels may affect this service. Cheap.
+ * @param ignoresNetworks whether it is of no concern on which network the proxies reach the service.
+ */
+export function namesConsumed(service: Service, { ignoresNetworks = false } = {}): readonly string[] {
   if (!isRouted(service)) return [];
   const labels = service.spec?.annotations?.labels ?? {};
   const networks = networksOf(service);
   return [
     ...traefikLinks(labels).consumed,
     ...(hasTraefik(labels) || networks.length > 1 ? [setsLink] : []),
-    ...(networks.length > 1 ? networks.map(networkLink) : []),
+    ...(networks.length > 1 && !ignoresNetworks ? networks.map(networkLink) : []),
   ];
 }
 
@@ -46,4 +49,12 @@ export function namesProvided(before: Service | undefined, after: Service | unde
     ...swarmLinks(before, after),
     ...changedPeer(before, after),
   ];
+}
+
+/** Whether a change of a service may change its own routes or those of others. Cheap. */
+export function affectsRoutes(before: Service | undefined, after: Service | undefined): boolean {
+  return (
+    namesProvided(before, after).length > 0 ||
+    (after !== undefined && before?.spec !== after.spec && namesSecrets(after))
+  );
 }

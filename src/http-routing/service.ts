@@ -8,11 +8,11 @@ import type { Caller } from "./labels/callees.ts";
 import { withClients } from "./labels/clients.ts";
 import { namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
 import { readHrm } from "./labels/hrm.ts";
-import type { ServiceFacts } from "./labels/target.ts";
+import { type ServiceFacts, stackOf } from "./labels/target.ts";
 import { hasTraefik } from "./labels/traefik.ts";
-import { parseCluster } from "./labels/values.ts";
+import { parseCluster, unlessInvalid } from "./labels/values.ts";
 import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
-import { withOwnLabels } from "./labels/weft-entries.ts";
+import { closedWithOwnLabels, withOwnLabels } from "./labels/weft-entries.ts";
 import { hasSignIn } from "./labels/weft-middlewares.ts";
 import type { Entry, EntryOptions, LabelProblem, Match, Reading, RoutedService } from "./model.ts";
 import { certificateLabel } from "./node-messages.ts";
@@ -104,6 +104,7 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
       : [readTraefikAs({ facts, peers }, serving.traefik)];
   const problems = readings.flatMap((reading) => reading.faults);
   const requested = readings.flatMap((reading) => reading.entries);
+  const refused = readings.flatMap((reading) => reading.closed ?? []);
   try {
     const own = readWeftLabels(labels);
     const drainMs = readDrainMs(labels);
@@ -112,9 +113,7 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
     const requesting = readings.flatMap((reading) => reading.redirects ?? []);
     const redirects = hasNoTls === true ? requesting.map((one) => ({ ...one, hasNoTls })) : requesting;
     const checked = withOwnLabels(requested, { facts, peers }).map(checkedEntry);
-    const refused = readings.flatMap((reading) => reading.closed ?? []);
-    // These must get plain requests wherever the service's other routes do.
-    const closed = own.isPlain === true ? refused.map(({ needsTls: _needsTls, ...match }) => match) : refused;
+    const closed = closedWithOwnLabels(refused, labels);
     problems.push(...checked.flatMap(({ fault: problem }) => problem ?? []));
     return {
       entries: checked.flatMap(({ entry }) => entry ?? []),
@@ -128,9 +127,10 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
   } catch (error) {
     // Otherwise the paths of a protected route would go to an open route of the same host name.
     const guarded = requested.filter(({ middlewares }) => hasSignIn(labels) || middlewares !== undefined).map(matchOf);
-    const closed = [...guarded, ...readings.flatMap((reading) => reading.closed ?? [])];
+    const closed = closedWithOwnLabels([...guarded, ...refused], labels);
     const faults = [...problems, ...requested.map((entry) => problemOf(entry, messageOf(error)))];
-    return { entries: [], ...(closed.length > 0 && { closed }), faults };
+    const cluster = unlessInvalid(() => parseCluster(clusterLabel, serving.cluster)) ?? "";
+    return { entries: [], ...(closed.length > 0 && { closed, ...(cluster !== "" && { cluster }) }), faults };
   }
 }
 
@@ -192,17 +192,16 @@ function factsOf(service: Service, swarm: SwarmFacts): ServiceFacts {
     labels,
     publishedPorts: ports.filter(({ protocol }) => protocol === PortConfig_Protocol.TCP).map((port) => port.targetPort),
     networks,
+    aliasStacks: service.weftAliasStacks,
     // Finding the rule takes a search of all services.
     ...((networks.length > 1 || !hasDockerLabels(labels)) && { networkRule: () => networkRuleOf(service, swarm) }),
     secretOf: (name) => {
       const secret = secretOf(name);
       if (secret === undefined) return undefined;
-      const stack = labels[stackLabel];
-      const isOfStack = stack !== undefined && secret.labels[stackLabel] === stack;
+      const stack = stackOf(labels);
+      const isOfStack = stack !== "" && stackOf(secret.labels) === stack;
       const isOpen = isOfStack || attached.has(secret.id) || secret.labels[certificateLabel] !== undefined;
       return { id: secret.id, isOpen };
     },
   };
 }
-
-const stackLabel = "com.docker.stack.namespace";

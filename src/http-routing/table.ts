@@ -129,7 +129,8 @@ export function routeTable(
   };
 }
 
-function entriesOf({ entries, closed = [] }: RoutedService): readonly Entry[] {
+/** The entries of a service, with one for each closed route. */
+export function entriesOf({ entries, closed = [] }: RoutedService): readonly Entry[] {
   return [
     ...entries,
     ...closed.map((match): Entry => ({ ...match, ...withoutTasks, middlewares: [{ kind: "closed" }] })),
@@ -238,6 +239,8 @@ function sourcesFor(peers: readonly string[], read: () => ClientSources): Client
   return needsHosts ? sources : { ...sources, hosts: [] };
 }
 
-function byAge(a: RoutedService, b: RoutedService): number {
-  return a.createdMs - b.createdMs || (a.id < b.id ? -1 : 1);
+type Aged = Pick<RoutedService, "id" | "createdMs">;
+
+export function byAge(a: Aged, b: Aged): number {
+  return a.createdMs - b.createdMs || (a.id < b.id ? -1 : a.id > b.id ? 1 : 0);
 }

@@ -105,7 +105,7 @@ export class LocalManager {
       if (this.changes.size === 0) return;
       for (const change of changes) {
         isolate(this.#options.log, change, () => {
-          const event = swarmChangeOf(change, own.objects);
+          const event = swarmChangeOf(change, own.objects, changes);
           if (event !== undefined) this.changes.emit(event);
           for (const ofVolume of volumeEventsOf(change)) this.changes.emit(ofVolume);
         });

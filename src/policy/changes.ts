@@ -3,6 +3,7 @@
 import { EngineError, messageOf } from "../base/errors.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { getOwn } from "../base/records.ts";
+import { isRouted } from "../http-routing/mod.ts";
 import {
   type Identity,
   isPolicyLabel,
@@ -168,7 +169,7 @@ export async function setLock(
   }
   const unprotected = members.filter((one) => protectionOf(one) !== "enforced").map(({ identity }) => identity.name);
   if (isLocked && !locks.includes(name)) {
-    if (unprotected.length === members.length) {
+    if (unprotected.length === members.length && !members.some(({ service }) => isRouted(service))) {
       const advice = `Run "weft policy audit ${name}", and later "weft policy suggest ${name} --apply"`;
       throw new EngineError("conflict", `cannot lock ${name}: none of its services enforces rules. ${advice}`);
     }

@@ -46,7 +46,7 @@ export {
   wireGuardKeyField,
 } from "./resources/peer.ts";
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
-export { lockNameOf } from "./resources/policy-lock.ts";
+export { formerGuards, lockNameOf } from "./resources/policy-lock.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";
 export {
@@ -64,6 +64,7 @@ export {
   policyProblemOf,
   workloadOfService,
 } from "./state/policy.ts";
+export { type EditedSwarm, routeImpact, routingState } from "./state/route-openings.ts";
 export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";

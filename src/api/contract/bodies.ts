@@ -61,6 +61,16 @@ export const httpSettingsBody = z.object({
   trusted: fields.trusted.exactOptional(),
 });
 
+export const httpOpeningsBody = z.object({
+  services: z
+    .array(z.unknown())
+    .default([])
+    .describe(
+      "Docker's specs of the services to create or update. Give existing networks by ID, and new ones by name.",
+    ),
+  removed: z.array(z.string()).default([]).describe("The names of the services to remove."),
+});
+
 export const addPeerBody = z.object({
   name: z.string(),
   publicKey: z.string().describe("The device's WireGuard key in base64."),

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { httpClusterBody, httpSettingsBody } from "./bodies.ts";
+import { httpClusterBody, httpOpeningsBody, httpSettingsBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const routeReport = namedObject("RouteReport", {
@@ -8,6 +8,10 @@ const routeReport = namedObject("RouteReport", {
   running: z.number(),
   wanted: z.number(),
   certificate: z.string().describe("The certificate for HTTPS, such as `automatic, 71 days`, or why there is none."),
+  protection: z
+    .string()
+    .optional()
+    .describe("Such as `password` or `sign-in by auth`; empty for none. Releases up to 0.3.0 do not send it."),
   leadsTo: z.string().describe("The address to which requests are redirected; empty if they are served."),
   fault: z.string().describe("Why the route is not served; empty if it is."),
   faultCode: z
@@ -51,6 +55,14 @@ const httpEnabled = namedObject("HttpEnabled", {
 });
 export type HttpEnabled = JsonOf<typeof httpEnabled>;
 
+const routeOpening = namedObject("RouteOpening", {
+  route: z.string(),
+  service: z.string().describe("The service that has the route."),
+  effect: z.string().describe("Such as `loses its password`."),
+  lock: z.string().describe("The locked stack that would reject the change; empty if there is none."),
+});
+export type RouteOpening = JsonOf<typeof routeOpening>;
+
 export const httpOperations = {
   "GET /weft/http": { summary: "List the HTTP routes and proxies", response: httpStatus },
   "POST /weft/http/enable": {
@@ -62,6 +74,11 @@ export const httpOperations = {
     summary: "Preview how these settings would affect each route",
     body: httpClusterBody.extend(httpSettingsBody.shape),
     response: httpPreview,
+  },
+  "POST /weft/http/openings": {
+    summary: "Preview which routes would lose protection by changes of services",
+    body: httpOpeningsBody,
+    response: z.object({ openings: z.array(routeOpening) }),
   },
   "POST /weft/http/disable": { summary: "Disable HTTP routing", body: httpClusterBody, response: z.object({}) },
 } satisfies Operations;

@@ -19,6 +19,7 @@ import { modeName, serviceJson } from "../shapes/service.ts";
 import { withDefaults } from "../shapes/service-defaults.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
 import { pinLocalImage } from "./local-image.ts";
+import { protectionWarnings } from "./route-protection.ts";
 import { pinImage } from "./service-image.ts";
 import { withRouteProblems } from "./weft-http.ts";
 
@@ -110,6 +111,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
   const labels = service.spec?.annotations?.labels ?? {};
   const problems = [
     ...(await modules.policy.serviceWarnings(change)),
+    ...(await protectionWarnings(change, modules)),
     ...labelWarnings(labels),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...serviceVolumeWarnings(service.spec),

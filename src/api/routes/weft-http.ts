@@ -36,12 +36,14 @@ import { decodeBody } from "../parse/go-json.ts";
 import { serviceStatus } from "../shapes/service.ts";
 import { jsonRoute } from "./contract-route.ts";
 import { routeRefusal } from "./route-policy.ts";
+import { previewOpenings } from "./route-protection.ts";
 
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
 export const weftHttpRoutes: readonly Route[] = [
   jsonRoute("GET /weft/http", status),
   jsonRoute("POST /weft/http/enable", enable),
   jsonRoute("POST /weft/http/preview", preview),
+  jsonRoute("POST /weft/http/openings", previewOpenings),
   jsonRoute("POST /weft/http/disable", disable),
 ];
 

@@ -1,6 +1,7 @@
 import { isIP } from "node:net";
+import { getOwn } from "../../base/records.ts";
 import type { Callee } from "../middlewares.ts";
-import type { ServiceFacts } from "./target.ts";
+import { type ServiceFacts, stackOf } from "./target.ts";
 import { LabelError, parseHost, parseTarget } from "./values.ts";
 
 /** A service that another one's middleware may call. */
@@ -76,13 +77,21 @@ export function parseCalled(
   };
 }
 
-/** A service on one of the caller's networks comes before others. */
+/** A service of the caller's stack comes before others, and then one on the caller's networks. */
 function peerNamed(
   label: string,
   name: string,
   { peers, facts }: Caller,
 ): (Peer & { readonly network: string }) | undefined {
-  const all = peers.named(name);
+  const named = peers.named(name);
+  const inStack = (stack: string) => named.filter((peer) => stackOf(peer.facts.labels) === stack);
+  const own = stackOf(facts.labels) === "" ? [] : inStack(stackOf(facts.labels));
+  const bound = getOwn(facts.aliasStacks, name);
+  const all = own.length > 0 ? own : bound === undefined ? named : inStack(bound);
+  if (all.length === 0 && named.length > 0) {
+    const former = bound === "" ? "a service" : `a service of the stack ${bound}`;
+    throw new LabelError(label, `${name} was the alias of ${former}, which is gone: restore it, or use another name`);
+  }
   const near = all.filter(({ network }) => facts.networks.some(({ id }) => id === network));
   const found = near.length > 0 ? near : all;
   const names = [...new Set(found.map((peer) => peer.name))];

@@ -3,7 +3,17 @@ import { anyHost, type Entry, type EntryOptions, type Reading, type Stickiness }
 import { namedCertificate } from "./certificate.ts";
 import { parseRedirects } from "./redirects.ts";
 import { type ServiceFacts, targetNetwork, targetPort } from "./target.ts";
-import { LabelError, parseDuration, parseFlag, parseHosts, parsePath, parseToken, refuseUnknown } from "./values.ts";
+import {
+  LabelError,
+  parseDuration,
+  parseFlag,
+  parseHosts,
+  parsePath,
+  parseToken,
+  refuseUnknown,
+  unlessInvalid,
+} from "./values.ts";
+import { hasSignIn } from "./weft-middlewares.ts";
 
 const prefix = "com.docker.lb.";
 const defaultOutageMs = 10_000;
@@ -51,7 +61,13 @@ export function readDockerLb(facts: ServiceFacts): Reading {
     };
     return { entries: [entry], redirects, faults: [] };
   } catch (error) {
-    return { entries: [], faults: [{ route, reason: messageOf(error) }] };
+    // Otherwise the paths of a protected route would go to an open route of the same host name.
+    const match = unlessInvalid(() => ({
+      hosts: parseHosts(`${prefix}hosts`, label("hosts") ?? ""),
+      path: parsePath(`${prefix}context_root`, label("context_root")),
+    }));
+    const isClosed = hasSignIn(labels) && match !== undefined && match.hosts.length > 0;
+    return { entries: [], ...(isClosed && { closed: [match] }), faults: [{ route, reason: messageOf(error) }] };
   }
 }
 

@@ -54,3 +54,20 @@ export function parseReplacement(label: string, expression: string, replacement:
 export function withUnderscores(pattern: string): string {
   return pattern.replace(token, (one) => (one === "-" || one === "\\-" ? "[-_]" : one));
 }
+
+/** The texts with which everything that a parsed expression matches starts and ends. Each is empty if that is unknown. */
+export function literalEnds(pattern: string): { readonly start: string; readonly end: string } {
+  const tokens = pattern.match(token) ?? [];
+  let depth = 0;
+  for (const one of tokens) {
+    if (one.startsWith("(")) depth++;
+    if (/^(\(.*)?\)$/.test(one)) depth--;
+    if (one === "|" && depth === 0) return { start: "", end: "" };
+  }
+  const isVariable = (one: string, at: number) =>
+    !/^([\w/-]|\\[./-])$/.test(one) || /^[*?{]/.test(tokens[at + 1] ?? "");
+  const text = (from: number, to: number) => tokens.slice(from, to).join("").replaceAll("\\", "");
+  const first = [...tokens, ""].findIndex((one, at) => at > 0 && isVariable(one, at));
+  const last = tokens.slice(0, -1).findLastIndex(isVariable);
+  return { start: tokens[0] === "^" ? text(1, first) : "", end: tokens.at(-1) === "$" ? text(last + 1, -1) : "" };
+}

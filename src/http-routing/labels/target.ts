@@ -14,6 +14,13 @@ export interface ServiceFacts {
   readonly networkRule?: () => NetworkRule | undefined;
   /** Finds a secret by its name. */
   readonly secretOf: (name: string) => SecretFacts | undefined;
+  /** The only stack in which each of these aliases is looked up. */
+  readonly aliasStacks?: Readonly<Record<string, string>>;
+}
+
+/** Empty for the labels of an object that is in no stack. */
+export function stackOf(labels: Readonly<Record<string, string>>): string {
+  return labels["com.docker.stack.namespace"] ?? "";
 }
 
 export interface NetworkRule {

@@ -4,7 +4,7 @@ import { type Caller, parseCalled } from "./callees.ts";
 import { compressedTypes, parseStatuses, parseUsers, rateWindow, statusLimits } from "./middleware-values.ts";
 import { parsePattern, parseReplacement, withUnderscores } from "./pattern.ts";
 import { readHeaders } from "./traefik-headers.ts";
-import { type Labels, namesFrom, type SharedNames, traefikLabels } from "./traefik-names.ts";
+import { definitionIn, type Labels, namesFrom, type SharedNames, traefikLabels } from "./traefik-names.ts";
 import { Section } from "./traefik-section.ts";
 import { readTarget } from "./traefik-service.ts";
 import {
@@ -37,7 +37,8 @@ export function readMiddlewares(label: string, text: string | undefined, scope: 
     if (++count > maxNames)
       throw new LabelError(label, `names more than ${maxNames} middlewares, or a chain contains itself`);
     const own = `http.middlewares.${name}`;
-    const labels = definitionOf(own, scope);
+    scope.peers.consume(own);
+    const labels = definitionIn(own, scope);
     const kinds = new Set([...labels.keys()].map((one) => one.slice(own.length + 1).split(".")[0] ?? ""));
     const [kind] = kinds;
     if (kind === undefined)
@@ -57,13 +58,6 @@ export function readMiddlewares(label: string, text: string | undefined, scope: 
     return all;
   };
   return namesFrom(text).flatMap((name) => read(label, name));
-}
-
-/** The labels below a name: the router's own, else those of other services. */
-function definitionOf(name: string, { labels, names, peers }: Scope): Labels {
-  peers.consume(name);
-  const own = [...labels].filter(([label]) => label.startsWith(`${name}.`));
-  return new Map(own.length > 0 ? own : names.definitionOf(name));
 }
 
 type Reader = (section: Section, scope: Scope) => readonly Middleware[];
@@ -225,7 +219,8 @@ function readErrorPages(section: Section, scope: Scope): readonly Middleware[] {
 function pagesServer(label: string, text: string, scope: Scope): Callee {
   const [name = ""] = namesFrom(text);
   const own = `http.services.${name}`;
-  const url = definitionOf(own, scope).get(`${own}.loadbalancer.servers[0].url`);
+  scope.peers.consume(own);
+  const url = definitionIn(own, scope).get(`${own}.loadbalancer.servers[0].url`);
   if (url !== undefined) return parseCalled(label, url, scope).callee;
   const [peer] = scope.peers.defining(name);
   if (peer === undefined) throw new LabelError(label, `no service has labels traefik.${own}.…`);

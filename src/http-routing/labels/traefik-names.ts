@@ -198,6 +198,15 @@ export class SharedNames {
   }
 }
 
+/** The labels below a name: the router's own, else those of other services. */
+export function definitionIn(
+  name: string,
+  { labels, names }: { readonly labels: Labels; readonly names: Pick<SharedNames, "definitionOf"> },
+): Labels {
+  const own = [...labels].filter(([label]) => label.startsWith(`${name}.`));
+  return new Map(own.length > 0 ? own : names.definitionOf(name));
+}
+
 function add(all: Map<string, Names[]>, name: string, names: Names): void {
   const before = all.get(name);
   if (before === undefined) all.set(name, [names]);

@@ -188,3 +188,13 @@ export function parseNumber(label: string, text: string, [min, max]: readonly [n
 export function parseList(text = ""): readonly string[] {
   return text.split(",").flatMap((part) => part.trim() || []);
 }
+
+/** The value of a label; undefined if it is invalid. */
+export function unlessInvalid<T>(parse: () => T): T | undefined {
+  try {
+    return parse();
+  } catch (error) {
+    if (error instanceof LabelError) return undefined;
+    throw error;
+  }
+}

@@ -1,12 +1,12 @@
 import { forwardedHeaders } from "../haproxy/forwarded.ts";
 import type { Middleware } from "../middlewares.ts";
-import { type Entry, hasTasks } from "../model.ts";
+import { type Entry, hasTasks, type Match } from "../model.ts";
 import { maxPriority } from "../route-order.ts";
 import type { Caller } from "./callees.ts";
 import { checkChain } from "./middleware-values.ts";
-import { parseRule } from "./rule.ts";
-import { LabelError, parseNumber } from "./values.ts";
-import { priorityLabel, readWeftLabels, ruleLabel } from "./weft.ts";
+import { type Alternatives, parseRule } from "./rule.ts";
+import { LabelError, parseFlag, parseNumber, unlessInvalid } from "./values.ts";
+import { plainLabel, priorityLabel, readWeftLabels, ruleLabel } from "./weft.ts";
 import { readOwnMiddlewares } from "./weft-middlewares.ts";
 
 /**
@@ -17,9 +17,8 @@ export function withOwnLabels(entries: readonly Entry[], caller: Caller): readon
   const { labels } = caller.facts;
   const options = readWeftLabels(labels);
   const own = readOwnMiddlewares(caller);
-  const [rule, given] = [labels[ruleLabel], labels[priorityLabel]];
-  const alternatives = rule === undefined ? [[]] : parseRule(ruleLabel, rule);
-  const priority = given === undefined ? undefined : parseNumber(priorityLabel, given, [1, maxPriority]);
+  const alternatives = alternativesOf(labels);
+  const priority = ownPriority(labels);
   if (priority !== undefined && entries.some((entry) => entry.priority !== undefined)) {
     throw new LabelError(priorityLabel, "Traefik's routers have their own: set traefik.http.routers.NAME.priority");
   }
@@ -38,6 +37,31 @@ export function withOwnLabels(entries: readonly Entry[], caller: Caller): readon
       }));
     }),
   );
+}
+
+/** Closed routes must get the requests that they would get if they were served. Invalid labels are ignored. Pure. */
+export function closedWithOwnLabels(closed: readonly Match[], labels: Labels): readonly Match[] {
+  const alternatives = unlessInvalid(() => alternativesOf(labels)) ?? [[]];
+  const priority = unlessInvalid(() => ownPriority(labels));
+  const isPlain = unlessInvalid(() => parseFlag(plainLabel, labels[plainLabel])) !== false;
+  return closed.flatMap(({ needsTls, ...match }) =>
+    alternatives.map((conditions) => ({
+      ...(priority !== undefined && { priority }),
+      ...match,
+      ...(needsTls && !isPlain && { needsTls }),
+      ...(conditions.length > 0 && { conditions: [...(match.conditions ?? []), ...conditions] }),
+    })),
+  );
+}
+
+type Labels = Readonly<Record<string, string>>;
+
+function alternativesOf({ [ruleLabel]: rule }: Labels): Alternatives {
+  return rule === undefined ? [[]] : parseRule(ruleLabel, rule);
+}
+
+function ownPriority({ [priorityLabel]: given }: Labels): number | undefined {
+  return given === undefined ? undefined : parseNumber(priorityLabel, given, [1, maxPriority]);
 }
 
 /** Headers that clients have a use for, although a sign-in may replace them. */

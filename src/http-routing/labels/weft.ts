@@ -5,7 +5,7 @@ import { headerLabels, middlewareLabels } from "./weft-middlewares.ts";
 const prefix = "weft.http.";
 const stickyLabel = `${prefix}sticky`;
 const tlsLabel = `${prefix}tls`;
-const plainLabel = `${prefix}plain`;
+export const plainLabel = `${prefix}plain`;
 const protocolLabel = `${prefix}protocol`;
 export const drainLabel = `${prefix}drain`;
 const healthLabel = `${prefix}health`;

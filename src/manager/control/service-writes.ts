@@ -4,6 +4,7 @@ import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { isRouted, misspeltSignIns } from "../../http-routing/mod.ts";
 import { openedSides } from "../../network/mod.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
@@ -29,7 +30,7 @@ import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
 import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
 import { isNameTaken } from "./lookups.ts";
-import { checkLock, recordRemoval } from "./policy-locks.ts";
+import { checkLock, protectRoutes, recordRemoval } from "./policy-locks.ts";
 import { differsInPolicyAlone, withNewPolicy } from "./policy-writes.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
 import { checkServicePolicy } from "./service-policy.ts";
@@ -62,8 +63,10 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
     throw new ConnectError(text, Code.AlreadyExists);
   }
   const service = create(ServiceSchema, { id, spec, specVersion: create(VersionSchema) });
+  checkSignInSpelling(service, undefined);
   checkLock(draft, undefined, workloadIn(draft, service));
   draft.put("service", isJob(spec) ? { ...service, jobStatus: jobStatus(0n, now) } : service);
+  protectRoutes(draft, { id });
 }
 
 interface ServiceUpdate {
@@ -104,6 +107,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   checkIngressIsThere(draft, nextSpec);
   checkVersion(service, update.version);
   const [before, after] = [workloadIn(draft, service), workloadIn(draft, { ...service, spec: nextSpec })];
+  if (update.rollback === "") checkSignInSpelling(next, service);
   checkLock(draft, before, after);
   const isPolicyChange =
     update.rollback === "" && service.spec !== undefined && differsInPolicyAlone(service.spec, nextSpec);
@@ -115,6 +119,15 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
     const iteration = (service.jobStatus?.jobIteration?.index ?? 0n) + 1n;
     draft.put("service", { ...written, jobStatus: jobStatus(iteration, update.now) });
   }
+  protectRoutes(draft, { id: service.id, before: service });
+}
+
+/** A service that has such a label already can still be updated. @throws {ConnectError} */
+function checkSignInSpelling(service: Service, before: Service | undefined): void {
+  const mistakesOf = (one: Service | undefined) =>
+    one !== undefined && isRouted(one) ? misspeltSignIns(one.spec?.annotations?.labels ?? {}) : [];
+  const added = mistakesOf(service).find((mistake) => !mistakesOf(before).includes(mistake));
+  if (added !== undefined) throw invalid(added);
 }
 
 /** @throws {ConnectError} if services would wait for each other. */
@@ -180,6 +193,7 @@ export function removeService(draft: Draft, id: string): void {
   if (service === undefined) throw new ConnectError(`service ${id} not found`, Code.NotFound);
   recordRemoval(draft, service);
   draft.delete("service", id);
+  protectRoutes(draft, { id, before: service });
 }
 
 /** Keeps a service's credentials if an update has none. */

@@ -1,13 +1,7 @@
 import { create, equals } from "@bufbuild/protobuf";
-import {
-  isProxyTask,
-  type RouteChange,
-  RoutePublisher,
-  type SwarmObjects,
-  type Touched,
-} from "../../http-routing/mod.ts";
-import { driverOf } from "../../swarm/state/network-facts.ts";
+import { isProxyTask, type RouteChange, RoutePublisher, type Touched } from "../../http-routing/mod.ts";
 import type { ClaimsView, View } from "../../swarm/state/objects.ts";
+import { routingObjectsIn } from "../../swarm/state/route-openings.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
 import {
   type Assignment,
@@ -83,7 +77,7 @@ export class WorkerAssignments {
       if (isUsed && !wasUsed) added.push(...provide(view, key));
       else if (wasUsed && !isUsed) removed.push(withdraw(key));
     }
-    const routes = this.#routes.changes(objectsIn(view), this.#proxies.values(), touched).map(routeChange);
+    const routes = this.#routes.changes(routingObjectsIn(view), this.#proxies.values(), touched).map(routeChange);
     return [...added, ...tasks, ...removed, ...routes];
   }
 
@@ -171,19 +165,6 @@ function withdraw(key: DependencyKey): AssignmentChange {
   const [kind, id] = split(key);
   if (kind === "secret") return change(REMOVE, { case: "secret", value: create(SecretSchema, { id }) });
   return change(REMOVE, { case: "config", value: create(ConfigSchema, { id }) });
-}
-
-function objectsIn(view: View): SwarmObjects {
-  return {
-    service: (id) => view.get("service", id),
-    services: () => view.list("service"),
-    secret: (id) => view.get("secret", id),
-    secrets: () => view.list("secret"),
-    networkOf: (id) => {
-      const network = view.get("network", id);
-      return network && { name: network.spec?.annotations?.name ?? "", driver: driverOf(network) };
-    },
-  };
 }
 
 function routeChange({ kind, id, data }: RouteChange): AssignmentChange {

@@ -354,7 +354,7 @@ export class Orchestrator implements Disposable {
       case "rollback": {
         if (service?.previousSpec === undefined) return;
         const { previousSpec, previousSpecVersion, specVersion: _version, ...rest } = service;
-        const { spec, violation } = rollbackTarget(draft, service, previousSpec);
+        const { spec, violation, callers } = rollbackTarget(draft, service, previousSpec);
         if (violation !== undefined) {
           const paused = {
             state: UpdateStatus_UpdateState.PAUSED,
@@ -363,6 +363,7 @@ export class Orchestrator implements Disposable {
           draft.put("service", { ...service, updateStatus: { ...step.status, ...paused } });
           return;
         }
+        for (const caller of callers) draft.put("service", caller);
         draft.put("service", {
           ...rest,
           spec,

@@ -1,17 +1,23 @@
-// The lock of a stack: no change may open a side of its services.
+// The lock of a stack: no change may open a side or an HTTP route of its services.
+
+import { shell } from "../../base/foreign-text.ts";
+import { describeRouteOpening, type Owner, type RequestedGuards } from "../../http-routing/mod.ts";
 import { closedSides, describeOpening, type Identity, openedSides, type Participant } from "../../network/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { View } from "../state/objects.ts";
 import { withPolicyOf, workloadIn } from "../state/policy.ts";
+import { routeImpact, routingObjectsIn, type ServiceEdit } from "../state/route-openings.ts";
 import { parseJson, resourceId } from "./kind.ts";
 import { type PolicyLock, policyLockKind } from "./policy.ts";
 
-export function lockNameOf({ stack, name }: Identity): string {
-  return stack ?? name;
+type Member = Pick<Identity, "name" | "stack">;
+
+export function lockNameOf({ stack, name }: Member): string {
+  return stack || name;
 }
 
-export function lockOf(view: Pick<View, "get">, identity: Identity): PolicyLock | undefined {
+export function lockOf(view: Pick<View, "get">, identity: Member): PolicyLock | undefined {
   const stored = view.get("resource", resourceId(policyLockKind.name, lockNameOf(identity)));
   return stored && (policyLockKind.schema.safeParse(parseJson(stored.spec?.json ?? "")).data ?? { removed: [] });
 }
@@ -37,20 +43,58 @@ export function lockViolation(
   return opened.length === 0 ? undefined : refusal(`open ${describeOpening(identity.name, opened)}`);
 }
 
+/** The guards of the routes of a service that was removed under the lock. */
+export function formerGuards(lock: PolicyLock | undefined, { name }: Owner): readonly RequestedGuards[] | undefined {
+  return lock?.removed.find((one) => one.name === name)?.routers;
+}
+
+interface RouteVerdict {
+  /** Why a lock forbids the edit; undefined if none does. */
+  readonly violation: string | undefined;
+  /** The services that must be written with it. */
+  readonly callers: readonly Service[];
+}
+
+/** The lock that counts is that of the stack which has the route, whichever service changes. */
+export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
+  const formerly = (owner: Owner) => formerGuards(lockOf(view, owner), owner);
+  const { openings, callers } = routeImpact({ ...routingObjectsIn(view), formerly }, [edit]);
+  const opening = openings.find(({ owner }) => lockOf(view, owner) !== undefined);
+  if (opening === undefined) return { violation: undefined, callers };
+  const name = lockNameOf(opening.owner);
+  const remedy = edit.after === undefined ? "Remove the service that would take over first" : "Correct the labels";
+  const found = `${name} is locked, and with this change the ${describeRouteOpening(opening)}`;
+  return { violation: `${found}. ${remedy}, or run "${shell`weft policy unlock ${name}`}"`, callers };
+}
+
+/** The labels that a rollback keeps if it must: first only those of the sign-in, then all of HTTP routing. */
+const keptLabels = [/^weft\.http\.(users$|auth)/, /^(weft\.http|traefik|com\.docker\.(lb|ucp\.mesh))\./i];
+
 /**
- * The spec that a rollback leads to. A lock shall not keep a bad version running, so the present rules stay if the
- * previous ones would open a side. Other networks can still open one.
+ * The spec that a rollback leads to. A lock shall not keep a bad version running, so the present labels stay if the
+ * previous ones would open a side or a route. Other networks can still open one.
  */
 export function rollbackTarget(
-  view: Pick<View, "get">,
+  view: Pick<View, "get" | "list">,
   service: Service,
   previous: ServiceSpec,
-): { readonly spec: ServiceSpec; readonly violation: string | undefined } {
+): RouteVerdict & { readonly spec: ServiceSpec } {
   const before = workloadIn(view, service);
-  const target = (spec: ServiceSpec) => ({
+  const policyViolation = (spec: ServiceSpec) =>
+    lockViolation(view, { before, after: workloadIn(view, { ...service, spec }) });
+  const targetOf = (spec: ServiceSpec) => ({
     spec,
-    violation: lockViolation(view, { before, after: workloadIn(view, { ...service, spec }) }),
+    ...routeVerdict(view, { before: service, after: { ...service, spec } }),
   });
-  const whole = target(previous);
-  return whole.violation === undefined ? whole : target(withPolicyOf(previous, before.labels));
+  let target = targetOf(policyViolation(previous) === undefined ? previous : withPolicyOf(previous, before.labels));
+  for (const kept of keptLabels) {
+    const { annotations } = target.spec;
+    if (target.violation === undefined || annotations === undefined) break;
+    const labels = Object.fromEntries([
+      ...Object.entries(annotations.labels).filter(([label]) => !kept.test(label)),
+      ...Object.entries(service.spec?.annotations?.labels ?? {}).filter(([label]) => kept.test(label)),
+    ]);
+    target = targetOf({ ...target.spec, annotations: { ...annotations, labels } });
+  }
+  return { ...target, violation: policyViolation(target.spec) ?? target.violation };
 }

@@ -1,11 +1,22 @@
 import * as z from "zod";
+import { guardKinds } from "../../http-routing/mod.ts";
 import { sides } from "../../network/mod.ts";
 import { textMap } from "../../wire/json/fields.ts";
 import type { ResourceKind } from "./kind.ts";
 
+const removedSchema = z.object({
+  name: z.string(),
+  closed: z.array(z.enum(sides)).readonly(),
+  /** The guards of its HTTP routes. */
+  routers: z
+    .array(z.object({ router: z.string(), guards: z.array(z.enum(guardKinds)).readonly() }))
+    .readonly()
+    .optional(),
+});
+
 const lockSchema = z.object({
-  /** Services that were removed under the lock, the oldest first. They may only return with these sides closed. */
-  removed: z.array(z.object({ name: z.string(), closed: z.array(z.enum(sides)).readonly() })).default([]),
+  /** Services that were removed under the lock, the oldest first. They may only return with the same protection. */
+  removed: z.array(removedSchema).default([]),
 });
 
 export type PolicyLock = z.infer<typeof lockSchema>;

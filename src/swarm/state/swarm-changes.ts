@@ -6,14 +6,20 @@ import { NodeRole, NodeStatus_State, TaskState, UpdateStatus_UpdateState } from 
 import type { SwarmChange } from "../swarm.ts";
 import type { ObjectChange, View } from "./objects.ts";
 import { memberWithoutRules, servicesOn, workloadIn, workloadOfService } from "./policy.ts";
+import { routeImpact, routingObjectsIn, servicesAt } from "./route-openings.ts";
 
 type Attributes = Readonly<Record<string, string>>;
 
 /**
  * The event for `docker events` from a stored change. There is one for each write of an object, with old and new
  * values, but none for the cluster, resources, volumes and their moves. Pure.
+ * @param batch the changes that were stored together with this one, in their order.
  */
-export function swarmChangeOf(change: ObjectChange, view: Pick<View, "get" | "list">): SwarmChange | undefined {
+export function swarmChangeOf(
+  change: ObjectChange,
+  view: Pick<View, "get" | "list">,
+  batch: readonly ObjectChange[] = [],
+): SwarmChange | undefined {
   const { kind, id, before, after } = change;
   if (kind === "cluster" || kind === "resource" || kind === "volume" || kind === "move") return undefined;
   if ((after ?? before) === undefined) return undefined;
@@ -23,8 +29,25 @@ export function swarmChangeOf(change: ObjectChange, view: Pick<View, "get" | "li
     action,
     id,
     name: nameOf(change),
-    attributes: { ...differences(change), ...openingAttributes(openedBy(change, view)) },
+    attributes: {
+      ...differences(change),
+      ...openingAttributes(openedBy(change, view)),
+      ...openedRoutes(change, { view, batch }),
+    },
   };
+}
+
+function openedRoutes(
+  change: ObjectChange,
+  { view, batch }: { readonly view: Pick<View, "get" | "list">; readonly batch: readonly ObjectChange[] },
+): Attributes {
+  if (change.kind !== "service") return {};
+  const services = () => {
+    const later = batch.slice(batch.indexOf(change) + 1).filter((one) => one.kind === "service");
+    return servicesAt("before", { services: view.list("service"), edits: later });
+  };
+  const { openings } = routeImpact({ ...routingObjectsIn(view), services }, [change]);
+  return openings.length === 0 ? {} : { "http.opened": [...new Set(openings.map(({ route }) => route))].join() };
 }
 
 /** The sides of network policy that the change has opened, for a service or for members of a network. */

@@ -1,0 +1,76 @@
+// Tells clients which HTTP routes a change of services opens.
+import { create } from "@bufbuild/protobuf";
+import { timestampFromDate } from "@bufbuild/protobuf/wkt";
+import {
+  affectsRoutes,
+  describeRouteOpening,
+  foreignAliasWarnings,
+  ignoredRouters,
+  isRouted,
+  misspeltSignIns,
+  ownerOf,
+  readAccess,
+} from "../../http-routing/mod.ts";
+import type { ServiceChange } from "../../policy/mod.ts";
+import {
+  type EditedSwarm,
+  formerGuards,
+  lockNameOf,
+  policyLockKind,
+  readRoutingObjects,
+  routeImpact,
+  routingState,
+} from "../../swarm/mod.ts";
+import { ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Call } from "../call.ts";
+import { httpOpeningsBody } from "../contract/bodies.ts";
+import type { ApiModules } from "../modules.ts";
+import { decodeBody } from "../parse/go-json.ts";
+import { parseServiceSpec } from "../parse/service.ts";
+
+async function readSwarm({ swarm, networks }: ApiModules): Promise<EditedSwarm> {
+  const { services, secrets, networkOf } = await readRoutingObjects(swarm.control(), networks);
+  return { services: () => services, secrets: () => secrets, networkOf };
+}
+
+/** The warnings for a change that has been made. */
+export async function protectionWarnings(change: ServiceChange, modules: ApiModules): Promise<readonly string[]> {
+  const { before, after } = change;
+  if (!isRouted(after) && !affectsRoutes(before, after)) return [];
+  const swarm = await readSwarm(modules);
+  const labels = after.spec?.annotations?.labels ?? {};
+  return [
+    ...routeImpact(swarm, [change]).openings.map(describeRouteOpening),
+    ...foreignAliasWarnings(readAccess(after, routingState(swarm))),
+    ...misspeltSignIns(labels),
+    ...ignoredRouters(labels),
+  ];
+}
+
+export async function previewOpenings(call: Call, modules: ApiModules) {
+  const { services, removed } = decodeBody(httpOpeningsBody, await call.json(), "changes of services");
+  const swarm = await readSwarm(modules);
+  const stored = new Map(swarm.services().map((one) => [ownerOf(one).name, one]));
+  const meta = { createdAt: timestampFromDate(modules.clock.wall()) };
+  const written = services.map((body) => {
+    const spec = parseServiceSpec(body);
+    const name = spec.annotations?.name ?? "";
+    const before = stored.get(name);
+    return { before, after: { ...(before ?? create(ServiceSchema, { id: `new ${name}`, meta })), spec } };
+  });
+  const locks = new Map((await modules.swarm.control().resources(policyLockKind)).map((one) => [one.name, one.value]));
+  const { openings } = routeImpact(
+    {
+      ...swarm,
+      networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
+      formerly: (owner) => formerGuards(locks.get(lockNameOf(owner)), owner),
+    },
+    [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))],
+  );
+  return {
+    openings: openings.map(({ route, owner, effect }) => {
+      const lock = lockNameOf(owner);
+      return { route, service: owner.name, effect, lock: locks.has(lock) ? lock : "" };
+    }),
+  };
+}

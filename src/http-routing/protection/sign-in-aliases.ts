@@ -1,0 +1,33 @@
+// Several stacks may have a service with the same alias. None of them may inherit the sign-in of another's routes.
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Owner, ownerOf, type RoutingState, readAllAccess, type ServiceAccess } from "./access.ts";
+
+/**
+ * The services that call one of these for their sign-in by an alias, with the alias bound to its present stack. Leaves
+ * out those in which it is bound already. Pure.
+ */
+export function withBoundAliases(state: RoutingState, callees: readonly Owner[]): readonly Service[] {
+  return [...readAllAccess(state).values()].flatMap((access) => {
+    const { service } = access;
+    const added = aliasedSignIns(access)
+      .filter(({ name }) => callees.some((one) => one.name === name))
+      .filter(({ calledAs }) => !Object.hasOwn(service.weftAliasStacks, calledAs))
+      .map(({ calledAs, stack }) => [calledAs, stack] as const);
+    if (added.length === 0) return [];
+    return { ...service, weftAliasStacks: { ...service.weftAliasStacks, ...Object.fromEntries(added) } };
+  });
+}
+
+/** One warning for each alias that leads to the sign-in of another stack. */
+export function foreignAliasWarnings(access: ServiceAccess): readonly string[] {
+  const warnings = aliasedSignIns(access)
+    .filter(({ stack }) => stack !== ownerOf(access.service).stack)
+    .map(
+      ({ calledAs, name }) => `the sign-in ${calledAs} is ${name} of another stack: if you mean that one, use its name`,
+    );
+  return [...new Set(warnings)];
+}
+
+function aliasedSignIns({ routes }: ServiceAccess) {
+  return routes.flatMap(({ signIns }) => signIns).filter(({ name, calledAs }) => name.toLowerCase() !== calledAs);
+}

@@ -1,0 +1,270 @@
+import assert from "node:assert/strict";
+import { beforeEach, test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { seededRandom } from "../../base/random.ts";
+import {
+  defaultSettings,
+  defaultTraefik,
+  describeRouteOpening,
+  proxyService,
+  readService,
+  routeTable,
+  withRules,
+} from "../../http-routing/mod.ts";
+import { routeImpact, routingObjectsIn, routingState } from "../../swarm/state/route-openings.ts";
+import { swarmChangeOf } from "../../swarm/state/swarm-changes.ts";
+import { NetworkSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { objects, openServices, services, specOf, versionOf } from "./testing-services.ts";
+
+type Labels = Readonly<Record<string, string>>;
+
+const proxies = { ...defaultSettings, readsTraefik: true };
+const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
+const site = { "com.docker.lb.hosts": "a.example" };
+const admin = { ...site, "com.docker.lb.context_root": "/admin" };
+const password = { "weft.http.users": users };
+const signIn = { "weft.http.auth": "http://auth/verify" };
+const basicAuth = { "traefik.http.middlewares.m.basicauth.users": users };
+const router = (rule: string, middlewares = "", name = "r") => ({
+  [`traefik.http.routers.${name}.rule`]: rule,
+  [`traefik.http.routers.${name}.middlewares`]: middlewares,
+});
+const traefik = { ...router("Host(`a.example`)", "m"), ...basicAuth };
+
+async function openSwarm(): Promise<void> {
+  await openServices();
+  await objects.write((draft) => {
+    for (const id of ["prod", "test"])
+      draft.put("network", create(NetworkSchema, { id, spec: { annotations: { name: id } } }));
+  });
+  await services.createService(withRules(proxyService(proxies), { traefik: defaultTraefik }));
+}
+beforeEach(openSwarm);
+
+const stored = (name: string) => objects.list("service").find(({ spec }) => spec?.annotations?.name === name);
+const lock = () => services.putResource("policy-lock", "prod", "{}");
+
+/** Changes a service such as `prod_web`, checks that the event agrees with the warnings, and returns these. */
+async function change(name: string, to: Labels | "rollback" | "remove"): Promise<string> {
+  const [stack = "", alias = ""] = name.split("_");
+  const labels = { "com.docker.stack.namespace": stack, "weft.port.http": "80", ...(typeof to === "object" && to) };
+  const spec = specOf(name, {
+    task: { networks: [{ target: stack, aliases: [alias] }] },
+    spec: { annotations: { name, labels } },
+  });
+  const before = stored(name);
+  const inEvents: string[] = [];
+  using _events = objects.changes.listen((batch) => {
+    inEvents.push(...batch.flatMap((one) => swarmChangeOf(one, objects, batch)?.attributes["http.opened"] ?? []));
+  });
+  const rollback = to === "rollback" ? "previous" : "";
+  if (before === undefined) await services.createService(spec);
+  else if (to === "remove") await services.removeService(name);
+  else await services.updateService(name, versionOf(before), spec, { rollback, registryAuthFrom: "spec" });
+  const { openings } = routeImpact(routingObjectsIn(objects), [{ before, after: stored(name) }]);
+  assert.equal(inEvents.join(), [...new Set(openings.map(({ route }) => route))].join());
+  return openings.map(describeRouteOpening).join("\n");
+}
+
+const requests = ["a.example", "b.example"].flatMap((host) =>
+  ["/", "/admin", "/admins", "/admin/x"].flatMap((path) => ["GET", "POST"].map((method) => ({ host, path, method }))),
+);
+
+/** Looks up each request in the table that a proxy would get, as HAProxy does. */
+function visit() {
+  const { services: all, facts } = routingState(routingObjectsIn(objects));
+  const read = all.flatMap((one) => readService(one, facts, [proxies])?.service ?? []);
+  const table = routeTable(read, ({ cluster }) => cluster === undefined);
+  const nameOf = (id = "") => objects.get("service", id)?.spec?.annotations?.name ?? "";
+  return requests.map(({ host, path, method }) => {
+    const keys = [...table.plainRoutes.keys()].filter((one) => `${host}${path}/`.startsWith(one));
+    const [key = ""] = keys.sort((a, b) => b.length - a.length);
+    const ruled = table.conditional.findLast(
+      (one) =>
+        !one.isTls &&
+        one.hosts.includes(host) &&
+        one.rank > (table.ranks.get(`http:${key}`) ?? -1) &&
+        `${path}/`.startsWith(one.isPartial || one.path === "/" ? one.path : `${one.path}/`) &&
+        one.conditions?.every(
+          ({ subject, values, isNegated = false }) => values.includes(subject === "path" ? path : method) !== isNegated,
+        ),
+    );
+    const { targets = [], chain } = ruled?.backend ?? table.plainRoutes.get(key) ?? {};
+    const checks = (chain?.middlewares ?? []).flatMap((one) => {
+      if (one.kind === "forward-auth") return nameOf(one.callee.target?.serviceId);
+      return one.kind === "passwords" || one.kind === "allow" ? one.kind : [];
+    });
+    return { request: `${method} ${host}${path}`, reached: targets.map(({ serviceId }) => nameOf(serviceId)), checks };
+  });
+}
+
+const closedSite = { ...site, ...password };
+const invalid = { "com.docker.lb.port": "http" };
+const tenants = (domain: string) => `HostRegexp(\`^.+\\.${domain}$\`)`;
+const cases: readonly (readonly [what: string, first: Labels, name: string, second: Labels, warning?: RegExp])[] = [
+  ["an old file", closedSite, "prod_web", site, /^HTTP route a.example\/ of prod_web loses its password$/],
+  ["an old file with a mistake", closedSite, "prod_web", { ...site, ...invalid }, /loses its password/],
+  ["an old file after a mistake", { ...closedSite, ...invalid }, "prod_web", site, /loses its password/],
+  ["Docker's labels beside Traefik's", traefik, "prod_web", { ...traefik, ...site }, /loses its password/],
+  ["a new name without the password", traefik, "prod_web", { "com.docker.lb.hosts": "b.example" }, /b.example/],
+  ["dropping a lost middleware", router("Host(`a.example`)", "m"), "prod_web", router("Host(`a.example`)"), /unknown/],
+  [
+    "a rule without its addresses",
+    { ...site, "weft.http.rule": "ClientIP(`10.0.0.0/8`)" },
+    "prod_web",
+    site,
+    /address/,
+  ],
+  ["an open path", closedSite, "prod_api", admin, /a.example\/admin of prod_web loses its password, because prod_api/],
+  ["a priority", site, "test_web", { ...site, "weft.http.priority": "100" }, /loses requests to test_web/],
+  ["a copy of the stack", site, "test_web", site, /loses requests to test_web/],
+  ["TLS passthrough", closedSite, "test_web", { ...site, "com.docker.lb.ssl_passthrough": "true" }, /password/],
+  ["an expression for the name", site, "test_web", router(tenants("example")), /loses requests/],
+  ["an expression for other names", closedSite, "test_web", router(tenants("test"))],
+  ["two expressions", router(tenants("test")), "test_web", router(tenants("example"))],
+  ["another password", closedSite, "prod_web", { ...site, "weft.http.users": `jo${users}` }],
+  ["a sign-in instead", closedSite, "prod_web", { ...site, "weft.http.auth": "https://id.example/" }],
+  ["Weft's labels instead", traefik, "prod_web", closedSite],
+  ["a mistake", closedSite, "prod_web", { ...closedSite, ...invalid }],
+  ["no route", closedSite, "prod_web", {}],
+  ["a path of an open site", site, "test_api", admin],
+  ["a canary", site, "prod_canary", site],
+  ["a site around the path", { ...admin, ...password }, "test_web", site],
+  ["a name below a wildcard", { "com.docker.lb.hosts": "*.example", ...password }, "test_web", site],
+  ["other proxies", closedSite, "test_web", { ...admin, "com.docker.lb.service_cluster": "inner" }],
+];
+
+for (const [what, first, name, second, warning] of cases) {
+  test(`${what} opens ${warning === undefined ? "no" : "a"} route, for the warning, the event and the lock`, async () => {
+    await change("prod_web", first);
+    await lock();
+    if (warning !== undefined) {
+      await assert.rejects(change(name, second), /prod is locked.*weft policy unlock prod/);
+      await services.removeResource("policy-lock", "prod");
+    }
+    assert.match(await change(name, second), warning ?? /^$/);
+  });
+}
+
+test("a rollback warns of the lost password, and under a lock it keeps it", async () => {
+  await change("prod_web", { ...site, version: "1" });
+  await change("prod_web", closedSite);
+  assert.match(await change("prod_web", "rollback"), /loses its password/);
+  await change("prod_web", "rollback");
+  await lock();
+  assert.equal(await change("prod_web", "rollback"), "");
+  assert.partialDeepStrictEqual(stored("prod_web")?.spec?.annotations?.labels, { ...closedSite, version: "1" });
+});
+
+test("a removed service of a locked stack returns only with its password", async () => {
+  await change("prod_web", traefik);
+  await lock();
+  await change("prod_web", "remove");
+  await assert.rejects(change("prod_web", site), /loses its password/);
+  await change("prod_web", traefik);
+});
+
+test("another stack does not inherit the sign-in", async () => {
+  for (const name of ["test_auth", "prod_auth"]) await change(name, {});
+  await change("prod_web", { ...site, ...signIn });
+  await change("prod_auth", "remove");
+  await change("prod_web", { ...site, ...signIn, version: "2" });
+  assert.deepEqual(visit()[0]?.reached, []);
+  await change("prod_auth", {});
+  assert.deepEqual(visit()[0]?.checks, ["prod_auth"]);
+  const warning = await change("prod_web", { ...site, "weft.http.auth": "http://test_auth/" });
+  assert.match(warning, /gets its sign-in from test_auth instead of prod_auth/);
+});
+
+test("a protected route with a mistake keeps its requests, with its priority and on its own proxies", async () => {
+  await change("prod_web", { ...site, "weft.http.priority": "90" });
+  for (const mistake of [invalid, signIn]) {
+    const labels = { ...closedSite, ...mistake, "weft.http.priority": "100" };
+    await change("prod_admin", labels);
+    assert.deepEqual(visit()[0]?.reached, []);
+    await change("prod_admin", { ...labels, "com.docker.lb.service_cluster": "inner" });
+    assert.deepEqual(visit()[0]?.reached, ["prod_web"]);
+  }
+});
+
+test("a misspelt password or sign-in is refused", async () => {
+  for (const label of ["weft.htpp.users", "weft.users", "weft.http.user", "wfet.http.users", "Weft.HTTP.Users"]) {
+    await assert.rejects(change("prod_web", { ...site, [label]: users }), /did you mean weft.http.users/);
+  }
+  await assert.rejects(change("prod_web", { ...site, "weft.auth": "http://auth/" }), /did you mean weft.http.auth/);
+  await change("prod_web", {
+    ...site,
+    "weft.users": "5",
+    "weft.http.cors": "https://b.example",
+    "weft.author": "https://b.example",
+  });
+});
+
+const routeLabels: readonly Labels[] = [
+  site,
+  admin,
+  { "com.docker.lb.hosts": "a.example,b.example" },
+  traefik,
+  router("Host(`a.example`) && PathPrefix(`/admin`)", "m"),
+  { ...router("Host(`a.example`)"), ...router("Host(`a.example`) && Method(`POST`)", "m", "s") },
+  {},
+];
+const furtherLabels: readonly Labels[] = [
+  ...[password, password, signIn, signIn, basicAuth, invalid, site, {}, {}],
+  { "traefik.http.middlewares.m.compress": "true" },
+  { "traefik.http.middlewares.m.ipallowlist.sourcerange": "10.0.0.0/8" },
+  { "weft.http.priority": "100" },
+  { "weft.http.rule": "!Path(`/admin`)" },
+  { "weft.http.rule": "Method(`GET`)" },
+  { "weft.http.rate": "fast" },
+  { "com.docker.lb.service_cluster": "inner" },
+];
+
+test("generated changes open no route without a warning, and none of a locked stack", async () => {
+  let openedCount = 0;
+  for (let seed = 1; seed <= 20; seed++) {
+    const random = seededRandom(seed);
+    const pick = <T>(all: readonly T[]) => all[random.below(all.length)] as T;
+    const isLocked = seed % 2 === 0;
+    await openSwarm();
+    if (isLocked) await lock();
+    const history = [`seed ${seed}`];
+    let before = visit();
+    for (let step = 0; step < 30; step++) {
+      const name = pick(["prod_web", "prod_web", "prod_admin", "test_web", "prod_auth", "test_auth"]);
+      const file = name.endsWith("auth")
+        ? pick([{}, basicAuth])
+        : { ...pick(routeLabels), ...pick(furtherLabels), ...pick(furtherLabels) };
+      const added = { ...stored(name)?.spec?.annotations?.labels, ...pick(furtherLabels) };
+      const to = pick([file, file, added, "rollback", "remove"] as const);
+      history.push(`${name} ${JSON.stringify(to)}`);
+      const warning = await change(name, to).catch((error: Error) => {
+        assert.match(
+          error.message,
+          /is locked|does not have a previous spec/,
+          `${history.join("\n")}\n${error.message}`,
+        );
+        return "";
+      });
+      const after = visit();
+      for (const [at, { request, reached, checks }] of after.entries()) {
+        const old = before[at] ?? assert.fail();
+        const isPublic = old.checks.length > 0 && reached.length > 0 && checks.length === 0;
+        const isForeign =
+          old.checks.includes("prod_auth") &&
+          checks.includes("test_auth") &&
+          old.reached.every((one) => one.startsWith("prod"));
+        if (!isPublic && !isForeign) continue;
+        openedCount++;
+        const context = `${history.join("\n")}\n${request} of ${old.reached}: ${warning}`;
+        assert.ok(
+          old.reached.some((one) => warning.includes(` of ${one} `)),
+          context,
+        );
+        assert.ok(!isLocked || old.reached.every((one) => one.startsWith("test")), context);
+      }
+      before = after;
+    }
+  }
+  assert.ok(openedCount > 50, `only ${openedCount} requests were opened`);
+});

@@ -1,0 +1,85 @@
+// Finds out what changes of services do to the protection of HTTP routes.
+import {
+  affectsRoutes,
+  findOpenings,
+  isRouted,
+  type Opening,
+  type Owner,
+  ownerOf,
+  type RequestedGuards,
+  type RoutingState,
+  type SwarmObjects,
+  swarmFacts,
+  withBoundAliases,
+} from "../../http-routing/mod.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { driverOf } from "./network-facts.ts";
+import type { View } from "./objects.ts";
+
+/** A creation has no `before`, and a removal no `after`. */
+export interface ServiceEdit {
+  readonly before: Service | undefined;
+  readonly after: Service | undefined;
+}
+
+/** A swarm in which the edits may or may not have been made. */
+export type EditedSwarm = Pick<SwarmObjects, "services" | "secrets" | "networkOf"> & {
+  readonly formerly?: (owner: Owner) => readonly RequestedGuards[] | undefined;
+};
+
+export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects {
+  return {
+    service: (id) => view.get("service", id),
+    services: () => view.list("service"),
+    secret: (id) => view.get("secret", id),
+    secrets: () => view.list("secret"),
+    networkOf: (id) => {
+      const network = view.get("network", id);
+      return network && { name: network.spec?.annotations?.name ?? "", driver: driverOf(network) };
+    },
+  };
+}
+
+export function routingState({ networkOf, secrets, services: list }: EditedSwarm, services = list()): RoutingState {
+  return { services, facts: swarmFacts(networkOf, secrets, () => services) };
+}
+
+/** The services as they are on one side of the edits. */
+export function servicesAt(
+  side: keyof ServiceEdit,
+  { services, edits }: { readonly services: readonly Service[]; readonly edits: readonly ServiceEdit[] },
+): readonly Service[] {
+  const all = new Map<string | undefined, Service | undefined>(services.map((one) => [one.id, one]));
+  for (const edit of edits) all.set((edit.before ?? edit.after)?.id, edit[side]);
+  return [...all.values()].filter((one) => one !== undefined);
+}
+
+interface RouteImpact {
+  readonly openings: readonly Opening[];
+  /** The services that must be written with the edits, so that their sign-in stays in its stack. */
+  readonly callers: readonly Service[];
+}
+
+const noImpact: RouteImpact = { openings: [], callers: [] };
+
+/** Pure. Cheap for edits that leave labels, networks and ports alone. */
+export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): RouteImpact {
+  if (!edits.some(({ before, after }) => affectsRoutes(before, after))) return noImpact;
+  const services = swarm.services();
+  const hasRoutes = [...edits.map(({ after }) => after), ...services].some((one) => one !== undefined && isRouted(one));
+  if (!hasRoutes) return noImpact;
+  const before = routingState(swarm, servicesAt("before", { services, edits }));
+  const bound = withBoundAliases(
+    before,
+    edits.flatMap((edit) => (edit.before === undefined ? [] : ownerOf(edit.before))),
+  );
+  const aliases = new Map(bound.map(({ id, weftAliasStacks }) => [id, weftAliasStacks]));
+  const next = servicesAt("after", { services, edits }).map((one) => {
+    const weftAliasStacks = aliases.get(one.id);
+    return weftAliasStacks === undefined ? one : { ...one, weftAliasStacks };
+  });
+  return {
+    openings: findOpenings({ before, after: routingState(swarm, next), formerly: (owner) => swarm.formerly?.(owner) }),
+    callers: next.filter(({ id }) => aliases.has(id)),
+  };
+}
