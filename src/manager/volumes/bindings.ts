@@ -40,7 +40,10 @@ const maxRetainedBindings = 32;
 /** The binding once its service's data is known to be on a node. It shares the claim of the services that are there. */
 export function boundTo(draft: Draft, { record, binding }: Use, nodeId: string): VolumeBinding {
   const [resident] = bindingsAt(record, nodeId);
-  const id = binding.claim?.identity?.id;
+  // A renamed service goes on with the identity of the removed one.
+  const existing = servicesOf(draft, record.bindings);
+  const removed = record.bindings.filter(({ service }) => !existing.has(service));
+  const [id] = [binding, ...removed].flatMap(({ claim }) => claim?.identity?.id ?? []);
   // The new copy supersedes the one that was given up, unless another service goes on with that.
   const isInUse = record.bindings.some(
     (other) => other.location && !other.isTentative && other.claim?.identity?.id === id,

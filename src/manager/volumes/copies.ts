@@ -2,11 +2,13 @@
 import { create } from "@bufbuild/protobuf";
 import { isVolumeName } from "../../engine/mod.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
-import { claimOn, mismatchOf } from "../../swarm/volumes/claims.ts";
+import { claimOn, hasIdentityOf, mismatchOf } from "../../swarm/volumes/claims.ts";
 import { bindingsAt, copyOn, hasCopyOn, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
+import { boundVolumesOf, keepsVolumes } from "../../swarm/volumes/mounts.ts";
 import { isKeptOn } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import {
   VolumeClaim_Accepts as Accepts,
   VolumeCopySchema,
@@ -48,15 +50,19 @@ export function removeCopy(
   const record = volumeRecordOf(draft, name);
   const claim = claimOn({ name, record }, nodeId);
   const isProtected = claim.identity !== undefined || claim.accepts === Accepts.NONE || isKeptOn(draft, record, nodeId);
-  const isDataDeleted = isDeleted && mismatchOf(claim, copyOn(record, nodeId)) === undefined;
+  const copy = copyOn(record, nodeId);
+  const isDataDeleted =
+    isDeleted && (claim.identity ? hasIdentityOf(claim, copy) : mismatchOf(claim, copy) === undefined);
   // A task goes on waiting: the volume may have been removed to restore it from a backup.
   const isAwaited = [...servicesOf(draft, bindingsAt(record, nodeId)).values()].some(
-    ({ id, spec }) => keepsVolumes(spec) && draft.tasksOf("service", id).some(isCurrent),
+    ({ id, spec }) =>
+      keepsVolumes(spec) &&
+      draft.tasksOf("service", id).some((task) => isToRun(task) && boundVolumesOf(spec, task).includes(name)),
   );
   const retained = isAwaited || (isProtected && !isDataDeleted) ? bindingsAt(record, nodeId) : [];
   putVolumeRecord(draft, name, {
     ...record,
-    copies: record.copies.filter((copy) => copy.nodeId !== nodeId),
+    copies: record.copies.filter((other) => other !== copy),
     bindings: record.bindings.map((binding) =>
       retained.includes(binding) ? binding : copyRemoved(draft, { record, binding }, nodeId),
     ),
@@ -65,4 +71,9 @@ export function removeCopy(
     bindServices(draft, name, { services: [], nodeId, claim: { ...claim, accepts: Accepts.EXISTING } });
   // The copy with which a task runs elsewhere becomes its data.
   for (const { id } of servicesOf(draft, record.bindings).values()) followTasks(draft, id);
+}
+
+/** A rejected task keeps its desired state until its successor is due. */
+function isToRun(task: Task): boolean {
+  return isCurrent(task) || task.desiredState <= TaskState.RUNNING;
 }
