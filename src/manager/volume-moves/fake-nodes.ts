@@ -18,6 +18,7 @@ export class FakeDisk {
   readonly staged = new Map<string, number[]>();
   readonly setAside: number[][] = [];
   isFull = false;
+  runningTaskIds = (): readonly string[] => [];
   /** The move that has brought each volume. */
   readonly #movedBy = new Map<string, string>();
 
@@ -45,7 +46,7 @@ export class FakeDisk {
     const { volumes, staged } = this;
     return {
       measureVolume: () => ({}),
-      inspectVolume: () => ({}),
+      inspectVolume: () => ({ users: this.runningTaskIds().map((taskId) => ({ taskId })) }),
       scanVolume: () => ({ hasChanges: true }),
       async *sendVolume(requests) {
         const { name } = await startOf(requests[Symbol.asyncIterator]());

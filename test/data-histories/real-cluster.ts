@@ -1,0 +1,224 @@
+// Three real hosts with SQLite, driven by `docker` and `weft` alone. With WEFTD_PROGRAM they can run another release.
+import { existsSync, readdirSync } from "node:fs";
+import { rm } from "node:fs/promises";
+import { DatabaseSync } from "node:sqlite";
+import { assertNever } from "../../src/base/errors.ts";
+import { formSwarm } from "../support/app-image.ts";
+import { weftOn } from "../support/edge.ts";
+import { command, eventually, type Result, succeeds, type TestLab } from "../support/lab.ts";
+import type { Cluster, Copy } from "./history.ts";
+import { hosts, type Step, volumeName } from "./steps.ts";
+
+const overlapFile = "two-writers";
+/** Holds a lock on the volume until two seconds after the signal to stop. */
+const program = `exec 9>/data/lock; /usr/bin/flock -n 9 || touch /data/${overlapFile}; trap 'sleep 2; exit' TERM; sleep 100000 & wait`;
+
+export class RealCluster implements Cluster {
+  readonly cutOff = new Set<number>();
+  readonly outside = new Set<number>();
+  readonly #lab: TestLab;
+  #deploys = 0;
+
+  private constructor(lab: TestLab) {
+    this.#lab = lab;
+  }
+
+  static async open(lab: TestLab): Promise<RealCluster> {
+    const archive = `${lab.lab.dataDirectory}/sqlite.tar`;
+    await succeeds("rootfs", () => command([`${import.meta.dirname}/../../tools/rootfs`, archive, "sqlite3", "flock"]));
+    await Promise.all(hosts.map((host) => lab.ok(host, "import", archive, "sqlite")));
+    await formSwarm(lab);
+    return new RealCluster(lab);
+  }
+
+  async apply(step: Step): Promise<boolean> {
+    return (await this.#run(step)).code === 0;
+  }
+
+  async settle(): Promise<void> {
+    let before: string | undefined;
+    const isStable = async () => {
+      const [last, now] = [before, await this.#stateAtRest()];
+      before = now;
+      return now !== undefined && now === last;
+    };
+    await eventually("the swarm is at rest", isStable, { timeoutMs: 300_000 });
+  }
+
+  async copies(): Promise<readonly Copy[]> {
+    return this.#directories().map(({ host, name, path }) => {
+      if (!existsSync(`${path}/db`)) return { host, name, rows: [] };
+      using database = new DatabaseSync(`${path}/db`, { readOnly: true });
+      return {
+        host,
+        name,
+        rows: database
+          .prepare("select n from rows")
+          .all()
+          .map(({ n }) => Number(n)),
+      };
+    });
+  }
+
+  async writers(): Promise<readonly number[]> {
+    const lists = await Promise.all(hosts.map((host) => this.#containers(host)));
+    return hosts.flatMap((host) => lists[host - 1]?.map(() => host) ?? []);
+  }
+
+  async write(host: number, row: number): Promise<boolean> {
+    const [container = ""] = await this.#containers(host);
+    const sql = `create table if not exists rows(n); insert into rows values(${row})`;
+    return (await this.#lab.docker(host, "exec", container, "sqlite3", "/data/db", sql)).code === 0;
+  }
+
+  async hadTwoWriters(): Promise<boolean> {
+    return this.#directories().some(({ path }) => existsSync(`${path}/${overlapFile}`));
+  }
+
+  async service(): ReturnType<Cluster["service"]> {
+    const [name, replicas] = await this.#listed();
+    if (name === "") return undefined;
+    return { replicas, reason: await this.#wantedTasks(name, "{{.Error}}") };
+  }
+
+  async #run(step: Step): Promise<Result> {
+    const lab = this.#lab;
+    const [service] = await this.#listed();
+    const host = "host" in step ? step.host : 1;
+    const { hostname, dataRoot } = lab.host(host);
+    const backup = `${lab.lab.dataDirectory}/${host}.weft`;
+    switch (step.kind) {
+      case "deploy":
+        return this.#deploy(step.service);
+      case "mistype":
+        return lab.docker(
+          1,
+          "service",
+          "update",
+          "-d",
+          "--no-resolve-image",
+          "--image",
+          "127.0.0.1:1/mistyped",
+          service,
+        );
+      case "rollback":
+        return lab.docker(1, "service", "rollback", "-d", service);
+      case "scale to 0":
+      case "scale to 1":
+        return lab.docker(1, "service", "scale", "-d", `${service}=${step.kind.at(-1)}`);
+      case "remove":
+        return lab.docker(1, "service", "rm", service);
+      case "start empty":
+        return weftOn(lab, 1, "volume", "start-empty", volumeName);
+      case "prune":
+        await lab.ok(host, "container", "prune", "-f");
+        return lab.docker(host, "volume", "prune", "-af");
+      case "mount":
+        return lab.docker(host, "run", "--rm", "-v", `${volumeName}:/data`, "sqlite", "true");
+      case "drain":
+      case "activate":
+        return lab.docker(1, "node", "update", "--availability", step.kind === "drain" ? "drain" : "active", hostname);
+      case "move":
+      case "use":
+        return weftOn(lab, 1, "volume", step.kind, volumeName, hostname);
+      case "back up":
+        return weftOn(lab, host, "backup", backup);
+      case "back up volumes":
+        return weftOn(lab, host, "backup", "--volumes", backup);
+      case "reboot":
+        await lab.powerOff(host);
+        await lab.powerOn(host);
+        return lab.docker(host, "version");
+      case "restore":
+        await lab.powerOff(host);
+        await rm(dataRoot, { recursive: true });
+        await lab.powerOn(host);
+        return weftOn(lab, host, "restore", backup);
+      case "cut off":
+        this.cutOff.add(host);
+        return this.#filter();
+      case "reconnect":
+        this.cutOff.delete(host);
+        return this.#filter();
+      case "leave":
+        this.outside.add(host);
+        return lab.docker(host, "swarm", "leave", "--force");
+      case "rejoin": {
+        const id = await lab.ok(1, "node", "inspect", "-f", "{{.ID}}", hostname);
+        const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");
+        await lab.ok(host, "swarm", "join", "--token", token, lab.host(1).address);
+        this.outside.delete(host);
+        return lab.docker(1, "node", "rm", "--force", id);
+      }
+      default:
+        return assertNever(step);
+    }
+  }
+
+  /** `docker stack deploy` does not wait for the tasks of the service that it removes. */
+  #deploy(name: string): Promise<Result> {
+    const service = {
+      image: "sqlite",
+      command: ["sh", "-c", program],
+      environment: { DEPLOY: ++this.#deploys },
+      volumes: ["data:/data"],
+      deploy: { replicas: 1, labels: { "weft.volumes": "keep" }, restart_policy: { delay: "1s" } },
+    };
+    const input = JSON.stringify({ services: { [name]: service }, volumes: { data: {} } });
+    const words = "stack deploy --detach --prune --resolve-image never -c - shop".split(" ");
+    return command(["docker", "-H", `unix://${this.#lab.host(1).socket}`, ...words], { input });
+  }
+
+  /** The rules are in the switch, so they outlast a host's reboot. */
+  #filter(): Promise<Result> {
+    const rules = [...this.cutOff].map((host) => `iifname p${host} drop; oifname p${host} drop;`).join(" ");
+    const table = `table bridge cut { chain cut { type filter hook forward priority 0; ${rules} }; }`;
+    return command([
+      "ip",
+      "netns",
+      "exec",
+      this.#lab.lab.switchNamespace,
+      "nft",
+      `table bridge cut; delete table bridge cut; ${table}`,
+    ]);
+  }
+
+  /** Undefined while nodes, tasks or volumes are about to change. */
+  async #stateAtRest(): Promise<string | undefined> {
+    const { stdout: nodes } = await this.#lab.docker(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}}");
+    const members = hosts.filter((host) => !this.cutOff.has(host) && !this.outside.has(host));
+    if (!hosts.every((host) => nodes.includes(`host${host} ${members.includes(host) ? "Ready" : "Down"}`)))
+      return undefined;
+    const [name, replicas] = await this.#listed();
+    const task = replicas > 0 ? await this.#wantedTasks(name, "{{.Name}}.{{.ID}} {{.CurrentState}}|{{.Error}}") : "";
+    const running = (await Promise.all(members.map((host) => this.#containers(host)))).flat().join();
+    const isWaiting = replicas === 0 || /(Pending|Rejected).*\|(?!.*(previous task|the move))./.test(task);
+    if (!(running === "" ? isWaiting : task.startsWith(`${running} Running`))) return undefined;
+    const socket = ["--unix-socket", this.#lab.host(1).socket];
+    const { stdout: volumes } = await command(["curl", "-s", ...socket, "http://localhost/weft/volumes"]);
+    if (/"phase":"(copying|stopped)"/.test(volumes)) return undefined;
+    return JSON.stringify([running, this.#directories()]);
+  }
+
+  async #listed(): Promise<readonly [name: string, replicas: number]> {
+    const line = await this.#lab.ok(1, "service", "ls", "--format", "{{.Name}} {{.Replicas}}");
+    return [line.split(" ")[0] ?? "", Number(line.at(-1) ?? 0)];
+  }
+
+  #wantedTasks(service: string, format: string): Promise<string> {
+    const filters = ["running", "ready"].flatMap((state) => ["--filter", `desired-state=${state}`]);
+    return this.#lab.ok(1, "service", "ps", "--no-trunc", ...filters, "--format", format, service);
+  }
+
+  async #containers(host: number): Promise<readonly string[]> {
+    return (await this.#lab.ok(host, "ps", "--format", "{{.Names}}")).split("\n").filter((name) => name !== "");
+  }
+
+  #directories() {
+    return this.#lab.hosts.flatMap(({ number: host, dataRoot }) =>
+      readdirSync(`${dataRoot}/volumes`)
+        .filter((name) => name.startsWith(volumeName))
+        .map((name) => ({ host, name, path: `${dataRoot}/volumes/${name}/_data` })),
+    );
+  }
+}

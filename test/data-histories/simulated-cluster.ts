@@ -1,0 +1,250 @@
+// Three simulated hosts in virtual time.
+import assert from "node:assert/strict";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { create } from "@bufbuild/protobuf";
+import { ConnectError } from "@connectrpc/connect";
+import { assertNever, EngineError } from "../../src/base/errors.ts";
+import { newSwarmId } from "../../src/base/ids.ts";
+import { silentLog } from "../../src/base/log.ts";
+import { seededRandom } from "../../src/base/random.ts";
+import { createService, updateService } from "../../src/manager/control/service-writes.ts";
+import { ManualTestClock, newNode } from "../../src/manager/orchestrator/testing.ts";
+import { withImage, withReplicas } from "../../src/manager/orchestrator/testing-specs.ts";
+import { requestMove } from "../../src/manager/volume-moves/phases.ts";
+import { rebindVolume } from "../../src/manager/volumes/rebind.ts";
+import { ownCapabilities } from "../../src/swarm/capabilities.ts";
+import { type Draft, ObjectStore } from "../../src/swarm/state/objects.ts";
+import { slotCountOf } from "../../src/swarm/volumes/mounts.ts";
+import { ClusterSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
+import {
+  NodeSpec_Availability,
+  NodeSpecSchema,
+  type ServiceSpec,
+  ServiceSpecSchema,
+} from "../../src/wire/gen/swarm_specs_pb.ts";
+import { Mount_Type, NodeDescriptionSchema, NodeStatus_State, TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
+import type { Cluster, Copy } from "./history.ts";
+import { type Environment, openManager, type SimulatedManager } from "./simulated-manager.ts";
+import { type Disk, mistypedImage, SimulatedNode, withoutVolumeFiles } from "./simulated-node.ts";
+import { hosts, type Step, volumeName } from "./steps.ts";
+
+const settleMs = 60_000;
+const callMs = 100;
+const maxConnectMs = 8000;
+
+export class SimulatedCluster implements Cluster, Disposable {
+  readonly cutOff = new Set<number>();
+  readonly outside = new Set<number>();
+  readonly #clock = new ManualTestClock();
+  readonly #environment: Environment;
+  readonly #nodes = new Map<number, SimulatedNode>();
+  readonly #backups = new Map<number, Disk>();
+  #running: SimulatedManager | undefined;
+
+  private constructor(seed: number) {
+    const seal = { seal: (bytes: Uint8Array) => bytes, open: (bytes: Uint8Array) => bytes };
+    this.#environment = { clock: this.#clock, random: seededRandom(seed), seal, log: silentLog };
+  }
+
+  static async open(seed: number): Promise<SimulatedCluster> {
+    const cluster = new SimulatedCluster(seed);
+    for (const host of hosts) await cluster.#join(host, { volumes: [], kept: [] });
+    await cluster.#write((draft) => draft.put("cluster", create(ClusterSchema, { id: "cluster" })));
+    await cluster.settle();
+    return cluster;
+  }
+
+  [Symbol.dispose](): void {
+    this.#manager.close();
+    for (const node of this.#nodes.values()) node.powerOff();
+  }
+
+  async apply(step: Step): Promise<boolean> {
+    try {
+      await ("host" in step ? this.#applyToHost(step) : this.#write((draft) => this.#applyToService(draft, step)));
+      return true;
+    } catch (error) {
+      if (error instanceof EngineError || error instanceof ConnectError) return false;
+      throw error;
+    }
+  }
+
+  async settle(limitMs = settleMs): Promise<void> {
+    const endMs = this.#clock.now() + limitMs;
+    for (;;) {
+      do await nextTurn();
+      while (process.getActiveResourcesInfo().includes("Immediate"));
+      if (this.#clock.now() === endMs) return;
+      this.#clock.moveTo(Math.min(this.#clock.nextMs() ?? endMs, endMs));
+    }
+  }
+
+  async copies(): Promise<readonly Copy[]> {
+    return hosts.flatMap((host) =>
+      [...this.#node(host).volumes.records.values()].map(({ name, rows }) => ({ host, name, rows: [...rows] })),
+    );
+  }
+
+  async writers(): Promise<readonly number[]> {
+    return hosts.filter((host) => this.#node(host).running().length > 0);
+  }
+
+  async write(host: number, row: number): Promise<boolean> {
+    return this.#node(host).volumes.records.get(volumeName)?.rows.push(row) !== undefined;
+  }
+
+  async hadTwoWriters(): Promise<boolean> {
+    return hosts.some((host) => this.#node(host).hadTwoWriters);
+  }
+
+  async service(): ReturnType<Cluster["service"]> {
+    const { objects } = this.#manager;
+    const [service] = objects.list("service");
+    if (service === undefined) return undefined;
+    const tasks = objects.tasksOf("service", service.id);
+    const wanted = tasks.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
+    // During a restart delay, the task before shows the reason.
+    const shown = wanted.some(({ status }) => status?.state === TaskState.READY) ? tasks : wanted;
+    return { replicas: Number(slotCountOf(service.spec)), reason: shown.map(({ status }) => status?.err).join("") };
+  }
+
+  #applyToService(draft: Draft, step: Exclude<Step, { host: number }>): void {
+    const [service] = draft.list("service");
+    const request = { local: () => undefined, now: this.#clock.wall() };
+    const update = (change: (spec: ServiceSpec) => ServiceSpec) => {
+      if (service?.spec === undefined) throw new EngineError("not-found", "no such service");
+      const [version, rollback] = [
+        service.meta?.version?.index ?? 0n,
+        step.kind === "rollback" ? "previous" : "",
+      ] as const;
+      updateService(draft, { ...request, id: service.id, version, rollback, spec: change(service.spec) });
+    };
+    if (step.kind === "deploy") {
+      const spec = serviceSpec(step.service, `db:${this.#newId()}`);
+      if (service?.spec?.annotations?.name === step.service) update(() => spec);
+      else {
+        // As `docker stack deploy --prune`, which does not wait for the old tasks.
+        if (service !== undefined) draft.delete("service", service.id);
+        createService(draft, { ...request, id: this.#newId(), spec });
+      }
+    } else if (step.kind === "start empty")
+      rebindVolume(draft, { name: volumeName, service: "", nodeId: "" }, this.#newId());
+    else if (step.kind === "mistype") update(withImage(mistypedImage));
+    else if (step.kind === "rollback") update((spec) => spec);
+    else if (step.kind !== "remove") update(withReplicas(step.kind === "scale to 0" ? 0 : 1));
+    else if (service !== undefined) draft.delete("service", service.id);
+  }
+
+  async #applyToHost({ kind, host }: Extract<Step, { host: number }>): Promise<unknown> {
+    const node = this.#node(host);
+    const request = { name: volumeName, service: "", nodeId: node.nodeId };
+    switch (kind) {
+      case "prune":
+        return node.prune();
+      case "mount":
+        return node.mount();
+      case "drain":
+      case "activate": {
+        const spec = create(NodeSpecSchema, {
+          availability: NodeSpec_Availability[kind === "drain" ? "DRAIN" : "ACTIVE"],
+        });
+        return this.#write((draft) =>
+          draft.put("node", { ...(draft.get("node", node.nodeId) ?? assert.fail()), spec }),
+        );
+      }
+      case "move":
+        return this.#write((draft) => requestMove(draft, request, this.#newId()));
+      case "use":
+        return this.#write((draft) => rebindVolume(draft, request, this.#newId()));
+      case "back up":
+        return this.#backups.set(host, withoutVolumeFiles(await node.disk()));
+      case "back up volumes":
+        return this.#backups.set(host, await node.disk());
+      case "restore":
+        return this.#boot(host, { ...(this.#backups.get(host) ?? assert.fail()), isRestored: true });
+      case "reboot":
+        return this.#boot(host, await node.disk());
+      case "cut off":
+        this.cutOff.add(host);
+        return this.#reconnect(host);
+      case "reconnect":
+        this.cutOff.delete(host);
+        return this.#reconnect(host);
+      case "leave":
+        this.outside.add(host);
+        return this.#boot(host, { ...(await node.disk()), entries: [] });
+      case "rejoin":
+        this.outside.delete(host);
+        await this.#join(host, await node.disk());
+        await this.settle();
+        return this.#write((draft) => draft.delete("node", node.nodeId));
+      default:
+        return assertNever(kind);
+    }
+  }
+
+  async #join(host: number, disk: Pick<Disk, "volumes" | "kept">): Promise<void> {
+    const nodeId = this.#newId();
+    await this.#boot(host, { ...disk, nodeId, entries: [] });
+    const description = create(NodeDescriptionSchema, { ...ownCapabilities, hostname: `host${host}` });
+    await this.#write((draft) => draft.put("node", { ...newNode(nodeId), description, status: undefined }));
+  }
+
+  async #boot(host: number, disk: Disk & { readonly isRestored?: true }): Promise<void> {
+    this.#nodes.get(host)?.powerOff();
+    const node = await SimulatedNode.boot(this.#environment, disk);
+    this.#nodes.set(host, node);
+    if (disk.isRestored) await ObjectStore.markRestored(node.store);
+    if (host === 1) {
+      this.#running?.close();
+      this.#running = await openManager({ ...this.#environment, store: node.store, to: (id) => this.#channelTo(id) });
+    }
+    for (const other of host === 1 ? this.#nodes.keys() : [host]) this.#reconnect(other);
+  }
+
+  /** Ends the node's session. Some seconds later it has a new one, or counts as down. */
+  #reconnect(host: number): void {
+    const node = this.#node(host);
+    node.disconnect();
+    this.#clock.after(1 + this.#environment.random.below(maxConnectMs), async () => {
+      const isUp = !this.cutOff.has(host) && !this.outside.has(host);
+      await this.#manager.setState(node.nodeId, isUp ? NodeStatus_State.READY : NodeStatus_State.DOWN);
+      if (isUp) node.connect(this.#manager);
+    });
+  }
+
+  #channelTo(nodeId: string) {
+    const node = [...this.#nodes.values()].find((one) => one.nodeId === nodeId);
+    if (node === undefined) throw new EngineError("unavailable", "not connected");
+    return node.moves.channel(async (_method, call) => {
+      await this.#clock.sleep(callMs);
+      if (!node.isConnected) throw new EngineError("unavailable", "not connected");
+      await call();
+    });
+  }
+
+  get #manager(): SimulatedManager {
+    return this.#running ?? assert.fail("no manager runs");
+  }
+
+  #node(host: number): SimulatedNode {
+    return this.#nodes.get(host) ?? assert.fail(`no host ${host}`);
+  }
+
+  #write(act: (draft: Draft) => unknown): Promise<unknown> {
+    return this.#manager.objects.write(act);
+  }
+
+  #newId(): string {
+    return newSwarmId(this.#environment.random);
+  }
+}
+
+function serviceSpec(name: string, image: string): ServiceSpec {
+  const mounts = [{ type: Mount_Type.VOLUME, source: volumeName, target: "/data" }];
+  return create(ServiceSpecSchema, {
+    annotations: { name, labels: { "weft.volumes": "keep" } },
+    mode: { case: "replicated", value: { replicas: 1n } },
+    task: { runtime: { case: "container", value: { image, mounts } } },
+  });
+}

@@ -1,0 +1,205 @@
+// One boot of a host: the real task runners and the real volume sync, over containers and volumes in memory.
+import { create } from "@bufbuild/protobuf";
+import { EngineError } from "../../src/base/errors.ts";
+import { newSwarmId } from "../../src/base/ids.ts";
+import { Scope } from "../../src/base/scope.ts";
+import { oldCopyName, withoutFiles } from "../../src/engine/mod.ts";
+import { asUsed } from "../../src/engine/volumes/model.ts";
+import { FakeDisk } from "../../src/manager/volume-moves/fake-nodes.ts";
+import { syncVolumes } from "../../src/node/agent/volume-sync.ts";
+import { Dependencies } from "../../src/node/tasks/dependencies.ts";
+import { FakeEngine } from "../../src/node/tasks/fake-engine.ts";
+import type { FakeVolume } from "../../src/node/tasks/fake-volumes.ts";
+import { UnreachableRegistries } from "../../src/node/tasks/images.ts";
+import { ServiceTasks } from "../../src/node/tasks/service-tasks.ts";
+import { TaskRecords } from "../../src/node/tasks/task-records.ts";
+import type { RunnerEngine } from "../../src/node/tasks/task-runner.ts";
+import { testNode } from "../../src/node/tasks/testing.ts";
+import { type Entry, MemoryStore } from "../../src/store/mod.ts";
+import { UpdateTaskStatusRequestSchema } from "../../src/wire/gen/swarm_dispatcher_pb.ts";
+import { VolumeReportResponseSchema, VolumeReportSchema } from "../../src/wire/gen/volumes_pb.ts";
+import type { Environment, SimulatedManager } from "./simulated-manager.ts";
+import { volumeName } from "./steps.ts";
+
+export const mistypedImage = "db:mistyped";
+const stopMs = 2000;
+const maxLatencyMs = 300;
+
+/** The state that survives a reboot, or is in a backup. */
+export interface Disk {
+  readonly nodeId: string;
+  readonly entries: readonly Entry[];
+  readonly volumes: readonly FakeVolume[];
+  readonly kept: readonly string[];
+}
+
+export function withoutVolumeFiles(disk: Disk): Disk {
+  return { ...disk, volumes: disk.volumes.map((volume) => ({ ...withoutFiles(volume), rows: [] })) };
+}
+
+export class SimulatedNode {
+  readonly nodeId: string;
+  readonly store: MemoryStore;
+  readonly #fake = new FakeEngine();
+  readonly volumes = this.#fake.volumes;
+  readonly moves: FakeDisk;
+  hadTwoWriters = false;
+  readonly #environment: Environment;
+  readonly #scope: Scope;
+  readonly #tasks: ServiceTasks;
+  #session: { readonly manager: SimulatedManager; readonly ended: AbortController } | undefined;
+
+  static async boot(environment: Environment, disk: Disk): Promise<SimulatedNode> {
+    const store = new MemoryStore();
+    await store.commit(disk.entries.map(({ key, value }) => ({ kind: "put", key, value })));
+    return new SimulatedNode({ ...environment, store }, disk);
+  }
+
+  private constructor(environment: Environment & { readonly store: MemoryStore }, disk: Disk) {
+    const { volumes } = this;
+    this.nodeId = disk.nodeId;
+    this.store = environment.store;
+    this.#environment = environment;
+    for (const volume of structuredClone(disk.volumes)) volumes.put(volume);
+    volumes.kept = disk.kept;
+    volumes.holdersOf = (name) => (name === volumeName ? this.running() : []);
+    this.moves = new FakeDisk({
+      get: (name) => volumes.records.get(name)?.rows,
+      has: (name) => volumes.records.has(name),
+      set: (name, rows) => {
+        if (volumes.records.has(name)) throw new EngineError("conflict", "it has the volume");
+        volumes.ensure(name, rows);
+      },
+      delete: (name) => {
+        if (this.running().length > 0) throw new EngineError("conflict", "it is in use");
+        void volumes.rename(name, { name: oldCopyName(name, newSwarmId(environment.random)), labels: {} }); // cannot fail
+      },
+    });
+    this.moves.runningTaskIds = () => this.running();
+    this.#scope = new Scope(environment);
+    const records = new TaskRecords(environment);
+    const engine = this.#engine();
+    const nothing = async () => {};
+    this.#tasks = new ServiceTasks({
+      ...environment,
+      records,
+      scope: this.#scope,
+      engine: async () => engine,
+      networks: () => ({ introduce: nothing, activate: nothing, drain: nothing, sandbox: () => undefined }),
+      node: () => testNode,
+      ensureNetworks: nothing,
+      ensureLocalImage: nothing,
+      checkAble: ({ spec }) => {
+        const isMistyped = spec?.runtime.case === "container" && spec.runtime.value.image === mistypedImage;
+        if (isMistyped) throw new EngineError("not-found", `No such image: ${mistypedImage}`);
+      },
+      onEnd: () => {},
+      dependencies: new Dependencies(records, environment.log),
+      silent: new UnreachableRegistries(),
+      report: (taskId, status) => {
+        const request = create(UpdateTaskStatusRequestSchema, { updates: [{ taskId, status }] });
+        const { objects, statuses } = this.#session?.manager ?? {};
+        if (objects?.get("task", taskId)?.nodeId === this.nodeId) statuses?.take(this.nodeId, request);
+      },
+    });
+  }
+
+  get isConnected(): boolean {
+    return this.#session !== undefined;
+  }
+
+  running(): readonly string[] {
+    return [...this.#fake.containers.values()].flatMap(({ spec, state }) =>
+      state.kind === "running" ? (spec.task?.id ?? []) : [],
+    );
+  }
+
+  /** Reports and assignments of volumes are late, so that tasks overtake them. */
+  connect(manager: SimulatedManager): void {
+    const { nodeId, volumes } = this;
+    const { clock, random } = this.#environment;
+    const ended = new AbortController();
+    const { signal } = ended;
+    this.#session = { manager, ended };
+    const delay = () => clock.sleep(random.below(maxLatencyMs), signal).then(() => signal.throwIfAborted());
+    const leader: Parameters<typeof syncVolumes>[0] = {
+      async report(report) {
+        await delay();
+        await manager.tracker.report(nodeId, create(VolumeReportSchema, report));
+        return create(VolumeReportResponseSchema);
+      },
+      async *watch() {
+        for await (const assignments of manager.tracker.watch(nodeId, signal))
+          yield await delay().then(() => assignments);
+      },
+    };
+    const assign = async () => {
+      for await (const message of manager.streams.stream({ nodeId, isOurs: true }, signal)) this.#tasks.assign(message);
+    };
+    const options = { ...this.#environment, engine: async () => ({ volumes }) };
+    Promise.all([assign(), syncVolumes(leader, options, signal)]).catch((error: unknown) => {
+      if (!signal.aborted) throw error;
+    });
+  }
+
+  disconnect(): void {
+    this.#session?.ended.abort();
+    this.#session = undefined;
+  }
+
+  /** As `docker container prune` and `docker volume prune --all`. */
+  prune(): void {
+    const { containers } = this.#fake;
+    for (const { id, state } of containers.values()) if (state.kind === "exited") containers.delete(id);
+    for (const { name, setAsideFrom = name } of [...this.volumes.records.values()]) {
+      const isUsed = this.volumes.kept.includes(setAsideFrom) || (name === volumeName && containers.size > 0);
+      if (!isUsed) this.volumes.remove(name);
+    }
+  }
+
+  mount(): void {
+    const volume = this.volumes.ensure(volumeName);
+    this.volumes.put({ ...asUsed(volume), rows: volume.rows });
+  }
+
+  async disk(): Promise<Disk> {
+    const { records, kept } = this.volumes;
+    return {
+      nodeId: this.nodeId,
+      volumes: structuredClone([...records.values()]),
+      kept,
+      entries: await this.store.list(""),
+    };
+  }
+
+  powerOff(): void {
+    this.disconnect();
+    void this.#scope[Symbol.asyncDispose](); // its loops end when the clock moves
+  }
+
+  #engine(): RunnerEngine {
+    this.#fake.mounts = [{ type: "volume", name: volumeName }];
+    const { containers, ...engine } = this.#fake.engine();
+    return {
+      ...engine,
+      containers: {
+        ...containers,
+        create: (...request) => {
+          this.volumes.ensure(volumeName);
+          return containers.create(...request);
+        },
+        start: (id, signal) => {
+          if (!this.volumes.records.has(volumeName)) throw new EngineError("not-found", "no such volume");
+          this.hadTwoWriters ||= this.running().length > 0;
+          this.mount();
+          return containers.start(id, signal);
+        },
+        stop: async (id, options, signal) => {
+          await this.#environment.clock.sleep(stopMs, signal);
+          await containers.stop(id, options, signal);
+          this.volumes.changed.emit();
+        },
+      },
+    };
+  }
+}

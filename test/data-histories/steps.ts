@@ -1,0 +1,49 @@
+// The things that operators do to a swarm with one database. Host 1 is the manager.
+import fc from "fast-check";
+
+export const hosts = [1, 2, 3] as const;
+export const volumeName = "shop_data";
+
+/** `mistype` sets an image that does not exist, and `remove` removes the service. */
+const ofService = ["mistype", "rollback", "scale to 0", "scale to 1", "remove", "start empty"] as const;
+/** `mount` creates the volume if it is missing, as a backup agent does. `restore` replaces the host's disk. */
+const ofHosts = ["prune", "mount", "drain", "activate", "move", "use", "reboot", "back up", "back up volumes"] as const;
+const ofWorkers = ["cut off", "reconnect", "leave", "rejoin"] as const;
+
+export type Step = (
+  | { readonly kind: "deploy"; readonly service: "db" | "postgres" }
+  | { readonly kind: (typeof ofService)[number] }
+  | { readonly kind: (typeof ofHosts | typeof ofWorkers)[number] | "restore"; readonly host: number }
+) & {
+  /** The next step follows after this time, whether or not this one has had its full effect. */
+  readonly hurryMs?: number;
+};
+
+const on = <Kind extends string>(kinds: readonly Kind[], numbers: readonly number[] = hosts) =>
+  fc.record({ kind: fc.constantFrom(...kinds), host: fc.constantFrom(...numbers) });
+
+const deploy = fc.record({ kind: fc.constant("deploy"), service: fc.constantFrom("db", "postgres") });
+const hurried = fc
+  .tuple(fc.oneof(deploy, on(["move", "drain"])), fc.nat(50))
+  .map(([step, tenths]) => ({ ...step, hurryMs: tenths * 100 }));
+
+const step: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 2, arbitrary: deploy },
+  { weight: 2, arbitrary: hurried },
+  { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom(...ofService) }) },
+  { weight: 6, arbitrary: on(ofHosts) },
+  { weight: 5, arbitrary: on(["move", "restore", "restore", "prune", "use"]) },
+  { weight: 3, arbitrary: on(ofWorkers, [2, 3]) },
+);
+
+/** Each history begins with a running database on any host, and a backup of each host. */
+export function histories(maxLength: number): fc.Arbitrary<readonly Step[]> {
+  const backups = fc.tuple(...hosts.map((host) => on(["back up", "back up volumes"], [host])));
+  return fc
+    .tuple(on(["move"]), backups, fc.array(step, { maxLength, size: "max" }))
+    .map(([move, first, rest]) => [{ kind: "deploy", service: "db" }, move, ...first, ...rest]);
+}
+
+export function describeStep(step: Step): string {
+  return Object.values(step).join(" ");
+}
