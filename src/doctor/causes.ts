@@ -102,6 +102,7 @@ export const causes = {
   WEFT902: "the swarm has fewer than three managers",
   WEFT903: "the ingress network is more than half full",
   WEFT904: "a service with a local volume does not wait for its node",
+  WEFT905: "two tasks of a service can write to the same files",
 } as const;
 
 export type CauseCode = keyof typeof causes;

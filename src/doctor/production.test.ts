@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { NodeSchema, TaskSchema } from "../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../wire/gen/swarm_types_pb.ts";
+import { NodeSchema, ServiceSchema, TaskSchema } from "../wire/gen/swarm_objects_pb.ts";
+import { Mount_Type, TaskState, UpdateConfig_UpdateOrder } from "../wire/gen/swarm_types_pb.ts";
 import { checkProduction } from "./production.ts";
 
 test("ingress is reported when more than half of its addresses are used, without those of ended tasks", () => {
@@ -14,4 +14,25 @@ test("ingress is reported when more than half of its addresses are used, without
   };
   const { RUNNING: running, FAILED: failed } = TaskState;
   assert.deepEqual([isReported(running, running, failed), isReported(running, running, running)], [false, true]);
+});
+
+test("services are named if start-first gives their volume two writers, or if keep protects nothing", () => {
+  const service = (name: string, type: Mount_Type, labels = {}) =>
+    create(ServiceSchema, {
+      spec: {
+        annotations: { name, labels },
+        mode: { case: "replicated", value: { replicas: 1n } },
+        task: { runtime: { case: "container", value: { mounts: [{ type, source: "data" }] } } },
+        update: { order: UpdateConfig_UpdateOrder.START_FIRST },
+      },
+    });
+  const services = [
+    service("plain", Mount_Type.VOLUME),
+    service("kept", Mount_Type.VOLUME, { "weft.volumes": "keep" }),
+    service("single", Mount_Type.VOLUME, { "weft.at-most-one": "true" }),
+    service("bound", Mount_Type.BIND, { "weft.volumes": "keep" }),
+  ];
+  const { findings } = checkProduction({ node: "host1", containers: [], swarm: { nodes: [], tasks: [], services } });
+  const named = findings.find(({ code }) => code === "WEFT905")?.evidence.map((line) => line.split(":")[0]);
+  assert.deepEqual(named, ["plain", "bound"]);
 });

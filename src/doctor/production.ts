@@ -3,7 +3,7 @@
 import { shell } from "../base/foreign-text.ts";
 import { sizeOf, tryParseCidr } from "../base/ip.ts";
 import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
-import { hasUnprotectedVolumes, isIngress, isLive } from "../swarm/mod.ts";
+import { hasUnprotectedVolumes, isIngress, isLive, serviceVolumeWarnings } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "./host/check.ts";
 import type { SwarmObjects } from "./host/workloads.ts";
@@ -33,9 +33,12 @@ export function checkProduction({
 }: ProductionFacts): Pick<DoctorReport, "findings" | "checks"> {
   const results: readonly (readonly [string, Result | string])[] = [
     ["log rotation", checkLogs(containers)],
-    ...Object.entries({ managers: checkManagers, "size of ingress": checkIngress, volumes: checkVolumes }).map(
-      ([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const,
-    ),
+    ...Object.entries({
+      managers: checkManagers,
+      "size of ingress": checkIngress,
+      volumes: checkVolumes,
+      "one writer": checkWriters,
+    }).map(([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const),
     ["open ports", "see weft firewall, and your provider's firewall"],
     ["backups", "see weft backup --list FILE"],
   ];
@@ -95,6 +98,18 @@ function checkIngress({ nodes, services, tasks }: SwarmObjects): Result {
       "unpublish all ports, remove ingress, and create a larger one: docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress",
   });
   return { detail, problem: used > size * maxIngressShare ? problem : undefined };
+}
+
+function checkWriters({ services }: SwarmObjects): Result {
+  const warnings = services.flatMap(({ id, spec }) =>
+    serviceVolumeWarnings(spec).map((warning) => `${spec?.annotations?.name ?? id}: ${warning}`),
+  );
+  const problem = cause("WEFT905", "warning", {
+    what: "two tasks of some services can write to the same files",
+    evidence: warnings.slice(0, maxNamed),
+    remedy: "set the label weft.volumes=keep for a local volume, or weft.at-most-one=true for a bind mount or share",
+  });
+  return { detail: `${warnings.length} unsafe settings`, problem: warnings.length > 0 ? problem : undefined };
 }
 
 function checkVolumes({ services }: SwarmObjects): Result {

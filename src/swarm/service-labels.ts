@@ -9,6 +9,7 @@ import { trustLabel } from "./state/trust.ts";
 export const serviceLabels = {
   ...confiningLabels,
   affinity: "weft.affinity",
+  atMostOne: "weft.at-most-one",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
   image: localImageLabel.name,

@@ -6,6 +6,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { isRouted, misspeltSignIns } from "../../http-routing/mod.ts";
 import { openedSides } from "../../network/mod.ts";
+import { checkAtMostOneLabel } from "../../swarm/at-most-one.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
@@ -143,6 +144,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
     drainTimeoutMs(spec);
     checkVolumesLabel(spec);
+    checkAtMostOneLabel(spec);
     checkNamedPorts(spec.annotations);
     checkEdgeLabels(draft, spec, serviceId);
   } catch (error) {

@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import type { Log } from "../../base/log.ts";
+import { needsConfirmedEnd } from "../../swarm/at-most-one.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
@@ -110,7 +111,7 @@ export class LostNodes implements Disposable {
     const giveUp = (draft: Draft) => {
       for (const task of draft.tasksOf("node", nodeId)) {
         if (task.spec?.runtime.case === "attachment") draft.delete("task", task.id);
-        else if (stateOf(task) >= TaskState.ASSIGNED && isLive(task)) {
+        else if (stateOf(task) >= TaskState.ASSIGNED && isLive(task) && !needsConfirmedEnd(draft, task)) {
           draft.put("task", { ...task, status: { ...(task.status ?? noTaskStatus), state: TaskState.ORPHANED } });
         }
       }

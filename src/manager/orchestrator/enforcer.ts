@@ -2,6 +2,7 @@
 
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { needsConfirmedEnd } from "../../swarm/at-most-one.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";
@@ -62,6 +63,13 @@ export function planUnprotected(view: View, nodeId: string, nowMs: number): read
     const leaks = !hasCapability(node, "edge") && egressOf(serviceAnnotations.labels) !== undefined;
     return leaks ? rejected(`assigned node does not support ${serviceLabels.egress}`) : [];
   });
+}
+
+/** A rejected task counts as ended while it still runs. One whose end must be confirmed is shut down instead. */
+export function withConfirmedEnd(view: View, ended: Task): Task {
+  const task = view.get("task", ended.id);
+  if (task === undefined || stateOf(ended) !== TaskState.REJECTED || !needsConfirmedEnd(view, task)) return ended;
+  return { ...task, desiredState: TaskState.SHUTDOWN };
 }
 
 function isSettled(task: Task): boolean {

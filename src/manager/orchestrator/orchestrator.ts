@@ -13,7 +13,7 @@ import type { RebalanceReport } from "../../swarm/swarm.ts";
 import { isDrainedNode, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import type { Cluster, Node, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
-import { planNode, planUnprotected } from "./enforcer.ts";
+import { planNode, planUnprotected, withConfirmedEnd } from "./enforcer.ts";
 import { planGlobal, planGlobalJob } from "./global.ts";
 import { isRemovable, planHistory } from "./history.ts";
 import { planReplicatedJob } from "./jobs.ts";
@@ -249,8 +249,9 @@ export class Orchestrator implements Disposable {
   #reconcileNode(draft: Draft, id: string): void {
     const tasks = draft.tasksOf("node", id);
     this.looked += tasks.length + 1;
-    for (const task of planNode(draft.get("node", id), tasks, this.#nowMs())) draft.put("task", task);
-    for (const task of planUnprotected(draft, id, this.#nowMs())) draft.put("task", task);
+    const end = (task: Task) => draft.put("task", withConfirmedEnd(draft, task));
+    for (const task of planNode(draft.get("node", id), tasks, this.#nowMs())) end(task);
+    for (const task of planUnprotected(draft, id, this.#nowMs())) end(task);
   }
 
   /** An error in one service must not affect others. Its tasks show it until a later attempt succeeds. */

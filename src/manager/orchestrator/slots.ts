@@ -1,4 +1,5 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { runsAtMostOne } from "../../swarm/at-most-one.ts";
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -44,9 +45,9 @@ export function slotsOf(view: Pick<ServiceView, "tasks">, tasks: readonly Task[]
     .sort((a, b) => (a.number === b.number ? compare(a.key, b.key) : compare(a.number, b.number)));
 }
 
-/** Whether each slot owns an address or a volume, which only one task may have at a time. */
+/** Whether each slot owns an address or data, which only one task may have at a time. */
 export function hasExclusiveSlots(spec: ServiceSpec | undefined): boolean {
-  return hasFixedSlots(spec?.annotations) || keepsVolumes(spec);
+  return hasFixedSlots(spec?.annotations) || keepsVolumes(spec) || runsAtMostOne(spec?.annotations);
 }
 
 /** Whether the task should run, now or after waiting for another task or a delay. */

@@ -18,6 +18,7 @@ import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
 import { NodeLoads } from "./node-loads.ts";
 import { type Choice, explain, groupOf, Placement } from "./place.ts";
+import { previousTaskReason } from "./previous-tasks.ts";
 import { replacedTasks } from "./replaced-tasks.ts";
 import { bindVolumes, nodesByVolumes, type VolumeNodes } from "./volumes.ts";
 
@@ -78,7 +79,7 @@ export class Scheduler implements Disposable {
       } else if (change.kind === "service") {
         const [had, has] = [change.before, change.after].map((one) => hasPolicy(one?.spec?.annotations?.labels ?? {}));
         hasMoreCapacity ||= had === true && has === false;
-        hasMoreCapacity ||= volumesLabelOf(change.before) !== volumesLabelOf(change.after);
+        hasMoreCapacity ||= holdingLabelsOf(change.before) !== holdingLabelsOf(change.after);
       } else if (change.kind === "volume" || change.kind === "move") {
         hasMoreCapacity = true;
       } else if (change.kind === "task") {
@@ -170,6 +171,11 @@ export class Scheduler implements Disposable {
   ): void {
     let placement: Placement | undefined;
     for (const [at, task] of group.entries()) {
+      const waiting = previousTaskReason(draft, task);
+      if (waiting !== undefined) {
+        this.#refuse(draft, task, waiting);
+        continue;
+      }
       placement ??= new Placement(task, loads, { nowMs: this.#options.clock.now(), replaced });
       const choice = placement.next(task);
       if (choice === undefined || draft.get("node", choice.load.node.id) === undefined) {
@@ -230,8 +236,10 @@ function mayStartFirst(service: Service | undefined): boolean {
   return [update?.order, rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
 }
 
-function volumesLabelOf(service: Service | undefined): string | undefined {
-  return service?.spec?.annotations?.labels[serviceLabels.volumes];
+/** The values of the labels that can keep a task pending. */
+function holdingLabelsOf(service: Service | undefined): string {
+  const labels = service?.spec?.annotations?.labels;
+  return [labels?.[serviceLabels.volumes], labels?.[serviceLabels.atMostOne]].join();
 }
 
 function isPlaceable(task: Task): boolean {

@@ -2,10 +2,12 @@
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import { TemplateError, TemplateExpander } from "../../base/go-template/mod.ts";
+import { getOwn } from "../../base/records.ts";
 import { isMountedVolume, isVolumeName } from "../../engine/mod.ts";
 import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec, TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { runsAtMostOne } from "../at-most-one.ts";
 import { serviceLabels } from "../service-labels.ts";
 import { slotScope } from "../templates/task-scope.ts";
 
@@ -61,16 +63,28 @@ export function hasUnprotectedVolumes(spec: ServiceSpec | undefined): boolean {
 
 /** Warnings about settings that do not protect the service's data as they seem to. */
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
-  if (spec === undefined || slotCountOf(spec) === undefined) return [];
+  if (spec === undefined) return [];
+  const misplaced = [label, serviceLabels.atMostOne]
+    .filter((name) => getOwn(containerOf(spec.task)?.labels, name) !== undefined)
+    .filter((name) => getOwn(spec.annotations?.labels, name) === undefined)
+    .map((name) => `label ${name} has no effect on containers: set it on the service, in a compose file under deploy`);
+  return [...misplaced, ...(keepsVolumes(spec) ? keepWarnings(spec) : startFirstWarnings(spec))];
+}
+
+function keepWarnings(spec: ServiceSpec): readonly string[] {
+  if (slotCountOf(spec) === undefined) return [`label ${label} has no effect on a global service`];
+  if (keptVolumesOf(spec).length > 0) return [];
+  const hint = `; for data in a bind mount or share, use ${serviceLabels.atMostOne}=true`;
+  return [
+    `label ${label} has no effect: the service has no local volume with a name${runsAtMostOne(spec.annotations) ? "" : hint}`,
+  ];
+}
+
+function startFirstWarnings(spec: ServiceSpec): readonly string[] {
+  const startsFirst = [spec.update?.order, spec.rollback?.order].includes(UpdateConfig_UpdateOrder.START_FIRST);
+  if (!startsFirst || runsAtMostOne(spec.annotations)) return [];
   const task = exampleTask(spec);
   const bound = boundVolumesOf(spec, task);
-  if (keepsVolumes(spec)) {
-    return bound.length > 0 ? [] : [`label ${label} has no effect: the service has no local volume with a name`];
-  }
-  if (containerOf(spec.task)?.labels[label] !== undefined && spec.annotations?.labels[label] === undefined) {
-    return [`label ${label} has no effect on containers: set it on the service, in a compose file under deploy`];
-  }
-  if (spec.update?.order !== UpdateConfig_UpdateOrder.START_FIRST) return [];
   const reason = `which damages most databases: use stop-first, or the label ${label}=keep`;
   return localMountsOf(spec, spec.task)
     .filter(({ source, readonly }) => !readonly && bound.includes(stableName(source, task) ?? ""))
