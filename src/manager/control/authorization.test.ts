@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { Code, ConnectError } from "@connectrpc/connect";
+import { Code, ConnectError, createContextValues, type UnaryRequest } from "@connectrpc/connect";
 import { nodeServices } from "../../swarm/calls/services.ts";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
 import { Leader } from "../../wire/gen/leader_pb.ts";
@@ -14,7 +14,17 @@ import { LogBroker, Logs } from "../../wire/gen/swarm_logbroker_pb.ts";
 import { ClusterSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { ResourceAllocator } from "../../wire/gen/swarm_resource_pb.ts";
 import { Volumes } from "../../wire/gen/volumes_pb.ts";
-import { authorize, type Caller, callerOf, encodeCaller, pathOf } from "./authorization.ts";
+import {
+  authorize,
+  authorizing,
+  type Caller,
+  callerHeader,
+  callerKey,
+  callerOf,
+  encodeCaller,
+  hasLostRights,
+  pathOf,
+} from "./authorization.ts";
 
 const records = {
   cluster: create(ClusterSchema, { id: "us", blacklistedCertificates: { removed: {} } }),
@@ -102,11 +112,17 @@ describe("authorize()", () => {
         return (error as ConnectError).rawMessage;
       }
     };
-    assert.match(refusal("nobody"), /remote certificate not part of OUs: \[swarm-worker swarm-manager\]/);
+    assert.match(refusal("nobody"), /remote certificate not part of OUs: \[swarm-worker swarm-manager\]$/);
     assert.match(refusal("stranger"), /remote certificate not part of organization: us/);
     assert.match(refusal("removed"), /node removed was removed from swarm/);
     assert.match(refusal("late"), /not part of OUs: .*: the certificate shown is not accepted: CERT_HAS_EXPIRED$/);
   });
+});
+
+it("hasLostRights() is true of removed nodes, and of a demoted one until it has a worker's certificate", () => {
+  const lost = Object.entries(callers).flatMap(([name, who]) => (hasLostRights(who, records) ? name : []));
+  assert.deepEqual(lost, ["removed", "removed-manager", "demoted-manager"]);
+  assert.equal(hasLostRights(caller("worker", "us", "demoted"), records), false);
 });
 
 describe("a call that another manager passes on", () => {
@@ -125,7 +141,29 @@ describe("a call that another manager passes on", () => {
     assert.equal(callerOf(caller("manager"), encodeCaller(nobody), records).identity, undefined);
   });
 
+  it("is refused if that manager has lost its rights, or is of another swarm", () => {
+    const forward = (by: Caller) => () => callerOf(by, encodeCaller(caller("manager")), records);
+    assert.throws(forward(caller("manager", "them")), /not part of organization/);
+    assert.throws(forward(caller("manager", "us", "removed")), /was removed from swarm/);
+    assert.throws(forward(caller("manager", "us", "demoted")), /only managers may do this/);
+  });
+
+  it("reaches its handler with the rights and the name of the node", () => {
+    const seenByHandler = (method: UnaryRequest["method"], headers: Record<string, string>) => {
+      const contextValues = createContextValues().set(callerKey, caller("manager"));
+      const handler = Promise.withResolvers<never>();
+      const request = { method, contextValues, header: new Headers(headers) } as UnaryRequest;
+      assert.equal(authorizing(() => records)(() => handler.promise)(request), handler.promise);
+      return contextValues.get(callerKey);
+    };
+    const ofWorker = { [callerHeader]: encodeCaller(caller("worker")) };
+    assert.deepEqual(seenByHandler(CA.method.getUnlockKey, {}), caller("manager"));
+    assert.deepEqual(seenByHandler(Dispatcher.method.heartbeat, ofWorker), caller("worker"));
+    assert.throws(() => seenByHandler(CA.method.getUnlockKey, ofWorker), { code: Code.PermissionDenied });
+  });
+
   it("is its own if it is no manager", () => {
+    assert.equal(callerOf(callerKey.defaultValue, reported.toString("base64url"), records).address, "");
     assert.equal(callerOf(caller("worker"), reported.toString("base64url"), records).address, "");
   });
 });

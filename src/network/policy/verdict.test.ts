@@ -5,8 +5,19 @@ import type { Workload } from "../owner.ts";
 import { classOf } from "./address-classes.ts";
 import { containerWorkload, identityKeys, serviceWorkload } from "./identity.ts";
 import type { Labels } from "./labels.ts";
-import { formatRule, type Side } from "./rules.ts";
-import { decide, effectivePolicy, mayLookUp, type Party, type PolicyNetwork, ruleFor } from "./verdict.ts";
+import { formatRule, parseRule, type Side } from "./rules.ts";
+import { audit, clients, db, from, to } from "./testing.ts";
+import {
+  covers,
+  decide,
+  effectivePolicy,
+  mayLookUp,
+  type Party,
+  type PolicyNetwork,
+  ruleFor,
+  type Target,
+  targetOf,
+} from "./verdict.ts";
 
 const inStack = (stack: string, name: string, labels: Labels = {}) =>
   serviceWorkload(name, `${stack}_${name}`, { "com.docker.stack.namespace": stack, ...labels });
@@ -34,10 +45,44 @@ function verdicts(labels: Labels, side: Side, parties: readonly Party[], { on = 
   return parties.map((party) => decide(policy, { side, party, target }, exists).verdict).join(" ");
 }
 
+describe("effectivePolicy()", () => {
+  const outsideOfNetworks = (labels: Labels, ...networks: readonly Labels[]) => {
+    const service = db(labels, ...networks);
+    return effectivePolicy(service, service.networks, undefined);
+  };
+
+  it("only audits outside traffic if every network is audited", () => {
+    const modes = [[], [audit], [audit, {}], [audit, audit]].map((all) => outsideOfNetworks(to("none"), ...all)?.mode);
+    assert.deepEqual(modes, ["enforce", "audit", "enforce", "audit"]);
+  });
+
+  it("has default clients if one network is closed, unless the labels name clients", () => {
+    const defaults = (labels: Labels) =>
+      outsideOfNetworks(labels, {}, from("api"))?.clients.map((one) => one.isDefault);
+    assert.deepEqual([defaults({}), defaults(clients("host"))], [[true], [undefined]]);
+  });
+
+  it("is undefined without labels, which allows everything", () => {
+    assert.equal(outsideOfNetworks({}, {}), undefined);
+    assert.equal(verdicts({}, "from", [member(api)]), "allowed");
+    assert.ok(mayLookUp(undefined, "example.com"));
+  });
+});
+
+describe("covers()", () => {
+  it("includes both ends of a range, and no other protocol", () => {
+    const flows = [
+      ...[79, 80, 81, 82].map((port) => ({ protocol: "udp", port })),
+      ...["tcp", "icmp", "gre"].map((protocol) => ({ protocol, port: 80 })),
+    ];
+    const covered = (text: string) => flows.filter((flow) => covers(parseRule(text).ports, targetOf(flow)));
+    assert.deepEqual(covered("any:80-81/udp"), flows.slice(1, 3));
+    assert.deepEqual(covered("any:icmp"), [{ protocol: "icmp", port: 80 }]);
+  });
+});
+
 describe("decide()", () => {
   const members = [shopApi, blogApi, api].map(member);
-  const from = (text: string) => ({ "weft.allow.from": text });
-  const to = (text: string) => ({ "weft.allow.to": text });
 
   it("takes a name for the stack's own service, and for another only if there is none", () => {
     assert.equal(verdicts(from("api"), "from", members), "allowed refused refused");
@@ -49,6 +94,26 @@ describe("decide()", () => {
     assert.equal(verdicts(from("container:api"), "from", members), "refused refused allowed");
     assert.equal(verdicts(from("stack:blog"), "from", members), "refused allowed refused");
     assert.equal(verdicts(from("label:tier=web"), "from", members), "allowed refused refused");
+  });
+
+  it("knows containers of other engines by their address alone", () => {
+    const parties = [parseIp("10.0.1.5"), parseIp("10.0.2.5"), undefined].map(
+      (address): Party => ({ kind: "member", identity: undefined, address }),
+    );
+    assert.equal(verdicts(from("api, 10.0.1.0/24"), "from", parties), "allowed refused refused");
+  });
+
+  it("allows an address only for the name in the rule", () => {
+    const parties = [["a.example.org", "example.com"], ["a.example.com"], ["api"]].map((names) =>
+      outside("198.51.100.1", ...names),
+    );
+    assert.equal(verdicts(to("example.com, api"), "to", parties), "allowed refused refused");
+  });
+
+  it("names the rule that allows a connection", () => {
+    const policy = effectivePolicy(db(from("web, api")), [], undefined);
+    const decision = decide(policy, { side: "from", party: member(api), target: { protocol: "icmp" } }, () => false);
+    assert.deepEqual(decision.verdict === "allowed" && decision.by?.rule, parseRule("api"));
   });
 
   it("compares protocol and port", () => {
@@ -93,10 +158,27 @@ describe("mayLookUp()", () => {
     const passed = (text: string) => names.filter((name) => mayLookUp(policyOf(text), name));
     assert.deepEqual(passed("*.example.com, private, 198.51.100.0/24"), ["a.example.com"]);
     assert.deepEqual(passed("internet:443"), names);
+    assert.deepEqual(passed("any:443"), names);
+    assert.deepEqual(passed("container:example.com"), []);
+    assert.ok(mayLookUp(effectivePolicy(db(from("api")), [], undefined), "example.com"));
   });
 });
 
 describe("ruleFor()", () => {
+  it("allows no more than the connection needs", () => {
+    const textOf = (party: Party, target: Target = { protocol: "other" }) => {
+      const rule = ruleFor(api.identity, { party, target });
+      return rule && formatRule(rule);
+    };
+    assert.equal(textOf(outside("198.51.100.1", "example.com"), { protocol: "icmp" }), "example.com:icmp");
+    assert.equal(textOf(outside("127.0.0.1", "example.com")), "127.0.0.1");
+    assert.equal(textOf(outside("192.0.2.1")), "host");
+    assert.equal(textOf(outside("2001:db8::1")), "2001:db8::1");
+    assert.equal(textOf({ kind: "outside", class: "private", address: undefined, names: [] }), "private");
+    assert.equal(textOf({ kind: "outside", class: "special", address: undefined, names: [] }), undefined);
+    assert.equal(textOf({ kind: "member", identity: undefined, address: parseIp("10.0.1.5") }), "10.0.1.5");
+  });
+
   it("names a peer as its owner would", () => {
     const compose = { "com.docker.compose.project": "wiki", "com.docker.compose.service": "web" };
     const others = [shopApi, blogApi, plain("my.app"), plain("host"), containerWorkload("1", "wiki-web-1", compose)];

@@ -1,0 +1,91 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
+import type { Labels } from "../../network/mod.ts";
+import { from, to } from "../../network/policy/testing.ts";
+import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import { policyLockKind } from "../../swarm/resources/policy.ts";
+import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
+import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
+import { workloadIn } from "../../swarm/state/policy.ts";
+import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import { checkLock, recordRemoval } from "./policy-locks.ts";
+import { writeResource } from "./resources.ts";
+
+function spec(labels: Labels, name = "shop_db") {
+  const [stack = ""] = name.split("_");
+  return create(ServiceSpecSchema, {
+    annotations: { name, labels: { "com.docker.stack.namespace": stack, ...labels } },
+  });
+}
+
+const service = (labels: Labels, name?: string) => create(ServiceSchema, { id: "1", spec: spec(labels, name) });
+
+/** Runs `body` in a swarm whose stack `shop` is locked. */
+async function withLock(body: (draft: Draft) => void, json = '{"removed":[]}'): Promise<void> {
+  const objects = await ObjectStore.load({
+    store: new MemoryStore(),
+    seal: aesSeal(new Uint8Array(32)),
+    clock: systemClock,
+  });
+  await objects.write((draft) => {
+    writeResource(draft, { kind: policyLockKind.name, name: "shop", json });
+    body(draft);
+  });
+}
+
+function change(draft: Draft, before: Service | undefined, after: Service): void {
+  checkLock(draft, before && workloadIn(draft, before), workloadIn(draft, after));
+}
+
+describe("the lock of a stack", () => {
+  const closed = service(from("api"));
+  const opening = {
+    code: "conflict",
+    message: /would open shop_db to all callers \(weft.allow.from\)\. .*unlock shop/,
+  };
+
+  it("allows other rules, but no opening and no move to another stack", () =>
+    withLock((draft) => {
+      change(draft, closed, service(from("api, web")));
+      assert.throws(() => change(draft, closed, service({})), opening);
+      const moved = service({ ...from("api"), "com.docker.stack.namespace": "blog" });
+      assert.throws(() => change(draft, closed, moved), /move shop_db to another stack/);
+    }));
+
+  it("leaves other stacks alone", () =>
+    withLock((draft) => {
+      const other = service(from("api"), "blog_db");
+      recordRemoval(draft, other);
+      change(draft, other, service({}, "blog_db"));
+    }));
+
+  it("holds if its record cannot be read", () =>
+    withLock((draft) => assert.throws(() => change(draft, closed, service({})), opening), "{"));
+
+  it("requires of a service that returns the sides that it had closed last", () =>
+    withLock((draft) => {
+      for (const removed of [service(to("none")), closed, service({}, "shop_web")]) recordRemoval(draft, removed);
+      assert.throws(() => change(draft, undefined, service({})), opening);
+      change(draft, undefined, closed);
+      change(draft, undefined, service({}, "shop_new"));
+    }));
+
+  it("remembers the last 1000 removed services", () => {
+    const removed = Array.from({ length: 1000 }, (_, index) => ({ name: `shop_job${index}`, closed: ["to"] }));
+    return withLock((draft) => {
+      recordRemoval(draft, closed);
+      change(draft, undefined, service({}, "shop_job0"));
+      assert.throws(() => change(draft, undefined, service({}, "shop_job1")), /is locked/);
+    }, JSON.stringify({ removed }));
+  });
+
+  it("keeps the present rules in a rollback that would open a side", () =>
+    withLock((draft) => {
+      const kept = spec({ version: "1", ...from("api") });
+      assert.deepEqual(rollbackTarget(draft, closed, spec({ version: "1" })), { spec: kept, violation: undefined });
+      assert.deepEqual(rollbackTarget(draft, closed, spec(from("web"))).spec, spec(from("web")));
+    }));
+});
