@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { rootCertificates } from "node:tls";
+import { needsProgram } from "../base/testing-programs.ts";
 import { callDaemon, sendToDaemon } from "./daemon.ts";
 import { endpointOf } from "./endpoint.ts";
 
@@ -42,7 +43,7 @@ test("what cannot be used is refused with what to do", () => {
   refused(missing, /cannot read \/none\/ca\.pem: ENOENT.*the files of DOCKER_CERT_PATH/);
 });
 
-test("contexts of the docker command name daemons too", () =>
+test("contexts of the docker command name daemons too", needsProgram("docker"), () =>
   withDirectory(async (directory) => {
     const context = (...args: readonly string[]) => execFileSync("docker", ["--config", directory, "context", ...args]);
     const pem = join(directory, "a.pem");
@@ -55,7 +56,8 @@ test("contexts of the docker command name daemons too", () =>
     const both = { DOCKER_CONFIG: directory, DOCKER_CONTEXT: "plain", DOCKER_HOST: "unix:///run/a.sock" };
     assert.equal(endpointOf(both).name, "/run/a.sock");
     assert.throws(() => named("none"), /context "none" does not exist: 'docker context ls' shows those that do/);
-  }));
+  }),
+);
 
 test("a daemon is reached by ssh, through the docker command over there", () =>
   withDirectory(async (directory) => {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Secret } from "../base/secret.ts";
+import { needsProgram } from "../base/testing-programs.ts";
 import { SecretSchema, ServiceSchema } from "../wire/gen/swarm_objects_pb.ts";
 import type { MetricSources } from "./sources.ts";
 import { SwarmSampler } from "./swarm-view.ts";
@@ -26,45 +27,49 @@ function selfSigned(name: string, days: number): readonly [string, string] {
   }
 }
 
-test("the end of a host's certificate is that of the one that is served, also if its service names it", async () => {
-  const [key, certificate] = selfSigned("own.example", 10);
-  const data = new Map([
-    ["1", certificate],
-    ["2", key],
-    ["3", selfSigned("shop.example", 50).join("")],
-    ["4", selfSigned("other.example", 30).join("")],
-    ["5", selfSigned("other.example", 90).join("")],
-  ]);
-  const secrets = [...data.keys()].map((id) => {
-    const labels: Readonly<Record<string, string>> = Number(id) > 2 ? { "weft.http.cert": "" } : {};
-    return create(SecretSchema, { id, spec: { annotations: { name: `s${id}`, labels } } });
-  });
-  const attached = [{ secretId: "1" }, { secretId: "2" }];
-  const runtime = { case: "container", value: { secrets: attached } } as const;
-  const labels = { hosts: "shop.example", port: "80", ssl_cert: "s1", ssl_key: "s2" };
-  const named = Object.fromEntries(Object.entries(labels).map(([name, value]) => [`com.docker.lb.${name}`, value]));
-  const task = { networks: [{ target: "net" }], runtime };
-  const services = [
-    create(ServiceSchema, { id: "shop", spec: { annotations: { name: "shop", labels: named }, task } }),
-  ];
-  const list = (all: readonly unknown[] = []) => Promise.resolve(all);
-  const control = {
-    services: () => list(services),
-    tasks: () => list(),
-    configs: () => list(),
-    secrets: () => list(secrets),
-    secretData: async (id: string) => new Secret(new TextEncoder().encode(data.get(id))),
-  };
-  const swarm = {
-    info: () => ({ nodeId: "", controlAvailable: true }),
-    nodes: () => list(),
-    control: () => control,
-    networks: { list: () => [{ id: "net", spec: { name: "front", driver: "overlay" } }], predefined: () => [] },
-  };
-  const sampler = new SwarmSampler(0);
-  for (const _ of ["first", "again"]) {
-    const { hostCertificates } = await sampler.sample(swarm as unknown as MetricSources["swarm"]);
-    const days = hostCertificates.map(({ host, endsMs }) => [host, Math.round((endsMs - Date.now()) / dayMs)]);
-    assert.deepEqual(Object.fromEntries(days), { "own.example": 10, "shop.example": 10, "other.example": 90 });
-  }
-});
+test(
+  "the end of a host's certificate is that of the one that is served, also if its service names it",
+  needsProgram("openssl"),
+  async () => {
+    const [key, certificate] = selfSigned("own.example", 10);
+    const data = new Map([
+      ["1", certificate],
+      ["2", key],
+      ["3", selfSigned("shop.example", 50).join("")],
+      ["4", selfSigned("other.example", 30).join("")],
+      ["5", selfSigned("other.example", 90).join("")],
+    ]);
+    const secrets = [...data.keys()].map((id) => {
+      const labels: Readonly<Record<string, string>> = Number(id) > 2 ? { "weft.http.cert": "" } : {};
+      return create(SecretSchema, { id, spec: { annotations: { name: `s${id}`, labels } } });
+    });
+    const attached = [{ secretId: "1" }, { secretId: "2" }];
+    const runtime = { case: "container", value: { secrets: attached } } as const;
+    const labels = { hosts: "shop.example", port: "80", ssl_cert: "s1", ssl_key: "s2" };
+    const named = Object.fromEntries(Object.entries(labels).map(([name, value]) => [`com.docker.lb.${name}`, value]));
+    const task = { networks: [{ target: "net" }], runtime };
+    const services = [
+      create(ServiceSchema, { id: "shop", spec: { annotations: { name: "shop", labels: named }, task } }),
+    ];
+    const list = (all: readonly unknown[] = []) => Promise.resolve(all);
+    const control = {
+      services: () => list(services),
+      tasks: () => list(),
+      configs: () => list(),
+      secrets: () => list(secrets),
+      secretData: async (id: string) => new Secret(new TextEncoder().encode(data.get(id))),
+    };
+    const swarm = {
+      info: () => ({ nodeId: "", controlAvailable: true }),
+      nodes: () => list(),
+      control: () => control,
+      networks: { list: () => [{ id: "net", spec: { name: "front", driver: "overlay" } }], predefined: () => [] },
+    };
+    const sampler = new SwarmSampler(0);
+    for (const _ of ["first", "again"]) {
+      const { hostCertificates } = await sampler.sample(swarm as unknown as MetricSources["swarm"]);
+      const days = hostCertificates.map(({ host, endsMs }) => [host, Math.round((endsMs - Date.now()) / dayMs)]);
+      assert.deepEqual(Object.fromEntries(days), { "own.example": 10, "shop.example": 10, "other.example": 90 });
+    }
+  },
+);

@@ -8,6 +8,7 @@ import { promisify } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../base/clock.ts";
 import { systemRandom } from "../base/random.ts";
+import { needsProgram } from "../base/testing-programs.ts";
 import { createAuthority } from "../swarm/ca/authority.ts";
 import { isSameIssuer, issuerOfRoot } from "../swarm/ca/chain.ts";
 import type { Cluster } from "../wire/gen/swarm_objects_pb.ts";
@@ -103,7 +104,7 @@ describe("the rotation of a swarm's root CA", () => {
     await manager.swarm.removeNode((await manager.swarm.findNode(`host-${late.ip}`)).id, true);
   });
 
-  it("makes chains that openssl accepts under the old root and the new one", async () => {
+  it("makes chains that openssl accepts under the old root and the new one", needsProgram("openssl"), async () => {
     const root = join(directory, "new.pem");
     await writeFile(root, await rootOf(manager));
     const old = join(directory, "old.pem");
@@ -267,7 +268,7 @@ describe("the rotation of a swarm's root CA", () => {
     await lock(false);
   });
 
-  it("takes roots of other kinds of keys", async () => {
+  it("takes roots of other kinds of keys", needsProgram("openssl"), async () => {
     for (const [kind, ...options] of [
       ["rsa", "rsa_keygen_bits:2048"],
       ["ec", "ec_paramgen_curve:P-384"],

@@ -8,6 +8,7 @@ import { setImmediate as turn } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { Secret } from "../../base/secret.ts";
+import { needsProgram } from "../../base/testing-programs.ts";
 import type { RoutedService } from "../model.ts";
 import { newAccountKey, thumbprintOf } from "./account-key.ts";
 import { NameRefusal } from "./acme.ts";
@@ -137,55 +138,63 @@ const stored = (id: string, names: readonly string[], days = 90): StoredCertific
   return { id, data: new TextEncoder().encode(selfSigned(names, days)), isOrdered: true };
 };
 
-test("the leader orders what is missing, a domain after another, and notes what fails", async () => {
-  const trial = { ...stored("trial", ["a.example"]), isTrial: true };
-  const world = leader(
-    ["a.example", "b.a.example", "bad.a.example", "c.example"],
-    [stored("old", ["gone.example"], 1), trial],
-  );
-  const { run, done, failures, forgotten } = world;
-  const requested: string[] = [];
-  const order = async (_account: unknown, names: readonly string[]) => {
-    requested.push(names.join());
-    if (names.includes("bad.a.example")) throw new NameRefusal("bad.a.example", "no address for bad.a.example");
-    if (requested.length === 3) done.abort();
-    return selfSigned(names);
-  };
-  await run({ order, selfCheck: async () => ({ kind: "open" }) });
-  assert.deepEqual(requested, ["a.example,b.a.example,bad.a.example", "a.example,b.a.example", "c.example"]);
-  assert.deepEqual(forgotten, [["gone.example", ["old"]]]);
-  assert.deepEqual(
-    [...failures.values()].map(({ reason }) => reason),
-    ["no address for bad.a.example"],
-  );
-});
+test(
+  "the leader orders what is missing, a domain after another, and notes what fails",
+  needsProgram("openssl"),
+  async () => {
+    const trial = { ...stored("trial", ["a.example"]), isTrial: true };
+    const world = leader(
+      ["a.example", "b.a.example", "bad.a.example", "c.example"],
+      [stored("old", ["gone.example"], 1), trial],
+    );
+    const { run, done, failures, forgotten } = world;
+    const requested: string[] = [];
+    const order = async (_account: unknown, names: readonly string[]) => {
+      requested.push(names.join());
+      if (names.includes("bad.a.example")) throw new NameRefusal("bad.a.example", "no address for bad.a.example");
+      if (requested.length === 3) done.abort();
+      return selfSigned(names);
+    };
+    await run({ order, selfCheck: async () => ({ kind: "open" }) });
+    assert.deepEqual(requested, ["a.example,b.a.example,bad.a.example", "a.example,b.a.example", "c.example"]);
+    assert.deepEqual(forgotten, [["gone.example", ["old"]]]);
+    assert.deepEqual(
+      [...failures.values()].map(({ reason }) => reason),
+      ["no address for bad.a.example"],
+    );
+  },
+);
 
-test("nothing is ordered before the proxies answer for a name, and those that do are not kept waiting", async () => {
-  const { run, done, failures, passedMs } = leader(["late.example", "ready.example"], []);
-  const beganMs = passedMs();
-  const requested: string[] = [];
-  let isOpen = false;
-  const order = async (_account: unknown, names: readonly string[]) => {
-    requested.push(names.join());
-    if (names.includes("late.example")) done.abort();
-    return selfSigned(names);
-  };
-  const selfCheck = async (_nodes: unknown, { name }: { readonly name: string }) => {
-    if (failures.size > 0) isOpen = true;
-    return name === "ready.example" || isOpen
-      ? ({ kind: "open" } as const)
-      : ({ kind: "shut", reason: "503" } as const);
-  };
-  await run({ order, selfCheck });
-  assert.deepEqual(requested, ["ready.example", "late.example"]);
-  assert.deepEqual(
-    [...failures].map(([name, { count, reason }]) => [name, count, reason]),
-    [["late.example", 2, "503"]],
-  );
-  assert.ok(passedMs() - beganMs < 3 * 60_000, "the next look is soon");
-});
+test(
+  "nothing is ordered before the proxies answer for a name, and those that do are not kept waiting",
+  needsProgram("openssl"),
+  async () => {
+    const { run, done, failures, passedMs } = leader(["late.example", "ready.example"], []);
+    const beganMs = passedMs();
+    const requested: string[] = [];
+    let isOpen = false;
+    const order = async (_account: unknown, names: readonly string[]) => {
+      requested.push(names.join());
+      if (names.includes("late.example")) done.abort();
+      return selfSigned(names);
+    };
+    const selfCheck = async (_nodes: unknown, { name }: { readonly name: string }) => {
+      if (failures.size > 0) isOpen = true;
+      return name === "ready.example" || isOpen
+        ? ({ kind: "open" } as const)
+        : ({ kind: "shut", reason: "503" } as const);
+    };
+    await run({ order, selfCheck });
+    assert.deepEqual(requested, ["ready.example", "late.example"]);
+    assert.deepEqual(
+      [...failures].map(([name, { count, reason }]) => [name, count, reason]),
+      [["late.example", 2, "503"]],
+    );
+    assert.ok(passedMs() - beganMs < 3 * 60_000, "the next look is soon");
+  },
+);
 
-test("a failure from a clock that was ahead delays no order", async () => {
+test("a failure from a clock that was ahead delays no order", needsProgram("openssl"), async () => {
   const { run, done, failures, passedMs } = leader(["a.example"], []);
   const beganMs = passedMs();
   failures.set("a.example", { count: 1, atMs: beganMs + 30 * dayMs, reason: "certificate has expired" });
@@ -197,7 +206,7 @@ test("a failure from a clock that was ahead delays no order", async () => {
   assert.equal(passedMs(), beganMs);
 });
 
-test("a certificate of several names goes when none of them needs it", async () => {
+test("a certificate of several names goes when none of them needs it", needsProgram("openssl"), async () => {
   const both = stored("both", ["a.example", "gone.a.example"], 1);
   const {
     run,

@@ -8,6 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { promisify } from "node:util";
 import { systemClock } from "../../base/clock.ts";
 import { seededRandom, systemRandom } from "../../base/random.ts";
+import { needsProgram } from "../../base/testing-programs.ts";
 import { aesSeal } from "../../store/mod.ts";
 import { swarmDefaults } from "../defaults.ts";
 import { createAuthority, signNodeCertificate } from "./authority.ts";
@@ -35,7 +36,7 @@ before(async () => {
 after(() => rm(directory, { recursive: true, force: true }));
 
 describe("the cluster's certificate authority", () => {
-  it("has a root that openssl accepts, for 20 years, without a path length", async () => {
+  it("has a root that openssl accepts, for 20 years, without a path length", needsProgram("openssl"), async () => {
     const root = join(directory, "root.pem");
     await writeFile(root, authority.certificatePem);
     await run("openssl", ["verify", "-x509_strict", "-CAfile", root, root]);
@@ -48,31 +49,35 @@ describe("the cluster's certificate authority", () => {
     assert.equal((leaf.validToDate.getTime() - leaf.validFromDate.getTime()) / 1000, 630_720_000);
   });
 
-  it("signs manager certificates that openssl accepts for both purposes and all three names", async () => {
-    const { chainPem } = await issue("manager");
-    const root = join(directory, "root.pem");
-    const leaf = join(directory, "leaf.pem");
-    await writeFile(root, authority.certificatePem);
-    await writeFile(leaf, chainPem);
-    for (const purpose of ["sslclient", "sslserver"]) {
-      for (const name of ["swarm-manager", "swarm-ca", "n".repeat(25)]) {
-        await run("openssl", [
-          "verify",
-          "-x509_strict",
-          "-purpose",
-          purpose,
-          "-verify_hostname",
-          name,
-          "-CAfile",
-          root,
-          leaf,
-        ]);
+  it(
+    "signs manager certificates that openssl accepts for both purposes and all three names",
+    needsProgram("openssl"),
+    async () => {
+      const { chainPem } = await issue("manager");
+      const root = join(directory, "root.pem");
+      const leaf = join(directory, "leaf.pem");
+      await writeFile(root, authority.certificatePem);
+      await writeFile(leaf, chainPem);
+      for (const purpose of ["sslclient", "sslserver"]) {
+        for (const name of ["swarm-manager", "swarm-ca", "n".repeat(25)]) {
+          await run("openssl", [
+            "verify",
+            "-x509_strict",
+            "-purpose",
+            purpose,
+            "-verify_hostname",
+            name,
+            "-CAfile",
+            root,
+            leaf,
+          ]);
+        }
       }
-    }
-    const { stdout } = await run("openssl", ["x509", "-in", leaf, "-noout", "-text"]);
-    assert.match(stdout, /Subject: O = c{25}, OU = swarm-manager, CN = n{25}\n/);
-    assert.match(stdout, /Key Usage: critical\s+Digital Signature, Key Encipherment\n/);
-  });
+      const { stdout } = await run("openssl", ["x509", "-in", leaf, "-noout", "-text"]);
+      assert.match(stdout, /Subject: O = c{25}, OU = swarm-manager, CN = n{25}\n/);
+      assert.match(stdout, /Key Usage: critical\s+Digital Signature, Key Encipherment\n/);
+    },
+  );
 
   it("gives workers no name of a manager", async () => {
     const { chainPem } = await issue("worker");
@@ -85,7 +90,7 @@ describe("the cluster's certificate authority", () => {
     assert.ok(Math.abs(Date.now() + swarmDefaults.nodeCertificateMs - leaf.validToDate.getTime()) < 10_000);
   });
 
-  it("signs requests made by openssl, and refuses broken ones", async () => {
+  it("signs requests made by openssl, and refuses broken ones", needsProgram("openssl"), async () => {
     const key = join(directory, "o.key");
     const csr = join(directory, "o.csr");
     await run("openssl", [
@@ -117,14 +122,18 @@ describe("the cluster's certificate authority", () => {
     }
   });
 
-  it("makes requests that openssl accepts, with the attributes field that Go's parser wants", async () => {
-    const { csrPem } = await createCertificateRequest();
-    const path = join(directory, "ours.csr");
-    await writeFile(path, csrPem);
-    await run("openssl", ["req", "-in", path, "-noout", "-verify"]);
-    const { stdout } = await run("openssl", ["asn1parse", "-in", path]);
-    assert.match(stdout, /cont \[ 0 \]/);
-  });
+  it(
+    "makes requests that openssl accepts, with the attributes field that Go's parser wants",
+    needsProgram("openssl"),
+    async () => {
+      const { csrPem } = await createCertificateRequest();
+      const path = join(directory, "ours.csr");
+      await writeFile(path, csrPem);
+      await run("openssl", ["req", "-in", path, "-noout", "-verify"]);
+      const { stdout } = await run("openssl", ["asn1parse", "-in", path]);
+      assert.match(stdout, /cont \[ 0 \]/);
+    },
+  );
 });
 
 describe("verifyChain()", () => {

@@ -10,6 +10,7 @@ import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import { systemClock } from "../../base/clock.ts";
 import { systemRandom } from "../../base/random.ts";
+import { needsProgram } from "../../base/testing-programs.ts";
 import { createAuthority, crossSign, signNodeCertificate } from "./authority.ts";
 import { createRootRequest } from "./cross-sign-request.ts";
 import { ExternalCas } from "./external-cas.ts";
@@ -86,11 +87,13 @@ async function setUp(): Promise<void> {
 }
 
 // A `before` hook would not do: if a name filter matches no test, `after` runs while that hook is still at work.
-await setUp();
-after(async () => {
-  await new Promise((resolve) => server.close(resolve));
-  await rm(directory, { recursive: true, force: true });
-});
+if (!needsProgram("openssl").skip) {
+  await setUp();
+  after(async () => {
+    await new Promise((resolve) => server.close(resolve));
+    await rm(directory, { recursive: true, force: true });
+  });
+}
 
 const externalCas = new ExternalCas({ clock: systemClock, credentials: () => own });
 
@@ -101,7 +104,7 @@ async function sign(reply: unknown, where = [url], trust = authority.certificate
   return await externalCas.sign(where, order, trust, signal);
 }
 
-describe("an external CA", () => {
+describe("an external CA", needsProgram("openssl"), () => {
   it("is shown the manager's certificate, sent the subject and names, and its certificate is taken", async () => {
     const signed = await sign({ success: true, result: { certificate: "PEM" }, errors: [], messages: [] });
     assert.equal(text(signed), "PEM");
@@ -149,7 +152,7 @@ describe("an external CA", () => {
   });
 });
 
-describe("what an external CA has signed", () => {
+describe("what an external CA has signed", needsProgram("openssl"), () => {
   const now = new Date();
   it("is taken for the key, names and root that were requested, and nothing else", async () => {
     const { csrPem, chainPem } = await issue(authority);
