@@ -4,12 +4,16 @@ import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { takeTurn } from "../support/lab.ts";
+import { openLabPaths } from "../../src/lab/mod.ts";
+import { addCollector } from "../support/diagnostics.ts";
+import { readLabState } from "../support/lab.ts";
+import { takeLock } from "../support/machine-lock.ts";
 
 const script = fileURLToPath(new URL("run", import.meta.url));
 
 test("the walkthrough", { skip: process.getuid?.() === 0 ? false : "needs root" }, async (t) => {
-  await using _ = await takeTurn("wtest");
+  await using _ = await takeLock("wtest");
+  using _collector = addCollector(() => readLabState(openLabPaths({ WEFT_LAB: "wtest", ...process.env }), 3));
   // The number of seconds that a check may wait for something.
   const child = spawn(script, { stdio: ["ignore", "pipe", "pipe"], env: { WAIT: "120", ...process.env } });
   const ended = new Promise<string>((resolve) =>

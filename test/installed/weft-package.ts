@@ -7,7 +7,8 @@ import { home } from "../../src/base/installation.ts";
 import { toolboxArchive } from "../../src/lab/mod.ts";
 import { installedVersion } from "../../tools/package/model.ts";
 import type { BootedHost } from "../support/booted-host.ts";
-import { command, succeeds, takeTurn } from "../support/lab.ts";
+import { command, succeeds } from "../support/lab.ts";
+import { takeLock } from "../support/machine-lock.ts";
 
 export const architecture = process.arch === "x64" ? "amd64" : "arm64";
 /** The commits of the releases that upgrades are tested from, oldest first. */
@@ -65,7 +66,7 @@ export async function releasedPackage(commit: (typeof releases)[number] = releas
 }
 
 async function buildOnce(directory: string, build: (output: string) => Promise<void>): Promise<string> {
-  await using _ = await takeTurn(createHash("sha256").update(directory).digest("hex").slice(0, 16));
+  await using _ = await takeLock(createHash("sha256").update(directory).digest("hex").slice(0, 16));
   if (!existsSync(directory)) {
     await build(`${directory}.new`);
     renameSync(`${directory}.new`, directory);

@@ -3,7 +3,10 @@
 import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { home } from "../../src/base/installation.ts";
-import { command, eventually, type Result, succeeds, takeTurn } from "./lab.ts";
+import { addCollector, collectNow } from "./diagnostics.ts";
+import { daemonStateScript, kernelStateScript } from "./host-state.ts";
+import { command, eventually, type Result, succeeds } from "./lab.ts";
+import { takeLock } from "./machine-lock.ts";
 
 export type Suite = "bookworm" | "trixie";
 
@@ -15,6 +18,7 @@ const timeoutMs = 900_000;
 export class BootedHosts implements AsyncDisposable {
   readonly #directory: string;
   readonly #turn: AsyncDisposable;
+  readonly #collector = addCollector(() => this.#readState());
 
   private constructor(directory: string, turn: AsyncDisposable) {
     this.#directory = directory;
@@ -22,7 +26,7 @@ export class BootedHosts implements AsyncDisposable {
   }
 
   static async open(name: string): Promise<BootedHosts> {
-    const group = new BootedHosts(`/var/tmp/weft-booted-${name}`, await takeTurn(`booted-${name}`));
+    const group = new BootedHosts(`/var/tmp/weft-booted-${name}`, await takeLock(`booted-${name}`));
     // A run that was killed has left its hosts.
     await group.#removeAll();
     return group;
@@ -41,14 +45,33 @@ export class BootedHosts implements AsyncDisposable {
     return command(["env", ...settings, `${home}/tools/hosts/booted-host`, ...words], { timeoutMs });
   }
 
+  #names(): readonly string[] {
+    return existsSync(this.#directory) ? readdirSync(this.#directory) : [];
+  }
+
+  async #readState(): Promise<Record<string, string>> {
+    const scripts = {
+      "kernel.txt": kernelStateScript("/run/weft/exec"),
+      // A request to the socket would start a weftd that the test has stopped.
+      "daemon.txt": `systemctl is-active weftd; ${daemonStateScript("/run/weft/docker.sock")}`,
+      "journal.log": "journalctl --no-pager --output short-iso-precise",
+    };
+    const files: Record<string, string> = {};
+    for (const name of this.#names())
+      for (const [file, script] of Object.entries(scripts))
+        files[`${name}-${file}`] = (await this.#tool("run", name, ...shell(script))).output;
+    return files;
+  }
+
   async #removeAll(): Promise<void> {
-    const names = existsSync(this.#directory) ? readdirSync(this.#directory) : [];
-    for (const name of names) await succeeds(`removing ${name}`, () => this.#tool("down", name));
+    for (const name of this.#names()) await succeeds(`removing ${name}`, () => this.#tool("down", name));
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await using _ = this.#turn;
+    using _collector = this.#collector;
+    await collectNow(() => this.#readState());
     await this.#removeAll();
   }
 }

@@ -6,6 +6,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
+import { addCollector, collectNow } from "./diagnostics.ts";
 
 const run = promisify(execFile);
 const weftd = new URL("../../weftd", import.meta.url).pathname;
@@ -27,6 +28,8 @@ export class DaemonHost implements AsyncDisposable {
   environment: Readonly<Record<string, string>> = {};
   #process: ChildProcess | undefined;
   log = "";
+  readonly #collect = async () => ({ [`${this.namespace}-weftd.log`]: this.log });
+  readonly #collector = addCollector(this.#collect);
 
   private constructor(directory: string, namespace: string) {
     this.directory = directory;
@@ -115,6 +118,8 @@ export class DaemonHost implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    using _ = this.#collector;
+    await collectNow(this.#collect);
     if (this.#process !== undefined) await this.signal("SIGTERM");
     // If weftd was killed, or keeps containers alive, its containerd still runs. Its pid file identifies it.
     const pid = Number(await readFile(join(this.directory, "exec/containerd/containerd.pid"), "utf8").catch(() => ""));

@@ -4,7 +4,9 @@ import { mkdir, readFile, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { startDetached } from "../../src/host/mod.ts";
 import { toolboxArchive } from "../../src/lab/mod.ts";
-import { command, eventually, type Result, succeeds, type TestLab, takeTurn } from "./lab.ts";
+import { addCollector, collectNow } from "./diagnostics.ts";
+import { command, eventually, type Result, succeeds, type TestLab } from "./lab.ts";
+import { takeLock } from "./machine-lock.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url)).replace(/\/$/, "");
 
@@ -53,8 +55,10 @@ export async function withDockerd(
   const docker = (...args: readonly string[]) => command(["docker", "-H", `unix://${socket}`, ...args]);
   const ok = (...args: readonly string[]) =>
     succeeds(`dockerd: docker ${args.join(" ")}`, () => askPatiently(docker, args));
-  await using _ = await takeTurn(name);
+  await using _ = await takeLock(name);
   await remove(name, base);
+  const collect = async () => ({ [`${name}-dockerd.log`]: await readFile(`${base}/log`, "utf8") });
+  using _collector = addCollector(collect);
   try {
     await mkdir(base, { recursive: true });
     await must("ip", "netns", "add", name);
@@ -78,6 +82,7 @@ export async function withDockerd(
     await ok("import", "--change", 'CMD ["sh"]', await toolboxArchive(), "toolbox:latest");
     await body({ socket, dataRoot: `${base}/data`, namespace: name, docker, ok, stop, start });
   } catch (error) {
+    await collectNow(collect);
     const log = await command(["tail", "-n", "8", `${base}/log`]);
     const text = error instanceof Error ? error.message : String(error);
     throw new Error(`${text}\ndockerd's log ends with:\n${log.output}`, { cause: error });

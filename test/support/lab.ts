@@ -1,8 +1,6 @@
 // A lab for one test file. It is brought up before, and removed afterwards whatever happens.
 import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { readFile } from "node:fs/promises";
-import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { weftdIn } from "../../src/base/weftd-process.ts";
 import { isAnswering } from "../../src/host/mod.ts";
@@ -10,13 +8,17 @@ import {
   type Lab,
   type LabHost,
   labDown,
+  labHost,
   labUp,
   openLabPaths,
   powerOff,
   powerOn,
   startHost,
 } from "../../src/lab/mod.ts";
+import { addCollector, collectNow } from "./diagnostics.ts";
+import { daemonStateScript, kernelStateScript } from "./host-state.ts";
 import { copyImages } from "./lab-images.ts";
+import { takeLock } from "./machine-lock.ts";
 
 /** True inside the virtual machine of tools/hosts/full-kernel. */
 export const isEmulated = process.env["FULL_KERNEL"] !== undefined;
@@ -76,8 +78,11 @@ export async function withLab(
   }: Pick<Lab, "hasDataNetwork" | "flags"> & { readonly prepare?: (lab: Lab) => Promise<void> } = {},
 ): Promise<void> {
   const lab = { ...openLabPaths({ ...process.env, WEFT_LAB: name }), ...options };
-  await using _ = await takeTurn(name);
+  // Two checkouts may run the same file at once.
+  await using _ = await takeLock(name);
   await labDown(lab, () => {});
+  const collect = () => readLabState(lab, count);
+  using _collector = addCollector(collect);
   try {
     await (prepare?.(lab) ?? copyImages(lab, count));
     const hosts = await labUp(lab, count, () => {}, new AbortController().signal);
@@ -91,39 +96,30 @@ export async function withLab(
         throw new Error(`weftd went wrong on ${hostname}: ${fault}\nThe test: ${String(cause)}`, { cause });
     }
     if (ended.status === "rejected") {
-      const reports = await Promise.all(hosts.map(reportOn));
+      const reports = await Promise.all(hosts.map(stateOf));
       throw new Error([cause instanceof Error ? cause.stack : String(cause), ...reports].join("\n"), { cause });
     }
+  } catch (error) {
+    await collectNow(collect);
+    throw error;
   } finally {
     up.clear();
     await labDown(lab, () => {});
   }
 }
 
-/** Says whether weftd runs and what it logged last. The log is removed with the lab, so a failure must show it. */
-async function reportOn({ hostname, pidFile, logFile }: LabHost): Promise<string> {
-  const state = weftdIn(pidFile) === undefined ? "has ended" : "runs";
-  const lines = (await readFile(logFile, "utf8").catch(() => "")).trimEnd().split("\n");
-  return [`weftd on ${hostname} ${state}. Its log ends with:`, ...lines.slice(-5)].join("\n  ");
-}
-
-/**
- * Waits until no other process uses the lab. Two checkouts may run the same file at once on one machine. An abstract
- * socket is the lock, since the kernel releases it however its owner ends.
- */
-export async function takeTurn(name: string): Promise<AsyncDisposable> {
-  const isTaken = (error: NodeJS.ErrnoException) => error.code === "EADDRINUSE";
-  for (;;) {
-    const lock = createServer();
-    try {
-      lock.listen(`\0weft-test/${name}`);
-      await once(lock, "listening");
-      return { [Symbol.asyncDispose]: async () => void lock.close() };
-    } catch (error) {
-      if (!isTaken(error as NodeJS.ErrnoException)) throw error;
-      await sleep(500);
-    }
-  }
+export async function readLabState(lab: Lab, count: number): Promise<Record<string, string>> {
+  const hosts = Array.from({ length: count }, (_, index) => labHost(lab, index + 1));
+  const filesOf = async ({ namespace, logFile, execRoot, socket }: LabHost) => {
+    const inHost = async (script: string) =>
+      (await command(["nsenter", `--net=/run/netns/${namespace}`, "sh", "-c", script])).output;
+    return [
+      [`${namespace}-kernel.txt`, await inHost(kernelStateScript(execRoot))],
+      [`${namespace}-daemon.txt`, await inHost(daemonStateScript(socket))],
+      [`${namespace}-weftd.log`, await readFile(logFile, "utf8").catch(String)],
+    ];
+  };
+  return Object.fromEntries((await Promise.all(hosts.map(filesOf))).flat());
 }
 
 /** The hosts of the lab that is up. */

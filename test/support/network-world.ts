@@ -23,6 +23,9 @@ import {
   type SandboxRequest,
 } from "../../src/network/mod.ts";
 import { aesSeal, MemoryStore, type Store } from "../../src/store/mod.ts";
+import { addCollector, collectNow } from "./diagnostics.ts";
+import { kernelStateScript } from "./host-state.ts";
+import { isEmulated } from "./lab.ts";
 
 const insideVariable = "WEFT_TEST_INSIDE";
 
@@ -57,6 +60,7 @@ export async function runInside(
     process.execPath,
     "--test",
     "--test-force-exit",
+    `--import=${import.meta.resolve("./diagnostics-hook.ts")}`,
     `--test-timeout=${options.timeoutMs}`,
     "--test-reporter=spec",
     ...(testName === undefined ? [] : [`--test-name-pattern=${RegExp.escape(testName)}`]),
@@ -147,6 +151,8 @@ export async function openWorld(
     );
     return { kernel, room };
   };
+  const collect = async () => ({ "kernel.txt": shell(kernelStateScript(execRoot)) });
+  const collector = addCollector(collect);
   const world: World = {
     directory,
     execRoot,
@@ -161,6 +167,9 @@ export async function openWorld(
     },
     request: (name, network, change = {}) => sandboxRequest(join(directory, name), name, network, change),
     async [Symbol.asyncDispose]() {
+      using _ = collector;
+      // Under emulation this would add many seconds to each test that passes.
+      if (!isEmulated) await collectNow(collect);
       await world.room[Symbol.asyncDispose]();
       await world.kernel[Symbol.asyncDispose]();
       // A process without any objects sweeps everything of ours.

@@ -4,7 +4,8 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import { command, type Result, succeeds, takeTurn } from "./lab.ts";
+import { command, type Result, succeeds } from "./lab.ts";
+import { takeLock } from "./machine-lock.ts";
 
 const weft = fileURLToPath(new URL("../../weft", import.meta.url));
 // The shell stays, because the first process has to collect those that ended.
@@ -42,7 +43,7 @@ export class WholeHost implements AsyncDisposable {
 
   static async open(programs: readonly string[] = []): Promise<WholeHost> {
     // The control groups of two such hosts have the same names.
-    return await WholeHost.#boot(programs, await takeTurn("whole-host"));
+    return await WholeHost.#boot(programs, await takeLock("whole-host"));
   }
 
   /** Opens another host that shares this one's control groups. Close it before this one. */

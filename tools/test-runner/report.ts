@@ -30,6 +30,7 @@ export async function runFiles(
   const events = run({
     ...(paths.length === 1 ? { files: paths } : { files: [sharedProcess], argv: paths }),
     timeout: 1_800_000,
+    execArgv: [`--import=${import.meta.resolve("../../test/support/diagnostics-hook.ts")}`],
     ...(testNamePatterns !== undefined && { testNamePatterns }),
   });
   // The runner's test for a whole file is named by its path, and so is the file's suite in a shared process.

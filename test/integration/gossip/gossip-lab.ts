@@ -1,7 +1,8 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { existsSync, readdirSync } from "node:fs";
 import { createInterface } from "node:readline";
-import { eventually, takeTurn } from "../../support/lab.ts";
+import { eventually } from "../../support/lab.ts";
+import { takeLock } from "../../support/machine-lock.ts";
 
 /** Why these tests cannot run here, or `false`. */
 export const skipReason =
@@ -32,7 +33,7 @@ export class Lab implements AsyncDisposable {
 
   /** `prefix` begins the names of its namespaces. No other lab may use it. */
   static async open(prefix: string): Promise<Lab> {
-    const lab = new Lab(prefix, await takeTurn(prefix));
+    const lab = new Lab(prefix, await takeLock(prefix));
     lab.#removeNamespaces();
     const sw = lab.#namespace("sw");
     lab.#ip("-n", sw, "link", "add", "br0", "type", "bridge");

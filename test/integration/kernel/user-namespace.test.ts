@@ -2,10 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { home } from "../../../src/base/installation.ts";
-import { command, takeTurn } from "../../support/lab.ts";
+import { command } from "../../support/lab.ts";
+import { takeLock } from "../../support/machine-lock.ts";
 
 test("Weft works in a user namespace with 65,536 ids", async () => {
-  await using _ = await takeTurn("wuserns");
+  await using _ = await takeLock("wuserns");
   const inside = [process.execPath, `${import.meta.dirname}/in-user-namespace.ts`];
   // The images that other labs copy were unpacked outside.
   const words = ["env", "-u", "NODE_TEST_CONTEXT", "-u", "WEFT_LAB_IMAGES", `${home}/tools/hosts/user-namespace`];

@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { command, takeTurn } from "../../support/lab.ts";
+import { command } from "../../support/lab.ts";
+import { takeLock } from "../../support/machine-lock.ts";
 
 const weft = ["env", "WEFT_LAB=wpoldemo", fileURLToPath(new URL("../../../weft", import.meta.url))];
 
 test("the demo locks a stack down from its traffic, and no request fails", { timeout: 600_000 }, async () => {
-  await using _turn = await takeTurn("wpoldemo");
+  await using _turn = await takeLock("wpoldemo");
   await using _down = { [Symbol.asyncDispose]: async () => void (await command([...weft, "lab", "down"])) };
   const { code, output } = await command([...weft, "demo", "policy"], { timeoutMs: 400_000 });
   assert.equal(code, 0, output);

@@ -1,0 +1,23 @@
+// Locks between all test processes of a machine, also those of different checkouts. A lock is an abstract socket,
+// because the kernel releases it however its owner ends, and any user can take it.
+import { once } from "node:events";
+import { createServer } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
+
+const retryMs = 50;
+
+/** Waits until one of these locks is free, and takes it. */
+export async function takeLock(...names: readonly string[]): Promise<AsyncDisposable> {
+  for (;;) {
+    for (const name of names) {
+      const lock = createServer().listen(`\0weft-test/${name}`);
+      try {
+        await once(lock, "listening");
+        return lock;
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
+      }
+    }
+    await sleep(retryMs);
+  }
+}
