@@ -2,27 +2,54 @@
 // names the sources that it tests, as integration/network/dns does src/network/dns.
 
 /**
- * The first tier: the files that `./weft test` runs besides checks, unit tests and simulation. It needs no QEMU and no
- * program that setup_first_tests (tools/setup.sh) does not install. If you add a file here, check the time of the whole
- * tier. The longest files come first.
+ * The first tier: the files that `./weft test` runs besides the checks and the unit tests. It needs no QEMU and no
+ * program that setup_first_tests (tools/setup.sh) does not install. The whole tier may take five minutes on two cores.
+ * The longest files of each part come first.
  */
 export const firstTier: readonly string[] = [
-  "integration/store/old-data",
+  "simulation/cluster-basics",
+  "simulation/cluster-lost-hosts",
+  "simulation/gossip-cluster",
+  "simulation/gossip-liar",
   "conformance/walkthrough",
-  "installed/first-install",
   "integration/network/connectivity-sample",
   "integration/daemon/live-restore",
-  "integration/engine/lifecycle/reboot",
   "integration/node/dockerd-joins",
+  "integration/store/old-data",
   "integration/network/portmapping/published-ports",
   "integration/network/ingress/published-ports",
-  "integration/manager/quorum/three-managers",
   "integration/network/drivers/bridge/connectivity",
   "integration/network/drivers/overlay/encryption/fails-closed",
   "integration/store/no-keys-on-disk",
 ];
 
-/** Files that take minutes. They start first, also in a new checkout, so that the run does not end with one alone. */
+/** The paths of the unit tests that the first tier leaves out. Most open thousands of sockets or wait for real timers. */
+export const slowUnitFiles: readonly string[] = [
+  "src/api/connection-limits.test.ts",
+  "src/cluster-store/cluster-store.test.ts",
+  "src/http-routing/haproxy/tasks.test.ts",
+  "src/network/dns/floods.test.ts",
+  "src/network/portmapping/relay.test.ts",
+  "src/node/expired-certificates.test.ts",
+  "src/node/new-addresses.test.ts",
+  "src/node/node-addresses.test.ts",
+  "src/node/root-rotation.test.ts",
+  "src/ui/server.test.ts",
+  "src/underlay/machine.test.ts",
+];
+
+/** Integration files that keep a processor busy. Fewer others run beside them (tools/test-runner/jobs.ts). */
+export const heavyFiles: readonly string[] = [
+  "integration/cluster-store/consul-and-etcd",
+  "integration/engine/builds/against-dockerd",
+  "integration/manager/quorum/five-managers",
+  "integration/policy/random-stacks",
+  "integration/policy/real-programs",
+  "integration/swarm/example-stacks",
+  "integration/ui/dashboard-of-a-swarm",
+];
+
+/** Files that take minutes. They start first, so that the run does not end with one alone. */
 export const longFiles: readonly string[] = [
   "integration/engine/builds/against-dockerd",
   "integration/api/containers-against-dockerd",
@@ -45,6 +72,10 @@ export const longFiles: readonly string[] = [
   "integration/ui/dashboard-of-a-swarm",
   "integration/api/client-libraries",
   "integration/api/remote-tasks",
+  "integration/store/older-data",
+  "conformance/walkthrough",
+  "integration/network/connectivity-sample",
+  "integration/daemon/live-restore",
 ];
 
 /** Files that run with no other beside them: they load the whole machine, or count a late reply as a lost one. */
@@ -145,6 +176,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "policy/compose-file": ["cli"],
   "policy/stays-locked": ["cli", "doctor", "manager/control", "network/policy", "network/shared", "swarm"],
   "store/old-data": ["daemon", "engine/containers", "engine/volumes", "network/catalogue", "node", "swarm/state"],
+  "store/older-data": ["daemon", "engine/containers", "engine/volumes", "network/catalogue", "node", "swarm/state"],
   swarm: ["node", "manager"],
   "take-over": ["engine/images"],
   "take-over/swarm": ["node", "swarm/state"],

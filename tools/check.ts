@@ -14,6 +14,9 @@ const home = fileURLToPath(new URL("..", import.meta.url));
 // Biome's own package lists binaries for systems we do not run on; its two Linux packages are the dependency.
 const biome = `${home}node_modules/@biomejs/cli-linux-${process.arch}/biome`;
 
+// The compiler is a Go program. Fewer garbage collections make it faster.
+process.env["GOGC"] ??= "300";
+
 /** The tools must use the Node that runs this program, even if `PATH` has another one. */
 const env = {
   ...process.env,
@@ -62,12 +65,14 @@ function lintFixture(): readonly string[] {
 /** Checks the types. The compiler keeps its results, so that the next check takes half the time. */
 function types(): readonly string[] {
   const kept = ["--incremental", "--tsBuildInfoFile", `${home}.weft/types.json`];
-  return command(`${home}node_modules/.bin/tsc`, "--pretty", "false", ...kept);
+  // Each further checker would work out the shared types again.
+  return command(`${home}node_modules/.bin/tsc`, "--checkers", "1", "--pretty", "false", ...kept);
 }
 
 /** Checks that the lockfiles do not name the registry with which they were made. */
 function lockfiles(): readonly string[] {
-  return ["package-lock.json", "test/clients/package-lock.json", "tools/coverage/libraries/package-lock.json"]
+  return trackedFiles()
+    .filter((path) => path.endsWith("package-lock.json"))
     .filter((path) => readFileSync(`${home}${path}`, "utf8").includes('"resolved"'))
     .map((path) => `${path} holds download addresses; see .npmrc`);
 }

@@ -143,8 +143,16 @@ setup_npm() {
   need_packages npm
 }
 
+# Whether npm has installed the packages since the lockfile last changed, with optional ones and those for development.
+has_npm_installed() {
+  set -- "$home/node_modules/.package-lock.json"
+  [ "$1" -nt "$home/package-lock.json" ] && grep -q '"dev": true' "$1" && grep -q '"optional": true' "$1"
+}
+
 setup_node() {
   stamp=$home/node_modules/.weft-lock
+  # The user's own "npm ci" leaves no stamp.
+  if [ ! -e "$stamp" ] && has_npm_installed; then cp "$home/package-lock.json" "$stamp"; fi
   if ! cmp -s "$home/package-lock.json" "$stamp"; then
     command -v npm >/dev/null || setup_npm
     say "installing the packages of package-lock.json (npm ci)"
@@ -182,6 +190,13 @@ find_program() {
   program=$home/src/daemon/main.ts
 }
 
+setup_labs() { # COMMAND
+  setup_root "$1"
+  setup_system
+  setup_engine
+  setup_test_cli
+}
+
 # Installs what unit tests, the simulation and the first tier (test/files.ts) use. dockerd is never started by its
 # package.
 setup_first_tests() {
@@ -196,7 +211,7 @@ setup_installed_tests() {
   unpack_packages here registry docker-registry
 }
 
-# Unpacks the programs that tests beyond the first tier run on booted hosts.
+# Unpacks the programs that tests run on booted hosts.
 setup_installed_apps() {
   setup_postgres
   # Debian 11 is the last release with cAdvisor.
@@ -302,6 +317,10 @@ setup_test_clients() {
 
 setup_coverage() {
   install_locked tools/coverage/libraries coverage
+}
+
+setup_mutation() {
+  install_locked tools/mutation/libraries mutation
 }
 
 # install_locked DIRECTORY NAME: installs the npm packages of a directory's lockfile into .weft/tools/NAME.

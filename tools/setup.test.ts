@@ -28,6 +28,18 @@ function asked(step: string, programs: readonly string[]): readonly string[] {
   return output.split("\n").filter((line) => line !== "");
 }
 
+test("the packages of the user's own npm ci are kept, unless they are outdated or incomplete", () => {
+  const installsAgain = (installed: string, lockfileDate: string) => {
+    const step = `PATH=/usr/bin:/bin; home=$(mktemp -d -p "$home"); cd "$home"; mkdir node_modules
+      echo '${installed}' >node_modules/.package-lock.json; touch -d ${lockfileDate} package-lock.json
+      npm() { :; }; find_node() { :; }; setup_node 2>&1`;
+    return asked(step, []).some((line) => line.includes("npm ci"));
+  };
+  assert.equal(installsAgain('"dev": true, "optional": true', "yesterday"), false);
+  assert.equal(installsAgain('"dev": true, "optional": true', "tomorrow"), true);
+  assert.equal(installsAgain('"optional": true', "yesterday"), true);
+});
+
 test("a host without the docker command gets one of its own, unpacked", () => {
   assert.deepEqual(asked("grep() { false; }; setup_docker_cli", []), ["unpack trixie docker-cli docker-cli"]);
   assert.deepEqual(asked("setup_docker_cli", ["docker"]), []);

@@ -32,7 +32,7 @@ jobs:
         suite: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
           && '["first"]'
-          || '["all", "kernel", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
+          || '["all", "kernel", "mutation", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
     steps:
       - run: apt-get update && apt-get install -y git ca-certificates && git config --system safe.directory '*'
       - uses: actions/checkout@v4
@@ -41,3 +41,10 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - run: ./weft test ${{ matrix.suite }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: failures-${{ strategy.job-index }}
+          path: .weft/failures
+          include-hidden-files: true
+          if-no-files-found: ignore

@@ -27,8 +27,10 @@ export const scriptCommands: readonly Command[] = [
     name: "test",
     summary: "Run the checks, the unit tests and the most important integration tests",
     details:
-      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you changed. Part of a path, such as network/dns, selects the matching files. Part of a test name can follow.",
-    takes: [{ name: "WHAT", about: "all, kernel, changed, a part, or a path", isOptional: true, isRepeated: true }],
+      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you changed. `failed` repeats the files that failed, and continues an interrupted run. Part of a path, such as network/dns, selects the matching files. Part of a test name can follow.",
+    takes: [
+      { name: "WHAT", about: "all, kernel, changed, failed, a part, or a path", isOptional: true, isRepeated: true },
+    ],
     options: { coverage: { about: "report code coverage by module, including the daemons" } },
     example: "weft test changed",
     run: ({ words, has }) => runScript("tools/test-runner/main.ts", has("coverage") ? ["--coverage", ...words] : words),
@@ -68,6 +70,15 @@ export const scriptCommands: readonly Command[] = [
       const options = ["seed", "minutes"].map((name) => given.value(name) ?? "");
       return runScript("test/fuzz/run.ts", [...options, ...given.words]);
     },
+  },
+  {
+    name: "test mutation",
+    summary: "Make small changes to the code that decides about access and data, and check that unit tests fail",
+    takes: [
+      { name: "FOLDER", about: "a folder of src/ (default: all that are listed)", isOptional: true, isRepeated: true },
+    ],
+    example: "weft test mutation network/policy",
+    run: ({ words }) => runScript("tools/mutation/run.ts", words),
   },
   {
     name: "bench",

@@ -3,7 +3,7 @@ import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { firstTier } from "../../test/files.ts";
-import { chooseTests, testsOf } from "./choose.ts";
+import { chooseTests, setupStepsOf, testsOf } from "./choose.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -16,8 +16,9 @@ function chosen(...words: readonly string[]) {
 
 test("without words the first tier runs, and nothing that needs a virtual machine", () => {
   const { names, files } = chosen();
-  assert.deepEqual(names, ["check", "unit", "simulation", "integration", "installed", "alone"]);
-  assert.equal(files.filter((file) => /^test\/(integration|installed)/.test(file)).length, firstTier.length - 1);
+  assert.deepEqual(names, ["check", "unit", "simulation", "integration"]);
+  const listed = files.filter((file) => /^test\/(integration|installed|conformance|simulation)/.test(file));
+  assert.equal(listed.length, firstTier.length);
 });
 
 test("all runs every part but the emulated machines, which kernel runs", () => {
@@ -25,12 +26,17 @@ test("all runs every part but the emulated machines, which kernel runs", () => {
   assert.deepEqual(all.names, ["check", "unit", "simulation", "integration", "installed", "alone"]);
   const kernel = chosen("kernel");
   assert.deepEqual(kernel.names, ["full-kernel", "machines"]);
-  const inTest = [...all.files, ...kernel.files].filter((file) => file.startsWith("test/"));
-  assert.deepEqual(new Set(inTest), new Set(globSync("test/**/*.test.ts", { cwd: home })));
+  const existing = globSync("{src,test,tools}/**/*.test.ts", { cwd: home });
+  assert.deepEqual(new Set([...all.files, ...kernel.files]), new Set(["tools/check.ts", ...existing]));
   assert.deepEqual(
     chosen().files.filter((file) => !all.files.includes(file)),
     [],
   );
+});
+
+test("checks, unit tests and simulations need neither root nor an installation", () => {
+  assert.deepEqual(setupStepsOf(home, ["check", "unit", "simulation"]), []);
+  assert.deepEqual(setupStepsOf(home, ["conformance"]), ["labs", "first_tests"]);
 });
 
 test("on hosts the first tier runs only what its own set-up brings", () => {

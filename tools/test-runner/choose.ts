@@ -4,7 +4,16 @@ import { spawnSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
 import { dirname, matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
-import { alone, extraSubjects, firstTier, inBrowser, longFiles, ownMachines } from "../../test/files.ts";
+import {
+  alone,
+  extraSubjects,
+  firstTier,
+  heavyFiles,
+  inBrowser,
+  longFiles,
+  ownMachines,
+  slowUnitFiles,
+} from "../../test/files.ts";
 import { dependentsOf, readImports } from "../checks/imports.ts";
 import { readFailedFiles } from "./failed-files.ts";
 
@@ -18,7 +27,7 @@ export type PartName =
   | "full-kernel"
   | "machines";
 
-/** Test files that run together. The part `check` has none. */
+/** Test files of one kind. */
 export interface Part {
   readonly name: PartName;
   readonly files: readonly string[];
@@ -32,11 +41,13 @@ export interface Selection {
   readonly leftOut: readonly string[];
 }
 
+export const checkScript = "tools/check.ts";
+
 const pathOf = (name: string) => `test/${name}.test.ts`;
 
-/** The folders with the files of each part. runParts in main.ts decides their order. */
+/** The folders with the files of each part, in the order in which the parts start. */
 const folders: Readonly<Record<PartName, readonly string[]>> = {
-  check: [],
+  check: [checkScript],
   unit: ["src/**/*.test.ts", "tools/**/*.test.ts", "test/{connectivity,faults,fuzz}/*.test.ts"],
   simulation: ["test/simulation/**/*.test.ts"],
   integration: ["test/conformance/*.test.ts", "test/integration/**/*.test.ts"],
@@ -52,14 +63,14 @@ const partNames = Object.keys(folders) as readonly PartName[];
 const known = ["first", "all", "changed", "failed", "kernel", "conformance", ...partNames];
 
 const firstFiles = firstTier.map(pathOf);
-const nameOf = (path: string) => path.replace(/^test\/(.*)\.test\.ts$/, "$1");
+export const nameOf = (path: string) => path.replace(/^test\/(.*)\.test\.ts$/, "$1");
 
 function filesOf(home: string, part: PartName): readonly string[] {
   const found = folders[part].flatMap((pattern) => globSync(pattern, { cwd: home }).sort());
   return found.filter((file) => partOf(file) === part);
 }
 
-const allFiles = (home: string) => partNames.flatMap((name) => filesOf(home, name));
+const allFiles = (home: string) => partNames.flatMap((name) => (name === "check" ? [] : filesOf(home, name)));
 const isEmulated = (file: string) => ["full-kernel", "machines"].includes(partOf(file));
 
 /** Whether a word chooses files. After the first word, a part of a path is told from a test's name by its slash. */
@@ -87,24 +98,24 @@ export function chooseTests(home: string, words: readonly string[]): Selection |
     const mayEmulate = word === "failed" || word.endsWith(".ts") || (word !== "changed" && found.every(isEmulated));
     for (const file of found) (mayEmulate || !isEmulated(file) ? chosen : emulated).add(file);
   }
-  if (chosen.size === 0 && wanted.includes("failed")) return "no test file failed when it last ran";
-  const hasChecks = wanted.some((word) => ["first", "all", "changed", "check"].includes(word));
+  if (chosen.size === 0 && wanted.includes("failed")) return "every test file has passed since it was last chosen";
+  if (wanted.some((word) => ["first", "all", "changed"].includes(word))) chosen.add(checkScript);
   const parts = partNames
     .map((name) => ({
       name,
       files: [...chosen].filter((file) => partOf(file) === name),
       ...(testName !== undefined && { testName }),
     }))
-    .filter((part) => (part.name === "check" ? hasChecks : part.files.length > 0));
+    .filter((part) => part.files.length > 0);
   return { parts, leftOut: [...emulated.difference(chosen)] };
 }
 
 function filesFor(home: string, word: string): readonly string[] {
   switch (word) {
     case "first":
-      return [...filesOf(home, "unit"), ...filesOf(home, "simulation"), ...firstFiles];
+      return [...filesOf(home, "unit").filter((file) => !slowUnitFiles.includes(file)), ...firstFiles];
     case "all":
-      return [...longFiles.map(pathOf), ...allFiles(home).filter((file) => !isEmulated(file))];
+      return allFiles(home).filter((file) => !isEmulated(file));
     case "kernel":
       return [...filesOf(home, "full-kernel"), ...filesOf(home, "machines")];
     case "changed":
@@ -196,9 +207,12 @@ export function findMisplacedTests(home: string): readonly string[] {
       .filter((file) => mirrorsSources(file) && !isSubject(dirname(keyOf(file))))
       .map((file) => `${file}: move it into a folder that is named like the folder of src/ that it tests`),
     ...files.filter((file) => /\/\d+-[^/]*$/.test(file)).map((file) => `${file}: name it by behaviour, not by number`),
-    ...[...firstTier, ...longFiles, ...alone, ...ownMachines, ...inBrowser]
+    ...[...firstTier, ...longFiles, ...heavyFiles, ...alone, ...ownMachines, ...inBrowser]
       .filter((name) => !files.includes(pathOf(name)))
       .map((name) => `test/files.ts: there is no test "${name}"`),
+    ...slowUnitFiles
+      .filter((file) => !existsSync(`${home}${file}`))
+      .map((file) => `test/files.ts: there is no ${file}`),
     ...Object.keys(extraSubjects)
       .filter((key) => !files.some((file) => covers(key, file)))
       .map((key) => `test/files.ts: there is no test or folder "${key}"`),
@@ -210,31 +224,42 @@ export function findMisplacedTests(home: string): readonly string[] {
 
 /** The functions of tools/setup.sh that these tests need, without the beginning "setup_". */
 function needsOf(parts: readonly Part[]): readonly string[] {
-  const files = parts.flatMap((part) => (part.name === "unit" || part.name === "simulation" ? [] : part.files));
-  if (parts.every((part) => part.name === "check")) return [];
+  const files = parts.flatMap((part) => (["check", "unit", "simulation"].includes(part.name) ? [] : part.files));
+  if (files.length === 0) return [];
   const isFirst = files.every((file) => firstFiles.includes(file));
   const isMachine = parts.some(({ name }) => name === "full-kernel" || name === "machines");
   const hasHosts = parts.some(({ name }) => name === "installed");
   const hasPages = files.some((file) => inBrowser.includes(nameOf(file)));
   return [
+    "labs",
     "first_tests",
     ...(isFirst ? [] : ["all_tests"]),
-    ...(hasHosts ? ["installed_tests"] : []),
-    ...(hasHosts && !isFirst ? ["installed_apps"] : []),
+    ...(hasHosts ? ["installed_tests", "installed_apps"] : []),
     ...(hasPages ? ["browser"] : []),
     ...(isMachine ? ["full_kernel"] : []),
   ];
 }
 
-if (import.meta.main) {
-  const words = process.argv.slice(2).filter((word) => word !== "--coverage");
-  const isFaults = words[0] === "faults" || words[0] === "soak";
-  const selection =
-    isFaults || words[0] === "fuzz" || words[0] === "simulated-faults"
-      ? { parts: [] }
-      : chooseTests(fileURLToPath(new URL("../..", import.meta.url)), words);
+/** The same for the words that start a program of their own (src/cli/scripts.ts). */
+const needsOfPrograms: ReadonlyMap<string, readonly string[]> = new Map([
+  ["faults", ["labs", "all_tests"]],
+  ["soak", ["labs", "all_tests", "soak"]],
+  ["simulated-faults", []],
+  ["fuzz", []],
+  ["mutation", ["mutation"]],
+]);
+
+export function setupStepsOf(home: string, args: readonly string[]): readonly string[] {
+  const words = args.filter((word) => word !== "--coverage");
+  const ofProgram = needsOfPrograms.get(words[0] ?? "");
+  if (ofProgram !== undefined) return ofProgram;
+  const selection = chooseTests(home, words);
   // If the words are invalid, the run itself reports it.
-  const needs = typeof selection === "string" ? [] : isFaults ? ["first_tests", "all_tests"] : needsOf(selection.parts);
-  const more = [...(words[0] === "soak" ? ["soak"] : []), ...(process.argv.includes("--coverage") ? ["coverage"] : [])];
-  process.stdout.write(`${[...needs, ...more].join("\n")}\n`);
+  if (typeof selection === "string") return [];
+  return [...needsOf(selection.parts), ...(args.includes("--coverage") ? ["coverage"] : [])];
+}
+
+if (import.meta.main) {
+  const steps = setupStepsOf(fileURLToPath(new URL("../..", import.meta.url)), process.argv.slice(2));
+  process.stdout.write(`${steps.join("\n")}\n`);
 }

@@ -1,9 +1,21 @@
 import assert from "node:assert/strict";
+import { mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { failedAfter } from "./failed-files.ts";
+import { noteChosen, notePassed, passedOf, readFailedFiles } from "./failed-files.ts";
 
-test("a file has failed until it has run whole and without a failure", () => {
-  const run = { chosen: ["a", "b", "c", "d"], finished: ["a", "b", "c"], failed: new Set(["b"]) };
-  assert.deepEqual(failedAfter(["a", "z"], run), ["z", "b", "d"]);
-  assert.deepEqual(failedAfter(["b", "d"], { chosen: ["b", "d"], finished: ["b", "d"], failed: new Set() }), []);
+test("a file is listed from when it is chosen until it passes, whatever runs in between", () => {
+  using home = mkdtempDisposableSync(`${tmpdir()}/weft-failed-`);
+  assert.deepEqual(readFailedFiles(home.path), []);
+  noteChosen(home.path, ["src/a.ts", "src/b.ts"]);
+  notePassed(home.path, ["src/a.ts"]);
+  noteChosen(home.path, ["src/c.ts"]);
+  assert.deepEqual(readFailedFiles(home.path), ["src/b.ts", "src/c.ts"]);
+});
+
+test("a file has passed if it has finished, and every failure of its process is another file's", () => {
+  const run = { hasFailures: true, finished: new Set(["a", "b"]), failed: new Set(["a"]) };
+  assert.deepEqual(passedOf(["a", "b", "c"], run), ["b"]);
+  assert.deepEqual(passedOf(["b"], run), []);
+  assert.deepEqual(passedOf(["b"], { ...run, hasFailures: false }), ["b"]);
 });

@@ -1,34 +1,33 @@
-// Remembers in .weft/test-failed.json which test files failed when they last ran, for `./weft test failed`.
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+// Remembers the test files that were chosen and have not passed since, for `./weft test failed`. Each has an empty file
+// in .weft/test-failed, so the list is right after a kill, and after two runs at once.
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
-const pathIn = (home: string) => join(home, ".weft", "test-failed.json");
+const directoryIn = (home: string) => join(home, ".weft", "test-failed");
+const markOf = (home: string, file: string) => join(directoryIn(home), encodeURIComponent(file));
 
 export function readFailedFiles(home: string): readonly string[] {
-  try {
-    const found: unknown = JSON.parse(readFileSync(pathIn(home), "utf8"));
-    return Array.isArray(found) ? found.filter((file) => typeof file === "string") : [];
-  } catch {
-    // No run has ended here yet.
-    return [];
-  }
+  return existsSync(directoryIn(home)) ? readdirSync(directoryIn(home)).map(decodeURIComponent).sort() : [];
 }
 
-/** The files that have failed after a run, in which `chosen` should have run and `finished` did. Pure. */
-export function failedAfter(
-  before: readonly string[],
+export function noteChosen(home: string, files: readonly string[]): void {
+  mkdirSync(directoryIn(home), { recursive: true });
+  for (const file of files) writeFileSync(markOf(home, file), "");
+}
+
+export function notePassed(home: string, files: readonly string[]): void {
+  for (const file of files) rmSync(markOf(home, file), { force: true });
+}
+
+/** The files of one process that have passed. A failure that names no file counts against all of them. */
+export function passedOf(
+  files: readonly string[],
   run: {
-    readonly chosen: readonly string[];
-    readonly finished: Iterable<string>;
+    readonly hasFailures: boolean;
+    readonly finished: ReadonlySetLike<string>;
     readonly failed: ReadonlySet<string>;
   },
 ): readonly string[] {
-  const finished = new Set(run.finished);
-  const others = before.filter((file) => !run.chosen.includes(file));
-  return [...others, ...run.chosen.filter((file) => run.failed.has(file) || !finished.has(file))];
-}
-
-export function saveFailedFiles(home: string, files: readonly string[]): void {
-  mkdirSync(dirname(pathIn(home)), { recursive: true });
-  writeFileSync(pathIn(home), `${JSON.stringify(files, undefined, 1)}\n`);
+  if (run.hasFailures && !files.some((file) => run.failed.has(file))) return [];
+  return files.filter((file) => run.finished.has(file) && !run.failed.has(file));
 }

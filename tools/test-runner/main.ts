@@ -2,16 +2,15 @@
 // the slowest files are listed. The arguments choose the tests (tools/test-runner/choose.ts); without any it is the first tier
 // (test/files.ts).
 import { readFileSync } from "node:fs";
-import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../src/base/errors.ts";
 import { keepImages } from "../../test/support/lab-images.ts";
-import { chooseTests, type Part, type PartName } from "./choose.ts";
-import { failedAfter, readFailedFiles, saveFailedFiles } from "./failed-files.ts";
+import { machineBudget, runWithinBudget } from "./budget.ts";
+import { checkScript, chooseTests, type Part } from "./choose.ts";
+import { noteChosen, notePassed, passedOf } from "./failed-files.ts";
 import { Failures } from "./failures.ts";
-import { hasIdleProcessors, type Lanes, runInLanes } from "./lanes.ts";
+import { type Job, planJobs } from "./jobs.ts";
 import { runMachine, setClock } from "./machine.ts";
-import { groupByProcess } from "./processes.ts";
 import { runFiles, type Totals } from "./report.ts";
 import { runScript } from "./script.ts";
 import { Timings } from "./timings.ts";
@@ -29,33 +28,19 @@ function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }
 
-async function runPart(part: Part): Promise<Totals> {
-  const { name, files, testName } = part;
-  if (name === "check")
-    return runScript({ name, command: [process.execPath, "tools/check.ts"], directory: home }, print);
-  if (name === "full-kernel" && !isInMachine) return runMachine(home, part, print, time);
-  // Tests that run in a machine of their own (test/support/network-world.ts) are started again inside it, and read
-  // the name there.
-  if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
-  const total = { passed: 0, failed: 0, skipped: 0 };
-  const lanes = lanesOf(name);
-  const sorted = lanes.most === 1 ? files : timings.sort(files);
-  const processes =
-    name === "unit" && testName === undefined
-      ? groupByProcess(sorted, (file) => readFileSync(`${home}${file}`, "utf8"))
-      : sorted.map((file) => [file]);
+function runJob(job: Job): Promise<Totals> {
+  const { name, files, testName } = job;
+  if (name === "check") return runChecks();
+  if (name === "full-kernel" && !isInMachine) return runMachine(home, job, print, time);
   const filter = testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] };
-  await runInLanes(processes, lanes, async (files) => {
-    add(total, await runFiles({ home, files, ...filter }, print, time));
-  });
-  return total;
+  return runFiles({ home, files, ...filter }, print, time);
 }
 
-function lanesOf(part: PartName): Lanes {
-  const hasCapacity = hasIdleProcessors;
-  if (part === "alone" || part === "machines" || isInMachine) return { least: 1, most: 1, hasCapacity };
-  const processors = availableParallelism();
-  return { least: processors, most: processors * (part === "integration" || part === "unit" ? 3 : 1), hasCapacity };
+async function runChecks(): Promise<Totals> {
+  const began = performance.now();
+  const totals = await runScript({ name: "check", command: [process.execPath, checkScript], directory: home }, print);
+  time(checkScript, (performance.now() - began) / 1000);
+  return totals;
 }
 
 function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {
@@ -66,22 +51,44 @@ function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: T
 
 const literally = (text: string) => new RegExp(RegExp.escape(text));
 
-/** An emulated machine keeps up to four processors busy. With fewer than two more, other tests miss their time limits. */
-const processorsForBoth = 6;
+/** Inside an emulated machine, the files run one by one. */
+function jobsOf(parts: readonly Part[]): readonly Job[] {
+  if (!isInMachine) return planJobs(parts, (file) => readFileSync(`${home}${file}`, "utf8"));
+  return parts.flatMap((part) => part.files.map((file) => ({ ...part, files: [file], shares: machineBudget.shares })));
+}
 
-/**
- * Runs the parts in their order. Booted hosts and unit tests often wait, so the first four parts run in two sequences
- * side by side. Emulated machines run beside the integration tests only if there are enough processors for both.
- */
-async function runParts(parts: readonly Part[], runOne: (part: Part) => Promise<void>): Promise<void> {
-  const inTurn = async (...names: readonly PartName[]) => {
-    for (const part of parts) if (names.includes(part.name)) await runOne(part);
-  };
-  await Promise.all([inTurn("check", "unit"), inTurn("installed", "simulation")]);
-  const isBeside = availableParallelism() >= processorsForBoth;
-  await Promise.all([inTurn("integration"), isBeside && inTurn("full-kernel", "machines")]);
-  await inTurn("alone");
-  if (!isBeside) await inTurn("full-kernel", "machines");
+/** Saves each result as it comes, so that `weft test failed` can continue a run that is interrupted. */
+async function runJobs(jobs: readonly Job[]): Promise<Totals> {
+  const total = { passed: 0, failed: 0, skipped: 0 };
+  // A run of single tests says nothing about whole files.
+  const isRecorded = !isInMachine && jobs.every(({ testName }) => testName === undefined);
+  if (isRecorded)
+    noteChosen(
+      home,
+      jobs.flatMap(({ files }) => files),
+    );
+  let started = 0;
+  using waiting = setTimeout(() => print("== waiting for other test runs on this machine"), 2000);
+  await runWithinBudget(jobs, machineBudget, async (job) => {
+    clearTimeout(waiting);
+    started += 1;
+    const [first, ...others] = job.files;
+    print(`== ${started} of ${jobs.length}: ${first}${others.length === 0 ? "" : ` and ${others.length} more`}`);
+    const totals = await runJob(job);
+    add(total, totals);
+    if (!isRecorded) return;
+    const run = { hasFailures: totals.failed > 0, finished: timings.seconds, failed: failures.files() };
+    notePassed(home, passedOf(job.files, run));
+    timings.save();
+  });
+  return total;
+}
+
+/** The images need a lab of their own, which costs more than they save a few files outside an emulated machine. */
+function gainsByImages(parts: readonly Part[]): boolean {
+  return parts.some(
+    ({ name, files }) => name === "full-kernel" || (["integration", "alone"].includes(name) && files.length > 2),
+  );
 }
 
 /** If weftd does not start, the tests report that better, so they run all the same. */
@@ -111,21 +118,14 @@ async function main(args: readonly string[]): Promise<number> {
     return 1;
   }
   const { parts, leftOut } = selection;
-  const total = { passed: 0, failed: 0, skipped: 0 };
-  const count = async (part: Part) => {
-    const began = performance.now();
-    print(`\n== ${part.name}`);
-    const { passed, failed, skipped } = await runPart(part);
-    add(total, { passed, failed, skipped });
-    const seconds = ((performance.now() - began) / 1000).toFixed(0);
-    print(`== ${part.name}: ${passed} passed, ${failed} failed, ${skipped} skipped in ${seconds} s`);
-  };
-  const reportCoverage = args.includes("--coverage") ? await startCoverage() : undefined;
-  const hasLabs = !isInMachine && parts.some(({ name }) => ["integration", "alone", "full-kernel"].includes(name));
-  await using _ = hasLabs ? await labImages() : undefined;
-  await runParts(parts, count);
-  if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
   const { testName } = parts[0] ?? {};
+  // Tests that run in a machine of their own (test/support/network-world.ts) are started again inside it, and read
+  // the name there.
+  if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
+  const reportCoverage = args.includes("--coverage") ? await startCoverage() : undefined;
+  await using _ = !isInMachine && gainsByImages(parts) ? await labImages() : undefined;
+  const total = await runJobs(jobsOf(parts));
+  if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
   if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {
     print(
       `not-ok  no test has "${testName}" in its name. Tests inside another test can't be chosen: name the outer one`,
@@ -135,20 +135,11 @@ async function main(args: readonly string[]): Promise<number> {
   if (isInMachine) {
     for (const [file, seconds] of timings.seconds) print(setClock(file, seconds));
   } else {
-    timings.save();
-    // A run of single tests says nothing about whole files.
-    if (testName === undefined) {
-      const run = {
-        chosen: parts.flatMap(({ files }) => files),
-        finished: timings.seconds.keys(),
-        failed: failures.files(),
-      };
-      saveFailedFiles(home, failedAfter(readFailedFiles(home), run));
-    }
     if (leftOut.length > 0)
       print("== left out, because they need an emulated machine: name them, or run 'weft test kernel'");
     for (const file of leftOut) print(`           ${file}`);
     for (const line of [...timings.slowest(), ...failures.lines()]) print(line);
+    print(`== finished in ${process.uptime().toFixed(0)} s`);
   }
   print(`\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
   return total.failed === 0 && total.passed > 0 ? 0 : 1;

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { Timings } from "./timings.ts";
 
-test("the next run starts the longest files first, and those that never ran before them", () => {
+test("the slowest files are listed, and the times of earlier runs are kept", () => {
   const directory = mkdtempSync(join(tmpdir(), "timings-"));
   try {
     const first = new Timings(directory);
@@ -13,13 +13,13 @@ test("the next run starts the longest files first, and those that never ran befo
     assert.deepEqual(first.slowest(), ["== slowest files", "   30.0 s  b", "    5.0 s  c", "    1.0 s  a"]);
     first.save();
     const second = new Timings(directory);
-    assert.deepEqual(second.sort(["a", "new", "b", "c", "other"]), ["new", "other", "b", "c", "a"]);
     second.note("a", 2);
     second.save();
     const kept: unknown = JSON.parse(readFileSync(join(directory, "test-seconds.json"), "utf8"));
     assert.deepEqual(kept, { a: 2, b: 30, c: 5 });
     writeFileSync(join(directory, "test-seconds.json"), '{"a":');
-    assert.deepEqual(new Timings(directory).sort(["a", "b"]), ["a", "b"]);
+    new Timings(directory).save();
+    assert.equal(readFileSync(join(directory, "test-seconds.json"), "utf8"), "{}\n");
   } finally {
     rmSync(directory, { recursive: true });
   }

@@ -1,4 +1,4 @@
-// Remembers in .weft/test-seconds.json how long each test file took. The next run starts the longest first.
+// Remembers in .weft/test-seconds.json how long each test file took.
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -17,12 +17,6 @@ export class Timings {
 
   note(file: string, seconds: number): void {
     this.#seconds.set(file, Math.round(seconds * 10) / 10);
-  }
-
-  /** Sorts files so that the longest run first. Files that never ran come before all others, in their given order. */
-  sort(files: readonly string[]): readonly string[] {
-    const before = (file: string) => this.#before.get(file) ?? Number.POSITIVE_INFINITY;
-    return files.toSorted((one, other) => (before(one) === before(other) ? 0 : before(other) - before(one)));
   }
 
   get seconds(): ReadonlyMap<string, number> {
@@ -50,7 +44,7 @@ function read(path: string): Readonly<Record<string, number>> {
     const isTime = (entry: [string, unknown]): entry is [string, number] => typeof entry[1] === "number";
     return Object.fromEntries(Object.entries(found ?? {}).filter(isTime));
   } catch {
-    // The file does not exist or is incomplete. This does not matter, because the order only saves time.
+    // The file does not exist or is incomplete. Nothing depends on the earlier times.
     return {};
   }
 }

@@ -181,7 +181,7 @@ describe("NodeLogBroker", () => {
     await read.done;
   });
 
-  it("slows the node to its reader, and carries 100,000 lines in seconds", async () => {
+  it("slows the node to its reader, and carries 100,000 lines within a minute", async () => {
     const { broker, listen } = await setUp(["a"]);
     const a = listen("a");
     const stream = broker.subscribe(selector, everything, new AbortController().signal)[Symbol.asyncIterator]();

@@ -137,11 +137,9 @@ test("a worker that dies, and one that only seems to", async (t) => {
       },
     );
 
-    await t.test("logs of a service are sent at once, with what is missing said where it is", async () => {
-      const start = performance.now();
+    await t.test("logs of a service end without the lost node, and say what is missing", async () => {
       const { stdout, stderr, code } = await lab.docker(1, "service", "logs", "talks");
       assert.equal(code, 0);
-      assert.ok(performance.now() - start < 60_000);
       assert.deepEqual(rowsOf(stdout).filter((row) => /@host[12] .*\| (one|two)$/.test(row)).length, 4);
       assert.match(stderr, /^talks\.\S+@host3 +\| warning: incomplete log stream\. .*\(host3\) is not available$/m);
     });

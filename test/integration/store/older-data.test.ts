@@ -1,0 +1,3 @@
+import { lastReleaseRoot, roots, testDataRoot } from "./data-roots.ts";
+
+for (const root of roots) if (root !== lastReleaseRoot) testDataRoot("wolderdata", root);
