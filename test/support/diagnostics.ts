@@ -6,6 +6,9 @@ import { cacheDirectory } from "../../src/base/installation.ts";
 /** Reads the state of some hosts, as texts by file name. */
 export type Collector = () => Promise<Readonly<Record<string, string>>>;
 
+/** With this flag of Node, a process saves the diagnostics of its tests. */
+export const diagnosticsFlag = `--import=${import.meta.resolve("./diagnostics-hook.ts")}`;
+
 const failuresDirectory = `${cacheDirectory}/failures`;
 const maxKeptFailures = 100;
 

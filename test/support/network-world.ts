@@ -23,7 +23,7 @@ import {
   type SandboxRequest,
 } from "../../src/network/mod.ts";
 import { aesSeal, MemoryStore, type Store } from "../../src/store/mod.ts";
-import { addCollector, collectNow } from "./diagnostics.ts";
+import { addCollector, collectNow, diagnosticsFlag } from "./diagnostics.ts";
 import { kernelStateScript } from "./host-state.ts";
 import { isEmulated } from "./lab.ts";
 
@@ -60,7 +60,7 @@ export async function runInside(
     process.execPath,
     "--test",
     "--test-force-exit",
-    `--import=${import.meta.resolve("./diagnostics-hook.ts")}`,
+    diagnosticsFlag,
     `--test-timeout=${options.timeoutMs}`,
     "--test-reporter=spec",
     ...(testName === undefined ? [] : [`--test-name-pattern=${RegExp.escape(testName)}`]),

@@ -1,6 +1,7 @@
 // Runs tests in the virtual machine of tools/hosts/full-kernel, and lets tools/test-runner/main.ts count them.
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
+import { diagnosticsFlag } from "../../test/support/diagnostics.ts";
 import { imagesVariable } from "../../test/support/lab-images.ts";
 import { machineCommand } from "../../test/support/machine.ts";
 import type { Part } from "./choose.ts";
@@ -39,9 +40,9 @@ function warmNodeCache(home: string, cache: string, files: readonly string[]): s
   const commands = [
     [...emulatedFlags, `${home}tools/test-runner/warm-cache.ts`],
     // Each set of flags has a cache of its own, and the programs that tests start have none.
-    [`${home}tools/test-runner/warm-cache.ts`],
+    [diagnosticsFlag, `${home}tools/test-runner/warm-cache.ts`],
     [`${home}src/cli/main.ts`, "help"],
-    [...emulatedFlags, "--test", "--test-isolation=none", "--test-name-pattern=^none$", ...files],
+    [...emulatedFlags, diagnosticsFlag, "--test", "--test-isolation=none", "--test-name-pattern=^none$", ...files],
     [...emulatedFlags, `${home}tools/test-runner/main.ts`, "no-such-part"],
   ];
   const env = { ...process.env, NODE_COMPILE_CACHE: cache };

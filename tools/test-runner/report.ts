@@ -1,6 +1,7 @@
 // Runs test files in a process, and reports their results.
 import { run } from "node:test";
 import { fileURLToPath } from "node:url";
+import { diagnosticsFlag } from "../../test/support/diagnostics.ts";
 
 export interface Totals {
   readonly passed: number;
@@ -30,7 +31,7 @@ export async function runFiles(
   const events = run({
     ...(paths.length === 1 ? { files: paths } : { files: [sharedProcess], argv: paths }),
     timeout: 1_800_000,
-    execArgv: [`--import=${import.meta.resolve("../../test/support/diagnostics-hook.ts")}`],
+    execArgv: [diagnosticsFlag],
     ...(testNamePatterns !== undefined && { testNamePatterns }),
   });
   // The runner's test for a whole file is named by its path, and so is the file's suite in a shared process.

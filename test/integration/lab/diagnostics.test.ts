@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { readFileSync, rmSync } from "node:fs";
 import { test } from "node:test";
+import { diagnosticsFlag } from "../../support/diagnostics.ts";
 import { command } from "../../support/lab.ts";
 
 test("a failed test keeps each host's log, rules and gossip records", async (t) => {
-  const hook = `--import=${import.meta.resolve("../../support/diagnostics-hook.ts")}`;
-  const node = ["env", "-u", "NODE_TEST_CONTEXT", process.execPath, hook];
+  const node = ["env", "-u", "NODE_TEST_CONTEXT", process.execPath, diagnosticsFlag];
   const { output } = await command([...node, `${import.meta.dirname}/failing-tests.ts`], { timeoutMs: 600_000 });
   const directories = output.match(/(?<=the state of the hosts are in ).*/g) ?? [];
   for (const directory of directories) t.after(() => rmSync(directory, { recursive: true }));
