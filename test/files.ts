@@ -49,7 +49,7 @@ export const heavyFiles: readonly string[] = [
   "integration/ui/dashboard-of-a-swarm",
 ];
 
-/** Files that take minutes. They start first, so that the run does not end with one alone. */
+/** The longest files of the whole suite and of the first tier. They start first, so that the run does not end with one alone. */
 export const longFiles: readonly string[] = [
   "integration/engine/builds/against-dockerd",
   "integration/api/containers-against-dockerd",
@@ -76,6 +76,8 @@ export const longFiles: readonly string[] = [
   "conformance/walkthrough",
   "integration/network/connectivity-sample",
   "integration/daemon/live-restore",
+  "integration/node/dockerd-joins",
+  "integration/store/old-data",
 ];
 
 /** Files that run with no other beside them: they load the whole machine, or count a late reply as a lost one. */
