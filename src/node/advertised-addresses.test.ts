@@ -12,7 +12,7 @@ const routed = "127.0.0.1";
 const lastSeen = { ...parseCidr(`${lost}/24`), link: "vpn0" };
 const advertise = { address: lost, portHostOrder: 2377, isOnHost: true } as const;
 
-/** What a node advertises when its host has only the routed address. With `advertise` it is one of several managers. */
+/** The addresses of a node whose host has only the routed one. With `advertise` it is one of several managers. */
 async function advertised(stored: Partial<SwarmAddresses>, name: string, prefix: number) {
   const listen = { address: parseIp("0.0.0.0"), portHostOrder: 2377 };
   const member: Member = {
