@@ -14,6 +14,7 @@ import {
   PortConfig_Protocol,
   PortConfig_PublishMode,
   RestartPolicy_RestartCondition,
+  UpdateConfig_UpdateOrder,
 } from "../wire/gen/swarm_types_pb.ts";
 import { files } from "./haproxy/config.ts";
 import { defaultSettings, formatSettings, type ProxySettings, parseSettings } from "./haproxy/settings.ts";
@@ -75,7 +76,8 @@ export function proxyService(settings: ProxySettings, constraints: readonly stri
         publishMode: PortConfig_PublishMode.INGRESS,
       })),
     },
-    update: { parallelism: 1n },
+    // A proxy becomes healthy when HAProxy has accepted its settings. The earlier one serves until then.
+    update: { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST },
     task: {
       placement: { constraints: [...required, ...constraints.filter((one) => !required.includes(one))] },
       restart: { condition: RestartPolicy_RestartCondition.ANY, delay: durationFromMs(1000) },

@@ -188,6 +188,13 @@ local function refuse(txn, number, step, response)
   reply(txn, response.status, response)
 end
 
+-- HAProxy does not report that a header did not fit.
+local function add_header(txn, name, value)
+  local count = txn.f:req_fhdr_cnt(name)
+  txn.http:req_add_header(name, value)
+  if txn.f:req_fhdr_cnt(name) == count then error("the sign-in's header " .. name .. " is too large: " .. #value .. " bytes") end
+end
+
 core.register_action("forward_auth", { "http-req" }, function(txn, number)
   local step = step_of(txn, number)
   local sent = parse_headers(txn.f:req_hdrs())
@@ -204,7 +211,7 @@ core.register_action("forward_auth", { "http-req" }, function(txn, number)
     if is_identity(header[1]) or is_identity((header[1]:gsub("_", "-"))) then txn.http:req_del_header(header[1]) end
   end
   for _, header in ipairs(response.headers) do
-    if is_identity(header[1]) then txn.http:req_add_header(header[1], header[2]) end
+    if is_identity(header[1]) then add_header(txn, header[1], header[2]) end
     for index, cookie in ipairs(header[1] == "set-cookie" and step.cookies or {}) do
       if header[2]:sub(1, #cookie + 1) == cookie .. "=" then txn:set_var("txn.cookie" .. number .. "_" .. index, header[2]) end
     end

@@ -1,10 +1,11 @@
+import { bufferLines } from "./buffers.ts";
 import type { Backend, ConditionalRoute } from "../table.ts";
 import { chainPrefix, protectedPrefix } from "./backend-names.ts";
-import { callBufferBytes, calleeLines, callsFrontend, resolversSection } from "./calls.ts";
+import { calleeLines, callsFrontend, resolversSection } from "./calls.ts";
 import { clientRules, relayedClientRule } from "./client-rules.ts";
 import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
-import { forwardedRules } from "./forwarded.ts";
+import { forwardedRules, trustedAcl } from "./forwarded.ts";
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -155,7 +156,8 @@ function head(layout: Layout, generation: string): string {
   stats timeout 24d
   expose-experimental-directives
   lua-load-per-thread ${directory}/${files.actions}
-  max-spread-checks ${firstCheckMs}${hasCallees(layout) ? `\n  tune.bufsize ${callBufferBytes}` : ""}
+  max-spread-checks ${firstCheckMs}
+  ${bufferLines([...own.values()].map(({ chain }) => chain?.middlewares ?? [])).join("\n  ")}
   fd-hard-limit 100000
   uid 65534
   gid 65534
@@ -210,7 +212,8 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   mode tcp
   bind fd@${firstDescriptor + 1}
   ${relayedClientRule}
-  ${connectionLimitRules(settings, connectionLimits)}
+  ${trustedAcl(settings).join("\n  ")}
+  ${connectionLimitRules(connectionLimits)}
   log stdout format raw local0 info
   ${logFormat(directory, ['"host":"%{+E}[var(txn.host)]"', '"ms":%Tt'])}
   tcp-request inspect-delay 10s
@@ -246,7 +249,8 @@ function frontend(layout: Layout): string {
   bind fd@${firstDescriptor}
   bind ${secure} ssl crt-list ${directory}/${files.certificates} strict-sni alpn h2,http/1.1
   ${relayedClientRule}
-  ${connectionLimitRules(settings, layout.crowdLimits)}
+  ${trustedAcl(settings).join("\n  ")}
+  ${connectionLimitRules(layout.crowdLimits)}
   capture request header host len 253
   log stdout format raw local0 info
   ${logFormat(directory, fields)}

@@ -1,4 +1,4 @@
-import type { ProxySettings } from "./settings.ts";
+import { isTrusted } from "./forwarded.ts";
 
 export interface ConnectionLimits {
   /** With more connections to a port than this, those of each address are counted. */
@@ -21,8 +21,7 @@ export const connectionTable = `backend clients
  * A frontend's rules against too many connections from one address. They are closed at once. Proxies that the
  * administrator trusts may have any number, because they bring many clients. Pure.
  */
-export function connectionLimitRules({ trusted }: ProxySettings, { crowd, fromOneAddress }: ConnectionLimits): string {
-  const isOther = trusted.length === 0 ? "" : ` !{ src ${trusted.join(" ")} }`;
-  return `tcp-request connection track-sc0 src table clients if { fe_conn gt ${crowd} }${isOther}
+export function connectionLimitRules({ crowd, fromOneAddress }: ConnectionLimits): string {
+  return `tcp-request connection track-sc0 src table clients if { fe_conn gt ${crowd} } !${isTrusted}
   tcp-request connection reject if { sc0_conn_cur gt ${fromOneAddress} }`;
 }

@@ -1,3 +1,4 @@
+import { aclLines } from "./quote.ts";
 import type { ProxySettings } from "./settings.ts";
 
 /** Headers that tell tasks what only the proxies know of a client. Traefik has the same list. */
@@ -16,6 +17,13 @@ export const forwardedHeaders = [
   ].map((what) => `x-forwarded-${what}`),
   "x-real-ip",
 ];
+
+/** The ACL for connections of trusted proxies. */
+export const isTrusted = "trusted";
+
+export function trustedAcl({ trusted }: ProxySettings): readonly string[] {
+  return aclLines(isTrusted, "src", trusted);
+}
 
 /**
  * HAProxy's rules for these headers. Headers that a client sent itself are replaced or removed. Headers of trusted
@@ -37,7 +45,6 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
       ...Object.entries(values).map(([name, value]) => `http-request set-header ${name} ${value}`),
     ];
   }
-  const isTrusted = `{ src ${trusted.join(" ")} }`;
   const hasHeader = (name: string) => `{ req.hdr(${name}) -m len gt 0 }`;
   const others = "req.fhdr_cnt(x-forwarded-for)";
   return [

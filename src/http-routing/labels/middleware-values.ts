@@ -1,4 +1,5 @@
 // Values that Traefik's labels for middlewares and our own have in common.
+import { addedBytes, maxAddedBytes } from "../haproxy/buffers.ts";
 import { hashMs, maxCost, maxListMs, maxRounds } from "../haproxy/passwords.ts";
 import type { ErrorPages, Header, Middleware, Passwords, RateLimit } from "../middlewares.ts";
 import { LabelError, parseHeaderName, parseList, parseNumber, parseText } from "./values.ts";
@@ -77,6 +78,8 @@ const maxRateLimits = 2;
 /** @throws if HAProxy cannot have all these middlewares on one route. */
 export function checkChain(middlewares: readonly Middleware[]): void {
   if (middlewares.length > maxMiddlewares) throw new Error(`has more than ${maxMiddlewares} middlewares`);
+  if (addedBytes(middlewares) > maxAddedBytes)
+    throw new Error(`its middlewares may add more than ${maxAddedBytes / 1024} KiB of headers`);
   const limits = middlewares.filter(({ kind }) => kind === "rate-limit");
   if (limits.length > maxRateLimits) throw new Error(`has more than ${maxRateLimits} rate limits`);
 }

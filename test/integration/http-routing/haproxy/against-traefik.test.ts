@@ -9,13 +9,19 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { hasNoHaproxy } from "../../../../src/http-routing/haproxy/testing.ts";
 import { type Case, cases, trustedProxy } from "./cases.ts";
-import { generatedCase } from "./generated.ts";
+import { generatedCase, sizedCase } from "./generated.ts";
 import { openSite, type Ports, parseSeen, type Response, type Seen, send } from "./site.ts";
 import { startTraefik } from "./traefik.ts";
 
 const file = new URL("answers.txt", import.meta.url);
 const isAsked = process.env["WEFT_ASK_TRAEFIK"] === "1";
-const all = [...cases, ...Array.from({ length: 18 }, (_, seed) => generatedCase(seed))];
+/** A CDN has about as many ranges. */
+const trusted = [...Array.from({ length: 200 }, (_, index) => `127.1.${index}.0/24`), trustedProxy];
+const all = [
+  ...cases,
+  ...Array.from({ length: 18 }, (_, seed) => generatedCase(seed)),
+  ...Array.from({ length: 4 }, (_, seed) => sizedCase(seed)),
+];
 
 /** Headers of the connection, and those in which the two proxies are known to differ. */
 const ignored = new Set([
@@ -64,23 +70,31 @@ async function answersOf(one: Case, ports: Ports, taskPort: number): Promise<str
   const answers: string[] = [];
   for (const request of one.requests)
     answers.push(answerText(one, await send(ports, request)).replaceAll(`:${taskPort}`, ":PORT"));
-  return answers;
+  return answers.map(shortened);
+}
+
+function shortened(text: string): string {
+  return text.replace(/[^\s;]{500,}/g, (long) => `<${long.length} characters ${digestOf(long)}>`);
+}
+
+function digestOf(text: string): string {
+  return createHash("sha256").update(text).digest("hex").slice(0, 8);
 }
 
 /** The line above a case's answers. It changes with the labels and requests. */
 function titleOf(one: Case): string {
-  return `## ${one.name} ${createHash("sha256").update(JSON.stringify(one)).digest("hex").slice(0, 8)}`;
+  return `## ${one.name} ${digestOf(JSON.stringify(one))}`;
 }
 
 test("routes and middlewares answer as in Traefik", { skip: hasNoHaproxy }, async (t) => {
-  await using site = await openSite({ trusted: [trustedProxy] });
+  await using site = await openSite({ trusted });
   if (isAsked) {
     const [version] = /\d[\d.]+/.exec(execFileSync("traefik", ["version"], { encoding: "utf8" })) ?? [];
     const parts = [
       `# What Traefik ${version} answered. \`WEFT_ASK_TRAEFIK=1 ./weft test against-traefik\` writes this file.`,
     ];
     for (const one of all) {
-      await using traefik = await startTraefik(one.services, site.taskPort, [trustedProxy]);
+      await using traefik = await startTraefik(one.services, site.taskPort, trusted);
       parts.push([titleOf(one), ...(await answersOf(one, traefik.ports, site.taskPort))].join("\n"));
     }
     writeFileSync(file, `${parts.join("\n\n")}\n`);
@@ -99,7 +113,7 @@ test("routes and middlewares answer as in Traefik", { skip: hasNoHaproxy }, asyn
         const isRefused = one.mayRefuse === true && answers[index] === "400 -" && /%2f|%5c|;/.test(String(request));
         return isRefused || answers[index] === expected[index]
           ? []
-          : `${JSON.stringify(request)}\n  Traefik: ${expected[index]}\n  Weft:    ${answers[index]}`;
+          : `${shortened(JSON.stringify(request))}\n  Traefik: ${expected[index]}\n  Weft:    ${answers[index]}`;
       });
       assert.equal(differences.length, 0, differences.join("\n"));
     });

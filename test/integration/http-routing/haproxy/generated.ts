@@ -70,3 +70,32 @@ export function generatedCase(seed: number): Case {
   });
   return { name: `generated ${seed}`, services, requests, mayRefuse: true };
 }
+
+/** Long values and long lists, with bodies that fill the proxy's buffers. Odd seeds have a sign-in with a token. */
+export function sizedCase(seed: number): Case {
+  const random = seededRandom(seed);
+  const size = () => 1100 + random.below(4000);
+  const list = (item: (index: number) => string) =>
+    Array.from({ length: 70 + random.below(100) }, (_, index) => item(index));
+  const a = labelled(
+    "a",
+    `routers.a.rule=${list((index) => `Host(\`h${index}.example\`)`).join(" || ")}`,
+    `routers.a.middlewares=list,headers,${seed % 2 === 0 ? "strip" : "auth"}${seed % 3 === 0 ? ",path" : ""}`,
+    `middlewares.list.ipallowlist.sourcerange=${list((index) => `127.0.${index}.0/24`)}`,
+    `middlewares.headers.headers.contentsecuritypolicy=${"c".repeat(size())}`,
+    `middlewares.headers.headers.customrequestheaders.x-long=${"r".repeat(size())}`,
+    `middlewares.headers.headers.accesscontrolalloworiginlist=${list((index) => `https://o${index}.example`)}`,
+    `middlewares.headers.headers.accesscontrolexposeheaders=${list((index) => `X-Exposed-${index}`)}`,
+    `middlewares.strip.stripprefix.prefixes=${list((index) => `/p${index}-`)}`,
+    "middlewares.path.replacepath.path=/large",
+    "middlewares.auth.forwardauth.address=http://localhost:PORT/",
+    `middlewares.auth.forwardauth.authresponseheaders=${list((index) => `X-User-${index}`)},Authorization`,
+  );
+  const requests = Array.from({ length: 6 }, (_, index) => ({
+    url: `${index % 2 === 0 ? "GET" : "POST"} h69.example/p69-/${"p".repeat(size())}/large`,
+    from: index === 0 ? "127.0.200.1" : "127.0.69.1",
+    headers: { origin: "https://o69.example", cookie: "session=token", "x-token-bytes": String(3 * size()) },
+    ...(index % 2 === 1 && { body: Buffer.alloc(100 * size()) }),
+  }));
+  return { name: `sized ${seed}`, services: { a }, requests };
+}

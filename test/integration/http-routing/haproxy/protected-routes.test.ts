@@ -39,6 +39,38 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
     return text(socket);
   };
 
+  await t.test("an upload arrives with its token, or not at all", async () => {
+    await serve({ a: own("secure.example", { auth, "auth.headers": "Authorization" }) });
+    const session = connectHttp2(`https://127.0.0.1:${site.ports.https}`, {
+      servername: "secure.example",
+      rejectUnauthorized: false,
+    });
+    t.after(() => session.destroy());
+    const upload = async (tokenBytes: number) => {
+      const target = {
+        ":method": "POST",
+        ":authority": "secure.example",
+        ":path": "/large",
+        "content-length": 200_000,
+      };
+      const stream = session.request({ ...target, cookie: "session=token", "x-token-bytes": tokenBytes });
+      const [headers] = await once(
+        stream
+          .on("error", () => {})
+          .end(Buffer.alloc(200_000))
+          .resume(),
+        "response",
+      );
+      return headers[":status"] === 200
+        ? parseSeen(headers["x-seen"]).headers["authorization"]?.[0]?.length
+        : "refused";
+    };
+    for (let bytes = 1000; bytes <= 20_000; bytes += 1000) assert.equal(await upload(bytes), bytes);
+    const headers = { cookie: "session=token", "x-token-bytes": "44000", "x-filler": "f".repeat(40_000) };
+    assert.equal(await outcome({ url: "https://secure.example/", headers }), "500 -");
+    session.close();
+  });
+
   await t.test("a sign-in fails closed, and its tasks change without a new process", async () => {
     const services = { a: own("a.example", { auth }) };
     await serve(services);

@@ -50,6 +50,11 @@ function application(name: ServiceName): RequestListener {
     for (const line of headers["x-answer"] ?? []) reply.setHeader(...(line.split(/: (.*)/) as [string, string]));
     reply.statusCode = Number(url === "/health" && name === "b" ? 500 : (headers["x-status"]?.[0] ?? 200));
     if (url.endsWith("/echo")) incoming.pipe(reply);
+    else if (url.endsWith("/large"))
+      void buffer(incoming).then(
+        ({ length }) => reply.end(Buffer.alloc(300_000 + length)),
+        () => {},
+      );
     else reply.end("text ".repeat(1000));
   };
 }
@@ -70,6 +75,7 @@ const signIn: RequestListener = ({ headers }, reply) => {
         },
       ],
     ],
+    ["token", [200, { authorization: "t".repeat(Number(headers["x-token-bytes"] ?? 0)) }]],
     ["nameless", [204, {}]],
     ["old", [302, { location: "https://login.example/?a=b", "set-cookie": ["session=; Max-Age=0", "state=1"] }]],
     ["near", [302, { location: "/login" }]],
@@ -77,6 +83,7 @@ const signIn: RequestListener = ({ headers }, reply) => {
     ["none", [401, { "www-authenticate": "Bearer" }]],
   ] as const);
   const [status, own] = answers.get(session as "none") ?? [];
+  if (session === "token") reply.removeHeader("x-seen");
   if (status === undefined) return void reply.destroy();
   for (const [name, value] of Object.entries(own ?? {})) reply.setHeader(name, value);
   reply.writeHead(status).end(status === 204 ? undefined : "sign in ".repeat(4000));

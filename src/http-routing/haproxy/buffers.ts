@@ -1,0 +1,55 @@
+// HAProxy fills a buffer with a message's headers and the start of its body, up to a reserve. All that rules add must fit
+// into that reserve. Larger buffers cost every route time and memory, so they grow only when a route needs it.
+import { calleeOf, type Header, type Middleware } from "../middlewares.ts";
+import { callBufferBytes } from "./calls.ts";
+
+/** HAProxy's defaults. The frontend's own headers fit into this reserve. */
+const [defaultBufferBytes, defaultReserveBytes] = [16 * 1024, 1024];
+/** The space for the tokens or cookies of a sign-in. */
+const signInBytes = 24 * 1024;
+/** The space for a copy of the path. Common servers refuse longer request lines. */
+const pathBytes = 8 * 1024;
+/** HAProxy needs this for each header besides its text. */
+const overheadBytes = 16;
+export const maxAddedBytes = 128 * 1024;
+
+/** The most that the middlewares add to a request or a response. */
+export function addedBytes(middlewares: readonly Middleware[]): number {
+  return middlewares.reduce((sum, one) => sum + addedBy(one), 0);
+}
+
+function addedBy(middleware: Middleware): number {
+  switch (middleware.kind) {
+    case "request-headers":
+    case "response-headers":
+      return bytesOf(middleware.headers);
+    case "cors":
+      return bytesOf([...middleware.preflight, ...middleware.response]);
+    case "forward-auth":
+      return signInBytes;
+    case "add-prefix":
+      return middleware.prefix.length;
+    case "replace-path":
+      return pathBytes + middleware.parts.join("").length;
+    default:
+      return 0;
+  }
+}
+
+function bytesOf(headers: readonly Header[]): number {
+  return headers.reduce((sum, [name, value]) => sum + name.length + Buffer.byteLength(value) + overheadBytes, 0);
+}
+
+/** The lines of the global section for routes with these middlewares. Pure. */
+export function bufferLines(chains: readonly (readonly Middleware[])[]): readonly string[] {
+  const most = (all: typeof chains) =>
+    Math.ceil(all.reduce((max, one) => Math.max(max, addedBytes(one)), 0) / 1024) * 1024;
+  const reserve = defaultReserveBytes + most(chains);
+  // A page that Lua passes on may use the reserve, but still gets the route's own headers.
+  const forPages = chains.flat().some((one) => calleeOf(one) !== undefined)
+    ? callBufferBytes + most(chains.map((chain) => chain.filter(({ kind }) => kind !== "forward-auth")))
+    : 0;
+  // HAProxy reserves at most half of a buffer.
+  const size = Math.max(defaultBufferBytes + most(chains), forPages, 2 * reserve);
+  return [`tune.bufsize ${size}`, `tune.maxrewrite ${reserve}`];
+}
