@@ -23,8 +23,8 @@ export function listOf(fits: (one: string) => boolean, hint: string): OptionValu
 }
 
 export const networks = listOf(
-  (text) => !text.includes(":") && (tryParseIp(text) ?? tryParseCidr(text)) !== undefined,
-  "IPv4 addresses or networks with commas between them, such as 10.0.0.0/8",
+  (text) => (tryParseIp(text) ?? tryParseCidr(text)) !== undefined,
+  "IP addresses or networks with commas between them, such as 10.0.0.0/8",
 );
 
 export function oneOf(...words: readonly string[]): OptionValue {

@@ -1,7 +1,9 @@
 import { formatCidr, type IpFamily, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import { type ClientSources, privateRanges, relaySources, specialRanges } from "../../network/mod.ts";
 import type { Backend } from "../table.ts";
+import { clientSample } from "./forwarded.ts";
 import { aclLines } from "./quote.ts";
+import type { ProxySettings } from "./settings.ts";
 
 /** The rule of a frontend by which `src` becomes the address of a relayed IPv6 client. */
 export const relayedClientRule = `tcp-request connection expect-proxy layer4 if { src ${formatCidr(relaySources)} }`;
@@ -10,9 +12,20 @@ export const relayedClientRule = `tcp-request connection expect-proxy layer4 if 
  * The lines of a backend that refuse clients which its services do not allow. Each family has its own, because HAProxy
  * finds IPv4 addresses in ranges like `::/64`, and 6to4 addresses in IPv4 ranges. Pure.
  */
-export function clientRules({ clients, options }: Backend): readonly string[] {
+export function clientRules({ clients, options }: Backend, settings: ProxySettings): readonly string[] {
   if (clients === undefined) return [];
   const refuse = options.passesTls === true ? "tcp-request content reject" : "http-request deny deny_status 403";
+  const client = options.passesTls === true ? "src" : clientSample(settings);
+  const isForwarded = client !== "src";
+  const rangesIn = (peers: readonly string[]) =>
+    peers.filter((peer) => (tryParseCidr(peer) ?? tryParseIp(peer)) !== undefined);
+  // A list that has the address of a trusted proxy admits all of that proxy's clients.
+  const ofProxies = (isForwarded ? clients.lists : []).flatMap((peers, index) =>
+    listedClients(`proxy${index}`, {
+      ranges: [...rangesIn(peers), ...(peers.includes("host") ? clients.hosts : [])],
+      sources: clients,
+    }),
+  );
   const ofFamily = (family: IpFamily) => {
     const [host, hidden, internal, special] = [
       `host${family}`,
@@ -27,24 +40,27 @@ export function clientRules({ clients, options }: Backend): readonly string[] {
       ["internet", `!${internal} ${outside}`],
     ]);
     return [
-      ...acl(host, family, clients.hosts),
-      ...acl(hidden, family, clients.hidden),
-      ...acl(internal, family, privateRanges.map(formatCidr)),
-      ...acl(special, family, specialRanges.map(formatCidr)),
+      ...acl(host, family, clients.hosts, client),
+      ...acl(hidden, family, clients.hidden, client),
+      ...acl(internal, family, privateRanges.map(formatCidr), client),
+      ...acl(special, family, specialRanges.map(formatCidr), client),
       ...clients.lists.flatMap((peers, index) => {
         const listed = `listed${family}_${index}`;
-        const ranges = peers.filter((peer) => (tryParseCidr(peer) ?? tryParseIp(peer)) !== undefined);
         const allowed = [
           `${listed} !${hidden}`,
           `${listed} ${host}`,
           ...peers.flatMap((peer) => conditions.get(peer) ?? []),
+          ...(isForwarded ? [`proxy${index}`] : []),
         ];
         const isOtherFamily = family === 4 ? "ipv6" : "!ipv6";
-        return [...acl(listed, family, ranges), `${refuse} unless ${[isOtherFamily, ...allowed].join(" || ")}`];
+        return [
+          ...acl(listed, family, rangesIn(peers), client),
+          `${refuse} unless ${[isOtherFamily, ...allowed].join(" || ")}`,
+        ];
       }),
     ];
   };
-  return ["acl ipv6 src -m sub :", ...ofFamily(4), ...ofFamily(6)];
+  return [`acl ipv6 ${client} -m sub :`, ...ofProxies, ...ofFamily(4), ...ofFamily(6)];
 }
 
 /**
@@ -69,10 +85,10 @@ export function listedClients(
   return [...ofFamily(4), ...ofFamily(6), `acl ${name} var(txn.listed.${name}) -m found`];
 }
 
-function acl(name: string, family: IpFamily, all: readonly string[], address = "src"): readonly string[] {
+function acl(name: string, family: IpFamily, all: readonly string[], address: string): readonly string[] {
   return aclLines(
     name,
-    address,
+    `${address} -m ip`,
     all.filter((range) => range.includes(":") === (family === 6)),
   );
 }

@@ -1,6 +1,7 @@
 import { anyHost, type Condition } from "../model.ts";
 import type { ConditionalRoute } from "../table.ts";
 import { listedClients } from "./client-rules.ts";
+import { hasTlsRoutes } from "./forwarded.ts";
 import { aclLines } from "./quote.ts";
 
 /** The variables of one lookup of a route. */
@@ -31,7 +32,7 @@ export function conditionalRules(
     });
     const all = [
       `{ var(${lookup.rank}) -m int lt ${route.rank} }`,
-      `${route.isTls ? "" : "!"}{ ssl_fc }`,
+      `${route.isTls ? "" : "!"}${hasTlsRoutes}`,
       ...tests.map(({ name }) => name),
     ];
     const rule = `http-request set-var(${lookup.to}) str(${route.slot}) if ${all.join(" ")}`;

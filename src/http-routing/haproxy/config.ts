@@ -1,11 +1,11 @@
-import { bufferLines } from "./buffers.ts";
 import type { Backend, ConditionalRoute } from "../table.ts";
 import { chainPrefix, protectedPrefix } from "./backend-names.ts";
+import { bufferLines } from "./buffers.ts";
 import { calleeLines, callsFrontend, resolversSection } from "./calls.ts";
 import { clientRules, relayedClientRule } from "./client-rules.ts";
 import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
-import { forwardedRules, trustedAcl } from "./forwarded.ts";
+import { clientSample, forwardedRules, hasTlsRoutes, isHttps, trustedAcl } from "./forwarded.ts";
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -98,7 +98,7 @@ function hasCallees({ own }: Pick<Layout, "own">): boolean {
   return [...own.values()].some(({ callee }) => callee !== undefined);
 }
 
-/** The value in the map `passed` for names whose TLS ends at this proxy, although a wildcard passes on all others. */
+/** The value in the maps `passed` and `secure` for names whose TLS ends at this proxy. */
 export const terminated = "terminated";
 
 /**
@@ -181,7 +181,7 @@ defaults
 /** The log format: one line of JSON for each request or connection. */
 function logFormat(directory: string, fields: readonly string[]): string {
   const service = `"service":"%[var(txn.to),map(${directory}/${files.names})]"`;
-  return `log-format '{${['"client":"%ci"', ...fields, service, '"task":"%si"', '"end":"%ts"'].join(",")}}'`;
+  return `log-format '{${[...fields, service, '"task":"%si"', '"end":"%ts"'].join(",")}}'`;
 }
 
 /** Matches paths that may have another form, such as `//app`, `/x/../app` and `/%61pp`, and an authority's requests. */
@@ -215,7 +215,7 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(connectionLimits)}
   log stdout format raw local0 info
-  ${logFormat(directory, ['"host":"%{+E}[var(txn.host)]"', '"ms":%Tt'])}
+  ${logFormat(directory, ['"client":"%ci"', '"host":"%{+E}[var(txn.host)]"', '"ms":%Tt'])}
   tcp-request inspect-delay 10s
   tcp-request content set-var(txn.host) req.ssl_sni,lower,rtrim(.) if { req.ssl_hello_type gt 0 }
 ${findPassed("tcp-request content", "txn.to", directory)}  tcp-request content lua.await_task if { var(txn.to) -m found } { var(txn.to),nbsrv eq 0 } !{ stopping }
@@ -239,10 +239,14 @@ function frontend(layout: Layout): string {
   const { httpsPort, thumbprint } = settings;
   const secure = passesTls(layout) ? `fd@${firstDescriptor + 2} accept-proxy` : `fd@${firstDescriptor + 1}`;
   const host = '"host":"%{+E}[capture.req.hdr(0),field(1,:),lower,rtrim(.)]"';
-  const fields = ['"method":"%HM"', host, '"path":"%{+E}HP"', '"status":%ST', '"ms":%Ta'];
-  const toHttps = `http-request redirect code 308 location https://%[var(txn.host)]${portOf(httpsPort, 443)}%[pathq] if !{ ssl_fc }`;
+  // A request that cannot be parsed passes no rule, so only the connection's address is known then.
+  const client =
+    settings.trusted.length === 0 ? '"client":"%ci"' : `"client":"%[${clientSample(settings)}]","peer":"%ci"`;
+  const fields = [client, '"method":"%HM"', host, '"path":"%{+E}HP"', '"status":%ST', '"ms":%Ta'];
+  const toHttps = `http-request redirect code 308 location https://%[var(txn.host)]${portOf(httpsPort, 443)}%[pathq] if !${hasTlsRoutes}`;
   const secureMap = `map(${directory}/${files.secure}) -m found`;
   const quick = (file: string) => `base,concat(/),map_beg(${directory}/${file})`;
+  const away = `concat(,txn.key),map_beg(${directory}/${files.redirects})`;
   const isUsual = hasProtected(layout) ? isPlainSpelling : `!${isOdd}`;
   const redirectsToHttps = `${toHttps} { var(txn.any) -m found } { var(txn.any),field(1,/),${secureMap} }`;
   return `frontend http
@@ -269,7 +273,8 @@ function frontend(layout: Layout): string {
   http-request set-var(txn.path) path
   http-request set-var(txn.key) str(),concat(,txn.host),concat(,txn.path,/)
   http-request set-pathq %[var(txn.sent)] if { var(txn.sent) -m found }
-${hasProtected(layout) ? indented([...spellingRules(`${directory}/${files.guarded}`), ...looseLookup(layout)]) : ""}${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "" : challengeResponse(directory, thumbprint)}  http-request set-var(txn.away) ssl_fc,iif(https:,http:),concat(,txn.key),map_beg(${directory}/${files.redirects})
+${indented(schemeRules(layout))}${hasProtected(layout) ? indented([...spellingRules(`${directory}/${files.guarded}`), ...looseLookup(layout)]) : ""}${passesTls(layout) ? misdirected(directory) : ""}${thumbprint === undefined ? "" : challengeResponse(directory, thumbprint)}  http-request set-var(txn.away) str(http:),${away} unless { ssl_fc }
+  http-request set-var(txn.away) str(https:),${away} if { ssl_fc } || ${isHttps}
   http-request redirect code 301 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 301 }
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
@@ -278,6 +283,22 @@ ${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(l
   http-request lua.await_task if ${idle} { fe_conn le ${maxConnections} }
   http-request return status 503 hdr x-weft-route no-task hdr retry-after 2 if ${idle} { var(txn.to),nbsrv eq 0 }
   use_backend %[var(txn.to)]`;
+}
+
+/** A trusted proxy that has ended TLS gets the routes for HTTPS in place of the redirect, which would be a loop. */
+function schemeRules({ directory, settings }: Layout): readonly string[] {
+  const isRedirected = `map(${directory}/${files.secure}) -m str ${terminated}`;
+  const hasPlainRoute = `{ var(txn.key),map_beg(${directory}/${files.plainRoutes}) -m found }`;
+  const redirected = [
+    `{ var(txn.host),${isRedirected} }`,
+    `{ var(txn.host),regsub(^[^.]+,*),${isRedirected} } !${hasPlainRoute}`,
+  ];
+  return [
+    "http-request set-var(txn.tls) ssl_fc",
+    ...(settings.trusted.length === 0
+      ? []
+      : redirected.map((one) => `http-request set-var(txn.tls) bool(1) if ${isHttps} ${one}`)),
+  ];
 }
 
 /** The variables of a lookup in the maps: `key` has `host/path/`, and `any` the same for a wildcard. */
@@ -315,11 +336,11 @@ function lookupRules(
   const { key, any, path, to, rank } = lookup;
   const isOpen = `{ var(${key}) -m found } !{ var(${to}) -m found }`;
   const find = (variable: string, condition = "") =>
-    [`${files.plainRoutes}) if !{ ssl_fc }`, `${files.routes}) if { ssl_fc }`].map(
+    [`${files.plainRoutes}) if !${hasTlsRoutes}`, `${files.routes}) if ${hasTlsRoutes}`].map(
       (map) => `http-request set-var(${to}) var(${variable}),map_beg(${directory}/${map} ${condition}`,
     );
   const rankOf = (variable: string) =>
-    `http-request set-var(${rank}) ssl_fc,iif(https:,http:),concat(,${variable}),map_beg_int(${directory}/${files.ranks},${lowestRank}) if { var(${variable}) -m found }`;
+    `http-request set-var(${rank}) var(txn.tls),iif(https:,http:),concat(,${variable}),map_beg_int(${directory}/${files.ranks},${lowestRank}) if { var(${variable}) -m found }`;
   return [
     ...find(key),
     `http-request set-var(${any}) var(${key}),regsub(^[^./]+,*) if ${isOpen}`,
@@ -366,12 +387,12 @@ function portOf(port: number, usual: number): string {
 function ownLines(
   backend: Backend,
   chain: readonly string[],
-  { cookieKey, directory, socket }: Layout & { readonly socket: string },
+  { cookieKey, directory, socket, settings }: Layout & { readonly socket: string },
 ): readonly string[] {
   const { options, stripped, cookie, callee } = backend;
   if (callee !== undefined) return calleeLines(callee, `${directory}/${files.authorities}`);
   const { sticky, passesTls, hidesHost, outage, healthCheck } = options;
-  const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend), ...chain];
+  const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend, settings), ...chain];
   if (healthCheck !== undefined) lines.push(...healthCheckLines(healthCheck));
   if (stripped !== "/") lines.push(...strippingLines(stripped));
   // `serverOf` (running-proxy.ts) names these servers by their addresses.

@@ -22,20 +22,62 @@ export const forwardedHeaders = [
 export const isTrusted = "trusted";
 
 export function trustedAcl({ trusted }: ProxySettings): readonly string[] {
-  return aclLines(isTrusted, "src", trusted);
+  return aclLines(isTrusted, "src", trusted.map(asIpv6));
 }
+
+/** HAProxy would find 6to4 addresses in an IPv4 range. It finds only IPv4 addresses in the mapped form. */
+function asIpv6(range: string): string {
+  const [address, bits = 32] = range.split("/");
+  return range.includes(":") ? range : `::ffff:${address}/${96 + Number(bits)}`;
+}
+
+/** The sample with the address of a request's client, which may be behind trusted proxies. */
+export function clientSample({ trusted }: ProxySettings): string {
+  return trusted.length === 0 ? "src" : "var(txn.client)";
+}
+
+const maxTrustedHops = 4;
+
+/**
+ * The client is the last address in X-Forwarded-For that is not trusted, because it may have made up earlier ones. If that
+ * is no address, or comes after too many proxies, the client gets one that only a list for everybody admits.
+ */
+function clientAddressRules(trusted: readonly string[]): readonly string[] {
+  const hops = Array.from({ length: maxTrustedHops + 1 }, (_, index) => {
+    const [hop, isHere] = [index + 1, `{ var(txn.hop) -m int eq ${index + 1} }`];
+    return [
+      `http-request set-var(txn.hop) int(${hop}) if trusted_hop { req.hdr_cnt(x-forwarded-for) ge ${hop} }`,
+      `http-request set-var(txn.client) ipv4(0.0.0.0) if ${isHere}`,
+      ...(hop > maxTrustedHops
+        ? []
+        : [`http-request set-var(txn.client) req.hdr_ip(x-forwarded-for,-${hop}) if ${isHere}`]),
+    ];
+  });
+  return [
+    ...aclLines("trusted_hop", "var(txn.client) -m ip", trusted.map(asIpv6)),
+    "http-request set-var(txn.client) src",
+    ...hops.flat(),
+  ];
+}
+
+/** Whether the client used TLS, to this proxy or to a trusted one. */
+export const isHttps = "{ req.hdr(x-forwarded-proto) -i https wss }";
+
+/** Whether the routes for HTTPS apply to a request. */
+export const hasTlsRoutes = "{ var(txn.tls) -m bool }";
 
 /**
  * HAProxy's rules for these headers. Headers that a client sent itself are replaced or removed. Headers of trusted
  * proxies stay, and what such a proxy leaves out is added. Pure.
  */
-export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings): readonly string[] {
+export function forwardedRules(settings: ProxySettings): readonly string[] {
+  const { httpPort, httpsPort, trusted } = settings;
   const values = {
     "x-forwarded-proto": "%[ssl_fc,iif(https,http)]",
     "x-forwarded-host": "%[req.hdr(host)]",
     "x-forwarded-port": `%[ssl_fc,iif(${httpsPort},${httpPort})]`,
     "x-forwarded-for": "%[src]",
-    "x-real-ip": "%[src]",
+    "x-real-ip": `%[${clientSample(settings)}]`,
   };
   if (trusted.length === 0) {
     return [
@@ -49,11 +91,12 @@ export function forwardedRules({ httpPort, httpsPort, trusted }: ProxySettings):
   const others = "req.fhdr_cnt(x-forwarded-for)";
   return [
     ...forwardedHeaders.map((name) => `http-request del-header ${name} unless ${isTrusted}`),
+    ...clientAddressRules(trusted),
     // Many applications read only one line of this header.
     `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for,1)], %[src]" if { ${others} eq 1 }`,
     `http-request add-header x-forwarded-for %[src] if { ${others} gt 1 }`,
     // The client used the other proxy's port, not ours.
-    `http-request set-header x-forwarded-port 443 if { req.hdr(x-forwarded-proto) -m str -i https wss } !${hasHeader("x-forwarded-port")}`,
+    `http-request set-header x-forwarded-port 443 if ${isHttps} !${hasHeader("x-forwarded-port")}`,
     ...Object.entries(values).map(
       ([name, value]) => `http-request set-header ${name} ${value} unless ${hasHeader(name)}`,
     ),

@@ -33,7 +33,7 @@ export function mapsOf(
   const passed = new Map([...table.passed].map(([host, backend]) => [host, slotOf(backend)]));
   for (const [host, { isPlain }] of table.hosts) {
     if (table.passed.has(host)) continue;
-    if (!isPlain && certificates.some((one) => covers(one, host))) secure.set(host, "1");
+    if (!isPlain && certificates.some((one) => covers(one, host))) secure.set(host, terminated);
     // `passed` has a wildcard for this name, which would otherwise win over the name's own route.
     if (table.passed.has(host.replace(/^[^.]+/, "*")) || table.passed.has("*")) passed.set(host, terminated);
   }

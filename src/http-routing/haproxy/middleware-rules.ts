@@ -4,6 +4,7 @@ import type { Backend } from "../table.ts";
 import { ownName } from "./backend-names.ts";
 import { listedClients } from "./client-rules.ts";
 import { escaped } from "./conditions.ts";
+import { isHttps } from "./forwarded.ts";
 import { userList, userListName } from "./passwords.ts";
 import { aclLines, replaced, verbatim, word } from "./quote.ts";
 import { maxConnections } from "./waiting.ts";
@@ -26,7 +27,6 @@ interface Step {
   readonly sources: ClientSources;
 }
 
-const isHttps = "{ req.hdr(x-forwarded-proto) -i https wss }";
 const requestUrl = "%[ssl_fc,iif(https,http)]://%[req.hdr(host)]%[pathq]";
 
 /** The lines of a backend for its middlewares, and the further sections that they need. Pure. */

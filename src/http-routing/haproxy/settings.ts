@@ -49,7 +49,7 @@ export const settingsFields = {
   httpPort: port,
   httpsPort: port,
   log: z.enum(["errors", "all"]),
-  trusted: z.array(z.union([z.cidrv4(), z.ipv4()])),
+  trusted: z.array(z.union([z.cidrv4(), z.ipv4(), z.cidrv6(), z.ipv6()])),
   readsTraefik: z.boolean(),
   entryPoints: z.record(
     z.string().regex(/^[^\s,=A-Z]{1,64}$/),
@@ -57,8 +57,10 @@ export const settingsFields = {
   ),
 };
 
-const settingsMessage = messageOf<ProxySettings>({
+const settingsMessage = messageOf<ProxySettings & { readonly trustedIpv6?: readonly string[] }>({
   ...settingsFields,
+  // Releases up to 0.3.0 would not recognise a proxy with these in `trusted`.
+  trustedIpv6: settingsFields.trusted.exactOptional(),
   entryPoints: settingsFields.entryPoints.exactOptional(),
   followsTraefik: z.literal(true).exactOptional(),
   thumbprint: z
@@ -69,7 +71,10 @@ const settingsMessage = messageOf<ProxySettings>({
 
 /** Release 0.2.0 would serve Traefik's routers without its settings, so the label tells it not to read them. */
 export function formatSettings(settings: ProxySettings): string {
-  return JSON.stringify(settings.followsTraefik === true ? { ...settings, readsTraefik: false } : settings);
+  const { trusted = [], trustedIpv6 } = Object.groupBy(settings.trusted, (one) =>
+    one.includes(":") ? "trustedIpv6" : "trusted",
+  );
+  return JSON.stringify({ ...settings, trusted, trustedIpv6, ...(settings.followsTraefik && { readsTraefik: false }) });
 }
 
 /**
@@ -79,7 +84,8 @@ export function formatSettings(settings: ProxySettings): string {
 export function parseSettings(text: string): ProxySettings | undefined {
   try {
     const { entryPoints: _, ...defaults } = defaultSettings;
-    const settings = settingsMessage.parse({ ...defaults, ...parseJsonObject(text) });
+    const { trustedIpv6 = [], ...stored } = settingsMessage.parse({ ...defaults, ...parseJsonObject(text) });
+    const settings = { ...stored, trusted: [...stored.trusted, ...trustedIpv6] };
     return settings.followsTraefik === true ? { ...settings, readsTraefik: true } : settings;
   } catch {
     return undefined;

@@ -52,7 +52,11 @@ function headerText(headers: Response["headers"] | Seen["headers"]): string {
 function seenText({ service, method, url, headers }: Seen): string {
   // Traefik does not tell the server of error pages who the client is.
   const { "x-forwarded-for": _client, ...others } = headers;
-  return `${service} got ${method} ${url} ${headerText(service === "pages" ? others : headers)}`;
+  // Behind a trusted proxy, Traefik gives that proxy's address as the real one.
+  const hops = headers["x-forwarded-for"]?.join(", ").split(/, */) ?? [];
+  const isClient = hops.at(-1) === trustedProxy && hops.length > 1 && headers["x-real-ip"]?.[0] === hops.at(-2);
+  const shown = isClient ? { ...headers, "x-real-ip": [trustedProxy] } : headers;
+  return `${service} got ${method} ${url} ${headerText(service === "pages" ? others : shown)}`;
 }
 
 function answerText(one: Case, { status, headers, body, seen }: Response): string {
