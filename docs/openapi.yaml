@@ -689,6 +689,12 @@ paths:
                             - keyId
                             - macKey
                     - type: "null"
+                defaultCertificate:
+                  description: The certificate for names that have no other.
+                  type: string
+                  enum:
+                    - none
+                    - self-signed
                 trusted:
                   type: array
                   items:
@@ -858,6 +864,12 @@ paths:
                             - keyId
                             - macKey
                     - type: "null"
+                defaultCertificate:
+                  description: The certificate for names that have no other.
+                  type: string
+                  enum:
+                    - none
+                    - self-signed
                 trusted:
                   type: array
                   items:

@@ -224,3 +224,13 @@ tls: { certificates: [{ keyFile: hush }] }`;
   assert.match(responses[1]?.text ?? "", /ban@file\.plugin\.bouncer/);
   assert.doesNotMatch(responses.map((one) => one.text).join(), /hush/);
 });
+
+test("a dry run names the routes for HTTPS that have no certificate", async () => {
+  await using api = await swarmWith({ Image: "toolbox" });
+  await create(api, "nas", { labels: router("nas", { "traefik.http.routers.nas.tls": "true" }) });
+  const { notes } = (await post(api, "/weft/http/preview", trial)).json<HttpPreview>();
+  assert.match(notes.join(), /HTTPS fails for nas.example until/);
+  assert.doesNotMatch((await enable(api, { ...trial, defaultCertificate: "self-signed" })).notes.join(), /HTTPS/);
+  await enable(api, { log: "all" });
+  assert.ok((await served(api)).includes("nas"));
+});

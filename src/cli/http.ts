@@ -11,6 +11,7 @@ import { callWeft } from "./weft-api.ts";
 const asks = "Run it on a manager, or point DOCKER_HOST at one.";
 
 const logLevels = ["errors", "all"] as const;
+const defaultCertificates = ["none", "self-signed"] as const;
 const challenges = ["http", "dns"] as const;
 
 const clusterOption = {
@@ -65,6 +66,11 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
         value: "KIND",
         about: "http or dns: how the CA validates non-wildcard names (default http; dns with --dns-provider)",
         takes: oneOf(...challenges),
+      },
+      "default-certificate": {
+        value: "KIND",
+        about: "none or self-signed: the certificate for names and addresses that have no other (default none)",
+        takes: oneOf(...defaultCertificates),
       },
       log: {
         value: "WHAT",
@@ -148,6 +154,7 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
 export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "value">) {
   const [http, https, trust] = [value("http"), value("https"), value("trust")];
   const log = logLevels.find((level) => level === value("log"));
+  const defaultCertificate = defaultCertificates.find((kind) => kind === value("default-certificate"));
   const authority = await authorityOf({ has, value });
   const [constraint, entryPoints] = [value("constraint"), value("entrypoint")];
   const [traefikService, traefikFiles] = [value("traefik-service"), value("traefik-file")];
@@ -157,6 +164,7 @@ export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "
     ...(http !== undefined && { httpPort: Number(http) }),
     ...(https !== undefined && { httpsPort: Number(https) }),
     ...(authority !== undefined && { authority }),
+    ...(defaultCertificate !== undefined && { defaultCertificate }),
     ...(log !== undefined && { log }),
     ...(has("traefik-labels") && { readsTraefik: true }),
     ...(traefikService !== undefined && { traefikService }),

@@ -67,7 +67,7 @@ export interface ForwardAuth {
   readonly identity: IdentityHeaders;
   /** The client's headers that the server gets; all if empty. */
   readonly requestHeaders: readonly string[];
-  /** The server's cookies that go to the client with the tasks' response. */
+  /** The server's cookies that go to the client with the tasks' response, by name or as `allCookies`. */
   readonly cookies: readonly string[];
   /** The `X-Forwarded-` headers that the server gets as a trusted proxy sent them, rather than as this proxy sees it. */
   readonly trustedHeaders: readonly string[];
@@ -77,6 +77,9 @@ export interface ForwardAuth {
   /** Where clients are redirected instead of getting 401. */
   readonly signIn?: string;
 }
+
+/** Nodes of release 0.3.0 take this for a name, and pass no cookie on. */
+export const allCookies = "*";
 
 /** HTTP's basic authentication. */
 export interface Passwords {

@@ -4,6 +4,7 @@
  * proxies as a service of its own.
  */
 
+export { covers } from "./certificates.ts";
 export { haproxyProblem } from "./haproxy/program.ts";
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
 export { KnownCertificates } from "./known-certificates.ts";
@@ -22,6 +23,7 @@ export {
 } from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
 export { orderCertificate } from "./orders/authority.ts";
+export { resolveAddresses } from "./orders/dns-changes.ts";
 export { checkProvider } from "./orders/lego.ts";
 export { type OrdersOptions, runOrders } from "./orders/orders.ts";
 export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
@@ -44,7 +46,7 @@ export {
 export { decodeRules, encodeRules, type LabelRules, proxySetOf, withRules } from "./proxy-sets.ts";
 export { ReceivedRoutes } from "./received-routes.ts";
 export { type CertificateFacts, type RouteRefusal, refusedRoutes, reportRoutes } from "./report.ts";
-export { type RouteEffect, routeEffects } from "./route-changes.ts";
+export { httpsOnlyHosts, type RouteEffect, routeEffects } from "./route-changes.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { isRouted, readService, type SwarmFacts } from "./service.ts";
 export { affectsRoutes } from "./service-links.ts";

@@ -4,7 +4,7 @@ import { covers } from "./certificates.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
 import { type FaultCode, hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
-import { type Failure, pauseMs } from "./orders/schedule.ts";
+import { type Failure, retryTime } from "./orders/schedule.ts";
 import { describeProtection, readAccess } from "./protection/access.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
@@ -76,6 +76,7 @@ export function reportRoutes(
     const access = readAccess(service, state);
     const isMissing = cluster !== "" && !proxies.some((one) => one.cluster === cluster);
     const missing = isMissing ? `there are no proxies ${cluster}: ${shell`weft http enable --cluster ${cluster}`}` : "";
+    const hasDefault = proxies.some((one) => one.cluster === cluster && one.defaultCertificate === "self-signed");
     const leading = new Map(redirects.map(({ host, path, to }) => [`${host}${path}`, to]));
     const routes = new Map(
       [...entries, ...redirects.map(({ host, path }) => ({ hosts: [host], path }))].flatMap(({ hosts, path }) =>
@@ -88,7 +89,7 @@ export function reportRoutes(
     const blocked = swarm.refusal === undefined ? [] : refusedRoutes(service, read.service, swarm.refusal);
     const served = [...routes].map(([route, host]): RouteReport => {
       const leadsTo = leading.get(route) ?? "";
-      const isShut = !plain.has(route) && !certificates.known.some((one) => covers(one, host));
+      const isShut = !hasDefault && !plain.has(route) && !certificates.known.some((one) => covers(one, host));
       const own = isShut ? withoutCertificate : running === 0 ? "no running task" : "";
       const problem =
         missing || (leadsTo === "" ? own || (blocked.find((one) => one.route === route)?.reason ?? "") : "");
@@ -97,7 +98,7 @@ export function reportRoutes(
         ...row,
         route,
         protection,
-        certificate: certificateOf(host, certificates),
+        certificate: certificateOf(host, certificates) ?? (hasDefault ? "self-signed" : "-"),
         leadsTo,
         fault: problem,
         faultCode: "",
@@ -119,15 +120,15 @@ export function reportRoutes(
 
 /** The status of a route that is served by HTTPS only and has no certificate. */
 const withoutCertificate =
-  "is for HTTPS only and has no certificate: order one with weft http enable --email ADDRESS, or serve it by HTTP with the label weft.http.plain=true";
+  "is for HTTPS only and has no certificate: order one with weft http enable --email ADDRESS, use --default-certificate self-signed, or serve it by HTTP with the label weft.http.plain=true";
 
 const dayMs = 86_400_000;
 
-function certificateOf(host: string, { known, failures, nowMs }: CertificateFacts): string {
+function certificateOf(host: string, { known, failures, nowMs }: CertificateFacts): string | undefined {
   const one = known.find((certificate) => covers(certificate, host));
   const failure = failures?.get(host);
-  const retryNote = failure && `next try ${timeOf(failure.atMs + pauseMs(failure.count))}: ${failure.reason}`;
-  if (one === undefined) return retryNote === undefined ? "-" : `none, ${retryNote}`;
+  const retryNote = failure && `next try ${timeOf(retryTime(failure))}: ${failure.reason}`;
+  if (one === undefined) return retryNote && `none, ${retryNote}`;
   const days = Math.floor((one.endsMs - nowMs) / dayMs);
   const left = days < 0 ? "has ended" : `${days} days`;
   return `${one.isOrdered ? "automatic" : "own"}, ${left}${retryNote === undefined ? "" : `, ${retryNote}`}`;

@@ -1,5 +1,5 @@
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
-import { type LabelProblem, shownEntries } from "./model.ts";
+import { isForPlain, type LabelProblem, shownEntries } from "./model.ts";
 import { readService, type SwarmFacts } from "./service.ts";
 
 /** The effect of other settings of the proxies on one route. */
@@ -46,6 +46,19 @@ export function routeEffects(
   return effects.sort((a, b) => (a.service < b.service ? -1 : a.service > b.service ? 1 : 0));
 }
 
+/** The names with a route for HTTPS only on a set of proxies, unless their labels name a certificate. Pure. */
+export function httpsOnlyHosts(
+  services: readonly Service[],
+  { swarm, cluster }: { readonly swarm: SwarmFacts; readonly cluster: string },
+): readonly string[] {
+  const proxies = swarm.proxySets().map(({ settings }) => settings);
+  const entries = services
+    .flatMap((one) => readService(one, swarm, proxies)?.service ?? [])
+    .filter((one) => (one.cluster ?? "") === cluster)
+    .flatMap(shownEntries);
+  return [...new Set(entries.flatMap((one) => (isForPlain(one) || one.certificate !== undefined ? [] : one.hosts)))];
+}
+
 function servedOf(service: Service, swarm: SwarmFacts): Served {
   const proxies = swarm.proxySets().map(({ settings }) => settings);
   const read = readService(service, swarm, proxies);
@@ -60,12 +73,12 @@ function servedOf(service: Service, swarm: SwarmFacts): Served {
     return { routes: new Map(), problems: [...read.faults, ...grouped.map(([route]) => ({ route, reason }))] };
   }
   const routes = grouped.map(([route, same]) => {
-    const isForPlain = same.some(({ entry }) => entry.needsTls !== true);
+    const hasPlain = same.some(({ entry }) => entry.needsTls !== true);
     return [
       route,
       JSON.stringify([
         cluster,
-        isForPlain,
+        hasPlain,
         [...new Set(same.map(({ entry }) => JSON.stringify([entry.conditions, entry.middlewares])))],
       ]),
     ] as const;

@@ -108,7 +108,7 @@ test("a route always has a valid certificate, through an outage of the authority
   };
   const stop = new AbortController();
   const running = runOrders(
-    { swarm, clock, log: silentLog, order, selfCheck: async () => ({ kind: "open" }) },
+    { swarm, clock, log: silentLog, order, resolve: async () => [], selfCheck: async () => ({ kind: "open" }) },
     stop.signal,
   );
   const rest = async () => {

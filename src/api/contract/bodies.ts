@@ -58,6 +58,7 @@ export const httpSettingsBody = z.object({
   httpsPort: fields.httpsPort.exactOptional(),
   entryPoints: fields.entryPoints.exactOptional().describe("The port of each entry point in Traefik's labels."),
   authority: authorityBody.nullable().optional().describe("The ACME server and account; null for no certificates."),
+  defaultCertificate: fields.defaultCertificate.describe("The certificate for names that have no other."),
   trusted: fields.trusted.exactOptional(),
 });
 

@@ -4,6 +4,7 @@ import {
   ableLabel,
   accountSecretName,
   type CertificateFacts,
+  covers,
   failuresOf,
   isRouted,
   KnownCertificates,
@@ -53,7 +54,22 @@ async function planOf(call: Call, modules: ApiModules) {
   const { cluster } = decodeBody(httpClusterBody, body, about);
   const { authority, constraints, ...given } = decodeBody(httpSettingsBody, body, about);
   const plan = planProxies(await readRoutingObjects(modules.swarm.control(), modules.networks), { ...given, cluster });
-  return { ...plan, authority, constraints: constraints ?? plan.before?.spec?.task?.placement?.constraints ?? [] };
+  const notes = [...plan.notes, ...(await certificateNotes(modules.swarm.control(), plan.httpsOnly))];
+  return {
+    ...plan,
+    notes,
+    authority,
+    constraints: constraints ?? plan.before?.spec?.task?.placement?.constraints ?? [],
+  };
+}
+
+async function certificateNotes(control: ServiceRecords, hosts: readonly string[]): Promise<readonly string[]> {
+  const known = hosts.length === 0 ? [] : await new KnownCertificates().refresh(control, []);
+  const lacking = hosts.filter((host) => !known.some((one) => covers(one, host)));
+  if (lacking.length === 0) return [];
+  return [
+    `HTTPS fails for ${lacking.join(", ")} until there is a certificate. Private names and addresses get none from Let's Encrypt. To serve them now, as Traefik does, add: --default-certificate self-signed`,
+  ];
 }
 
 async function preview(call: Call, modules: ApiModules) {

@@ -6,6 +6,7 @@ import {
   orderCertificate,
   ordersSwarm,
   type ReceivedRoutes,
+  resolveAddresses,
   runOrders,
 } from "../../http-routing/mod.ts";
 import type { NetworkModule } from "../../network/mod.ts";
@@ -47,6 +48,8 @@ export function openHttpRouting(
     const environment = { ...process.env, ...config().registry.proxyEnvironment };
     return orderCertificate(account, { names, environment, directory: `${config().execRoot}/lego` }, signal);
   };
-  orders.keep("http-certificates", (until) => runOrders({ swarm: ordering, order, clock, log: log("http") }, until));
+  orders.keep("http-certificates", (until) =>
+    runOrders({ swarm: ordering, order, resolve: resolveAddresses, clock, log: log("http") }, until),
+  );
   return stack;
 }

@@ -1,5 +1,5 @@
 import { isIP } from "node:net";
-import type { Callee } from "../middlewares.ts";
+import { allCookies, type Callee } from "../middlewares.ts";
 import { word } from "./quote.ts";
 
 /**
@@ -9,6 +9,8 @@ import { word } from "./quote.ts";
 export const callBufferBytes = 72 * 1024;
 const maxPageBytes = 60 * 1024;
 const backendHeader = "x-weft-call";
+/** A large session is split into several cookies. */
+export const maxCookies = 16;
 const timeoutSeconds = 30;
 
 /**
@@ -210,10 +212,12 @@ core.register_action("forward_auth", { "http-req" }, function(txn, number)
   for _, header in ipairs(sent) do
     if is_identity(header[1]) or is_identity((header[1]:gsub("_", "-"))) then txn.http:req_del_header(header[1]) end
   end
+  local cookies, count = set_of(step.cookies), 0
   for _, header in ipairs(response.headers) do
     if is_identity(header[1]) then add_header(txn, header[1], header[2]) end
-    for index, cookie in ipairs(header[1] == "set-cookie" and step.cookies or {}) do
-      if header[2]:sub(1, #cookie + 1) == cookie .. "=" then txn:set_var("txn.cookie" .. number .. "_" .. index, header[2]) end
+    if header[1] == "set-cookie" and (cookies["${allCookies}"] or cookies[header[2]:match("^[^=]*")]) then
+      count = count + 1
+      txn:set_var("txn.cookie" .. number .. "_" .. count, header[2])
     end
   end
   txn:set_var("txn.admitted", tonumber(number))

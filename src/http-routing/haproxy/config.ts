@@ -28,6 +28,7 @@ export const files = {
   /** Host names whose plain requests are redirected to HTTPS. */
   secure: "secure.map",
   certificates: "certificates.list",
+  defaultCertificate: "default.crt",
   /** Host names for which the proxy answers the requests of a certificate authority. */
   automatic: "automatic.map",
   /** Addresses that redirect to others. */
@@ -238,6 +239,8 @@ function frontend(layout: Layout): string {
   const { directory, settings } = layout;
   const { httpsPort, thumbprint } = settings;
   const secure = passesTls(layout) ? `fd@${firstDescriptor + 2} accept-proxy` : `fd@${firstDescriptor + 1}`;
+  const otherNames =
+    settings.defaultCertificate === "self-signed" ? `crt ${directory}/${files.defaultCertificate}` : "strict-sni";
   const host = '"host":"%{+E}[capture.req.hdr(0),field(1,:),lower,rtrim(.)]"';
   // A request that cannot be parsed passes no rule, so only the connection's address is known then.
   const client =
@@ -251,7 +254,7 @@ function frontend(layout: Layout): string {
   const redirectsToHttps = `${toHttps} { var(txn.any) -m found } { var(txn.any),field(1,/),${secureMap} }`;
   return `frontend http
   bind fd@${firstDescriptor}
-  bind ${secure} ssl crt-list ${directory}/${files.certificates} strict-sni alpn h2,http/1.1
+  bind ${secure} ssl ${otherNames} crt-list ${directory}/${files.certificates} alpn h2,http/1.1
   ${relayedClientRule}
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(layout.crowdLimits)}

@@ -7,6 +7,7 @@ import { runCommand } from "./admin.ts";
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
 import { adminSocket, configText, files, hasProtected, passesTls, serverLine } from "./config.ts";
 import { type ConnectionLimits, connectionLimits } from "./connection-limits.ts";
+import { newDefaultCertificate } from "./default-certificate.ts";
 import { DrainingServers } from "./draining-servers.ts";
 import { certificatesText, type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
 import { Processes } from "./processes.ts";
@@ -126,7 +127,10 @@ export class Haproxy {
   }
 
   async #start(served: Served, slots: BackendSlots, signal: AbortSignal): Promise<void> {
-    const { restart, clock } = this.#options;
+    const { restart, clock, settings } = this.#options;
+    if (settings.defaultCertificate === "self-signed" && !this.#folder.names().includes(files.defaultCertificate)) {
+      this.#folder.write(files.defaultCertificate, await newDefaultCertificate(clock.wall()));
+    }
     // The running HAProxy may have been started by another weftd.
     this.#generation = Math.max(this.#generation + 1, clock.wall().getTime());
     this.#writeCertificates(served.certificates);

@@ -2,6 +2,7 @@ import type { ClientSources } from "../../network/mod.ts";
 import type { Cors, ErrorPages, Header, Middleware, Passwords, RateLimit } from "../middlewares.ts";
 import type { Backend } from "../table.ts";
 import { ownName } from "./backend-names.ts";
+import { maxCookies } from "./calls.ts";
 import { listedClients } from "./client-rules.ts";
 import { escaped } from "./conditions.ts";
 import { isHttps } from "./forwarded.ts";
@@ -77,7 +78,7 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
     case "forward-auth":
       return {
         request: [`http-request lua.forward_auth ${number}`, ...answer(step, 500, `!${hasPassed(step)}`)],
-        response: middleware.cookies.map((_, index) => {
+        response: Array.from({ length: middleware.cookies.length === 0 ? 0 : maxCookies }, (_, index) => {
           const cookie = `var(txn.cookie${number}_${index + 1})`;
           return [`add-header set-cookie %[${cookie}]`, `{ ${cookie} -m found }`];
         }),

@@ -14,6 +14,8 @@ export interface ProxySettings {
   readonly trusted: readonly string[];
   /** The thumbprint of the account at the certificate authority, if names get certificates automatically. */
   readonly thumbprint?: string;
+  /** With `self-signed`, HTTPS also works for names and addresses without a certificate. */
+  readonly defaultCertificate?: "none" | "self-signed";
   /** Whether services with Traefik's labels are served, too. */
   readonly readsTraefik: boolean;
   /** Set if Traefik's labels may only be read together with its settings, which the proxies' service has. */
@@ -50,6 +52,7 @@ export const settingsFields = {
   httpsPort: port,
   log: z.enum(["errors", "all"]),
   trusted: z.array(z.union([z.cidrv4(), z.ipv4(), z.cidrv6(), z.ipv6()])),
+  defaultCertificate: z.enum(["none", "self-signed"]).exactOptional(),
   readsTraefik: z.boolean(),
   entryPoints: z.record(
     z.string().regex(/^[^\s,=A-Z]{1,64}$/),

@@ -1,4 +1,4 @@
-import type { Header, Middleware } from "../middlewares.ts";
+import { allCookies, type Header, type Middleware } from "../middlewares.ts";
 import { type Caller, parseCalled } from "./callees.ts";
 import { compressedTypes, parseHeader, parseStatuses, parseUsers, rateWindow } from "./middleware-values.ts";
 import { withUnderscores } from "./pattern.ts";
@@ -87,7 +87,8 @@ function forwardAuth(label: string, text: string, caller: Caller): Middleware {
     ...parseCalled(label, text, caller),
     identity: { names, ...(given === undefined && { pattern: usualIdentity }) },
     requestHeaders: [],
-    cookies: [],
+    // A sign-in renews its session in these.
+    cookies: [allCookies],
     // A proxy in front may pass on what clients claim in the others.
     trustedHeaders: ["x-forwarded-for", "x-forwarded-proto"],
     keepsMethod: false,

@@ -57,6 +57,8 @@ const failureMessage = messageOf<Failure>({
   count: countField.default(1),
   atMs: z.number().default(0),
   reason: z.string().default(""),
+  retryAfterMs: z.number().exactOptional(),
+  addresses: z.array(z.string()).exactOptional(),
 });
 
 /** @param keyPem the account's key. A binding may follow it, see `withBinding`. */

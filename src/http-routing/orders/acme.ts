@@ -30,6 +30,25 @@ export class NameRefusal extends Error {
   }
 }
 
+/** The authority refuses for some time, as it does at a rate limit (RFC 8555 section 6.6). */
+export class TemporaryRefusal extends Error {
+  readonly retryAfterMs: number;
+
+  constructor(retryAfterMs: number, reason: string) {
+    super(reason);
+    this.retryAfterMs = retryAfterMs;
+  }
+}
+
+/** Let's Encrypt's longest limits last a week. */
+const maxRetryAfterMs = 7 * 86_400_000;
+
+/** Parses seconds or a date (RFC 9110 section 10.2.3). Anything else is 0. */
+export function parseRetryAfter(text: string, nowMs: number): number {
+  const ms = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - nowMs;
+  return ms > 0 ? Math.min(ms, maxRetryAfterMs) : 0;
+}
+
 export interface AcmeOptions {
   readonly directoryUrl: string;
   readonly keyPem: Secret<string>;
@@ -94,7 +113,9 @@ export class AcmeClient {
       const [about] = problem.subproblems ?? [];
       const reason = `the authority refuses: ${about?.detail ?? problem.detail ?? `status ${response.status}`}`;
       const refused = about?.identifier?.value;
-      throw refused === undefined ? new Error(reason) : new NameRefusal(refused, reason);
+      if (refused !== undefined) throw new NameRefusal(refused, reason);
+      const retryAfterMs = parseRetryAfter(String(response.headers["retry-after"]), systemClock.wall().getTime());
+      throw retryAfterMs === 0 ? new Error(reason) : new TemporaryRefusal(retryAfterMs, reason);
     }
   }
 

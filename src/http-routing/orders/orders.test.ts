@@ -11,7 +11,7 @@ import { Secret } from "../../base/secret.ts";
 import { needsProgram } from "../../base/testing-programs.ts";
 import type { RoutedService } from "../model.ts";
 import { newAccountKey, thumbprintOf } from "./account-key.ts";
-import { NameRefusal } from "./acme.ts";
+import { NameRefusal, parseRetryAfter, TemporaryRefusal } from "./acme.ts";
 import { type OrdersOptions, type OrdersSwarm, runOrders, type StoredCertificate } from "./orders.ts";
 import { type Failure, namesByOrder, needlessNames, orderTime, pauseMs, wantedNames } from "./schedule.ts";
 
@@ -41,12 +41,12 @@ test("names that an authority can ask", () => {
   );
 });
 
-test("a certificate is renewed with a third of its time left, and never replaces one of the administrator's", () => {
+test("a certificate is renewed with a third of its time left, and one of the administrator's in its last hour", () => {
   assert.equal(orderTime("a.example", [], undefined), 0);
   assert.equal(orderTime("a.example", [certificate(["a.example"], 90)], undefined), 60 * dayMs);
   const two = [certificate(["a.example"], 30), certificate(["a.example"], 90)];
   assert.equal(orderTime("a.example", two, undefined), 60 * dayMs);
-  assert.equal(orderTime("a.example", [certificate(["*.example"], 1, false)], undefined), undefined);
+  assert.equal(orderTime("a.example", [certificate(["*.example"], 1, false)], undefined), 23 * hourMs);
 });
 
 test("what was ordered for a name goes when it is due, if nobody needs it any more", () => {
@@ -129,8 +129,8 @@ function leader(names: readonly string[], stored: StoredCertificate[]) {
     nowMs += ms;
   };
   const clock = { ...systemClock, sleep, now: () => nowMs as never, wall: () => new Date(nowMs) };
-  const run = (options: Pick<OrdersOptions, "order" | "selfCheck">) =>
-    assert.rejects(runOrders({ swarm, clock, log: silentLog, ...options }, done.signal));
+  const run = (options: Pick<OrdersOptions, "order" | "selfCheck"> & Partial<OrdersOptions>) =>
+    assert.rejects(runOrders({ swarm, clock, log: silentLog, resolve: async () => [], ...options }, done.signal));
   return { run, done, failures, forgotten, stored, passedMs: () => nowMs };
 }
 
@@ -240,3 +240,33 @@ function selfSigned(all: readonly string[], days = 90): string {
     rmSync(directory, { recursive: true });
   }
 }
+
+test("an expired certificate of the administrator's is replaced, after the pause that the authority demands", async () => {
+  const { run, done, passedMs } = leader(["a.example"], [{ ...stored("own", ["a.example"], 1), isOrdered: false }]);
+  const times: number[] = [];
+  const order = async () => {
+    if (times.push(passedMs()) === 2) done.abort();
+    throw new TemporaryRefusal(3 * hourMs, "too many certificates");
+  };
+  await run({ order, selfCheck: async () => ({ kind: "open" }) });
+  const [first = 0, second = 0] = times;
+  assert.equal(Math.floor((second - first) / hourMs), 3);
+  const headers = ["120", "Thu, 01 Jan 1970 01:00:00 GMT", "soon", "999999999"];
+  assert.deepEqual(
+    headers.map((text) => parseRetryAfter(text, 0)),
+    [120_000, hourMs, 0, 7 * dayMs],
+  );
+});
+
+test("a corrected address ends a long pause", async () => {
+  const { run, done, failures, passedMs } = leader(["a.example"], []);
+  const correctedMs = passedMs() + 3 * hourMs;
+  failures.set("a.example", { count: 9, atMs: passedMs(), reason: "" });
+  const order = async () => {
+    done.abort();
+    return "";
+  };
+  const resolve = async () => [passedMs() < correctedMs ? "192.0.2.1" : "192.0.2.2"];
+  await run({ order, resolve, selfCheck: async () => ({ kind: "open" }) });
+  assert.equal(Math.floor((passedMs() - correctedMs) / (hourMs / 4)), 0);
+});

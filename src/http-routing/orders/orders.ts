@@ -4,8 +4,9 @@ import type { Log } from "../../base/log.ts";
 import { type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
-import { NameRefusal } from "./acme.ts";
+import { NameRefusal, TemporaryRefusal } from "./acme.ts";
 import { type AcmeAccount, usesDns } from "./authority.ts";
+import { afterLookup, dnsCheckMs, hasLongPause } from "./dns-changes.ts";
 import { type Failure, namesByOrder, needlessNames, orderTime, wantedNames, withoutFutureTimes } from "./schedule.ts";
 import { checkChallengePath, type ProxyNode, type SelfCheckResult } from "./self-check.ts";
 
@@ -43,6 +44,7 @@ export interface OrdersOptions {
   readonly log: Log;
   /** See `orderCertificate`. */
   readonly order: (account: AcmeAccount, names: readonly string[], signal: AbortSignal) => Promise<string>;
+  readonly resolve: (name: string) => Promise<readonly string[]>;
   readonly selfCheck?: typeof checkChallengePath;
 }
 
@@ -56,12 +58,19 @@ const maxWaitMs = 3_600_000;
 export async function runOrders(options: OrdersOptions, signal: AbortSignal): Promise<void> {
   const { swarm, clock, log } = options;
   const closedSince = new Map<string, number>();
+  let nextLookupMs = 0;
   let changed = Promise.withResolvers<void>();
   using _listening = swarm.onChange(() => changed.resolve());
   for (;;) {
     let waitMs = maxWaitMs;
     try {
       waitMs = await orderNext(options, closedSince, signal);
+      const paused = await longPauses(swarm);
+      if (paused.length > 0 && clock.now() >= nextLookupMs) {
+        nextLookupMs = clock.now() + dnsCheckMs;
+        await lookUp(paused, options);
+      }
+      if (paused.length > 0) waitMs = Math.min(waitMs, nextLookupMs - clock.now());
     } catch (error) {
       signal.throwIfAborted();
       log.warn("cannot check the certificates; retrying", { error: messageOf(error) });
@@ -73,6 +82,23 @@ export async function runOrders(options: OrdersOptions, signal: AbortSignal): Pr
     await timer.catch(() => signal.throwIfAborted());
     changed = Promise.withResolvers<void>();
     await clock.sleep(settleMs, signal);
+  }
+}
+
+async function longPauses(swarm: OrdersSwarm): Promise<readonly string[]> {
+  const account = await swarm.account();
+  if (account === undefined) return [];
+  return [...(await swarm.failures())].flatMap(([name, one]) =>
+    hasLongPause(one) && !usesDns(account, name) ? name : [],
+  );
+}
+
+async function lookUp(names: readonly string[], { swarm, resolve }: OrdersOptions): Promise<void> {
+  const found = new Map(await Promise.all(names.map(async (name) => [name, await resolve(name)] as const)));
+  for (const [name, failure] of await swarm.failures()) {
+    const addresses = found.get(name);
+    const next = addresses && afterLookup(failure, addresses);
+    if (next !== undefined) await swarm.recordFailure(name, next);
   }
 }
 
@@ -101,17 +127,22 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
   }
   const lasting = known.filter(({ isTrial }) => isTrial !== true || account.isTrial);
   const due = wanted
-    .flatMap((name) => {
-      const atMs = orderTime(name, lasting, failures.get(name));
-      return atMs === undefined ? [] : [{ name, atMs }];
-    })
+    .map((name) => ({ name, atMs: orderTime(name, lasting, failures.get(name)) }))
     .sort((a, b) => a.atMs - b.atMs);
   const [next] = due;
   if (next === undefined) return maxWaitMs;
   if (next.atMs > nowMs) return next.atMs - nowMs;
-  const fail = async (name: string, reason: string, count: number) => {
+  const fail = async (name: string, cause: unknown, count: number) => {
+    const reason = messageOf(cause);
+    const retryAfterMs = cause instanceof TemporaryRefusal ? cause.retryAfterMs : 0;
     log.warn("cannot get a certificate", { name, reason });
-    await swarm.recordFailure(name, { count, atMs: clock.wall().getTime(), reason: reason.slice(0, 300) });
+    await swarm.recordFailure(name, {
+      ...failures.get(name),
+      count,
+      retryAfterMs,
+      atMs: clock.wall().getTime(),
+      reason: reason.slice(0, 300),
+    });
   };
   for (const all of namesByOrder(due.flatMap(({ name, atMs }) => (atMs > nowMs ? [] : name)))) {
     const { open, shut } = await openNames(all, { ...options, account, closedSince }, signal);
@@ -133,7 +164,7 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
       signal.throwIfAborted();
       // If the authority refused only one name, the others are ordered without it.
       const refused = error instanceof NameRefusal && open.includes(error.refused) ? [error.refused] : open;
-      for (const name of refused) await fail(name, messageOf(error), (failures.get(name)?.count ?? 0) + 1);
+      for (const name of refused) await fail(name, error, (failures.get(name)?.count ?? 0) + 1);
     }
     return 0;
   }

@@ -9,6 +9,10 @@ export interface Failure {
   /** Milliseconds since 1970. */
   readonly atMs: number;
   readonly reason: string;
+  /** The pause that the authority has demanded. */
+  readonly retryAfterMs?: number;
+  /** All addresses that the name has had during its long pauses. */
+  readonly addresses?: readonly string[];
 }
 
 const minuteMs = 60_000;
@@ -45,20 +49,23 @@ function isPublicName(host: string): boolean {
   return host.includes(".") && !privateEndings.some((ending) => host.endsWith(`.${ending}`));
 }
 
-/**
- * When to order a certificate for the name; undefined if the name has a certificate that the administrator has
- * provided.
- */
+/** When to order a certificate for the name. */
 export function orderTime(
   name: string,
   certificates: readonly (ProxyCertificate & { readonly isOrdered: boolean })[],
   failure: Failure | undefined,
-): number | undefined {
+): number {
   const having = certificates.filter((one) => covers(one, name));
-  if (having.some(({ isOrdered }) => !isOrdered)) return undefined;
-  const [latest] = having.sort((a, b) => b.endsMs - a.endsMs);
-  const dueMs = latest === undefined ? 0 : latest.endsMs - (latest.endsMs - latest.beginsMs) / 3;
-  return Math.max(dueMs, failure === undefined ? 0 : failure.atMs + pauseMs(failure.count));
+  return Math.max(...having.map(renewalTime), failure === undefined ? 0 : retryTime(failure));
+}
+
+/** A certificate of the administrator's is replaced only when it is about to expire. */
+function renewalTime({ beginsMs, endsMs, isOrdered }: ProxyCertificate & { readonly isOrdered: boolean }): number {
+  return endsMs - (isOrdered ? (endsMs - beginsMs) / 3 : 60 * minuteMs);
+}
+
+export function retryTime({ atMs, count, retryAfterMs = 0 }: Failure): number {
+  return atMs + Math.max(pauseMs(count), retryAfterMs);
 }
 
 /** The most names that Let's Encrypt puts into one certificate. */
@@ -106,10 +113,10 @@ export function needlessNames(options: {
   const wanted = new Set(options.wanted);
   const names = new Set([...ordered.flatMap((one) => one.names), ...failures.keys()]);
   return [...names].filter((name) => {
-    const dueMs = orderTime(name, ordered, failures.get(name)) ?? 0;
+    const dueMs = orderTime(name, ordered, failures.get(name));
     if (dueMs > nowMs) return false;
     const endsMs = Math.max(0, ...ordered.filter((one) => covers(one, name)).map((one) => one.endsMs));
-    return !wanted.has(name) || own.some((one) => covers(one, name) && one.endsMs > endsMs);
+    return !wanted.has(name) || own.some((one) => covers(one, name) && one.endsMs > endsMs && renewalTime(one) > nowMs);
   });
 }
 

@@ -4,6 +4,7 @@ import { shell } from "../../base/foreign-text.ts";
 import {
   defaultSettings,
   encodeRules,
+  httpsOnlyHosts,
   type LabelRules,
   type ProxySettings,
   portsOf,
@@ -49,6 +50,8 @@ export interface ProxiesPlan {
   readonly rules: LabelRules;
   readonly notes: readonly string[];
   readonly routes: readonly RouteEffect[];
+  /** The names whose routes do not work without a certificate of their own. */
+  readonly httpsOnly: readonly string[];
   /** The remedy if the ports are refused because Traefik has them. */
   readonly portHint: string | undefined;
 }
@@ -85,8 +88,11 @@ export function planProxies(swarm: RoutingObjects, request: ProxiesRequest): Pro
   const settings = { ...kept, ...given, readsTraefik, ...(follows && { followsTraefik: true as const }) };
   const others = swarm.services.filter((one) => one !== before);
   const after = create(ServiceSchema, { spec: withRules(proxyService(settings), rules) });
-  const routes = routeEffects(others, routingFacts(swarm), routingFacts({ ...swarm, services: [...others, after] }));
-  return { before, settings, rules, notes, routes, portHint: portHintOf(others, settings) };
+  const next = routingFacts({ ...swarm, services: [...others, after] });
+  const routes = routeEffects(others, routingFacts(swarm), next);
+  const httpsOnly =
+    settings.defaultCertificate === "self-signed" ? [] : httpsOnlyHosts(others, { swarm: next, cluster });
+  return { before, settings, rules, notes, routes, httpsOnly, portHint: portHintOf(others, settings) };
 }
 
 export function routingFacts({ networkOf, secrets, services }: RoutingObjects): SwarmFacts {

@@ -71,6 +71,12 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
     session.close();
   });
 
+  await t.test("a renewed session reaches the client, beside the application's cookies", async () => {
+    await serve({ a: own("a.example", { auth }) });
+    const { headers } = await ask({ url: "a.example/", headers: { ...signedIn, "x-answer": "set-cookie: own=1" } });
+    assert.deepEqual(headers["set-cookie"], ["own=1", "fresh=1; Path=/", "other=2"]);
+  });
+
   await t.test("a sign-in fails closed, and its tasks change without a new process", async () => {
     const services = { a: own("a.example", { auth }) };
     await serve(services);
