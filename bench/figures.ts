@@ -32,7 +32,7 @@ function figure(values: readonly number[]): string {
   return `${number(quantile(values, 0.5))}${values.length > 1 ? spread : ""}`;
 }
 
-const median = (values: readonly number[] = []) => quantile(values, 0.5);
+export const median = (values: readonly number[] = []) => quantile(values, 0.5);
 
 function verdictOf({ better }: Row, ratio: number, target: number | undefined, of: string): string {
   if (target === undefined || Number.isNaN(ratio)) return "";

@@ -131,6 +131,16 @@ paths:
                     - type: array
                       items:
                         type: string
+                consistent:
+                  description: Saves each volume as it is at one moment, for which its containers are paused.
+                  type: object
+                  properties:
+                    maxPauseMs:
+                      default: 10000
+                      type: number
+                      minimum: 1
+                      maximum: 3600000
+                  additionalProperties: false
                 images:
                   default: false
                   type: boolean
@@ -154,7 +164,7 @@ paths:
   /weft/backup/{id}:
     get:
       operationId: getBackupId
-      summary: Show the contents of a backup that was just created
+      summary: Show the contents of a backup that was just created, or why it failed
       parameters:
         - in: path
           name: id
@@ -1747,6 +1757,11 @@ components:
               type: array
               items:
                 type: string
+            servicesWithoutImage:
+              description: The services with `weft.image=local` whose image the manager did not have.
+              type: array
+              items:
+                type: string
             secrets:
               type: number
             configs:
@@ -1830,6 +1845,12 @@ components:
                 type:
                   - number
                   - "null"
+              hasChanged:
+                description: Whether the volume's files changed while they were read. Missing if that was not checked.
+                type: boolean
+              pauseMs:
+                description: How long its containers were paused, in a consistent backup.
+                type: number
             required:
               - name
               - bytes
@@ -1872,6 +1893,9 @@ components:
           description: The host that wrote the backup.
         createdAt:
           type: string
+        hasChanged:
+          description: Whether the volume's files changed while they were read. Missing if that was not checked.
+          type: boolean
         node:
           description: This host's name; null if it is in no swarm.
           type:

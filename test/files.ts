@@ -127,7 +127,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "api/services-against-dockerd": ["node", "manager", "swarm"],
   "api/swarm-cli-versions": ["manager"],
   "api/tcp-and-tls": ["daemon"],
-  backup: ["cli", "daemon", "store"],
+  backup: ["cli", "daemon", "store", "engine/consistent-copies"],
   cli: ["ui"],
   "node/calls": ["swarm/calls", "manager/control"],
   "node/calls-between-releases": ["swarm/calls", "manager/control", "doctor/path", "edge", "flows", "policy"],

@@ -241,7 +241,7 @@ setup_cluster_store() {
 # Installs the real peers that the tests talk to. None of them is started by its package.
 setup_test_peers() {
   setup_first_tests
-  need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap attr acl
+  need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap attr acl xfsprogs
   unpack_packages here serf serf
   unpack_packages here prometheus prometheus
   unpack_packages here registry docker-registry
@@ -293,7 +293,7 @@ setup_crun() {
 # Installs the programs for the examples' image, and those that send requests to services in tests. nginx and
 # PostgreSQL are only unpacked, because their packages would start them.
 setup_test_apps() {
-  need_packages redis-tools wrk openssh-client
+  need_packages redis-tools wrk openssh-client sqlite3
   unpack_packages here nginx nginx
   setup_postgres
   PATH="$PATH:$home/.weft/tools/nginx/usr/sbin"

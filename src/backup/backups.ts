@@ -2,7 +2,7 @@ import type { Clock } from "../base/clock.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import type { Secret } from "../base/secret.ts";
-import type { ContainerList, HostVolumes, Images, WrittenLayers } from "../engine/mod.ts";
+import type { ConsistentCopies, ContainerList, HostVolumes, Images, WrittenLayers } from "../engine/mod.ts";
 import type { Networks } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import type { BackupContents } from "./contents.ts";
@@ -13,7 +13,8 @@ export interface BackupDeps {
   readonly hostname: string;
   readonly containers: Pick<ContainerList, "list">;
   readonly images: Pick<Images, "list" | "find" | "save" | "load" | "pull" | "tag" | "addDigestNames">;
-  readonly volumes: Pick<HostVolumes, "list" | "stage">;
+  readonly volumes: Pick<HostVolumes, "list" | "stage" | "holdersOf">;
+  readonly copies: Pick<ConsistentCopies, "of">;
   readonly networks: Pick<Networks, "list">;
   readonly swarm: Pick<Swarm, "info" | "control">;
   readonly layers: WrittenLayers;
@@ -27,6 +28,8 @@ export interface BackupDeps {
 export interface BackupRequest {
   /** The volumes whose files are included, by name. */
   readonly volumes: "all" | readonly string[];
+  /** Set if their files are read from consistent copies. */
+  readonly consistent?: { readonly maxPauseMs: number } | undefined;
   /** Whether image layers are included that can also be had from a registry. */
   readonly images: boolean;
   /** The passphrase that encrypts the backup. If the swarm locks its managers, its unlock key is used instead. */
@@ -59,6 +62,8 @@ export interface VolumeRestoreReport {
   /** The host that wrote the backup, and when. */
   readonly from: string;
   readonly createdAt: string;
+  /** Whether the volume changed while it was backed up; undefined if the backup does not say. */
+  readonly hasChanged?: boolean | undefined;
   /** This host's name; null if it is in no swarm. */
   readonly node: string | null;
 }
@@ -73,7 +78,7 @@ export interface Backups {
   take(request: BackupRequest, signal: AbortSignal): Promise<CreatedBackup>;
   /**
    * The contents of a backup that was read to its end.
-   * @throws {EngineError} `not-found` for others.
+   * @throws {EngineError} the reason if it has failed, and `not-found` for others.
    */
   contents(id: string): BackupContents;
   /**

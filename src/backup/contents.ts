@@ -32,6 +32,10 @@ const volume = z.object({
   name: z.string(),
   /** The size of its files as a tar; null if the backup only has the volume's name and options. */
   bytes: z.number().nullable(),
+  /** Whether files changed while they were read. Releases up to 0.3.0 did not check that. */
+  hasChanged: z.boolean().optional(),
+  /** How long its containers were paused, if it is from a consistent copy. */
+  pauseMs: z.number().optional(),
 });
 
 const contents = z.object({
@@ -44,6 +48,8 @@ const contents = z.object({
     role: z.enum(["none", "worker", "manager"]),
     isLocked: z.boolean(),
     services: z.array(z.string()),
+    /** The services whose image is neither in a registry nor in the backup. */
+    servicesWithoutImage: z.array(z.string()).optional(),
     secrets: z.number(),
     configs: z.number(),
     nodes: z.number(),

@@ -36,7 +36,7 @@ test("a volume that was removed meanwhile is left out, and the rest is there", a
       containers: { list: () => [] },
       images: nothing,
       networks: nothing,
-      volumes: { list: async () => volumes },
+      volumes: { list: async () => volumes, holdersOf: () => [] },
       swarm: { info: () => ({ state: "inactive", controlAvailable: false }) },
     };
     const backups = openBackups(deps as unknown as BackupDeps);

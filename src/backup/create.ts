@@ -7,18 +7,17 @@ import { newHexId } from "../base/ids.ts";
 import { type ContainerRecord, isMountedVolume, type Volume } from "../engine/mod.ts";
 import { gatewayBridgeName, predefinedNames } from "../network/mod.ts";
 import { copySqliteStore } from "../store/mod.ts";
-import { formatUnlockKey, unlockKeyOf } from "../swarm/mod.ts";
+import { currentLocalImageOf, formatUnlockKey, localImagesOf, unlockKeyOf } from "../swarm/mod.ts";
+import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { ArchiveWriter } from "./archive.ts";
 import type { BackupDeps, BackupRequest } from "./backups.ts";
 import type { BackupContents } from "./contents.ts";
 import { type BackupKey, sealed } from "./sealing.ts";
 import { temporaryStore } from "./staging.ts";
-import { packDirectory } from "./volume-files.ts";
+import { type VolumesPlan, writeVolumes } from "./write-volumes.ts";
 
 /** The objects that go into the backup, chosen before its first byte is written. */
-export interface Plan {
-  readonly volumes: readonly Volume[];
-  readonly withFiles: ReadonlySet<string>;
+export interface Plan extends VolumesPlan {
   readonly images: boolean;
   readonly key: BackupKey | undefined;
 }
@@ -40,6 +39,7 @@ export async function planBackup(deps: BackupDeps, request: BackupRequest): Prom
   return {
     volumes,
     withFiles: new Set(chooseVolumes(volumes, request.volumes)),
+    consistent: request.consistent,
     images: request.images,
     key:
       unlockKey !== undefined
@@ -62,13 +62,12 @@ function chooseVolumes(volumes: readonly Volume[], wanted: BackupRequest["volume
   return wanted;
 }
 
-/** Yields the bytes of the backup. Calls `done` with the contents after the last byte was read. */
+/** Yields the bytes of the backup, and returns its contents. */
 export async function* createBackup(
   deps: BackupDeps,
   plan: Plan,
-  done: (contents: Omit<BackupContents, "digests">) => void,
   signal: AbortSignal,
-): AsyncGenerator<Uint8Array> {
+): AsyncGenerator<Uint8Array, Omit<BackupContents, "digests">> {
   const archive = new ArchiveWriter();
   const compressed = createZstdCompress();
   const reading = new AbortController();
@@ -80,7 +79,7 @@ export async function* createBackup(
   try {
     const chunks = tar.pipe(compressed) as AsyncIterable<Uint8Array>;
     yield* plan.key === undefined ? chunks : sealed(chunks, plan.key);
-    done(await written);
+    return await written;
   } finally {
     reading.abort(new Error("nobody reads the backup any more"));
     tar.destroy();
@@ -98,27 +97,21 @@ async function write(
   await archive.begin();
   await writeRecords(deps, archive);
   const containers = deps.containers.list().filter(isOwn);
-  const images = await writeImages(deps, { ...plan, containers }, archive, signal);
+  const services = deps.swarm.info().controlAvailable ? await deps.swarm.control().services() : [];
+  const images = await writeImages(deps, { ...plan, containers, services }, archive, signal);
   const here = new Set(images.map(({ id }) => id));
   const written: BackupContents["containers"] = [];
   for (const container of containers) {
     const layer = await writeLayer(deps, container, { archive, isImageHere: here.has(container.imageId) }, signal);
     if (layer !== undefined) written.push(layer);
   }
-  const volumes: BackupContents["volumes"] = [];
-  for (const volume of plan.volumes) {
-    const { name } = volume;
-    const bytes = plan.withFiles.has(name) ? await writeVolume(volume, archive, signal) : null;
-    // A volume that exists but has lost its directory is listed among those whose files were not saved.
-    const isRemoved = bytes === undefined && !(await deps.volumes.list()).some((one) => one.name === name);
-    if (!isRemoved) volumes.push({ name, bytes: bytes ?? null });
-  }
+  const volumes = await writeVolumes(deps, { ...plan, archive }, signal);
   const contents = {
     weftVersion: deps.weftVersion,
     hostname: deps.hostname,
     createdAt: deps.clock.wall().toISOString(),
     dataRoot: deps.dataRoot,
-    swarm: await swarmPart(deps),
+    swarm: await swarmPart(deps, { services, imageIds: here }),
     containers: written,
     images,
     networks: (await deps.networks.list()).map(({ spec }) => spec.name).filter((name) => !predefined.has(name)),
@@ -158,25 +151,34 @@ async function writeRecords(deps: BackupDeps, archive: ArchiveWriter): Promise<v
 }
 
 /**
- * Writes every image that has a name or a container. Its layers are included if no registry is known to have them, or
- * if all layers were requested.
+ * Writes every image that has a name, a container or a service. Its layers are included if no registry is known to have
+ * them, if nodes get them from the managers, or if all layers were requested.
  */
 async function writeImages(
   deps: BackupDeps,
-  options: { readonly images: boolean; readonly containers: readonly ContainerRecord[] },
+  options: {
+    readonly images: boolean;
+    readonly containers: readonly ContainerRecord[];
+    readonly services: readonly Service[];
+  },
   archive: ArchiveWriter,
   signal: AbortSignal,
 ): Promise<BackupContents["images"]> {
   const used = new Set(options.containers.map(({ imageId }) => imageId));
+  const ofTasks = new Set(
+    deps.containers.list().flatMap(({ spec, imageId }) => (spec.task === undefined ? [] : imageId)),
+  );
+  const served = new Set(options.services.flatMap(localImagesOf));
   const images = (await deps.images.list())
     .filter(({ id, repoTags, repoDigests }) => {
-      return used.has(id) || repoTags.length > 0 || (options.images && repoDigests.length > 0);
+      if (used.has(id) || served.has(id) || repoTags.length > 0) return true;
+      return repoDigests.length > 0 ? options.images : ofTasks.has(id);
     })
     .map(({ id, repoTags, repoDigests, sizeBytes }) => ({
       id,
       names: [...repoTags],
       digests: [...repoDigests],
-      isWhole: options.images || repoDigests.length === 0,
+      isWhole: options.images || served.has(id) || repoDigests.length === 0,
       bytes: sizeBytes,
     }));
   const terms = images.filter(({ isWhole }) => isWhole).flatMap(({ id, names }) => (names.length > 0 ? names : [id]));
@@ -202,30 +204,25 @@ async function writeLayer(
   }
 }
 
-/** Writes the files of a volume; undefined if its directory is gone. */
-async function writeVolume(
-  { name, mountpoint }: Volume,
-  archive: ArchiveWriter,
-  signal: AbortSignal,
-): Promise<number | undefined> {
-  try {
-    return await archive.add(`volumes/${name}`, packDirectory(mountpoint, signal));
-  } catch (error) {
-    if (hasCode(error, "not-found")) return undefined;
-    throw error;
-  }
-}
-
-async function swarmPart({ swarm }: BackupDeps): Promise<BackupContents["swarm"]> {
+async function swarmPart(
+  { swarm }: BackupDeps,
+  { services, imageIds }: { readonly services: readonly Service[]; readonly imageIds: ReadonlySet<string> },
+): Promise<BackupContents["swarm"]> {
   const { state, controlAvailable, cluster, nodes } = swarm.info();
   const none = { isLocked: false, services: [], secrets: 0, configs: 0, nodes: 0 };
   if (!controlAvailable) return { role: state === "inactive" ? "none" : "worker", ...none };
   const control = swarm.control();
-  const [services, secrets, configs] = await Promise.all([control.services(), control.secrets(), control.configs()]);
+  const [secrets, configs] = await Promise.all([control.secrets(), control.configs()]);
+  const nameOf = ({ spec }: Service) => spec?.annotations?.name ?? "";
+  const lacksImage = (service: Service) => {
+    const id = currentLocalImageOf(service);
+    return id !== undefined && !imageIds.has(id);
+  };
   return {
     role: "manager",
     isLocked: cluster !== undefined && unlockKeyOf(cluster) !== undefined,
-    services: services.map(({ spec }) => spec?.annotations?.name ?? ""),
+    services: services.map(nameOf),
+    servicesWithoutImage: services.filter(lacksImage).map(nameOf),
     secrets: secrets.length,
     configs: configs.length,
     nodes,

@@ -7,7 +7,7 @@ export type { BackupRequest, Backups, CreatedBackup, RestoreReport, VolumeRestor
 export type { BackupContents } from "./contents.ts";
 export { installRestored, readyDirectory, stagingDirectory } from "./staging.ts";
 
-import { EngineError } from "../base/errors.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
 import { newHexId } from "../base/ids.ts";
 import type { BackupDeps, Backups } from "./backups.ts";
 import type { BackupContents } from "./contents.ts";
@@ -21,21 +21,30 @@ import { restoreVolume } from "./restore-volume.ts";
 const rememberedContents = 8;
 
 export function openBackups(deps: BackupDeps): Backups {
-  const taken = new Map<string, BackupContents>();
+  const taken = new Map<string, BackupContents | EngineError>();
   let isRestoring = false;
   return {
     async take(request, signal) {
       const plan = await planBackup(deps, request);
       const id = newHexId(deps.random).slice(0, 16);
-      const done = (contents: Omit<BackupContents, "digests">) => {
-        taken.set(id, { ...contents, digests: {} });
+      const remember = (result: BackupContents | EngineError) => {
+        taken.set(id, result);
         for (const old of [...taken.keys()].slice(0, -rememberedContents)) taken.delete(old);
       };
-      return { id, chunks: createBackup(deps, plan, done, signal) };
+      async function* chunks() {
+        try {
+          remember({ ...(yield* createBackup(deps, plan, signal)), digests: {} });
+        } catch (cause) {
+          remember(cause instanceof EngineError ? cause : new EngineError("internal", messageOf(cause), { cause }));
+          throw cause;
+        }
+      }
+      return { id, chunks: chunks() };
     },
     contents(id) {
       const contents = taken.get(id);
       if (contents === undefined) throw new EngineError("not-found", `no backup ${id} was read to its end`);
+      if (contents instanceof EngineError) throw contents;
       return contents;
     },
     read: (file, key) =>

@@ -28,7 +28,8 @@ export async function restoreVolume(
     signal.throwIfAborted();
     await staged.commit(labels);
     const node = deps.swarm.info().state === "inactive" ? null : deps.hostname;
-    return { from: contents.hostname, createdAt: contents.createdAt, node };
+    const hasChanged = contents.volumes.find((volume) => volume.name === name)?.hasChanged;
+    return { from: contents.hostname, createdAt: contents.createdAt, hasChanged, node };
   } finally {
     for (const suffix of ["", "-wal", "-shm"]) await rm(`${path}${suffix}`, { force: true });
   }

@@ -23,10 +23,24 @@ export function formatContents(contents: BackupContents): string {
     ),
     ...part(
       "volumes",
-      volumes.map(({ name, bytes }) => [name, bytes === null ? "without its files" : size(bytes)]),
+      volumes.map((volume) => [volume.name, volumeText(volume)]),
+    ),
+    ...volumes.filter(({ hasChanged }) => hasChanged).map(({ name }) => changedWarning(name)),
+    ...(contents.swarm.servicesWithoutImage ?? []).map(
+      (name) => `warning: the backup lacks the image of service ${name}: deploy it again after a restore`,
     ),
   ];
   return `${lines.map((line) => line.replace(/ +$/gm, "")).join("\n")}\n`;
+}
+
+export function changedWarning(volume: string): string {
+  return `warning: volume ${volume} changed during the backup, so a database in this copy may be damaged: back up with --consistent`;
+}
+
+function volumeText({ bytes, pauseMs }: BackupContents["volumes"][number]): string {
+  if (bytes === null) return "without its files";
+  if (pauseMs === undefined) return size(bytes);
+  return `${size(bytes)}, consistent${pauseMs === 0 ? "" : `, paused for ${(pauseMs / 1000).toFixed(2)} s`}`;
 }
 
 /** The summary after `weft backup`. Pure. */

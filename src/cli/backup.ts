@@ -8,9 +8,11 @@ import type { BackupContents } from "../api/mod.ts";
 import { writeFileAtomic } from "../base/atomic-file.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
-import { formatContents, formatTaken } from "./backup-contents.ts";
+import { parseGoDuration } from "../base/go-values.ts";
+import { changedWarning, formatContents, formatTaken } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { restartOf } from "./daemon.ts";
+import type { OptionValue } from "./option-values.ts";
 import { print } from "./output.ts";
 import { callWeft, noTimeout, openWeft } from "./weft-api.ts";
 
@@ -22,6 +24,13 @@ const passphrase = {
 } as const;
 /** How long weftd may take to restart. A host with many containers can need this long. */
 const restartTimeoutMs = 120_000;
+const pauseLimit: OptionValue = {
+  expected: "a duration from 1ms to 1h, such as 30s",
+  fits: (text) => {
+    const ms = parseGoDuration(text) ?? 0;
+    return ms >= 1 && ms <= 3_600_000;
+  },
+};
 const asks = "Connects to DOCKER_HOST, or to the local weftd.";
 
 /** The commands `weft backup` and `weft restore`. */
@@ -29,7 +38,7 @@ export const backupCommands: readonly Command[] = [
   {
     name: "backup",
     summary: "Back up this host's swarm, containers, networks and images to a file, without downtime",
-    details: `${asks} Volume data is included only with --volumes.
+    details: `${asks} Volume data is included only with --volumes. Databases also need --consistent.
 If autolock is on, the backup is encrypted with the unlock key. Otherwise it contains the host's keys unencrypted: use --passphrase-file, or store it securely.`,
     takes: [
       { name: "FILE", about: "the file to write; - for standard output" },
@@ -37,6 +46,16 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
     ],
     options: {
       volumes: { about: "include the data of the listed volumes, or of all volumes" },
+      consistent: {
+        about: "save each volume as it is at one moment; pauses its containers briefly",
+        requires: ["volumes"],
+      },
+      "max-pause": {
+        value: "DURATION",
+        about: "fail if a pause takes longer (default 10s)",
+        takes: pauseLimit,
+        requires: ["consistent"],
+      },
       images: { about: "include all images, so that restoring needs no registry" },
       list: {
         about: "show what FILE contains and whether it is complete; write nothing",
@@ -45,7 +64,7 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
       json: { about: "print JSON", requires: ["list"] },
       ...passphrase,
     },
-    example: "weft backup --volumes /backups/host1.weft",
+    example: "weft backup --volumes --consistent /backups/host1.weft",
     run: async (given, signal) => {
       if (given.has("list")) await list(given, signal);
       else await backup(given, signal);
@@ -79,8 +98,10 @@ async function backup(
   signal: AbortSignal,
 ): Promise<void> {
   const key = await keyOf(value("passphrase-file"));
+  const maxPauseMs = parseGoDuration(value("max-pause") ?? "");
   const body = {
     volumes: has("volumes") ? (names.length > 0 ? names : ("all" as const)) : [],
+    ...(has("consistent") && { consistent: { maxPauseMs } }),
     images: has("images"),
     ...(key === undefined ? {} : { passphrase: key }),
   };
@@ -88,7 +109,16 @@ async function backup(
   async function* download(until: AbortSignal): AsyncIterable<Uint8Array> {
     const { reply } = await openWeft("POST /weft/backup", { body }, until);
     id = String(reply.headers["weft-backup"]);
-    yield* addAbortSignal(until, reply);
+    try {
+      yield* addAbortSignal(until, reply);
+    } catch (error) {
+      until.throwIfAborted();
+      // A response that has begun can only break off. This request fails with the reason.
+      await callWeft("GET /weft/backup/{id}", { id }, until).catch((reason: unknown) => {
+        if (reason instanceof EngineError && reason.code !== "not-found") throw reason;
+      });
+      throw error;
+    }
   }
   if (file === "-") await pipeline(download(signal), process.stdout, { signal });
   else await writeWhole(file, download, signal);
@@ -170,8 +200,9 @@ async function restoreVolume(given: ParsedArguments, signal: AbortSignal): Promi
   const name = given.value("volume") ?? "";
   const target = given.value("as") || name;
   const request = { ...(await uploadOf(given)), query: { name, as: target } };
-  const { from, createdAt, node } = await callWeft("POST /weft/restore/volume", request, signal);
+  const { from, createdAt, hasChanged, node } = await callWeft("POST /weft/restore/volume", request, signal);
   process.stdout.write(`Restored the volume ${target} from the backup of ${from}, made at ${createdAt}.\n`);
+  if (hasChanged === true) process.stderr.write(`${changedWarning(name)}\n`);
   if (node === null || target !== name) return;
   process.stdout.write(`To let services use this copy, run on a manager: ${shell`weft volume use ${name} ${node}`}\n`);
 }

@@ -7,6 +7,7 @@ import { type Doctor, openDoctor } from "../doctor/mod.ts";
 import { type Edge, openEdge } from "../edge/mod.ts";
 import {
   type Builds,
+  ConsistentCopies,
   type ContainerRecord,
   findMissingFiles,
   type HostContainers,
@@ -192,6 +193,12 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     restart: options.restart,
     weftVersion: packageVersion(),
     hostname: hostname(),
+    copies: new ConsistentCopies({
+      ...backupDependencies,
+      containerdAddress: containerd.containerdAddress,
+      containers,
+      dataRoot,
+    }),
     layers: new WrittenLayers({ ...backupDependencies, engineId }),
   });
   const flows = new SwarmFlows({ host: hostFlows, swarm, clock });

@@ -58,9 +58,13 @@ export async function reserveFreeSpace<T>(
  * @throws {EngineError} `exhausted`
  */
 export function checkFreeSpace(directory: string, fileBytes: number): void {
+  if (!hasFreeSpace(directory, fileBytes)) throw noSpaceError(directory);
+}
+
+export function hasFreeSpace(directory: string, fileBytes: number): boolean {
   const disk = statfsSync(directory);
   // Some file systems do not report their size.
-  if (disk.blocks > 0 && freeOf(disk) - fileBytes < spareOf(disk)) throw noSpaceError(directory);
+  return disk.blocks === 0 || freeOf(disk) - fileBytes >= spareOf(disk);
 }
 
 /** Reports whether a host's disk has no space for more containers. It is asked now and then, so it must be cheap. */

@@ -41,6 +41,7 @@ export {
   noLimits,
   type Resources,
 } from "./cgroups/mod.ts";
+export { ConsistentCopies } from "./consistent-copies/consistent-copies.ts";
 export type * from "./container-api.ts";
 export {
   logSettingsOf,
@@ -117,6 +118,7 @@ export { parseProfile as parseSeccompProfile } from "./runtime-spec/security.ts"
 export { parseSignal } from "./signals.ts";
 export { locate } from "./user-paths/locate.ts";
 export { UserPath } from "./user-paths/user-path.ts";
+export { copyInRounds, watchForChanges } from "./volumes/changed-files.ts";
 export { volumePath } from "./volumes/directories.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
 export {

@@ -56,7 +56,7 @@ export {
   unsupportedNodesWarning,
 } from "./state/edge-labels.ts";
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
-export { localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
+export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
 export { ObjectStore } from "./state/objects.ts";
 export {
   aliasesOf,

@@ -58,6 +58,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   deploy: ["rollout", "stack", "compose"],
   doctor: ["path", "host"],
   engine: [
+    "consistent-copies",
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],
     "dockerfile",
     ...["cgroups", "containerd", "streams", "logs", "seccomp", "user-paths"],

@@ -2,6 +2,11 @@ import * as z from "zod";
 import { backupBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
+const hasChanged = z
+  .boolean()
+  .optional()
+  .describe("Whether the volume's files changed while they were read. Missing if that was not checked.");
+
 const backupContents = namedObject("BackupContents", {
   weftVersion: z.string(),
   hostname: z.string(),
@@ -11,6 +16,10 @@ const backupContents = namedObject("BackupContents", {
     role: z.enum(["manager", "none", "worker"]),
     isLocked: z.boolean(),
     services: z.array(z.string()),
+    servicesWithoutImage: z
+      .array(z.string())
+      .optional()
+      .describe("The services with `weft.image=local` whose image the manager did not have."),
     secrets: z.number(),
     configs: z.number(),
     nodes: z.number(),
@@ -46,6 +55,8 @@ const backupContents = namedObject("BackupContents", {
         .number()
         .nullable()
         .describe("The size of its files as a tar; null if the backup only has the volume's name and options."),
+      hasChanged,
+      pauseMs: z.number().optional().describe("How long its containers were paused, in a consistent backup."),
     }),
   ),
   digests: z.record(z.string(), z.string()).describe("The SHA-256 of each other entry, by name."),
@@ -60,6 +71,7 @@ const restoreReport = namedObject("RestoreReport", {
 const volumeRestoreReport = namedObject("VolumeRestoreReport", {
   from: z.string().describe("The host that wrote the backup."),
   createdAt: z.string(),
+  hasChanged,
   node: z.string().nullable().describe("This host's name; null if it is in no swarm."),
 });
 
@@ -74,7 +86,10 @@ export const backupOperations = {
     stream: "file",
     responseHeaders: z.object({ "Weft-Backup": z.string().describe("The ID of the backup.") }),
   },
-  "GET /weft/backup/{id}": { summary: "Show the contents of a backup that was just created", response: backupContents },
+  "GET /weft/backup/{id}": {
+    summary: "Show the contents of a backup that was just created, or why it failed",
+    response: backupContents,
+  },
   "POST /weft/backup/read": {
     summary: "Check a backup and show its contents",
     upload: true,

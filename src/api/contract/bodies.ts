@@ -15,6 +15,10 @@ export const removeAddressBody = z.object({ address: z.string() });
 
 export const backupBody = z.strictObject({
   volumes: z.union([z.literal("all"), z.array(z.string())]).default([]),
+  consistent: z
+    .strictObject({ maxPauseMs: z.number().min(1).max(3_600_000).default(10_000) })
+    .optional()
+    .describe("Saves each volume as it is at one moment, for which its containers are paused."),
   images: z.boolean().default(false),
   passphrase: z.string().min(1).optional(),
 });

@@ -7,6 +7,7 @@ import { silentLog } from "../../base/log.ts";
 import { noMeter } from "../../base/meter.ts";
 import { Scope } from "../../base/scope.ts";
 import { LiveContainer, type LiveContainerDeps } from "../lifecycle/container.ts";
+import { ExecGate } from "../lifecycle/exec-gate.ts";
 import type { ContainerRecord } from "../model.ts";
 import type { HealthSpec, HealthStatus } from "./model.ts";
 import { Probes, type ProbesOptions } from "./probes.ts";
@@ -34,8 +35,10 @@ test("a check that fails because a commit has frozen the container does not coun
       if (checks < 3) return;
       committed.resolve();
       await commit;
+      // This freeze is over before the check has failed.
+      if (checks === 3) await container.execGate.close(async () => {});
     },
-    find: () => ({ exitCode: container.isFrozen ? 1 : 0 }),
+    find: () => ({ exitCode: checks <= 3 ? 1 : 0 }),
   };
   const [clock, log] = [systemClock, silentLog];
   await using scope = new Scope({ clock, log });
@@ -51,6 +54,7 @@ test("a check that ended while weftd was stalled has not timed out", async () =>
   const container = {
     id: "c",
     isRunning: true,
+    execGate: new ExecGate(),
     run: { finished: Promise.withResolvers() },
     record,
   } as unknown as LiveContainer;
@@ -91,7 +95,7 @@ async function unhealthyAfterMs(setByMs: number, ranForMs?: number): Promise<num
   const healthcheck = { test: ["CMD", "false"], startPeriodMs: 60_000, startIntervalMs: 5000, retries: 1 };
   const run = { finished: Promise.withResolvers<number>() };
   const record = { spec: { healthcheck }, state: { kind: "running", startedAt } };
-  const container = { id: "c", isRunning: true, isPaused: false, run, record } as unknown as LiveContainer;
+  const container = { id: "c", isRunning: true, execGate: new ExecGate(), run, record } as unknown as LiveContainer;
   const scope = new Scope({ clock, log: silentLog });
   const unhealthy = Promise.withResolvers<number>();
   const options = {

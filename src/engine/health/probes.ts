@@ -75,13 +75,14 @@ export class Probes {
         return;
       }
       if (container.run !== run || !container.isRunning || container.isPaused) continue;
+      const { freezeCount } = container.execGate;
       const sinceStartMs = clock.now() - startedMs;
       try {
         const result = await this.#probe(container, command, probeTimeoutMs(spec));
         this.#options.meter.count({ kind: "health", isFailure: result.exitCode !== 0 });
         if (container.run !== run || !container.isRunning) return;
         // The container was frozen meanwhile, so the result means nothing.
-        if (container.isFrozen) continue;
+        if (container.isFrozen || container.execGate.freezeCount !== freezeCount) continue;
         await this.#take(container, stepHealth(health, spec, { result, sinceStartMs }));
       } catch (error) {
         log.warn("a health check could not be done", { container: container.id, error });

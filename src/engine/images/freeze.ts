@@ -54,7 +54,7 @@ export async function whileFrozen<T>(
   }
 }
 
-/** Thaws containers whose commit was interrupted by a crash. */
+/** Thaws containers whose commit or copy was interrupted by a crash. */
 export async function thawAll(deps: FreezeDeps, signal: AbortSignal): Promise<void> {
   const { leases } = await deps.containerd.leases.list(
     { filters: [`labels."${ownerLabel}"==${ownerValue}`] },
@@ -70,7 +70,7 @@ async function thaw({ containerd, log }: FreezeDeps, leaseId: string): Promise<v
     await containerd.tasks.resume({ containerId }, { timeoutMs: thawTimeoutMs });
   } catch (error) {
     if (!isNotFrozen(error)) {
-      log.error("cannot thaw a container after a commit: the next start tries again", {
+      log.error("cannot thaw a container: the next start tries again", {
         container: containerId,
         error,
       });

@@ -8,6 +8,7 @@ export type { BuiltImage, BuiltLayer, LayerArchive, OpenLayers } from "./built-l
 export { chainIds, decodeConfig, decodeManifest, digestOf, mediaTypes } from "./codec.ts";
 export { diffContainer, readOnlyMounts } from "./container-layer.ts";
 export { openBlob, streamBlob } from "./content.ts";
+export { whileFrozen } from "./freeze.ts";
 export { type ImagesDeps, openImages } from "./images.ts";
 export { type Leased, WorkLease } from "./lease.ts";
 export {

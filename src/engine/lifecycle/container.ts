@@ -118,7 +118,7 @@ export class LiveContainer {
     return state.kind === "running" && state.paused === true;
   }
 
-  /** Whether the processes are frozen, by `docker pause` or for a commit. */
+  /** Whether the processes are frozen, by `docker pause` or for a commit or a copy. */
   get isFrozen(): boolean {
     return this.isPaused || this.execGate.isClosed;
   }

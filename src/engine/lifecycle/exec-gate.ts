@@ -8,6 +8,12 @@ export class ExecGate {
   readonly #changed = new Condition();
   #passing = 0;
   #isClosed = false;
+  #freezeCount = 0;
+
+  /** The number of freezes that have begun. */
+  get freezeCount(): number {
+    return this.#freezeCount;
+  }
 
   /** Whether the container may be frozen. */
   get isClosed(): boolean {
@@ -30,6 +36,7 @@ export class ExecGate {
   async close<T>(act: () => Promise<T>): Promise<T> {
     while (this.#isClosed) await this.#changed.next();
     this.#isClosed = true;
+    this.#freezeCount += 1;
     try {
       while (this.#passing > 0) await this.#changed.next();
       return await act();

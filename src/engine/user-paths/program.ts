@@ -40,6 +40,11 @@ export function runProgram(words: readonly string[], signal: AbortSignal): Promi
   );
 }
 
+/** Like `runProgram`, for a shell script. Its programs end with their namespace. */
+export function runScript(script: string, words: readonly string[], signal: AbortSignal): Promise<string> {
+  return runProgram(["unshare", "--pid", "--kill-child", "sh", "-c", script, "sh", ...words], signal);
+}
+
 async function runToEnd(words: readonly string[], signal: AbortSignal): Promise<string> {
   signal.throwIfAborted();
   const { promise, resolve, reject } = Promise.withResolvers<string>();

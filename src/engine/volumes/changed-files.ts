@@ -1,8 +1,9 @@
-// rsync skips a file whose size and modification time are unchanged. A program can keep both, so a move also compares
+// rsync skips a file whose size and modification time are unchanged. A program can keep both, so a copy also compares
 // inodes and their change times, which no program can set.
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
-import { runProgram } from "../user-paths/program.ts";
+import type { Clock } from "../../base/clock.ts";
+import { runScript } from "../user-paths/program.ts";
 
 /**
  * A file that has changed in the last two seconds may change again within one tick of its file system's clock. It is left
@@ -24,6 +25,13 @@ cat recent >>changed
 rm old found recent
 [ "$live" = false ] || sync -f "$data"`;
 
+/** A directory's change time covers the files that come and go in it. */
+const fingerprint = `for directory; do find "$directory/" -printf '%i %C@ %s\\n' 2>&1; done | md5sum`;
+
+const maxLiveRounds = 5;
+/** After a round this short, another would not shorten the last one. */
+const shortRoundMs = 2000;
+
 interface ScanOptions {
   readonly directory: string;
   /** The directory for the snapshot and the list. */
@@ -36,12 +44,31 @@ interface ScanOptions {
 /** Writes the list of changed files. @returns whether it has any. */
 export async function listChangedFiles(options: ScanOptions, signal: AbortSignal): Promise<boolean> {
   const { directory, lists, isIncremental, isLive } = options;
-  // The programs of the script end with their namespace.
-  const shell = ["unshare", "--pid", "--kill-child", "sh", "-c", scan, "sh"];
-  await runProgram([...shell, directory, lists, String(isIncremental), String(isLive)], signal);
+  await runScript(scan, [directory, lists, String(isIncremental), String(isLive)], signal);
   return (await stat(changedListIn(lists))).size > 0;
 }
 
 export function changedListIn(lists: string): string {
   return join(lists, "changed");
+}
+
+/** Repeats a live copy, which has the changes from the time of the one before, while it gets shorter. */
+export async function copyInRounds(clock: Clock, copy: () => Promise<void>): Promise<void> {
+  let previousMs = Number.POSITIVE_INFINITY;
+  for (let round = 0; round < maxLiveRounds; round++) {
+    const startMs = clock.now();
+    await copy();
+    const tookMs = clock.now() - startMs;
+    if (tookMs < shortRoundMs || tookMs > previousMs / 2) return;
+    previousMs = tookMs;
+  }
+}
+
+/** @returns a function that tells whether anything in the directories has changed since this call. */
+export async function watchForChanges(
+  { directories, isLive }: { readonly directories: readonly string[]; readonly isLive: boolean },
+  signal: AbortSignal,
+): Promise<() => Promise<boolean>> {
+  const before = await runScript(isLive ? `${fingerprint}; sync -f "$@" || :` : fingerprint, directories, signal);
+  return async () => (await runScript(fingerprint, directories, signal)) !== before;
 }

@@ -1,5 +1,4 @@
-// Runs the two ends of rsync for a volume move. Each reads another node's bytes as root, and the sender reads files that
-// a container changes. So each runs in its own namespaces, where it sees the host's programs and one directory.
+// Runs the two ends of rsync for a volume move.
 import { spawn } from "node:child_process";
 import { addAbortListener, once } from "node:events";
 import type { Readable, Writable } from "node:stream";
@@ -7,6 +6,7 @@ import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../base/errors.ts";
 import { installCommand } from "../../base/host-packages.ts";
 import { findProgram } from "../../base/programs.ts";
+import { confine } from "./confine.ts";
 
 const passOptions = {
   /** Compares the content of the files that the scan has listed, whatever their sizes and times. */
@@ -22,12 +22,19 @@ export function isRsyncPass(text: string): text is RsyncPass {
   return Object.hasOwn(passOptions, text);
 }
 
-const receiverOptions = [
+/** With these a copy keeps all that a file has. */
+export const preservingOptions = [
   ...["--archive", "--hard-links", "--acls", "--xattrs", "--sparse", "--numeric-ids"],
   // Compares nanoseconds too.
   "--modify-window=-1",
   // Each host has its own SELinux labels. A rule replaces the default one, which leaves the ACLs to --acls.
   ...["--filter=-x security.selinux", "--filter=-x system.*"],
+  // XFS shows root each ACL once more under such a name.
+  "--filter=-x trusted.SGI_*",
+];
+
+const receiverOptions = [
+  ...preservingOptions,
   // Holes are sent as zeros.
   ...["--compress", "--compress-level=1"],
   "--timeout=600",
@@ -37,29 +44,12 @@ const receiverOptions = [
 ];
 
 /** Exit statuses for files that have vanished or could not be read, which is normal while containers write. */
-const partialStatuses = [23, 24];
+export const partialStatuses = [23, 24];
 const maxMessageLength = 600;
 
-/** Arguments: an empty directory, the volume's files, `ro` or `rw`, the list of changed files, and the command. */
-const confine = `set -e
-root=$1 data=$2 access=$3 list=$4; shift 4
-mount -n -t tmpfs -o mode=755,nosuid,nodev,size=1m weft "$root"
-cd "$root"
-mkdir -p proc dev module/data
-links=
-for name in usr bin sbin lib lib64; do
-  if [ -L "/$name" ]; then links="$links /$name"
-  elif [ -d "/$name" ]; then mkdir "$name"; mount -n --bind -o ro "/$name" "$name"; fi
-done
-[ -z "$links" ] || cp -P $links .
-: >dev/null; mount -n --bind /dev/null dev/null
-: >module/changed; [ -z "$list" ] || mount -n --bind -o ro "$list" module/changed
-mount -n --bind -o "$access,nodev,nosuid,noexec" "$data" module/data
-# The C library sets some modes through /proc. Hosts that are containers may refuse this mount.
-mount -n -t proc -o ro,subset=pid proc proc 2>/dev/null || :
-printf '%s\\n' 'log file = /dev/null' 'reverse lookup = no' '[volume]' 'path = /module' 'use chroot = yes' \\
+const sender = `printf '%s\\n' 'log file = /dev/null' 'reverse lookup = no' '[volume]' 'path = /module' 'use chroot = yes' \\
   'read only = yes' 'uid = 0' 'gid = 0' 'numeric ids = yes' >rsyncd.conf
-exec unshare --root=. --wd=/ "$@"`;
+exec rsync --server --daemon --config=/rsyncd.conf .`;
 
 /** The bytes from and to the other end. `output` is left open. */
 export interface RsyncConnection {
@@ -81,7 +71,11 @@ export function checkHasRsync(): void {
 
 /** Serves a directory read-only. Errors about files go to the receiver. */
 export async function sendFiles(options: RsyncOptions & { readonly list: string }, signal: AbortSignal): Promise<void> {
-  const words = ["ro", options.list, "rsync", "--server", "--daemon", "--config=/rsyncd.conf", "."];
+  const mounts = [
+    { source: options.directory, target: "/module/data", access: "ro" },
+    { source: options.list, target: "/module/changed", access: "ro" },
+  ] as const;
+  const words = confine(["sh", "-ec", sender], { root: options.root, mounts });
   const { status, messages } = await run(words, { ...options, descriptors: [0, 1] }, signal);
   if (status !== 0 && messages !== "") throw new EngineError("internal", `cannot run rsync: ${messages}`);
 }
@@ -91,8 +85,9 @@ export async function receiveFiles(
   options: RsyncOptions & { readonly pass: RsyncPass; readonly isLive: boolean },
   signal: AbortSignal,
 ): Promise<void> {
-  const { pass, isLive } = options;
-  const words = ["rw", "", "rsync", ...receiverOptions, ...passOptions[pass], "source::volume/data/", "/module/data/"];
+  const { pass, isLive, root, directory } = options;
+  const command = ["rsync", ...receiverOptions, ...passOptions[pass], "source::volume/data/", "/module/data/"];
+  const words = confine(command, { root, mounts: [{ source: directory, target: "/module/data", access: "rw" }] });
   const { status, messages } = await run(words, { ...options, descriptors: [3, 4] }, signal);
   if (status !== 0 && !(isLive && partialStatuses.includes(status ?? 0))) {
     throw new EngineError("internal", `rsync has failed: ${messages || "it was killed"}`);
@@ -105,20 +100,15 @@ export async function receiveFiles(
 /** Resolves when all of its processes have ended, also after an abort. */
 async function run(
   words: readonly string[],
-  options: RsyncOptions & { readonly descriptors: readonly [input: 0 | 3, output: 1 | 4] },
+  options: RsyncConnection & { readonly descriptors: readonly [input: 0 | 3, output: 1 | 4] },
   signal: AbortSignal,
 ): Promise<{ readonly status: number | null; readonly messages: string }> {
   signal.throwIfAborted();
-  const { root, directory, input, output, descriptors } = options;
-  const unshare = ["unshare", "--mount", "--net", "--pid", "--kill-child"];
-  const child = spawn(
-    "setpriv",
-    ["--pdeathsig", "KILL", ...unshare, "sh", "-c", confine, "sh", root, directory, ...words],
-    {
-      stdio: ["pipe", "pipe", "pipe", "pipe", "pipe"],
-      env: { PATH: process.env["PATH"], LC_ALL: "C" },
-    },
-  );
+  const { input, output, descriptors } = options;
+  const child = spawn("setpriv", ["--pdeathsig", "KILL", ...words], {
+    stdio: ["pipe", "pipe", "pipe", "pipe", "pipe"],
+    env: { PATH: process.env["PATH"], LC_ALL: "C" },
+  });
   const [toRsync, fromRsync] = [child.stdio[descriptors[0]] as Writable, child.stdio[descriptors[1]] as Readable];
   using _killing = addAbortListener(signal, () => {
     child.kill("SIGKILL");

@@ -20,6 +20,10 @@ export function localImageOfTask({ serviceAnnotations, spec }: Task): string | u
   return localImageOf(serviceAnnotations, spec);
 }
 
+export function currentLocalImageOf({ spec }: Service): string | undefined {
+  return localImageOf(spec?.annotations, spec?.task);
+}
+
 /** The ids of the images that managers keep for a service: those of its current and its previous spec. */
 export function localImagesOf({ spec, previousSpec }: Service): readonly string[] {
   return [spec, previousSpec].flatMap((one) => localImageOf(one?.annotations, one?.task) ?? []);

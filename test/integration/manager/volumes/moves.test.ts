@@ -8,27 +8,13 @@ import { weftdIn } from "../../../../src/base/weftd-process.ts";
 import { callDaemon } from "../../../../src/cli/daemon.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { assertRefused, weftOk, weftOn } from "../../../support/edge.ts";
-import { command, eventually, restart, succeeds, withLab } from "../../../support/lab.ts";
+import { eventually, restart, succeeds, withLab } from "../../../support/lab.ts";
+import { describeFiles, fillWithFiles, sh } from "../../../support/volume-files.ts";
 
 /** At its end it deletes a file, and changes another one without changing its size or time. */
 const writer = `touch /data/files/running
 trap 'hostname >/data/files/stamp; touch -d @1000 /data/files/stamp; rm /data/files/running; exit' TERM
 while :; do echo $(hostname) >>/logs/log; sleep 0.05; done`;
-
-const fill = `cd "$1"; chown 70:71 .; chmod 2750 .; setfattr -n user.root -v 1 .; mkdir -p files/empty; cd files
-head -c 20000000 /dev/urandom >orders; ln orders link; chown 100000:5 orders; chmod 4711 orders; setfacl -m u:77:r orders
-setfattr -n security.capability -v 0sAQAAAgAgAAAAAAAAAAAAAAAAAAA= orders; setfattr -n trusted.overlay.opaque -v y empty
-setfacl -d -m g:78:rx empty; ln -s /etc/passwd absolute; ln -s ../../.. up; chown -h 9:9 up; mkfifo fifo; mknod device c 1 3
-truncate -s 30M sparse; echo middle >>sparse; truncate -s 60M sparse; hostname >stamp
-for name in '#a' '-b' '*' "$(printf 'c\\nd\\377')"; do echo x >"./$name"; done`;
-
-/** The time of the directory, and the file `running`, belong to the next task. */
-const describe = `cd "$1"; list() { find . ! -name running "$@" | sort -z; }
-list -printf '%p %y %U:%G %m %n %l\\0' | tr '\\0' '\\n'; list ! -type d -printf '%p %s %T@\\0' | tr '\\0' '\\n'
-list -print0 | xargs -0 getfattr -hd -m - -e hex --absolute-names; list -type f -print0 | xargs -0 md5sum
-stat -c '%t:%T' files/device; [ $(stat -c %b files/sparse) -lt 100 ]`;
-
-const sh = (script: string, path: string) => succeeds(script, () => command(["sh", "-ec", script, "sh", path]));
 
 test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
   await withLab("wvmoves", 3, async (lab) => {
@@ -60,7 +46,7 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
       );
       const [data = "", logs = ""] = oldCopies;
       await untilWrites(target);
-      assert.equal(await sh(describe, files(target, "data")), await sh(describe, files(source, data)));
+      assert.equal(await sh(describeFiles, files(target, "data")), await sh(describeFiles, files(source, data)));
       const logOf = (host: number, name: string) => readFileSync(join(files(host, name), "log"), "utf8");
       assert.ok(logOf(target, "logs").startsWith(logOf(source, logs)));
       assert.equal(await lab.ok(target, "volume", "inspect", "-f", "{{.Labels.of}}", "data"), "shop");
@@ -78,7 +64,7 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
     await formSwarm(lab);
     await set(1, "pause");
     await lab.ok(2, "volume", "create", "--label", "of=shop", "data");
-    await sh(fill, files(2, "data"));
+    await sh(fillWithFiles, files(2, "data"));
     const create = `service create -d --no-resolve-image --init --name db --label weft.volumes=keep --constraint node.role==worker
       --mount src=data,dst=/data --mount src=logs,dst=/logs toolbox sh -c`;
     await lab.ok(1, ...create.split(/\s+/), writer);

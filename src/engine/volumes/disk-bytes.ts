@@ -1,0 +1,10 @@
+import { EngineError } from "../../base/errors.ts";
+import { runScript } from "../user-paths/program.ts";
+
+/** The bytes that a directory takes on its disk, so holes do not count. */
+export async function diskBytes(directory: string, signal: AbortSignal): Promise<number> {
+  // du fails if a file vanishes meanwhile, but still prints the sum.
+  const bytes = Number.parseInt(await runScript('du -sx -B1 "$1/" || :', [directory], signal), 10);
+  if (Number.isNaN(bytes)) throw new EngineError("internal", `cannot measure ${directory}`);
+  return bytes;
+}
