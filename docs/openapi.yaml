@@ -131,6 +131,9 @@ paths:
                     - type: array
                       items:
                         type: string
+                skipOldCopies:
+                  description: With `all`, leaves out the unused old copies of moved volumes.
+                  type: boolean
                 consistent:
                   description: Saves each volume as it is at one moment, for which its containers are paused.
                   type: object
@@ -1681,6 +1684,35 @@ paths:
                 type: array
                 items:
                   $ref: "#/components/schemas/VolumeStatus"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/drain:
+    post:
+      operationId: postDrain
+      summary: Drain a node, and stream the progress until its tasks and kept volumes have left
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                node:
+                  type: string
+                  minLength: 1
+                force:
+                  description: Drain it even if services would start elsewhere without their volumes.
+                  type: boolean
+              required:
+                - node
+              additionalProperties: false
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DrainStatus"
         default:
           $ref: "#/components/responses/Error"
 components:
@@ -3702,6 +3734,11 @@ components:
           items:
             type: string
           description: The other nodes that have a volume of this name.
+        leftoverCopies:
+          description: The copies that moves have left behind.
+          type: array
+          items:
+            $ref: "#/components/schemas/LeftoverCopy"
         supersededCopies:
           description: Copies that were given up for this one, and may have other writes. Their nodes rename them when they can.
           type: array
@@ -3771,6 +3808,28 @@ components:
         - isDrain
         - error
         - oldCopies
+    LeftoverCopy:
+      type: object
+      properties:
+        name:
+          type: string
+        node:
+          type: string
+        nodeId:
+          type: string
+        isPartial:
+          type: boolean
+          description: Whether the move lost its source before this copy was complete.
+        sizeBytes:
+          description: On disk. Only with `size`; null if the node cannot measure it.
+          type:
+            - number
+            - "null"
+      required:
+        - name
+        - node
+        - nodeId
+        - isPartial
     SupersededCopy:
       type: object
       properties:
@@ -3781,6 +3840,24 @@ components:
       required:
         - node
         - name
+    DrainStatus:
+      type: object
+      properties:
+        state:
+          type: string
+          enum:
+            - drained
+            - draining
+            - failed
+          description: It is `draining` in all lines but the last.
+        remaining:
+          type: array
+          items:
+            type: string
+          description: The volumes and tasks that the node still has, in human-readable form.
+      required:
+        - state
+        - remaining
     Error:
       type: object
       properties:

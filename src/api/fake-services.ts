@@ -81,6 +81,10 @@ export class FakeServices implements ServiceControl {
     return "";
   }
 
+  async *followDrain() {
+    yield { state: "drained", remaining: [] } as const;
+  }
+
   async volumeMove(): Promise<never> {
     throw new EngineError("not-found", "no such move");
   }

@@ -28,6 +28,8 @@ export interface BackupDeps {
 export interface BackupRequest {
   /** The volumes whose files are included, by name. */
   readonly volumes: "all" | readonly string[];
+  /** Whether `all` leaves out the old copies of moved volumes that no container uses. */
+  readonly skipOldCopies?: boolean | undefined;
   /** Set if their files are read from consistent copies. */
   readonly consistent?: { readonly maxPauseMs: number } | undefined;
   /** Whether image layers are included that can also be had from a registry. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { createZstdCompress } from "node:zlib";
 import { EngineError, hasCode } from "../base/errors.ts";
 import { newHexId } from "../base/ids.ts";
-import { type ContainerRecord, isMountedVolume, type Volume } from "../engine/mod.ts";
+import { type ContainerRecord, isMountedVolume, oldCopyLabel, type Volume } from "../engine/mod.ts";
 import { gatewayBridgeName, predefinedNames } from "../network/mod.ts";
 import { copySqliteStore } from "../store/mod.ts";
 import { currentLocalImageOf, formatUnlockKey, localImagesOf, unlockKeyOf } from "../swarm/mod.ts";
@@ -36,9 +36,10 @@ export async function planBackup(deps: BackupDeps, request: BackupRequest): Prom
   }
   const volumes = await deps.volumes.list();
   const { passphrase } = request;
+  const candidates = request.skipOldCopies && request.volumes === "all" ? withoutOldCopies(deps, volumes) : volumes;
   return {
     volumes,
-    withFiles: new Set(chooseVolumes(volumes, request.volumes)),
+    withFiles: new Set(chooseVolumes(candidates, request.volumes)),
     consistent: request.consistent,
     images: request.images,
     key:
@@ -46,6 +47,14 @@ export async function planBackup(deps: BackupDeps, request: BackupRequest): Prom
         ? { opener: "unlock-key", text: formatUnlockKey(unlockKey) }
         : passphrase && { opener: "passphrase", text: passphrase },
   };
+}
+
+/** An old copy that a container or a service has been given since may have new data. */
+function withoutOldCopies({ containers }: BackupDeps, volumes: readonly Volume[]): readonly Volume[] {
+  const used = new Set(containers.list().flatMap(({ mounts }) => mounts.map(({ name }) => name)));
+  return volumes.filter(
+    ({ name, labels, identity }) => !Object.hasOwn(labels, oldCopyLabel) || used.has(name) || identity !== undefined,
+  );
 }
 
 function chooseVolumes(volumes: readonly Volume[], wanted: BackupRequest["volumes"]): readonly string[] {

@@ -56,6 +56,11 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
         takes: pauseLimit,
         requires: ["consistent"],
       },
+      "skip-old-copies": {
+        about: "leave out the old copies of volumes that have moved",
+        requires: ["volumes"],
+        excludes: ["VOLUME"],
+      },
       images: { about: "include all images, so that restoring needs no registry" },
       list: {
         about: "show what FILE contains and whether it is complete; write nothing",
@@ -102,6 +107,7 @@ async function backup(
   const body = {
     volumes: has("volumes") ? (names.length > 0 ? names : ("all" as const)) : [],
     ...(has("consistent") && { consistent: { maxPauseMs } }),
+    ...(has("skip-old-copies") && { skipOldCopies: true }),
     images: has("images"),
     ...(key === undefined ? {} : { passphrase: key }),
   };

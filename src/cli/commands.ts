@@ -9,6 +9,7 @@ import { dataCommands } from "./data.ts";
 import { demoCommands } from "./demo.ts";
 import { deployCommand } from "./deploy.ts";
 import { doctorCommands } from "./doctor.ts";
+import { drainCommand } from "./drain.ts";
 import { execCommand } from "./exec.ts";
 import { firewallCommand } from "./firewall.ts";
 import { flowsCommand } from "./flows.ts";
@@ -43,6 +44,7 @@ export const sections: readonly Section[] = [
       deployCommand,
       psCommand,
       execCommand,
+      drainCommand,
       rebalanceCommand,
       ...volumeCommands,
       ...dataCommands,

@@ -93,7 +93,7 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
     name,
     service,
     node ?? "none",
-    typeof sizeBytes === "number" ? size(sizeBytes) : "unknown",
+    sizeText(sizeBytes),
     state,
     otherCopies.join(","),
   ]);
@@ -107,7 +107,23 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
       ...(move && (move.phase !== "moved" || move.error !== "") ? [`${describeMove(move)}\n`] : []),
     ]),
   );
-  return [table([["VOLUME", "SERVICE", "NODE", "SIZE", "STATE", "OTHER COPIES"], ...rows]), ...notes].join("");
+  return [
+    table([["VOLUME", "SERVICE", "NODE", "SIZE", "STATE", "OTHER COPIES"], ...rows]),
+    ...notes,
+    formatLeftovers(statuses),
+  ].join("");
+}
+
+function formatLeftovers(statuses: readonly VolumeStatus[]): string {
+  const byVolume = new Map(statuses.map(({ name, leftoverCopies = [] }) => [name, leftoverCopies]));
+  const rows = [...byVolume.values()].flat().map(({ name, node, sizeBytes }) => [name, node, sizeText(sizeBytes)]);
+  if (rows.length === 0) return "";
+  const advice = "When you no longer need one, remove it on its node with docker volume rm.";
+  return `\n${table([["LEFT BY MOVES", "NODE", "SIZE"], ...rows])}${advice}\n`;
+}
+
+function sizeText(bytes: VolumeStatus["sizeBytes"]): string {
+  return typeof bytes === "number" ? size(bytes) : "unknown";
 }
 
 function describeMove({ volumes, from, to, phase, error, oldCopies }: VolumeMove): string {

@@ -124,7 +124,9 @@ export { isMountedVolume } from "./volumes/driver-options.ts";
 export {
   checkVolumeName,
   isVolumeName,
+  oldCopyLabel,
   oldCopyName,
+  parseCopyName,
   volumeCodec,
   volumeWarnings,
   withIdentity,

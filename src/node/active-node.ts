@@ -22,6 +22,7 @@ import { refusal } from "../swarm/texts.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
 import type { SessionMessage } from "../wire/gen/swarm_dispatcher_pb.ts";
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
+import { NodeSpec_Availability } from "../wire/gen/swarm_specs_pb.ts";
 import { type EncryptionKey, IssuanceStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import type { UnderlayDirectory } from "../wire/gen/underlay_pb.ts";
 import { Agent } from "./agent/agent.ts";
@@ -358,6 +359,10 @@ export class ActiveNode implements AsyncDisposable {
     if (this.dataPathPort !== portBefore) this.#start.onDataPathPort(this.dataPathPort);
     this.worker.setNode(node);
     if (node.certificate?.status?.state === IssuanceStatus_State.ROTATE) this.#renewal.force();
+  }
+
+  get isDrained(): boolean {
+    return this.#node?.spec?.availability === NodeSpec_Availability.DRAIN;
   }
 
   get #node(): Node | undefined {

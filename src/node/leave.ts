@@ -1,6 +1,7 @@
 import { rm } from "node:fs/promises";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
+import { shell } from "../base/foreign-text.ts";
 import type { Log } from "../base/log.ts";
 import { type Administration, type LocalManager, Quorum } from "../manager/mod.ts";
 import { certificatesOf, etcdOf } from "../swarm/host-options.ts";
@@ -50,6 +51,16 @@ export function refusalToLeave(own: LocalManager): EngineError {
   text +=
     "The only way to restore a swarm that has lost consensus is to reinitialize it with `--force-new-cluster`. Use `--force` to suppress this message.";
   return new EngineError("unavailable", text);
+}
+
+/** For a drained node, which runs no task during the last pass of a move. Docker's API has no warnings for leaving. */
+export async function checkHasNoKeptData({ engine, hostname }: SwarmOptions): Promise<void> {
+  const { volumes } = await engine();
+  const kept = (await volumes.list()).filter(({ name, identity }) => identity !== undefined && volumes.isKept(name));
+  if (kept.length === 0) return;
+  const found = `this node's drain has not finished: it still has the data of services in ${kept.map(({ name }) => name).join(", ")}`;
+  const remedy = `wait for that on a manager with "${shell`weft drain ${hostname}`}", or use --force to leave with the data`;
+  throw new EngineError("unavailable", `${found}; ${remedy}`);
 }
 
 /** Deletes all data of the swarm except the membership. */

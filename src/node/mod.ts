@@ -11,6 +11,7 @@ import type { Hub } from "../base/async.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import type { PeerTable, SwarmNetworks } from "../network/mod.ts";
 import type { Swarm } from "../swarm/swarm.ts";
+import type { Task } from "../wire/gen/swarm_objects_pb.ts";
 import { SwarmNode } from "./swarm-node.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 
@@ -29,6 +30,8 @@ export interface OpenSwarm extends Swarm {
   readonly gossipChanges: Pick<Hub<void>, "listen">;
   /** Continues the membership from before a restart. `options.networks()` must work from now on. Returns soon. */
   resume(signal: AbortSignal): Promise<void>;
+  /** Gets the image of a task that is about to move here. @throws {EngineError} if the task could not start. */
+  prepareTask(task: Task, signal: AbortSignal): Promise<void>;
   /** Stops this node's service tasks because the host shuts down. Their manager replaces them. */
   stopTasks(signal: AbortSignal): Promise<void>;
 }

@@ -30,11 +30,12 @@ import type {
   UnderlayControl,
 } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
+import type { Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, NodeSpec } from "../wire/gen/swarm_specs_pb.ts";
 import { followHost, moveManager } from "./address-change.ts";
 import { watchHost } from "./advertised-addresses.ts";
 import { type JoinAttempts, Joining, runJoin } from "./join.ts";
-import { erase, eraseManager, refusalToLeave, stepDown } from "./leave.ts";
+import { checkHasNoKeptData, erase, eraseManager, refusalToLeave, stepDown } from "./leave.ts";
 import { joinTimeoutMs, LocalMembership, type MembershipListener } from "./local-membership.ts";
 import { ManagerPortSockets } from "./node-sockets.ts";
 import { withoutFloatingAddresses } from "./own-links.ts";
@@ -226,6 +227,7 @@ export class SwarmNode implements Swarm {
       if (this.#member.record === undefined) throw refusal("notMember");
       const role = this.#role();
       if (role === "manager" && !force) throw this.#own.isLocked ? refusal("leavingLocked") : refusalToLeave(this.#own);
+      if (!force && this.#member.runtime.node?.isDrained) await checkHasNoKeptData(this.#options);
       if (role === "manager") await stepDown(this.#own, this.#administration, this.#options, signal);
       try {
         await this.#member.runtime.clear(role, signal);
@@ -307,6 +309,12 @@ export class SwarmNode implements Swarm {
 
   changes(listener: (change: SwarmChange) => void): Disposable {
     return this.#own.changes.listen(listener);
+  }
+
+  async prepareTask(task: Task, signal: AbortSignal): Promise<void> {
+    const { node } = this.#member.runtime;
+    if (node === undefined) throw refusal("notMember");
+    await node.tasks.prepare(task, signal);
   }
 
   async stopTasks(signal: AbortSignal): Promise<void> {

@@ -15,6 +15,8 @@ const capabilities = [
   "task-calls",
   /** Sends and receives volumes. */
   "volume-moves",
+  /** Prepares the tasks of a move before they are assigned. */
+  "prepared-moves",
   /** Stores the identities of kept volumes, and checks them before a task starts. */
   "volume-identity",
 ] as const;

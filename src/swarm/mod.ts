@@ -69,4 +69,4 @@ export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";
-export { hasUnprotectedVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
+export { hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";

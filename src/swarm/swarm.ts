@@ -139,6 +139,8 @@ export interface ServiceRecords {
   registries(): Promise<readonly RegistryLogin[]>;
   resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]>;
   volumes(): Promise<readonly VolumeStatus[]>;
+  /** Yields a drain's status whenever it changes, until it is not `draining`. */
+  followDrain(nodeId: string, signal: AbortSignal): AsyncIterable<DrainStatus>;
   /** With `wait`, resolves when the move has ended. */
   volumeMove(id: string, options: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus>;
 }
@@ -263,6 +265,8 @@ export interface VolumeStatus {
   readonly taskNode: string | null;
   /** The other nodes that have a volume of this name. */
   readonly otherCopies: readonly string[];
+  /** The copies that moves have left behind. */
+  readonly leftoverCopies: readonly LeftoverCopy[];
   /** Earlier generations, which may have writes that the current copy lacks. */
   readonly supersededCopies: readonly { readonly node: string; readonly name: string }[];
   /**
@@ -422,3 +426,17 @@ export interface JoinRequest {
 }
 
 export type { IpAddress };
+
+export interface LeftoverCopy {
+  readonly name: string;
+  readonly node: string;
+  readonly nodeId: string;
+  /** The move lost its source before this copy was complete. */
+  readonly isPartial: boolean;
+}
+
+export interface DrainStatus {
+  readonly state: "draining" | "drained" | "failed";
+  /** A line for each group of volumes and each service that the node still has. */
+  readonly remaining: readonly string[];
+}

@@ -5,7 +5,7 @@ import { weftOk } from "./edge.ts";
 import { eventually, type TestLab } from "./lab.ts";
 
 export interface BusyDatabase {
-  /** Of its container and its volume. */
+  /** The name of its container and its volume. */
   readonly name: string;
   commits(): Promise<number>;
   /** @throws unless the copy in the backup is intact and has at least these commits. */

@@ -11,7 +11,8 @@ for name in '#a' '-b' '*' "$(printf 'c\\nd\\377')"; do echo x >"./$name"; done`;
 /** Leaves out the times of directories and files named `running`, which a test's task may change. */
 export const describeFiles = `cd "$1"; list() { find . ! -name running "$@" | sort -z; }
 list -printf '%p %y %U:%G %m %n %l\\0' | tr '\\0' '\\n'; list ! -type d -printf '%p %s %T@\\0' | tr '\\0' '\\n'
-list -print0 | xargs -0 getfattr -hd -m - -e hex --absolute-names; list -type f -print0 | xargs -0 md5sum
+list -print0 | xargs -0 getfattr -hd -m - -e hex --absolute-names | grep -av ^trusted.SGI_
+list -type f -print0 | xargs -0 md5sum
 stat -c '%t:%T' files/device; [ $(stat -c %b files/sparse) -lt 100 ]`;
 
 export function sh(script: string, path: string): Promise<string> {

@@ -15,6 +15,7 @@ export const removeAddressBody = z.object({ address: z.string() });
 
 export const backupBody = z.strictObject({
   volumes: z.union([z.literal("all"), z.array(z.string())]).default([]),
+  skipOldCopies: z.boolean().optional().describe("With `all`, leaves out the unused old copies of moved volumes."),
   consistent: z
     .strictObject({ maxPauseMs: z.number().min(1).max(3_600_000).default(10_000) })
     .optional()
@@ -113,4 +114,9 @@ export const volumeBody = z.strictObject({ name: z.string().min(1), service: z.s
 export const useVolumeBody = volumeBody.extend({ node: z.string().min(1) });
 export const moveVolumeBody = useVolumeBody.extend({
   detach: z.boolean().optional().describe("Respond as soon as the move starts."),
+});
+
+export const drainBody = z.strictObject({
+  node: z.string().min(1),
+  force: z.boolean().optional().describe("Drain it even if services would start elsewhere without their volumes."),
 });

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { moveVolumeBody, useVolumeBody, volumeBody } from "./bodies.ts";
+import { drainBody, moveVolumeBody, useVolumeBody, volumeBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const volumeMove = namedObject("VolumeMove", {
@@ -15,19 +15,35 @@ const volumeMove = namedObject("VolumeMove", {
 });
 export type VolumeMove = JsonOf<typeof volumeMove>;
 
+const sizeBytes = z
+  .number()
+  .nullable()
+  .optional()
+  .describe("On disk. Only with `size`; null if the node cannot measure it.");
+
+const leftoverCopy = namedObject("LeftoverCopy", {
+  name: z.string(),
+  node: z.string(),
+  nodeId: z.string(),
+  isPartial: z.boolean().describe("Whether the move lost its source before this copy was complete."),
+  sizeBytes,
+});
+
+const drainStatus = namedObject("DrainStatus", {
+  state: z.enum(["drained", "draining", "failed"]).describe("It is `draining` in all lines but the last."),
+  remaining: z.array(z.string()).describe("The volumes and tasks that the node still has, in human-readable form."),
+});
+
 const volumeStatus = namedObject("VolumeStatus", {
   name: z.string(),
   service: z.string(),
   node: z.string().nullable().describe("The node with the service's data; null if the next task chooses it."),
   nodeId: z.string().nullable(),
-  sizeBytes: z
-    .number()
-    .nullable()
-    .optional()
-    .describe("On disk. Only with `size`; null if the node cannot measure it."),
+  sizeBytes,
   move: volumeMove.nullable().describe("The last move to or from that node."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
+  leftoverCopies: z.array(leftoverCopy).optional().describe("The copies that moves have left behind."),
   supersededCopies: z
     .array(namedObject("SupersededCopy", { node: z.string(), name: z.string() }))
     .optional()
@@ -65,5 +81,11 @@ export const volumeOperations = {
     summary: "Let waiting tasks start with an empty volume",
     body: volumeBody,
     response: z.array(volumeStatus),
+  },
+  "POST /weft/drain": {
+    summary: "Drain a node, and stream the progress until its tasks and kept volumes have left",
+    body: drainBody,
+    stream: "lines",
+    response: drainStatus,
   },
 } satisfies Operations;

@@ -37,6 +37,7 @@ import { weftBackupRoutes } from "./weft-backup.ts";
 import { weftBugReportRoutes } from "./weft-bug-report.ts";
 import { weftDataRoutes } from "./weft-data.ts";
 import { weftDoctorRoutes } from "./weft-doctor.ts";
+import { weftDrainRoutes } from "./weft-drain.ts";
 import { weftEncryptionRoutes } from "./weft-encryption.ts";
 import { weftFirewallRoutes } from "./weft-firewall.ts";
 import { weftFlowsRoutes } from "./weft-flows.ts";
@@ -95,6 +96,7 @@ export const allRoutes: readonly Route[] = [
   ...weftRebalanceRoutes,
   ...weftTaskRoutes,
   ...weftVolumeRoutes,
+  ...weftDrainRoutes,
   ...weftDataRoutes,
   ...weftRegistryRoutes,
   ...weftUnderlayRoutes,

@@ -59,7 +59,12 @@ async function withSizes(statuses: readonly VolumeStatus[], swarm: Pick<Swarm, "
       }
     }
   };
-  const byNode = [...Map.groupBy(statuses, ({ nodeId }) => nodeId)];
+  const copies = [...statuses, ...statuses.flatMap(({ leftoverCopies }) => leftoverCopies)];
+  const byNode = [...Map.groupBy(copies, ({ nodeId }) => nodeId)];
   await Promise.all(byNode.map(([id, own]) => id !== null && measureOn(id, new Set(own.map(({ name }) => name)))));
-  return statuses.map((status) => ({ ...status, sizeBytes: sizes.get(`${status.nodeId} ${status.name}`) ?? null }));
+  const sized = <T extends (typeof copies)[number]>(copy: T) => ({
+    ...copy,
+    sizeBytes: sizes.get(`${copy.nodeId} ${copy.name}`) ?? null,
+  });
+  return statuses.map((status) => ({ ...sized(status), leftoverCopies: status.leftoverCopies.map(sized) }));
 }

@@ -47,8 +47,9 @@ export function openNode(
   const { dataRoot, execRoot } = config();
   const { clock, random } = base;
   const disk = new FullDisk(dataRoot);
-  const transfers = new VolumeTransfers({ volumes: later.volumes, dataRoot, execRoot });
-  return openSwarm(
+  const transfers = new VolumeTransfers({ volumes: later.volumes, dataRoot, execRoot, clock });
+  const prepareTask: OpenSwarm["prepareTask"] = async (task, until) => (await swarm).prepareTask(task, until);
+  const swarm: Promise<OpenSwarm> = openSwarm(
     {
       ...base,
       dataRoot,
@@ -89,7 +90,7 @@ export function openNode(
         ),
         provide(
           VolumeCalls,
-          later.engine.then(({ containers }) => volumeHandlers(transfers, containers)),
+          later.engine.then(({ containers }) => volumeHandlers(transfers, { containers, prepareTask })),
         ),
       ],
       hostname: hostname(),
@@ -104,6 +105,7 @@ export function openNode(
     },
     signal,
   );
+  return swarm;
 }
 
 /** Parses labels of the form `key=value`, which this node reports to managers. */

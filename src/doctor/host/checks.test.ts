@@ -86,6 +86,7 @@ const dbVolume = {
   nodeId: "id2",
   move: null,
   otherCopies: [],
+  leftoverCopies: [],
   supersededCopies: [],
   reason: "",
 };

@@ -8,3 +8,9 @@ export async function diskBytes(directory: string, signal: AbortSignal): Promise
   if (Number.isNaN(bytes)) throw new EngineError("internal", `cannot measure ${directory}`);
   return bytes;
 }
+
+/** The same for the largest file in it that has changed in the last ten minutes. */
+export async function busyFileBytes(directory: string, signal: AbortSignal): Promise<number> {
+  const script = `find "$1/" -xdev -type f -size +1M -cmin -10 -printf '%k\\n' | sort -n | tail -n 1`;
+  return Number(await runScript(script, [directory], signal)) * 1024;
+}

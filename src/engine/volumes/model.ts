@@ -54,10 +54,26 @@ export function checkVolumeName(name: string): void {
 
 /** The name under which a copy of the volume is set aside. @param tag makes it unique, such as the id of a move. */
 export function oldCopyName(name: string, tag: string): string {
-  const suffix = `.old-${tag.slice(0, 8)}`;
+  return withSuffix(name, `.old-${tag.slice(0, 8)}`);
+}
+
+/** The name under which a move keeps what it had copied when the source was lost. */
+export function partialCopyName(name: string, moveId: string): string {
+  return withSuffix(name, `.partial-${moveId.slice(0, 8)}`);
+}
+
+/** Reads a name from `oldCopyName` or `partialCopyName`. Anybody can choose such a name, so this is only for display. */
+export function parseCopyName(name: string): { readonly original: string; readonly isPartial: boolean } | undefined {
+  const [, original, kind] = /^(.+)\.(old|partial)-[a-z0-9]{8}$/.exec(name) ?? [];
+  return original === undefined ? undefined : { original, isPartial: kind === "partial" };
+}
+
+function withSuffix(name: string, suffix: string): string {
   return `${name.slice(0, maxNameLength - suffix.length)}${suffix}`;
 }
 
+/** Marks the copy that a move has set aside. Its value is the former name. */
+export const oldCopyLabel = "weft.old-copy-of";
 export const anonymousLabel = "com.docker.volume.anonymous";
 
 export function asUsed({ lacksFiles: _, ...volume }: Volume): Volume {

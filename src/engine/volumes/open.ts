@@ -45,6 +45,8 @@ export interface HostVolumes extends Volumes {
   stage(name: string): Promise<StagedVolume>;
   /** Makes a directory with `_data` a volume, durably. @throws {EngineError} `conflict` if the name is taken. */
   install(name: string, from: { readonly path: string; readonly labels: Volume["labels"] }): Promise<Volume>;
+  /** Runs `write` while the volume cannot be removed or renamed, and then gives it the labels of its new files. */
+  rewrite(name: string, labels: Volume["labels"], write: () => Promise<void>): Promise<void>;
   /**
    * Gives a volume another name and other labels, unless it is gone or that name exists. Repeat it after a crash.
    * @throws {EngineError} `conflict` if it is mounted.
@@ -204,6 +206,14 @@ class LocalVolumes implements HostVolumes {
       await this.#put(volume);
       this.#emit("create", name);
       return volume;
+    });
+  }
+
+  rewrite(name: string, labels: Volume["labels"], write: () => Promise<void>): Promise<void> {
+    return this.#mutex.run(name, async () => {
+      const volume = await this.find(name);
+      await write();
+      await this.#put({ ...asUsed(volume), labels, anonymous: false });
     });
   }
 

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
 import type { Volume } from "../model.ts";
+import { runScript } from "../user-paths/program.ts";
 
 /** A volume that does not exist yet. Disposing it without `commit` deletes its files. */
 export interface StagedVolume extends AsyncDisposable {
@@ -32,6 +33,13 @@ export async function installStaged(path: string, target: string): Promise<void>
     throw new EngineError("conflict", text, { cause });
   });
   await syncFileSystem(target);
+}
+
+/** Moves a directory's entries and attributes to another one, durably. Containers that have that mounted see them. */
+export async function moveEntries(from: string, to: string): Promise<void> {
+  const script = 'find "$1/" -mindepth 1 -maxdepth 1 -exec mv -t "$2" {} + && cp --archive "$1/." "$2/"';
+  await runScript(script, [from, to], new AbortController().signal);
+  await syncFileSystem(to);
 }
 
 /** Renames a volume's directory, unless it is gone. */

@@ -1,24 +1,31 @@
 // This host's steps of volume moves. The leader decides their order, and may repeat them after a crash.
-import { mkdir, readdir, readFile, rename, rmdir, statfs, writeFile } from "node:fs/promises";
+import { mkdir, opendir, readdir, readFile, rename, rm, rmdir, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { KeyedMutex } from "../../base/async.ts";
+import { writeFileAtomic } from "../../base/atomic-file.ts";
+import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
+import { shell } from "../../base/foreign-text.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
+import { reserveFreeSpace } from "../free-space.ts";
 import type { Volume } from "../model.ts";
 import { runProgram } from "../user-paths/program.ts";
 import { changedListIn, listChangedFiles } from "./changed-files.ts";
-import { missingVolumeDirectory } from "./directories.ts";
+import { missingVolumeDirectory, volumePath } from "./directories.ts";
+import { busyFileBytes, diskBytes } from "./disk-bytes.ts";
 import { isMountedVolume } from "./driver-options.ts";
-import { anonymousLabel, isVolumeName, oldCopyName } from "./model.ts";
+import { anonymousLabel, isVolumeName, oldCopyLabel, oldCopyName, partialCopyName } from "./model.ts";
 import { mountPointsIn } from "./mounted.ts";
 import type { HostVolumes } from "./open.ts";
 import { checkHasRsync, type RsyncConnection, type RsyncPass, receiveFiles, sendFiles } from "./rsync.ts";
+import { moveEntries } from "./staging.ts";
 
 interface TransfersOptions {
-  readonly volumes: Pick<HostVolumes, "list" | "find" | "install" | "rename" | "holdersOf">;
+  readonly volumes: Pick<HostVolumes, "list" | "find" | "install" | "rewrite" | "rename" | "holdersOf">;
   readonly dataRoot: string;
   readonly execRoot: string;
+  readonly clock: Clock;
 }
 
 /** One volume of a move. */
@@ -27,29 +34,40 @@ interface Moved {
   readonly name: string;
 }
 
+interface VolumeSize {
+  readonly bytes: number;
+  /** rsync writes a changed file beside its previous version, so a move needs this space twice. */
+  readonly busyFileBytes: number;
+}
+
 /** A file beside a volume's `_data`, with the id of the move that has brought it. */
 const moveFile = "moved-by";
-const oldCopyLabel = "weft.old-copy-of";
-/** The space that a move needs besides the volumes: rsync writes a changed file anew, and the host needs some too. */
+/** The same for a volume that was here and empty, and that a move has begun to fill. */
+const fillFile = "filled-by";
+/** The space that a move leaves for the growth of the volumes, and for the host. */
 const spare = { share: 0.1, bytes: 100e6 };
 
 export class VolumeTransfers {
   readonly #volumes: TransfersOptions["volumes"];
+  readonly #clock: Clock;
   readonly #volumesRoot: string;
   /** The lists of files are not on the volumes' disk, which may be too full for them. */
   readonly #runRoot: string;
   /** A step waits for the processes of a cancelled one of its move. */
   readonly #mutex = new KeyedMutex();
 
-  constructor({ volumes, dataRoot, execRoot }: TransfersOptions) {
+  constructor({ volumes, dataRoot, execRoot, clock }: TransfersOptions) {
+    this.#clock = clock;
     this.#volumes = volumes;
     this.#volumesRoot = join(dataRoot, "volumes");
     this.#runRoot = join(execRoot, "volume-moves");
   }
 
-  /** The volume's bytes on disk. */
-  async measure(name: string, signal: AbortSignal): Promise<number> {
-    return await diskBytes((await this.#findLocal(name, signal)).mountpoint, signal);
+  /** Without a move, it looks for no busy file. */
+  async measure({ name, moveId }: Moved, signal: AbortSignal): Promise<VolumeSize> {
+    const { mountpoint } = await this.#findLocal(name, signal);
+    const bytes = await diskBytes(mountpoint, signal);
+    return { bytes, busyFileBytes: moveId === "" ? 0 : await busyFileBytes(mountpoint, signal) };
   }
 
   /** @throws {EngineError} if this host cannot send the volume. */
@@ -82,17 +100,18 @@ export class VolumeTransfers {
 
   /** Makes the staging directories. @throws {EngineError} if this host cannot take the volumes. */
   prepare(
-    { moveId, names, bytes }: { readonly moveId: string; readonly names: readonly string[]; readonly bytes: number },
+    { moveId, names, ...size }: VolumeSize & { readonly moveId: string; readonly names: readonly string[] },
     signal: AbortSignal,
   ): Promise<void> {
     return this.#step({ moveId }, async () => {
       checkHasRsync();
       for (const name of names) {
         checkName(name);
-        if (await this.#exists(name)) throw new EngineError("conflict", `it has a volume "${name}": remove that first`);
+        if (await this.#exists(name)) await this.#checkIsEmpty(name, signal);
         await mkdir(join(this.#staging(moveId), name, "_data"), { recursive: true, mode: 0o755 });
       }
-      const needed = bytes * (1 + spare.share) + spare.bytes - (await diskBytes(this.#staging(moveId), signal));
+      const extra = Math.max(size.bytes * spare.share, size.busyFileBytes);
+      const needed = size.bytes + extra + spare.bytes - (await diskBytes(this.#staging(moveId), signal));
       const { bavail, bsize } = await statfs(this.#volumesRoot);
       if (needed > bavail * bsize) {
         const [has, needs] = [bavail * bsize, needed].map((count) => Math.round(count / 1e6));
@@ -108,7 +127,8 @@ export class VolumeTransfers {
   ): Promise<void> {
     return this.#step(request, async () => {
       const directory = join(this.#staging(request.moveId), request.name, "_data");
-      await receiveFiles({ ...request, directory, root: await this.#rsyncRoot() }, signal);
+      const options = { ...request, directory, root: await this.#rsyncRoot() };
+      await reserveFreeSpace({ path: directory, clock: this.#clock }, (until) => receiveFiles(options, until), signal);
       crashPoint(request.isLive ? "move.received" : "move.received-last");
       // The sync in `install` then has little to write while the services are stopped.
       if (request.isLive && request.pass === "tree") await syncFileSystem(directory);
@@ -116,13 +136,14 @@ export class VolumeTransfers {
   }
 
   /** Syncs the staged files to disk, and makes them a volume. The staging directory goes with its last one. */
-  install(request: Moved & { readonly labels: Volume["labels"] }): Promise<void> {
+  install(request: Moved & { readonly labels: Volume["labels"] }, signal: AbortSignal): Promise<void> {
     return this.#step(request, async () => {
       const path = join(this.#staging(request.moveId), request.name);
       await writeFile(join(path, moveFile), request.moveId);
       // With this label, a plain prune would delete the volume.
       const labels = Object.fromEntries(Object.entries(request.labels).filter(([key]) => key !== anonymousLabel));
-      await this.#volumes.install(request.name, { path, labels });
+      if (await this.#exists(request.name)) await this.#fill({ ...request, labels }, signal);
+      else await this.#volumes.install(request.name, { path, labels });
       const staging = this.#staging(request.moveId);
       if ((await readdir(staging)).length === 0) await rmdir(staging);
       crashPoint("move.installed");
@@ -133,9 +154,11 @@ export class VolumeTransfers {
   uninstall(request: Moved): Promise<void> {
     return this.#step(request, async () => {
       const { name, moveId } = request;
-      const isInstalledAs = async (directory: string) =>
-        (await readFile(join(this.#volumesRoot, directory, moveFile), "utf8").catch(ignoreMissing)) === moveId;
-      if (await this.#exists(name)) {
+      const isMarked = async (directory: string, file: string) =>
+        (await readFile(join(this.#volumesRoot, directory, file), "utf8").catch(ignoreMissing)) === moveId;
+      const isInstalledAs = (directory: string) => isMarked(directory, moveFile);
+      if (await isMarked(name, fillFile)) await this.#undoFill(request);
+      else if (await this.#exists(name)) {
         if ((await isInstalledAs(name)) || (await isInstalledAs(oldCopyName(name, moveId))))
           await this.#setAside(request);
       } else if (await isInstalledAs(name)) {
@@ -146,9 +169,16 @@ export class VolumeTransfers {
     });
   }
 
-  /** Deletes the staging directory and the lists of files. */
-  end(moveId: string, signal: AbortSignal): Promise<void> {
+  /** Deletes the staging directory and the lists of files. What it has of the lost volumes becomes partial copies. */
+  end(
+    { moveId, lostNames }: { readonly moveId: string; readonly lostNames: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<void> {
     return this.#step({ moveId }, async () => {
+      for (const name of lostNames) {
+        checkName(name);
+        await this.#keepStaged({ moveId, name }, { name: partialCopyName(name, moveId), labels: {} });
+      }
       await runProgram(["rm", "-rf", "--one-file-system", this.#staging(moveId), join(this.#runRoot, moveId)], signal);
     });
   }
@@ -163,6 +193,47 @@ export class VolumeTransfers {
   async #setAside({ name, moveId }: Moved): Promise<void> {
     await this.#volumes.rename(name, { name: oldCopyName(name, moveId), labels: { [oldCopyLabel]: name } });
     crashPoint("move.set-aside");
+  }
+
+  /** A container that mounts a volume by name, such as a backup agent, makes an empty one on each node. */
+  async #checkIsEmpty(name: string, signal: AbortSignal): Promise<void> {
+    const volume = await this.#findLocal(name, signal);
+    if (volume.identity === undefined && (await volumePath(volume).isEmptyDirectory(signal))) return;
+    const remove = shell`docker ps -aq --filter volume=${name} | xargs -r docker rm && docker volume rm ${name}`;
+    const text = `it has another volume "${name}" with data; to delete that and its stopped containers, run there: ${remove}`;
+    throw new EngineError("conflict", text);
+  }
+
+  /** Moves the staged files into an empty volume. It is not replaced, because a container may have it mounted. */
+  async #fill({ moveId, name, labels }: Moved & Pick<Volume, "labels">, signal: AbortSignal): Promise<void> {
+    const [staged, path] = [join(this.#staging(moveId), name), join(this.#volumesRoot, name)];
+    await this.#volumes.rewrite(name, labels, async () => {
+      await this.#checkIsEmpty(name, signal);
+      await writeFileAtomic(join(path, fillFile), moveId);
+      await moveEntries(join(staged, "_data"), join(path, "_data"));
+      crashPoint("move.filled");
+    });
+    await rm(staged, { recursive: true });
+  }
+
+  /** Empties the volume again. Its files join those that are still staged, and become an old copy. */
+  async #undoFill(moved: Moved): Promise<void> {
+    const { moveId, name } = moved;
+    const { mountpoint, identity } = await this.#volumes.find(name);
+    if (identity !== undefined) return await this.#setAside(moved);
+    const oldName = oldCopyName(name, moveId);
+    if (await this.#exists(oldName)) return;
+    const staged = join(this.#staging(moveId), name, "_data");
+    await mkdir(staged, { recursive: true });
+    await moveEntries(mountpoint, staged);
+    await this.#keepStaged(moved, { name: oldName, labels: { [oldCopyLabel]: name } });
+  }
+
+  /** Makes the staged files, if there are any, a volume of another name. */
+  async #keepStaged({ moveId, name }: Moved, as: Pick<Volume, "name" | "labels">): Promise<void> {
+    const path = join(this.#staging(moveId), name);
+    await using files = await opendir(join(path, "_data")).catch(ignoreMissing);
+    if (await files?.read()) await this.#volumes.install(as.name, { path, labels: as.labels });
   }
 
   /** A volume whose files are all on the disk of this host's volumes. */
@@ -203,12 +274,4 @@ function checkName(name: string): void {
 
 function ignoreMissing(error: NodeJS.ErrnoException): undefined {
   if (error.code !== "ENOENT") throw error;
-}
-
-async function diskBytes(directory: string, signal: AbortSignal): Promise<number> {
-  // du fails if a file vanishes meanwhile, but still prints the sum.
-  const words = ["unshare", "--pid", "--kill-child", "sh", "-c", 'du -sx -B1 "$1/" || :', "sh", directory];
-  const bytes = Number.parseInt(await runProgram(words, signal), 10);
-  if (Number.isNaN(bytes)) throw new EngineError("internal", `cannot measure ${directory}`);
-  return bytes;
 }

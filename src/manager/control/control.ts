@@ -32,6 +32,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { allocateNetwork, poolsOf } from "../allocator/networks.ts";
 import { planNode } from "../orchestrator/enforcer.ts";
+import { removalProblemOf } from "../volume-moves/drain-status.ts";
 import { deleteNode } from "./certificates.ts";
 import type { Manager } from "./manager.ts";
 import { type Relock, sealAsShown } from "./manager-lock.ts";
@@ -141,6 +142,8 @@ export class Control {
           "is a cluster manager and is a member of the raft cluster. It must be demoted to worker before removal";
         throw new ConnectError(`node ${id} ${reason}`, Code.FailedPrecondition);
       }
+      const problem = removalProblemOf(draft, id);
+      if (problem !== undefined) throw new ConnectError(problem, Code.FailedPrecondition);
       if (!force && node.status?.state === NodeStatus_State.READY) {
         throw new ConnectError(`node ${id} is not down and can't be removed`, Code.FailedPrecondition);
       }

@@ -4,9 +4,11 @@ import type { Images } from "../../engine/mod.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 import { localImageOfTask, localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
+import { isUndecided, movesOf } from "../../swarm/volumes/moves.ts";
 import type { ServiceImages } from "../../wire/gen/images_pb.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { successorsOf } from "../volume-moves/group.ts";
 import { callerKey } from "./authorization.ts";
 
 /** Serves this manager's images to the nodes that need them. It goes by its own records, so it needs no leader. */
@@ -17,7 +19,10 @@ export function imageService(
   return {
     async *read({ imageId, digest, offset }, { values, signal }) {
       const { identity } = values.get(callerKey);
-      const records = { services: objects.list("service"), tasks: objects.list("task") };
+      const arriving = movesOf(objects)
+        .filter(isUndecided)
+        .flatMap((move) => successorsOf(objects, move));
+      const records = { services: objects.list("service"), tasks: [...objects.list("task"), ...arriving] };
       if (identity === undefined || !mayRead(records, identity, imageId)) {
         throw new ConnectError("no task of this node has the image", Code.PermissionDenied);
       }

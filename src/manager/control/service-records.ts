@@ -3,10 +3,11 @@ import { Secret as SecretValue } from "../../base/secret.ts";
 import type { Resource, ResourceKind } from "../../swarm/resources/kind.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { RegistryLogin, ServiceRecords, VolumeMoveStatus, VolumeStatus } from "../../swarm/swarm.ts";
+import type { DrainStatus, RegistryLogin, ServiceRecords, VolumeMoveStatus, VolumeStatus } from "../../swarm/swarm.ts";
 import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { followDrain } from "../volume-moves/drain-status.ts";
 import { withoutData } from "./data-writes.ts";
 import { findObject } from "./lookups.ts";
 import { loginsOf } from "./registry-logins.ts";
@@ -67,6 +68,10 @@ export class CopiedRecords implements ServiceRecords {
 
   async volumes(): Promise<readonly VolumeStatus[]> {
     return volumeStatusesOf(this.#objects);
+  }
+
+  followDrain(nodeId: string, signal: AbortSignal): AsyncIterable<DrainStatus> {
+    return followDrain(this.#objects, nodeId, signal);
   }
 
   volumeMove(id: string, { wait }: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus> {

@@ -4,7 +4,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import { type Draft, specIndexOf, type View } from "../../swarm/state/objects.ts";
-import { nodeNameOf } from "../../swarm/volumes/locations.ts";
+import { hasCopyOn, nodeNameOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
 import { hasFailed, isKeptOn, isUndecided, type Move, movesOf } from "../../swarm/volumes/moves.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { VolumeMove_Phase as Phase, VolumeMove_DrainSchema } from "../../wire/gen/volumes_pb.ts";
@@ -21,17 +21,11 @@ const maxNamedNodes = 3;
 /** Begins the node's next move, or records why a group cannot move. @returns when to check again. */
 export function drainVolumes(draft: Draft, node: Node, random: Random): number | undefined {
   if (movesOf(draft).some((move) => move.sourceId === node.id && isUndecided(move))) return undefined;
-  const nodeSpecIndex = node.meta === undefined ? 0n : specIndexOf(node.meta);
   let recheckMs: number | undefined;
   for (const group of keptGroupsOn(draft, node.id)) {
     if (draft.isFull) return draft.nowMs;
-    const moves = group.volumes.flatMap((name) => movesOf(draft, name));
-    if (moves.some(isUndecided)) continue;
-    const last = moves.findLast(
-      (move) => hasFailed(move) && move.sourceId === node.id && move.drain?.nodeSpecIndex === nodeSpecIndex,
-    );
-    const drain = last?.drain ?? create(VolumeMove_DrainSchema, { nodeSpecIndex });
-    if (drain.isGivenUp || drain.targetIds.length >= maxAttempts) continue;
+    const { moves, last, drain, isGivenUp } = attemptsOf(draft, group);
+    if (moves.some(isUndecided) || isGivenUp) continue;
     const dueMs = nextAttemptMs(last, draft.nowMs);
     if (dueMs > draft.nowMs) {
       recheckMs = Math.min(recheckMs ?? dueMs, dueMs);
@@ -50,7 +44,19 @@ export function drainVolumes(draft: Draft, node: Node, random: Random): number |
   return recheckMs;
 }
 
-function* keptGroupsOn(view: View, nodeId: string): Generator<VolumeGroup> {
+/** The moves of a group's volumes, and what the node's current drain has tried. */
+export function attemptsOf(view: View, { nodeId, volumes }: VolumeGroup) {
+  const meta = view.get("node", nodeId)?.meta;
+  const nodeSpecIndex = meta === undefined ? 0n : specIndexOf(meta);
+  const moves = volumes.flatMap((name) => movesOf(view, name));
+  const last = moves.findLast(
+    (move) => hasFailed(move) && move.sourceId === nodeId && move.drain?.nodeSpecIndex === nodeSpecIndex,
+  );
+  const drain = last?.drain ?? create(VolumeMove_DrainSchema, { nodeSpecIndex });
+  return { moves, last, drain, isGivenUp: drain.isGivenUp || drain.targetIds.length >= maxAttempts };
+}
+
+export function* keptGroupsOn(view: View, nodeId: string): Generator<VolumeGroup> {
   const seen = new Set<string>();
   for (const { id: name, spec: record } of view.list("volume")) {
     if (record === undefined || seen.has(name) || !isKeptOn(view, record, nodeId)) continue;
@@ -66,8 +72,8 @@ function nextAttemptMs(last: Move | undefined, nowMs: number): number {
   return endOfDelayMs({ nowMs }, timestampMs(last.meta.updatedAt), pauseMs);
 }
 
-/** Prefers the nodes that were tried least often. */
-function chooseTarget(
+/** Prefers the nodes that were tried least often, and then those without a volume of the same name. */
+export function chooseTarget(
   view: View,
   group: VolumeGroup,
   triedIds: readonly string[],
@@ -81,11 +87,9 @@ function chooseTarget(
   const able = others.filter(({ problem }) => problem === undefined).map(({ node }) => node);
   const attemptsOn = ({ id }: Node) => triedIds.filter((tried) => tried === id).length;
   const fewest = Math.min(...able.map(attemptsOn));
-  const target = preferredTarget(
-    view,
-    group,
-    able.filter((node) => attemptsOn(node) === fewest),
-  );
+  const candidates = able.filter((node) => attemptsOn(node) === fewest);
+  const free = candidates.filter(({ id }) => !group.volumes.some((name) => hasCopyOn(volumeRecordOf(view, name), id)));
+  const target = preferredTarget(view, group, free.length > 0 ? free : candidates);
   if (target !== undefined) return { targetId: target.id };
   const reasons = others
     .map(({ node, problem }) => `node ${nodeNameOf(view, node.id)} ${problem}`)

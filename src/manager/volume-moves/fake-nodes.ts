@@ -17,6 +17,7 @@ export class FakeDisk {
   /** By move and name. */
   readonly staged = new Map<string, number[]>();
   readonly setAside: number[][] = [];
+  readonly partial: number[][] = [];
   isFull = false;
   runningTaskIds = (): readonly string[] => [];
   /** The move that has brought each volume. */
@@ -58,6 +59,7 @@ export class FakeDisk {
         if (names.some((name) => volumes.has(name))) throw new EngineError("conflict", "it has the volume");
         return {};
       },
+      prepareTask: () => ({}),
       async *receiveVolume(requests) {
         const iterator = requests[Symbol.asyncIterator]();
         const { moveId, name, pass } = await startOf(iterator);
@@ -73,7 +75,10 @@ export class FakeDisk {
         return {};
       },
       uninstallVolume: ({ moveId, name }) => (this.#movedBy.get(name) === moveId ? this.#setAside(name) : {}),
-      endMove: ({ moveId }) => {
+      endMove: ({ moveId, lostNames }) => {
+        this.partial.push(
+          ...lostNames.map((name) => staged.get(`${moveId} ${name}`)).filter((one) => one !== undefined),
+        );
         for (const key of staged.keys()) if (key.startsWith(moveId)) staged.delete(key);
         return {};
       },

@@ -2,6 +2,7 @@
 import type { View } from "../../swarm/state/objects.ts";
 import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { boundVolumesOf, slotCountOf } from "../../swarm/volumes/mounts.ts";
+import type { Move } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -47,6 +48,13 @@ export function tasksUsing(view: View, { nodeId, volumes }: Omit<VolumeGroup, "t
         ({ name, binding }) => volumes.includes(name) && binding.location?.nodeId === nodeId,
       ),
     );
+}
+
+/** The tasks that would replace, on the target, those that a move stops. */
+export function successorsOf(view: View, { id, sourceId, targetId, volumes: [name = ""] }: Move): readonly Task[] {
+  const group = groupOf(view, name, sourceId);
+  const slots = new Set(tasksUsing(view, group).filter(isCurrent).map(slotKeyOf));
+  return group.tasks.filter((task) => slots.has(slotKeyOf(task))).map((task) => ({ ...task, id, nodeId: targetId }));
 }
 
 /** The next task for a slot. */

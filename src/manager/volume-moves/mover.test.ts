@@ -5,13 +5,16 @@ import { EngineError } from "../../base/errors.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import {
   NodeDescriptionSchema,
+  NodeStatus_State,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { withReplicas } from "../orchestrator/testing-specs.ts";
+import { drainStatusOf, removalProblemOf } from "./drain-status.ts";
+import { abortMove } from "./phases.ts";
 import { openMoves } from "./testing.ts";
 
-const { ACTIVE, DRAIN } = NodeSpec_Availability;
+const { ACTIVE, DRAIN, PAUSE } = NodeSpec_Availability;
 
 test("volumes of one task and services that share one move together, without a restart's delay or policy", async () => {
   const { world, deploy, deployOnN3, move, run, holders } = await openMoves();
@@ -33,14 +36,15 @@ test("volumes of one task and services that share one move together, without a r
 });
 
 test("a task stays on its drained node with the reason, until a node can take its volume", async () => {
-  const { world, deployOnN3, shown, report, diskOf, run } = await openMoves();
+  const { world, deployOnN3, shown, diskOf, run } = await openMoves();
   const id = await deployOnN3({ label: "keep" });
   const [before] = world.running(id);
-  await report("n1", ["data"]);
+  await world.setAvailability("n1", PAUSE);
   const { description } = world.objects.get("node", "n2") ?? assert.fail();
   await world.changeNode("n2", (node) => ({ ...node, description: create(NodeDescriptionSchema, { hostname: "n2" }) }));
   await world.setAvailability("n3", DRAIN);
-  assert.match(await shown(id), /^n3 cannot move volume "data": node n1 has another volume .*; node n2 runs dockerd/);
+  assert.match(await shown(id), /^n3 cannot move volume "data": node n1 is paused; node n2 runs dockerd/);
+  assert.equal(drainStatusOf(world.objects, "n3").state, "failed");
   diskOf("n2").isFull = true;
   await world.changeNode("n2", (node) => ({ ...node, description }));
   await run(600_000);
@@ -93,4 +97,94 @@ test("the volume of a service without tasks moves too, but not against its const
   await world.setAvailability("n1", DRAIN);
   await run();
   assert.deepEqual([holders(), holders("own")], ["n2", "n1"]);
+});
+
+test("a move that has switched cannot be aborted", async () => {
+  const { world, deployOnN3, move, run, hooks, lastMove, holders } = await openMoves();
+  const id = await deployOnN3({ label: "keep" });
+  const renaming = Promise.withResolvers<void>();
+  hooks.step = async (_node, method) => (method === "SetVolumeAside" ? await renaming.promise : undefined);
+  const moveId = await move("n1");
+  await run();
+  assert.deepEqual([lastMove()?.phase, holders()], ["moved", "n1,n3"]);
+  await world.objects.write((draft) => abortMove(draft, moveId, { error: "too late" }));
+  renaming.resolve();
+  await run();
+  assert.deepEqual(
+    [lastMove()?.phase, lastMove()?.error, holders(), world.running(id)[0]?.nodeId],
+    ["moved", "", "n1", "n1"],
+  );
+});
+
+test("a task is not stopped if its image disappears from the target during the copy", async () => {
+  const { world, deployOnN3, run, hooks } = await openMoves();
+  const id = await deployOnN3({ label: "keep" });
+  let isCopied = false;
+  hooks.step = async (_node, method) => {
+    isCopied ||= method === "ReceiveVolume";
+    if (isCopied && method === "PrepareTask") throw new EngineError("not-found", "No such image");
+  };
+  await world.setAvailability("n3", DRAIN);
+  await run(600_000);
+  assert.deepEqual([world.tasks(id).length, world.running(id).length], [1, 1]);
+  assert.match(JSON.stringify(drainStatusOf(world.objects, "n3")), /"failed".*No such image/);
+});
+
+test("a drain is not over at any step of a move, although no task runs at some", async () => {
+  const { world, deployOnN3, run, hooks } = await openMoves();
+  const id = await deployOnN3({ label: "keep" });
+  const seen = new Set<string>();
+  const note = () =>
+    `${drainStatusOf(world.objects, "n3").state} ${removalProblemOf(world.objects, "n3") ? "needed" : "removable"}`;
+  hooks.step = async (_node, method) => {
+    if (method !== "SetVolumeAside" && method !== "EndMove") seen.add(`${world.running(id).length} ${note()}`);
+  };
+  await world.setAvailability("n3", DRAIN);
+  await run();
+  assert.deepEqual([...seen, note()], ["1 draining needed", "0 draining needed", "drained removable"]);
+});
+
+test("the target keeps its partial copy unless the source confirms its own", async () => {
+  for (const [fault, copies] of [
+    ["restarts", 0],
+    ["is silent", 1],
+    ["is down", 1],
+  ] as const) {
+    const { world, deployOnN3, move, run, hooks, diskOf, lastMove } = await openMoves();
+    await deployOnN3({ label: "keep" });
+    let isAway = false;
+    hooks.step = async (node) => {
+      isAway ||= lastMove()?.phase === "stopped";
+      if (isAway && node === "n3") throw new EngineError("unavailable", "not connected");
+    };
+    await move("n1");
+    await run(5000);
+    if (fault === "restarts") isAway = false;
+    if (fault === "is down") await world.setState("n3", NodeStatus_State.DOWN);
+    await run(120_000);
+    assert.deepEqual(
+      [lastMove()?.phase, diskOf("n1").partial.length, diskOf("n1").staged.size],
+      ["failed", copies, 0],
+      fault,
+    );
+  }
+});
+
+test("data follows a displaced service once that is stopped, as the refusal advises", async () => {
+  const { world, deployOnN3, move, run, report, holders } = await openMoves();
+  const id = await deployOnN3({});
+  world.watch = () => {};
+  await world.setAvailability("n2", PAUSE);
+  await world.setAvailability("n3", DRAIN);
+  await run(60_000);
+  await report("n1", ["data"]);
+  await assert.rejects(
+    move("n1"),
+    /node n1 runs service db with another volume "data": first run docker service scale db=0/,
+  );
+  await world.updateService(id, withReplicas(0));
+  await run(60_000);
+  await move("n1");
+  await run();
+  assert.equal(holders(), "n1");
 });

@@ -3,7 +3,7 @@ import { isolate } from "../../base/isolate.ts";
 import { retry } from "../../base/retry.ts";
 import type { Draft, ObjectChange, View } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
-import { nodeNameOf, unavailabilityOf } from "../../swarm/volumes/locations.ts";
+import { isLostNode, nodeNameOf, unavailabilityOf } from "../../swarm/volumes/locations.ts";
 import { isDrainedNode, isUndecided, type Move, movesOf, nodeToCleanUp, toMove } from "../../swarm/volumes/moves.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { drainVolumes } from "./drains.ts";
@@ -117,8 +117,8 @@ function checkMove(draft: Draft, move: Move): void {
 function reasonToAbort(view: View, { sourceId, targetId, drain }: Move): string | undefined {
   for (const id of [sourceId, targetId]) {
     const state = unavailabilityOf(view, id);
-    const isLost = state === "removed" || state === "down";
-    if (isLost || (state === "drained" && id === targetId)) return `node ${nodeNameOf(view, id)} is ${state}`;
+    if (isLostNode(view, id) || (state === "drained" && id === targetId))
+      return `node ${nodeNameOf(view, id)} is ${state}`;
   }
   return drain === undefined || isDrainedNode(view, sourceId) ? undefined : "the drain has ended";
 }

@@ -8,7 +8,8 @@
 // STOPPED   The tasks are told to end, and the scheduler holds their successors. When they have ended, the target copies
 //           the rest, checks it, and makes it a volume. A new leader aborts.
 // SWITCHED  The write that enters this phase binds the services to the target. The source sets its copy aside.
-// ABORTING  The bindings have never changed, so the tasks start on the source. The target removes its copy.
+// ABORTING  The bindings have never changed, so the tasks start on the source. The target deletes its partial copy
+//           if the source confirms that it has the volume, and otherwise keeps it under another name.
 //
 // Tasks start only where their binding is. So one copy is in use at any time, and a node changes its copy only after
 // the stored phase has ruled out that this one is used.

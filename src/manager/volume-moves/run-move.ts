@@ -6,12 +6,15 @@ import { hasCode, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { retry } from "../../base/retry.ts";
+import { copyInRounds } from "../../engine/mod.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import { volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { isLostNode, volumeRecordOf } from "../../swarm/volumes/locations.ts";
 import { type Move, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
+import { withRegistryAuth } from "../dispatcher/registry-auth.ts";
 import { usesResources } from "../scheduler/nodes.ts";
-import { tasksUsing } from "./group.ts";
+import { successorsOf, tasksUsing } from "./group.ts";
 import { abortMove, finishMove, noteCleanUpError, stopTasks, switchBindings } from "./phases.ts";
 import { type MoveNodes, slowStep, Transfer, volumeClient } from "./transfer.ts";
 
@@ -28,9 +31,6 @@ export interface MoveContext {
 /** About a minute, in which a daemon restarts or connects to a new leader. */
 const reconnects = { backoff: { firstMs: 250, maxMs: 5000 }, maxAttempts: 16 };
 const cleanUpBackoff = { firstMs: 250, maxMs: 10_000 };
-const maxLiveRounds = 5;
-/** After a round this short, another would not shorten the stop. */
-const shortRoundMs = 2000;
 
 /** Brings a move to SWITCHED or ABORTING. */
 export async function decideMove(move: Move, context: MoveContext, signal: AbortSignal): Promise<void> {
@@ -60,22 +60,25 @@ export async function decideMove(move: Move, context: MoveContext, signal: Abort
   }
 }
 
-/** Copies in rounds, each of which has the changes from the time of the one before, while they get shorter. */
+/** Does all that can be done, and fail, without stopping the services. */
 async function copyWhileRunning(move: Move, context: MoveContext, signal: AbortSignal): Promise<Transfer> {
-  const { nodes, clock } = context;
+  const { objects, nodes, clock } = context;
   const transfer = new Transfer(move, nodes);
   const isMoving = (taskId: string) => tasksOf(move, context).some(({ id }) => id === taskId);
-  await transfer.checkUsers(isMoving, signal);
+  const getReady = async () => {
+    const target = objects.get("node", move.targetId);
+    const tasks = target !== undefined && hasCapability(target, "prepared-moves") ? successorsOf(objects, move) : [];
+    await transfer.prepareTasks(
+      tasks.map((task) => withRegistryAuth(objects, task)),
+      signal,
+    );
+    await transfer.checkUsers(isMoving, signal);
+  };
   await transfer.prepare(signal);
-  let previousMs = Number.POSITIVE_INFINITY;
-  for (let round = 0; round < maxLiveRounds; round++) {
-    const startMs = clock.now();
-    await transfer.copyLive(signal);
-    const tookMs = clock.now() - startMs;
-    if (tookMs < shortRoundMs || tookMs > previousMs / 2) break;
-    previousMs = tookMs;
-  }
-  await transfer.checkUsers(isMoving, signal);
+  await getReady();
+  await copyInRounds(clock, () => transfer.copyLive(signal));
+  // During a long copy, a service may be updated or its image pruned.
+  await getReady();
   return transfer;
 }
 
@@ -94,7 +97,8 @@ export async function cleanUpMove(move: Move, context: MoveContext, signal: Abor
       if (volumeRecordOf(objects, name).bindings.some(({ location }) => location?.nodeId === nodeId)) continue;
       await (nodeId === sourceId ? client.setVolumeAside : client.uninstallVolume)({ moveId, name }, signal, slowStep);
     }
-    await client.endMove({ moveId }, signal, slowStep);
+    const lostNames = nodeId === sourceId ? [] : await lostVolumesOf(move, context, signal);
+    await client.endMove({ moveId, lostNames }, signal, slowStep);
   };
   const noting = () =>
     attempt().catch(async (error: unknown) => {
@@ -109,6 +113,22 @@ export async function cleanUpMove(move: Move, context: MoveContext, signal: Abor
       .catch(() => {});
   await retry(noting, { clock, backoff: cleanUpBackoff }, signal);
   await objects.write((draft) => finishMove(draft, moveId));
+}
+
+/** The volumes that the source does not confirm. The target's partial copy may be all that is left of them. */
+async function lostVolumesOf(
+  { sourceId, volumes }: Move,
+  { objects, nodes, clock }: MoveContext,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const isLost = async (name: string) => {
+    if (!isLostNode(objects, sourceId)) await volumeClient(nodes, sourceId).inspectVolume({ name }, signal);
+    return isLostNode(objects, sourceId);
+  };
+  const options = { clock, ...reconnects, isRetryable: isInterruption };
+  const lost = await Promise.all(volumes.map((name) => retry(() => isLost(name), options, signal).catch(() => true)));
+  signal.throwIfAborted();
+  return volumes.filter((_, index) => lost[index]);
 }
 
 function tasksOf({ sourceId, volumes }: Move, { objects }: MoveContext) {

@@ -1,11 +1,14 @@
 // Which nodes can give and take a group of volumes. The nodes themselves check rsync and free space.
+
+import { shell } from "../../base/foreign-text.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { dataProblemOf } from "../../swarm/volumes/claims.ts";
-import { hasCopyOn, unavailabilityOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { hasCopyOn, unavailabilityOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { isKeptOn, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
-import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
 import { Filters } from "../scheduler/filters.ts";
 import { NodeLoad, usesResources } from "../scheduler/nodes.ts";
 import { Placement } from "../scheduler/place.ts";
@@ -50,17 +53,38 @@ export function targetProblemOf(view: View, group: VolumeGroup, nodeId: string):
     if (movesOf(view, name).some((move) => nodeToCleanUp(move) === nodeId)) {
       return `has not cleaned up after the last move of volume "${name}"`;
     }
-    if (hasCopyOn(volumeRecordOf(view, name), nodeId)) return `has another volume "${name}": remove it there first`;
+    const problem = otherCopyProblemOf(view, name, node);
+    if (problem !== undefined) return problem;
   }
   const load = loadOf(view, node);
   for (const task of group.tasks) {
     const filters = new Filters(task);
     if (!filters.fits(load)) {
-      return `cannot run service ${task.serviceAnnotations?.name} (${filters.explain().replace(" on 1 node", "")})`;
+      const reason = filters.explain().replace(" on 1 node", "");
+      return `cannot run service ${task.serviceAnnotations?.name} (${reason})${constraintAdviceOf(task, node)}`;
     }
     load.add(task);
   }
   return undefined;
+}
+
+/** A volume of the same name that no service uses is left to the node, which fills it if it is empty. */
+function otherCopyProblemOf(view: View, name: string, node: Node): string | undefined {
+  const record = volumeRecordOf(view, name);
+  if (!hasCopyOn(record, node.id)) return undefined;
+  if (isKeptOn(view, record, node.id)) return `has another volume "${name}", which a service keeps: see weft volume ls`;
+  const user = view
+    .tasksOf("node", node.id)
+    .find((task) => usesResources(task) && volumeUsesOf(view, task).some((use) => use.name === name));
+  if (user === undefined) return undefined;
+  const service = user.serviceAnnotations?.name ?? "";
+  return `runs service ${service} with another volume "${name}": first run ${shell`docker service scale ${service}=0`}`;
+}
+
+/** A constraint that named the target before the move would start a task without the label there, with no data. */
+function constraintAdviceOf(task: Task, node: Node): string {
+  const isAllowed = meetsConstraints(node, constraintsOf(task.spec?.placement));
+  return isAllowed ? "" : ": remove the constraint, and add a new one only after the move";
 }
 
 /** The node that the scheduler would choose among these for the group's first task. */

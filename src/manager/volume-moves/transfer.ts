@@ -8,6 +8,7 @@ import type { RsyncPass } from "../../engine/mod.ts";
 import { type Channel, type NodeClient, nodeClient } from "../../swarm/calls/channel.ts";
 import type { Move } from "../../swarm/volumes/moves.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 
 /** For steps whose time grows with the number of files. A node that is lost ends them earlier. */
 export const slowStep = { timeoutMs: 6 * 3600_000 };
@@ -45,9 +46,18 @@ export class Transfer {
   /** Has the target check its free space, and make the staging directory. */
   async prepare(signal: AbortSignal): Promise<void> {
     const { id: moveId, volumes: names } = this.#move;
-    let bytes = 0;
-    for (const name of names) bytes += (await this.#source.measureVolume({ name }, signal, slowStep)).bytes;
-    await this.#target.prepareMove({ moveId, names, bytes }, signal, slowStep);
+    let [bytes, busyFileBytes] = [0, 0];
+    for (const name of names) {
+      const size = await this.#source.measureVolume({ moveId, name }, signal, slowStep);
+      bytes += size.bytes;
+      busyFileBytes = Math.max(busyFileBytes, size.busyFileBytes);
+    }
+    await this.#target.prepareMove({ moveId, names, bytes, busyFileBytes }, signal, slowStep);
+  }
+
+  /** Has the target get the tasks' images. @throws {EngineError} if one of them could not start there. */
+  async prepareTasks(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
+    for (const task of tasks) await this.#target.prepareTask({ task }, signal, slowStep);
   }
 
   /** @throws {EngineError} if a container uses a volume, and is not one of the tasks that are allowed to. */
@@ -81,7 +91,8 @@ export class Transfer {
     const other = details.users.find(({ taskId }) => !isAllowed(taskId));
     if (other === undefined) return details;
     const container = visible(other.name.slice(0, 200));
-    throw new EngineError("conflict", `container ${container} uses volume "${name}" too: stop it first`);
+    const remedy = other.taskId === "" ? "stop it first" : "drain its node, which stops that task";
+    throw new EngineError("conflict", `container ${container} uses volume "${name}" too: ${remedy}`);
   }
 
   async #copy(name: string, { isLive }: { readonly isLive: boolean }, signal: AbortSignal): Promise<void> {

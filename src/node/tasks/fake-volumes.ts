@@ -35,6 +35,10 @@ export class FakeVolumes implements Volumes {
     return [...this.records.values()];
   }
 
+  isKept(name: string): boolean {
+    return this.kept.includes(name);
+  }
+
   changes(listener: () => void): Disposable {
     return this.changed.listen(listener);
   }

@@ -21,16 +21,22 @@ const externalPollMs = 2000;
  */
 export async function untilPrerequisitesExist(
   { images, clock }: { readonly images: Pick<Images, "toRun" | "events">; readonly clock: Clock },
-  { image, host }: ContainerSpec,
+  spec: ContainerSpec,
   signal: AbortSignal,
 ): Promise<boolean> {
+  const { image } = spec;
+  const paths = await missingBindsOf(spec, signal);
+  const isImageHere = await hasImage(images, image);
+  await Promise.all([imageComes(images, image, signal), ...paths.map((path) => pathComes(path, clock, signal))]);
+  return !isImageHere || paths.length > 0;
+}
+
+export async function missingBindsOf({ host }: ContainerSpec, signal: AbortSignal): Promise<readonly string[]> {
   const paths: string[] = [];
   for (const { type, createSource, source } of host.mounts) {
     if (type === "bind" && !createSource && !(await exists(source, signal))) paths.push(source);
   }
-  const isImageHere = await hasImage(images, image);
-  await Promise.all([imageComes(images, image, signal), ...paths.map((path) => pathComes(path, clock, signal))]);
-  return !isImageHere || paths.length > 0;
+  return paths;
 }
 
 /** Waits for the file systems of a container's binds. A task does so before it takes a turn that other tasks need. */
@@ -52,18 +58,21 @@ export function whenPortIsFree(
   own: ContainerRecord,
   listener: () => void,
 ): Disposable {
-  const wanted = own.spec.host.publish.filter(({ hostPortFirst }) => hostPortFirst > 0);
   return containers.events(({ action, id }) => {
-    if (action !== "die" || id === own.id || wanted.length === 0) return;
-    const published = containers.list().find((other) => other.id === id)?.spec.host.publish ?? [];
-    const isSame = wanted.some((port) =>
-      published.some(
-        ({ protocol, hostPortFirst, hostPortLast }) =>
-          protocol === port.protocol && hostPortFirst <= port.hostPortLast && port.hostPortFirst <= hostPortLast,
-      ),
-    );
-    if (isSame) listener();
+    if (action !== "die" || id === own.id || own.spec.host.publish.length === 0) return;
+    const other = containers.list().find((one) => one.id === id);
+    if (other !== undefined && sharesHostPort(own.spec, other.spec)) listener();
   });
+}
+
+export function sharesHostPort(own: ContainerSpec, other: ContainerSpec): boolean {
+  const wanted = own.host.publish.filter(({ hostPortFirst }) => hostPortFirst > 0);
+  return wanted.some((port) =>
+    other.host.publish.some(
+      ({ protocol, hostPortFirst, hostPortLast }) =>
+        protocol === port.protocol && hostPortFirst <= port.hostPortLast && port.hostPortFirst <= hostPortLast,
+    ),
+  );
 }
 
 export function hasImage(images: Pick<Images, "toRun">, image: string): Promise<boolean> {

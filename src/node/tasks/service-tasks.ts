@@ -17,6 +17,7 @@ import { Dependencies, type RouteListener } from "./dependencies.ts";
 import type { TaskEngine } from "./engine.ts";
 import { UnreachableRegistries } from "./images.ts";
 import { removeLeftovers } from "./leftovers.ts";
+import { prepareTask } from "./prepare-task.ts";
 import { StartLimiter } from "./start-limiter.ts";
 import { TaskFiles } from "./task-files.ts";
 import { TaskRecords } from "./task-records.ts";
@@ -115,6 +116,10 @@ export class ServiceTasks {
   /** The tasks on this node, for their logs. */
   tasks(): readonly Task[] {
     return [...this.#runners.values()].map(({ task }) => task);
+  }
+
+  prepare(task: Task, signal: AbortSignal): Promise<void> {
+    return prepareTask(this.#options, task, signal);
   }
 
   /** Messages are handled in order, when the stored tasks have been read. Those that queue up share their writes. */

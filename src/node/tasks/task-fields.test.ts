@@ -24,7 +24,7 @@ const readElsewhere: Readonly<Record<string, string>> = {
   "networks.network": "node/agent/worker.ts",
   "serviceAnnotations.labels": "swarm/templates/task-scope.ts",
   "spec.container.configs.configName": "node/tasks/task-payloads.ts",
-  "spec.container.pullOptions.registryAuth": "node/tasks/task-runner.ts",
+  "spec.container.pullOptions.registryAuth": "node/tasks/prepare-task.ts",
   "spec.container.secrets.secretName": "node/tasks/task-payloads.ts",
   "spec.networks.addresses": "manager/allocator/attachments.ts",
   "spec.networks.aliases": "manager/allocator/attachments.ts",

@@ -18,7 +18,6 @@ import {
   volumeWarnings,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
-import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { endedWithHost, startFailure, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -29,10 +28,11 @@ import {
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import type { Dependencies } from "./dependencies.ts";
-import { ensureImage, type UnreachableRegistries } from "./images.ts";
+import type { UnreachableRegistries } from "./images.ts";
+import { ensureTaskImage } from "./prepare-task.ts";
 import { untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
 import type { StartLimiter } from "./start-limiter.ts";
-import { containerOf, taskContainer } from "./task-container.ts";
+import { taskContainer } from "./task-container.ts";
 import type { TaskFiles } from "./task-files.ts";
 import { taskFiles } from "./task-payloads.ts";
 import type { StoredTask } from "./task-records.ts";
@@ -253,24 +253,12 @@ export class TaskRunner {
     existing: ContainerRecord | undefined,
     signal: AbortSignal,
   ): Promise<ContainerRecord> {
-    const { ensureNetworks, clock, log } = this.#context;
+    const { ensureNetworks } = this.#context;
     const task = this.#task;
-    const wanted = containerOf(task);
     // This happens before the image is pulled, so that impossible tasks fail at once.
     this.#context.checkAble(task);
     taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files: [] });
-    const registryAuth = wanted.pullOptions?.registryAuth ?? "";
-    const localImage = localImageOfTask(task);
-    const ready = Promise.all([
-      ensureNetworks(task, signal),
-      localImage !== undefined
-        ? this.#context.ensureLocalImage(localImage, signal).then(() => undefined)
-        : ensureImage(
-            { images: engine.images, silent: this.#context.silent, clock, log },
-            { image: wanted.image, registryAuth },
-            signal,
-          ),
-    ]);
+    const ready = Promise.all([ensureNetworks(task, signal), ensureTaskImage(this.#context, task, signal)]);
     [, this.#imageRemark] = await withSignal(ready, signal);
     const files = await this.#ensureFiles(engine, signal);
     if (existing !== undefined) return existing;

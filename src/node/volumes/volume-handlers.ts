@@ -4,16 +4,23 @@ import { countSpentBytes } from "../../base/spent-buffers.ts";
 import { isRsyncPass, type RsyncConnection, type TaskContainers, type VolumeTransfers } from "../../engine/mod.ts";
 import type { NodeHandlers } from "../../swarm/calls/channel.ts";
 import type { RsyncData, RsyncData_Start, VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 
 const empty = () => ({});
 
 /** This node's side of volume moves. */
 export function volumeHandlers(
   transfers: VolumeTransfers,
-  containers: Pick<TaskContainers, "list">,
+  {
+    containers,
+    prepareTask,
+  }: {
+    readonly containers: Pick<TaskContainers, "list">;
+    readonly prepareTask: (task: Task, signal: AbortSignal) => Promise<void>;
+  },
 ): NodeHandlers<typeof VolumeCalls> {
   return {
-    measureVolume: async ({ name }, signal) => ({ bytes: await transfers.measure(name, signal) }),
+    measureVolume: (request, signal) => transfers.measure(request, signal),
     async inspectVolume({ name }, signal) {
       const { labels, holders } = await transfers.inspect(name, signal);
       const users = containers.list().filter(({ id }) => holders.includes(id));
@@ -24,14 +31,18 @@ export function volumeHandlers(
       connect(requests, (start, connection) => transfers.send({ ...start, ...connection }, signal)),
     setVolumeAside: (request) => transfers.setAside(request).then(empty),
     prepareMove: (request, signal) => transfers.prepare(request, signal).then(empty),
+    async prepareTask({ task }, signal) {
+      if (task === undefined) throw new EngineError("invalid", "the call has no task");
+      return await prepareTask(task, signal).then(empty);
+    },
     receiveVolume: (requests, signal) =>
       connect(requests, async ({ pass, ...start }, connection) => {
         if (!isRsyncPass(pass)) throw new EngineError("unsupported", `unknown pass ${JSON.stringify(pass)}`);
         await transfers.receive({ ...start, ...connection, pass }, signal);
       }),
-    installVolume: (request) => transfers.install(request).then(empty),
+    installVolume: (request, signal) => transfers.install(request, signal).then(empty),
     uninstallVolume: (request) => transfers.uninstall(request).then(empty),
-    endMove: ({ moveId }, signal) => transfers.end(moveId, signal).then(empty),
+    endMove: (request, signal) => transfers.end(request, signal).then(empty),
   };
 }
 

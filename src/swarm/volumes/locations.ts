@@ -91,6 +91,11 @@ export function unavailabilityOf(view: Records, nodeId: string): string | undefi
   return node.status?.state === NodeStatus_State.READY ? undefined : "not connected";
 }
 
+export function isLostNode(view: Records, nodeId: string): boolean {
+  const node = view.get("node", nodeId);
+  return node === undefined || node.status?.state === NodeStatus_State.DOWN;
+}
+
 /** Such as `node host2, which is drained`. */
 export function describeLocation(view: Records, record: VolumeRecord, nodeId: string): string {
   const state = unavailabilityOf(view, nodeId);

@@ -1,11 +1,11 @@
 // Describes volume moves for users.
 import { withSignal } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
-import { oldCopyName } from "../../engine/mod.ts";
+import { oldCopyName, parseCopyName } from "../../engine/mod.ts";
 import type { WeftVolumeMove } from "../../wire/gen/swarm_objects_pb.ts";
 import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
 import type { ObjectStore, View } from "../state/objects.ts";
-import type { VolumeMoveStatus } from "../swarm.ts";
+import type { LeftoverCopy, VolumeMoveStatus } from "../swarm.ts";
 import { nodeNameOf, type VolumeUse } from "./locations.ts";
 import { hasFailed, isDrainedNode, isUndecided, type Move, movesOf, toMove } from "./moves.ts";
 
@@ -37,6 +37,22 @@ function phaseOf(move: Move): VolumeMoveStatus["phase"] {
   if (hasFailed(move)) return "failed";
   if (move.phase === Phase.COPYING) return "copying";
   return move.phase === Phase.STOPPED ? "stopped" : "moved";
+}
+
+/** The old and partial copies that nodes have reported, by the name of their volume. */
+export function leftoverCopiesOf(view: View): ReadonlyMap<string, readonly LeftoverCopy[]> {
+  const found = new Map<string, LeftoverCopy[]>();
+  for (const { id: name, spec } of view.list("volume")) {
+    const parsed = parseCopyName(name);
+    if (parsed === undefined || spec === undefined) continue;
+    const copies = found.get(parsed.original) ?? [];
+    for (const { nodeId, setAsideFrom } of spec.copies) {
+      if (setAsideFrom === "")
+        copies.push({ name, node: nodeNameOf(view, nodeId), nodeId, isPartial: parsed.isPartial });
+    }
+    found.set(parsed.original, copies);
+  }
+  return found;
 }
 
 /** Describes a volume's last move, unless it has succeeded. */

@@ -14,7 +14,7 @@ import {
   type VolumeUse,
   volumeUsesOf,
 } from "./locations.ts";
-import { lastMoveOf, moveNoteOf, moveStatusOf } from "./move-status.ts";
+import { lastMoveOf, leftoverCopiesOf, moveNoteOf, moveStatusOf } from "./move-status.ts";
 import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "./moves.ts";
 
 /** Whether the task runs or is about to. */
@@ -48,9 +48,15 @@ function displacementOf(view: View, { name, record, binding }: VolumeUse, task: 
 export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
   const statuses = new Map<string, VolumeStatus>();
   const setAside = setAsideCopiesOf(view);
+  const leftovers = leftoverCopiesOf(view);
   const add = (use: VolumeUse, task?: Task) => {
     const supersededCopies = supersededCopiesOf(view, use, setAside.get(use.name) ?? []);
-    statuses.set(`${use.name} ${use.binding.service}`, { ...statusOf(view, use, task), supersededCopies });
+    const leftoverCopies = leftovers.get(use.name) ?? [];
+    statuses.set(`${use.name} ${use.binding.service}`, {
+      ...statusOf(view, use, task),
+      supersededCopies,
+      leftoverCopies,
+    });
   };
   for (const { id: name, spec: record } of view.list("volume")) {
     if (record === undefined) continue;
@@ -68,7 +74,11 @@ function supersededCopiesOf(view: View, { name, record, binding }: VolumeUse, se
   return [...setAside, ...remaining].map((copy) => ({ node: hostnameIn(view, record, copy.nodeId), name: copy.name }));
 }
 
-function statusOf(view: View, use: VolumeUse, task: Task | undefined): Omit<VolumeStatus, "supersededCopies"> {
+function statusOf(
+  view: View,
+  use: VolumeUse,
+  task: Task | undefined,
+): Omit<VolumeStatus, "supersededCopies" | "leftoverCopies"> {
   const { name, record, binding } = use;
   const hostname = (id: string | undefined) => (id ? hostnameIn(view, record, id) : null);
   const others = record.copies.filter(({ nodeId }) => nodeId !== binding.location?.nodeId);

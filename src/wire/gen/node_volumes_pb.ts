@@ -9,13 +9,15 @@ import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2
 import { file_callers } from "./callers_pb.ts";
 import type { EmptySchema } from "@bufbuild/protobuf/wkt";
 import { file_google_protobuf_empty } from "@bufbuild/protobuf/wkt";
+import type { Task } from "./swarm_objects_pb.ts";
+import { file_swarm_objects } from "./swarm_objects_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
 
 /**
  * Describes the file node_volumes.proto.
  */
 export const file_node_volumes: GenFile = /*@__PURE__*/
-  fileDesc("ChJub2RlX3ZvbHVtZXMucHJvdG8SCXdlZnQubm9kZSIuCg1Wb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCSIbCgpWb2x1bWVTaXplEg0KBWJ5dGVzGAEgASgBIskBCg1Wb2x1bWVEZXRhaWxzEjQKBmxhYmVscxgBIAMoCzIkLndlZnQubm9kZS5Wb2x1bWVEZXRhaWxzLkxhYmVsc0VudHJ5EiwKBXVzZXJzGAIgAygLMh0ud2VmdC5ub2RlLlZvbHVtZURldGFpbHMuVXNlcholCgRVc2VyEgwKBG5hbWUYASABKAkSDwoHdGFza19pZBgCIAEoCRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIlsKEVNjYW5Wb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCRIWCg5pc19pbmNyZW1lbnRhbBgDIAEoCBIPCgdpc19saXZlGAQgASgIIikKElNjYW5Wb2x1bWVSZXNwb25zZRITCgtoYXNfY2hhbmdlcxgBIAEoCCKLAQoJUnN5bmNEYXRhEikKBXN0YXJ0GAEgASgLMhoud2VmdC5ub2RlLlJzeW5jRGF0YS5TdGFydBIMCgRkYXRhGAIgASgMGkUKBVN0YXJ0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCRIMCgRwYXNzGAMgASgJEg8KB2lzX2xpdmUYBCABKAgiQwoSUHJlcGFyZU1vdmVSZXF1ZXN0Eg0KBW5hbWVzGAEgAygJEg8KB21vdmVfaWQYAiABKAkSDQoFYnl0ZXMYAyABKAEioQEKFEluc3RhbGxWb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCRI7CgZsYWJlbHMYAyADKAsyKy53ZWZ0Lm5vZGUuSW5zdGFsbFZvbHVtZVJlcXVlc3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASIhCg5FbmRNb3ZlUmVxdWVzdBIPCgdtb3ZlX2lkGAEgASgJMvEFCgtWb2x1bWVDYWxscxJGCg1NZWFzdXJlVm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFS53ZWZ0Lm5vZGUuVm9sdW1lU2l6ZSIEgLUYARJJCg1JbnNwZWN0Vm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaGC53ZWZ0Lm5vZGUuVm9sdW1lRGV0YWlscyIEgLUYARJPCgpTY2FuVm9sdW1lEhwud2VmdC5ub2RlLlNjYW5Wb2x1bWVSZXF1ZXN0Gh0ud2VmdC5ub2RlLlNjYW5Wb2x1bWVSZXNwb25zZSIEgLUYARJCCgpTZW5kVm9sdW1lEhQud2VmdC5ub2RlLlJzeW5jRGF0YRoULndlZnQubm9kZS5Sc3luY0RhdGEiBIC1GAEoATABEkgKDlNldFZvbHVtZUFzaWRlEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESSgoLUHJlcGFyZU1vdmUSHS53ZWZ0Lm5vZGUuUHJlcGFyZU1vdmVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkUKDVJlY2VpdmVWb2x1bWUSFC53ZWZ0Lm5vZGUuUnN5bmNEYXRhGhQud2VmdC5ub2RlLlJzeW5jRGF0YSIEgLUYASgBMAESTgoNSW5zdGFsbFZvbHVtZRIfLndlZnQubm9kZS5JbnN0YWxsVm9sdW1lUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJJCg9Vbmluc3RhbGxWb2x1bWUSGC53ZWZ0Lm5vZGUuVm9sdW1lUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJCCgdFbmRNb3ZlEhkud2VmdC5ub2RlLkVuZE1vdmVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBYgZwcm90bzM", [file_callers, file_google_protobuf_empty]);
+  fileDesc("ChJub2RlX3ZvbHVtZXMucHJvdG8SCXdlZnQubm9kZSIuCg1Wb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCSI0CgpWb2x1bWVTaXplEg0KBWJ5dGVzGAEgASgBEhcKD2J1c3lfZmlsZV9ieXRlcxgCIAEoASLJAQoNVm9sdW1lRGV0YWlscxI0CgZsYWJlbHMYASADKAsyJC53ZWZ0Lm5vZGUuVm9sdW1lRGV0YWlscy5MYWJlbHNFbnRyeRIsCgV1c2VycxgCIAMoCzIdLndlZnQubm9kZS5Wb2x1bWVEZXRhaWxzLlVzZXIaJQoEVXNlchIMCgRuYW1lGAEgASgJEg8KB3Rhc2tfaWQYAiABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJbChFTY2FuVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB21vdmVfaWQYAiABKAkSFgoOaXNfaW5jcmVtZW50YWwYAyABKAgSDwoHaXNfbGl2ZRgEIAEoCCIpChJTY2FuVm9sdW1lUmVzcG9uc2USEwoLaGFzX2NoYW5nZXMYASABKAgiiwEKCVJzeW5jRGF0YRIpCgVzdGFydBgBIAEoCzIaLndlZnQubm9kZS5Sc3luY0RhdGEuU3RhcnQSDAoEZGF0YRgCIAEoDBpFCgVTdGFydBIMCgRuYW1lGAEgASgJEg8KB21vdmVfaWQYAiABKAkSDAoEcGFzcxgDIAEoCRIPCgdpc19saXZlGAQgASgIIlwKElByZXBhcmVNb3ZlUmVxdWVzdBINCgVuYW1lcxgBIAMoCRIPCgdtb3ZlX2lkGAIgASgJEg0KBWJ5dGVzGAMgASgBEhcKD2J1c3lfZmlsZV9ieXRlcxgEIAEoASI8ChJQcmVwYXJlVGFza1JlcXVlc3QSJgoEdGFzaxgBIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5UYXNrIqEBChRJbnN0YWxsVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB21vdmVfaWQYAiABKAkSOwoGbGFiZWxzGAMgAygLMisud2VmdC5ub2RlLkluc3RhbGxWb2x1bWVSZXF1ZXN0LkxhYmVsc0VudHJ5Gi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiNQoORW5kTW92ZVJlcXVlc3QSDwoHbW92ZV9pZBgBIAEoCRISCgpsb3N0X25hbWVzGAIgAygJMr0GCgtWb2x1bWVDYWxscxJGCg1NZWFzdXJlVm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFS53ZWZ0Lm5vZGUuVm9sdW1lU2l6ZSIEgLUYARJJCg1JbnNwZWN0Vm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaGC53ZWZ0Lm5vZGUuVm9sdW1lRGV0YWlscyIEgLUYARJPCgpTY2FuVm9sdW1lEhwud2VmdC5ub2RlLlNjYW5Wb2x1bWVSZXF1ZXN0Gh0ud2VmdC5ub2RlLlNjYW5Wb2x1bWVSZXNwb25zZSIEgLUYARJCCgpTZW5kVm9sdW1lEhQud2VmdC5ub2RlLlJzeW5jRGF0YRoULndlZnQubm9kZS5Sc3luY0RhdGEiBIC1GAEoATABEkgKDlNldFZvbHVtZUFzaWRlEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESSgoLUHJlcGFyZU1vdmUSHS53ZWZ0Lm5vZGUuUHJlcGFyZU1vdmVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkoKC1ByZXBhcmVUYXNrEh0ud2VmdC5ub2RlLlByZXBhcmVUYXNrUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJFCg1SZWNlaXZlVm9sdW1lEhQud2VmdC5ub2RlLlJzeW5jRGF0YRoULndlZnQubm9kZS5Sc3luY0RhdGEiBIC1GAEoATABEk4KDUluc3RhbGxWb2x1bWUSHy53ZWZ0Lm5vZGUuSW5zdGFsbFZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESSQoPVW5pbnN0YWxsVm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESQgoHRW5kTW92ZRIZLndlZnQubm9kZS5FbmRNb3ZlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYAWIGcHJvdG8z", [file_callers, file_google_protobuf_empty, file_swarm_objects]);
 
 /**
  * @generated from message weft.node.VolumeRequest
@@ -27,7 +29,7 @@ export type VolumeRequest = Message<"weft.node.VolumeRequest"> & {
   name: string;
 
   /**
-   * Empty for MeasureVolume and InspectVolume.
+   * Empty for InspectVolume, and for MeasureVolume outside a move.
    *
    * @generated from field: string move_id = 2;
    */
@@ -51,6 +53,13 @@ export type VolumeSize = Message<"weft.node.VolumeSize"> & {
    * @generated from field: double bytes = 1;
    */
   bytes: number;
+
+  /**
+   * Of the largest file that has changed lately. Only measured for a move.
+   *
+   * @generated from field: double busy_file_bytes = 2;
+   */
+  busyFileBytes: number;
 };
 
 /**
@@ -237,6 +246,11 @@ export type PrepareMoveRequest = Message<"weft.node.PrepareMoveRequest"> & {
    * @generated from field: double bytes = 3;
    */
   bytes: number;
+
+  /**
+   * @generated from field: double busy_file_bytes = 4;
+   */
+  busyFileBytes: number;
 };
 
 /**
@@ -245,6 +259,23 @@ export type PrepareMoveRequest = Message<"weft.node.PrepareMoveRequest"> & {
  */
 export const PrepareMoveRequestSchema: GenMessage<PrepareMoveRequest> = /*@__PURE__*/
   messageDesc(file_node_volumes, 6);
+
+/**
+ * @generated from message weft.node.PrepareTaskRequest
+ */
+export type PrepareTaskRequest = Message<"weft.node.PrepareTaskRequest"> & {
+  /**
+   * @generated from field: docker.swarmkit.v1.Task task = 1;
+   */
+  task?: Task | undefined;
+};
+
+/**
+ * Describes the message weft.node.PrepareTaskRequest.
+ * Use `create(PrepareTaskRequestSchema)` to create a new message.
+ */
+export const PrepareTaskRequestSchema: GenMessage<PrepareTaskRequest> = /*@__PURE__*/
+  messageDesc(file_node_volumes, 7);
 
 /**
  * @generated from message weft.node.InstallVolumeRequest
@@ -271,7 +302,7 @@ export type InstallVolumeRequest = Message<"weft.node.InstallVolumeRequest"> & {
  * Use `create(InstallVolumeRequestSchema)` to create a new message.
  */
 export const InstallVolumeRequestSchema: GenMessage<InstallVolumeRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 7);
+  messageDesc(file_node_volumes, 8);
 
 /**
  * @generated from message weft.node.EndMoveRequest
@@ -281,6 +312,13 @@ export type EndMoveRequest = Message<"weft.node.EndMoveRequest"> & {
    * @generated from field: string move_id = 1;
    */
   moveId: string;
+
+  /**
+   * The source may have lost these volumes, so what is staged of them becomes a partial copy.
+   *
+   * @generated from field: repeated string lost_names = 2;
+   */
+  lostNames: string[];
 };
 
 /**
@@ -288,7 +326,7 @@ export type EndMoveRequest = Message<"weft.node.EndMoveRequest"> & {
  * Use `create(EndMoveRequestSchema)` to create a new message.
  */
 export const EndMoveRequestSchema: GenMessage<EndMoveRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 8);
+  messageDesc(file_node_volumes, 9);
 
 /**
  * @generated from service weft.node.VolumeCalls
@@ -344,6 +382,16 @@ export const VolumeCalls: GenService<{
   prepareMove: {
     methodKind: "unary";
     input: typeof PrepareMoveRequestSchema;
+    output: typeof EmptySchema;
+  },
+  /**
+   * Gets the image of a task that is not assigned yet. Fails if the task could not start.
+   *
+   * @generated from rpc weft.node.VolumeCalls.PrepareTask
+   */
+  prepareTask: {
+    methodKind: "unary";
+    input: typeof PrepareTaskRequestSchema;
     output: typeof EmptySchema;
   },
   /**

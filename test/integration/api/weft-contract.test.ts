@@ -157,6 +157,10 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         return (await call("GET /weft/volumes", { query: {} })).some(({ state }) => state === "waiting");
       });
       await call("POST /weft/volumes/start-empty", { body: { name: "data" } });
+      for await (const line of (await open("POST /weft/drain", { body: { node: "host1", force: true } })).lines()) {
+        check("POST /weft/drain", line);
+        break;
+      }
     });
 
     assert.deepEqual([...uncalled], []);

@@ -87,10 +87,6 @@ test("volumes move with their tasks", { timeout: 1_800_000 }, async (t) => {
       await lab.ok(2, "run", "-d", "--init", "--name", "reader", "-v", "logs:/logs", "toolbox", "sleep", "1000");
       await assertRefused(move(3), /container reader uses volume "logs" too/);
       await lab.ok(2, "rm", "-f", "reader");
-      await lab.ok(3, "volume", "create", "logs");
-      await assertRefused(move(3), /host3.* volume "logs"/);
-      await lab.ok(3, "container", "prune", "-f");
-      await lab.ok(3, "volume", "rm", "logs");
       await assertStayed();
       await sh('mount -t tmpfs -o size=50m weft-test "$1"', volumesOf(3));
       try {

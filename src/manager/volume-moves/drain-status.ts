@@ -1,0 +1,81 @@
+// Describes what a drained node still has, for users who wait until they can shut it down.
+
+import { isDeepStrictEqual } from "node:util";
+import { shell } from "../../base/foreign-text.ts";
+import { Wakeup } from "../../base/wakeup.ts";
+import type { ObjectStore, View } from "../../swarm/state/objects.ts";
+import type { DrainStatus } from "../../swarm/swarm.ts";
+import { isLostNode, nodeNameOf } from "../../swarm/volumes/locations.ts";
+import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
+import { usesResources } from "../scheduler/nodes.ts";
+import { attemptsOf, chooseTarget, keptGroupsOn } from "./drains.ts";
+import type { VolumeGroup } from "./group.ts";
+
+/** Yields the status whenever it changes, until the drain has ended. */
+export async function* followDrain(
+  objects: ObjectStore,
+  nodeId: string,
+  signal: AbortSignal,
+): AsyncGenerator<DrainStatus> {
+  const changed = new Wakeup();
+  using _listener = objects.changes.listen((changes) => {
+    if (changes.some((one) => one.kind !== "task" || (one.after ?? one.before)?.nodeId === nodeId)) changed.notify();
+  });
+  for (let sent: DrainStatus | undefined; ; await changed.wait(signal)) {
+    const status = drainStatusOf(objects, nodeId);
+    if (!isDeepStrictEqual(status, sent)) yield status;
+    if (status.state !== "draining") return;
+    sent = status;
+  }
+}
+
+export function drainStatusOf(view: View, nodeId: string): DrainStatus {
+  if (!isDrainedNode(view, nodeId)) return { state: "failed", remaining: ["the node is not drained any more"] };
+  const groups = Array.from(keptGroupsOn(view, nodeId), (group) => progressOf(view, group));
+  const remaining = groups.map(({ text }) => text);
+  if (groups.length > 0 && groups.every(({ isStuck }) => isStuck)) return { state: "failed", remaining };
+  // A node that is down reports neither of these.
+  if (!isLostNode(view, nodeId)) {
+    const switched = movesOf(view).filter((move) => move.sourceId === nodeId && move.phase === Phase.SWITCHED);
+    for (const { volumes, error } of switched)
+      remaining.push(`${volumes.join(", ")}: renaming the old copy${error && ` (${error})`}`);
+    const tasks = view.tasksOf("node", nodeId).filter((task) => task.serviceId !== "" && usesResources(task));
+    for (const service of new Set(tasks.map((task) => task.serviceAnnotations?.name)))
+      remaining.push(`${service}: waiting for its tasks to leave`);
+  }
+  return { state: remaining.length === 0 ? "drained" : "draining", remaining };
+}
+
+function progressOf(view: View, group: VolumeGroup): { readonly text: string; readonly isStuck: boolean } {
+  const names = group.volumes.join(", ");
+  const { moves, last, drain, isGivenUp } = attemptsOf(view, group);
+  const running = moves.find(isUndecided);
+  if (running !== undefined) {
+    const what = running.phase === Phase.COPYING ? "copying" : "stopping its services and copying the rest";
+    return { text: `${names}: ${what} to ${nodeNameOf(view, running.targetId)}`, isStuck: false };
+  }
+  const choice = isGivenUp ? { error: last?.error } : chooseTarget(view, group, drain.targetIds);
+  const isCleaningUp = moves.flatMap((move) => nodeToCleanUp(move) ?? []).some((id) => !isLostNode(view, id));
+  const isConnecting = view
+    .list("node")
+    .some(({ id, status }) => status?.state !== NodeStatus_State.READY && !isLostNode(view, id));
+  if ("error" in choice && (isGivenUp || !(isCleaningUp || isConnecting)))
+    return { text: `${names}: ${choice.error}`, isStuck: true };
+  return {
+    text: `${names}: ${last === undefined ? "waiting to move" : `trying again (${last.error})`}`,
+    isStuck: false,
+  };
+}
+
+/** Why a node that is up must not be removed yet. It runs no task during the last pass of a move, so it looks unused. */
+export function removalProblemOf(view: View, nodeId: string): string | undefined {
+  if (!isDrainedNode(view, nodeId) || isLostNode(view, nodeId)) return undefined;
+  const volumes = [...keptGroupsOn(view, nodeId)].flatMap((group) => group.volumes);
+  if (volumes.length === 0) return undefined;
+  const node = nodeNameOf(view, nodeId);
+  const found = `the drain of node ${node} has not finished: it still has the data of services in ${volumes.join(", ")}`;
+  const giveUp = shell`docker node update --availability pause ${node}`;
+  return `${found}; wait for that with "${shell`weft drain ${node}`}", or to remove it with the data, first run "${giveUp}"`;
+}
