@@ -15,6 +15,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { needsProgram } from "../src/base/testing-programs.ts";
 import { makeTlsFiles } from "../test/support/tls-files.ts";
 
 const here = fileURLToPath(new URL("..", import.meta.url));
@@ -88,25 +89,29 @@ test("where the one file cannot be made weftd starts from its sources", () => {
   assert.equal(weftd(), `two ${source}\n`);
 });
 
-test("servers with certificates of the host's own authorities are trusted, others are not", async () => {
-  const tls = join(home, "tls");
-  await makeTlsFiles(tls);
-  writeFileSync(
-    source,
-    `import { readFileSync } from "node:fs";
+test(
+  "servers with certificates of the host's own authorities are trusted, others are not",
+  needsProgram("openssl"),
+  async () => {
+    const tls = join(home, "tls");
+    await makeTlsFiles(tls);
+    writeFileSync(
+      source,
+      `import { readFileSync } from "node:fs";
     import { createServer, get } from "node:https";
     const [cert, key] = ["server.pem", "server.key"].map((name) => readFileSync("${tls}/" + name));
     const server = createServer({ cert, key }, (_, answer) => answer.end()).listen(0, "127.0.0.1", () => {
       const tell = (word) => { console.log(word); process.exit(); };
       get({ host: "127.0.0.1", port: server.address().port }, () => tell("trusted")).on("error", () => tell("refused"));
     });`,
-  );
-  // These variables tell Go and OpenSSL where the authorities are, on hosts that have them elsewhere.
-  const authorities = (name: string) => ({
-    SSL_CERT_FILE: join(tls, name),
-    SSL_CERT_DIR: "/nowhere",
-    NODE_EXTRA_CA_CERTS: "",
-  });
-  assert.equal(weftd(authorities("ca.pem")), "trusted\n");
-  assert.equal(weftd(authorities("other-ca.pem")), "refused\n");
-});
+    );
+    // These variables tell Go and OpenSSL where the authorities are, on hosts that have them elsewhere.
+    const authorities = (name: string) => ({
+      SSL_CERT_FILE: join(tls, name),
+      SSL_CERT_DIR: "/nowhere",
+      NODE_EXTRA_CA_CERTS: "",
+    });
+    assert.equal(weftd(authorities("ca.pem")), "trusted\n");
+    assert.equal(weftd(authorities("other-ca.pem")), "refused\n");
+  },
+);

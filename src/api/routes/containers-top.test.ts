@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { test } from "node:test";
+import { needsProgram } from "../../base/testing-programs.ts";
 import { runPs } from "./containers-top.ts";
 
-const skip = process.getuid?.() === 0 ? false : "needs root";
+const skip = process.getuid?.() === 0 ? needsProgram("ps").skip : "needs root";
 
 test("runPs() lists another user's process, whatever columns are chosen", { skip }, async (t) => {
   const child = spawn("sleep", ["1000"], { uid: 65534, stdio: "ignore" });

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
+import { needsProgram } from "../../base/testing-programs.ts";
 import { cardCounters } from "./card-counters.ts";
 
 test("cardCounters() is empty for links without counters and for none", () => {
@@ -8,7 +9,9 @@ test("cardCounters() is empty for links without counters and for none", () => {
   assert.equal(cardCounters("no-such-link").size, 0);
 });
 
-test("cardCounters() gives a driver's counters by name", { skip: process.getuid?.() !== 0 && "needs root" }, () => {
+const skip = process.getuid?.() === 0 ? needsProgram("ip").skip : "needs root";
+
+test("cardCounters() gives a driver's counters by name", { skip }, () => {
   const code = `import { cardCounters } from "${import.meta.dirname}/card-counters.ts";
     console.log(JSON.stringify([...cardCounters("v0")]));`;
   const script = 'ip link add v0 type veth peer name v1 && exec "$@"';

@@ -87,6 +87,7 @@ describe("authorize()", () => {
       "Questions.Listen: worker manager demoted-manager",
       "Questions.Answer: worker manager demoted-manager",
       "Volumes.Report: worker manager demoted-manager",
+      "Volumes.Watch: worker manager demoted-manager",
       "Managers.Ask: manager",
       "Managers.Enlist: manager",
       "Managers.TellEpoch: manager removed-manager demoted-manager",

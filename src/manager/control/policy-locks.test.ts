@@ -85,7 +85,11 @@ describe("the lock of a stack", () => {
   it("keeps the present rules in a rollback that would open a side", () =>
     withLock((draft) => {
       const kept = spec({ version: "1", ...from("api") });
-      assert.deepEqual(rollbackTarget(draft, closed, spec({ version: "1" })), { spec: kept, violation: undefined });
+      assert.deepEqual(rollbackTarget(draft, closed, spec({ version: "1" })), {
+        spec: kept,
+        violation: undefined,
+        callers: [],
+      });
       assert.deepEqual(rollbackTarget(draft, closed, spec(from("web"))).spec, spec(from("web")));
     }));
 });

@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { type IpAddress, parseCidr, parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
+import { manualTimers } from "../../base/testing-clock.ts";
 import { type FakeKernel, type Kernel, type KernelObject, openFakeKernel } from "../../kernel/mod.ts";
 import { hostTable } from "../firewall/host-table.ts";
 import { InheritedState } from "../inherited-state.ts";
@@ -174,6 +175,8 @@ test("a task leads the published port to its own, and lets in one that is the sa
 });
 
 interface World {
+  readonly hostPorts: HostPorts;
+  readonly advanceInTurns: (ms: number) => Promise<void>;
   readonly kernel: ReturnType<typeof openFakeKernel>;
   readonly services: ServiceTable;
   readonly mesh: RoutingMesh;
@@ -215,7 +218,7 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
       return { [Symbol.dispose]() {} };
     },
   } as unknown as PeerTable;
-  const clock: Clock = { ...systemClock, after: () => ({ [Symbol.dispose]() {} }) };
+  const { clock, advanceInTurns } = manualTimers();
   const inherited = new InheritedState({ peerTable, clock });
   const common = { services, peerTable, inherited, hostPorts, clock, log: silentLog, obeysInput: false, relays: false };
   const forIpv6 = { forwardIpv6: async () => forwards, linksChanged: async () => {} };
@@ -226,7 +229,7 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
   const sync = () => {
     for (const listener of synced.splice(0)) listener();
   };
-  return { kernel, services, mesh, taken, sync };
+  return { kernel, services, mesh, taken, sync, hostPorts, advanceInTurns };
 }
 
 const host = { family: "ip", name: "weft" } as const;
@@ -263,6 +266,18 @@ test("nothing is changed before others have sent what they know; what is gone by
   assert.ok(second.kernel.elements(ns, inside, "learntSlots").includes("tcp . 8080 . 0 : 10.0.0.6"));
   await second.kernel.sweepPeers("host", signal);
   assert.deepEqual(second.kernel.elements("host", host, "learntMesh"), published.slice(0, 1));
+});
+
+test("a port opens within two seconds after another program has freed it", async (t) => {
+  const { services, taken, sync, hostPorts, advanceInTurns } = await open();
+  const inUse = t.mock.method(hostPorts, "reserve", () => assert.fail("address already in use"));
+  sync();
+  services.set("n", "a", record("a", "10.0.0.5"));
+  await advanceInTurns(100_000);
+  assert.deepEqual([...taken], []);
+  inUse.mock.restore();
+  await advanceInTurns(2000);
+  assert.deepEqual([...taken], ["mesh tcp 8080"]);
 });
 
 test("a port goes with its last task, and everything with the network", async () => {

@@ -168,14 +168,14 @@ describe("ruleFor()", () => {
   it("allows no more than the connection needs", () => {
     const textOf = (party: Party, target: Target = { protocol: "other" }) => {
       const rule = ruleFor(api.identity, { party, target });
-      return rule && formatRule(rule);
+      return rule === undefined ? "no rule" : formatRule(rule);
     };
     assert.equal(textOf(outside("198.51.100.1", "example.com"), { protocol: "icmp" }), "example.com:icmp");
     assert.equal(textOf(outside("127.0.0.1", "example.com")), "127.0.0.1");
     assert.equal(textOf(outside("192.0.2.1")), "host");
     assert.equal(textOf(outside("2001:db8::1")), "2001:db8::1");
     assert.equal(textOf({ kind: "outside", class: "private", address: undefined, names: [] }), "private");
-    assert.equal(textOf({ kind: "outside", class: "special", address: undefined, names: [] }), undefined);
+    assert.equal(textOf({ kind: "outside", class: "special", address: undefined, names: [] }), "no rule");
     assert.equal(textOf({ kind: "member", identity: undefined, address: parseIp("10.0.1.5") }), "10.0.1.5");
   });
 

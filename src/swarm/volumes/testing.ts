@@ -1,0 +1,132 @@
+// A manager's records about volumes, without the loops that react to them.
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
+import { aesSeal, MemoryStore } from "../../store/mod.ts";
+import {
+  ClusterSchema,
+  NodeSchema,
+  ServiceSchema,
+  type Task,
+  TaskSchema,
+  WeftVolumeMoveSchema,
+  WeftVolumeSchema,
+} from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { Mount_Type, NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import {
+  VolumeClaim_Accepts as Accepts,
+  type VolumeMove_Phase,
+  type VolumeRecordSchema,
+} from "../../wire/gen/volumes_pb.ts";
+import { ownCapabilities } from "../capabilities.ts";
+import { type Draft, ObjectStore } from "../state/objects.ts";
+import { volumeRecordOf } from "./locations.ts";
+
+/** Makes the body of a test. Its swarm has the nodes n1 to n3, and the service `db`, which keeps the volume `data`. */
+export function withRecords(body: (draft: Draft) => void): () => Promise<void> {
+  return async () => {
+    const objects = await ObjectStore.load({
+      store: new MemoryStore(),
+      seal: aesSeal(new Uint8Array(32)),
+      clock: systemClock,
+    });
+    await objects.write((draft) => {
+      draft.put("cluster", create(ClusterSchema, { id: "cluster" }));
+      for (const id of ["n1", "n2", "n3"]) putNode(draft, id);
+      putService(draft, "db");
+      body(draft);
+    });
+  };
+}
+
+/** The host name of n1 is host1. `lacks` names a capability. */
+export function putNode(
+  draft: Draft,
+  id: string,
+  {
+    state = NodeStatus_State.READY as NodeStatus_State,
+    availability = NodeSpec_Availability.ACTIVE as NodeSpec_Availability,
+    lacks = "",
+  } = {},
+): void {
+  const weftCapabilities = ownCapabilities.weftCapabilities.filter((name) => name !== lacks);
+  const description = { hostname: id.replace("n", "host"), weftCapabilities };
+  draft.put("node", create(NodeSchema, { id, description, status: { state }, spec: { availability } }));
+}
+
+export function putService(draft: Draft, name: string, { isKept = true, volumes = ["data"] } = {}): void {
+  const mounts = volumes.map((source) => ({ type: Mount_Type.VOLUME, source }));
+  const spec = {
+    annotations: { name, labels: isKept ? { "weft.volumes": "keep" } : {} },
+    task: { runtime: { case: "container", value: { mounts } } },
+    mode: { case: "replicated", value: { replicas: 1n } },
+  } as const;
+  draft.put("service", create(ServiceSchema, { id: name, spec }));
+}
+
+/** A task without a node is pending. Its id is the service's name, unless another is given. */
+export function putTask(
+  draft: Draft,
+  service: string,
+  { nodeId = "", id = service, desiredState = TaskState.RUNNING as TaskState } = {},
+): Task {
+  const { task: spec, annotations: serviceAnnotations } = draft.get("service", service)?.spec ?? {};
+  const status = { state: nodeId === "" ? TaskState.PENDING : TaskState.RUNNING };
+  const task = create(TaskSchema, {
+    id,
+    serviceId: service,
+    slot: 1n,
+    nodeId,
+    spec,
+    serviceAnnotations,
+    desiredState,
+    status,
+  });
+  draft.put("task", task);
+  return task;
+}
+
+export function putRecord(draft: Draft, spec: MessageInitShape<typeof VolumeRecordSchema>, name = "data"): void {
+  draft.put("volume", create(WeftVolumeSchema, { id: name, spec }));
+}
+
+export function putMove(
+  draft: Draft,
+  phase: VolumeMove_Phase,
+  { id = "move", sourceId = "n1", targetId = "n2", volumes = ["data"], number = 1 } = {},
+): void {
+  draft.put("move", create(WeftVolumeMoveSchema, { id, spec: { phase, sourceId, targetId, volumes, number } }));
+}
+
+/** `a:2` is the second generation of the data `a`. */
+export function identity(text: string | undefined) {
+  const [id, generation] = text?.split(":") ?? [];
+  return id === undefined ? undefined : { id, generation: Number(generation) };
+}
+
+export function copy(nodeId: string, data?: string) {
+  return { nodeId, identity: identity(data) };
+}
+
+export function bound(service: string, nodeId: string, data?: string, accepts: Accepts = Accepts.IDENTICAL) {
+  return {
+    service,
+    location: { nodeId },
+    claim: data === undefined ? undefined : { identity: identity(data), accepts },
+  };
+}
+
+export function nameIn(enumeration: Readonly<Record<string, number>>, value: number): string {
+  return Object.keys(enumeration).find((name) => enumeration[name] === value) ?? String(value);
+}
+
+/** Such as `db n1 a:2 IDENTICAL, web unbound`. A generation that this write has begun is `new`. */
+export function describeBindings(draft: Draft): string {
+  const texts = volumeRecordOf(draft, "data").bindings.map(({ service, location, claim }) => {
+    if (location === undefined) return `${service} unbound`;
+    if (claim?.identity === undefined) return `${service} ${location.nodeId}`;
+    const { id, generation } = claim.identity;
+    return `${service} ${location.nodeId} ${id}:${generation === draft.nowMs ? "new" : generation} ${nameIn(Accepts, claim.accepts)}`;
+  });
+  return texts.join(", ");
+}
