@@ -19,6 +19,8 @@ const capabilities = [
   "prepared-moves",
   /** Stores the identities of kept volumes, and checks them before a task starts. */
   "volume-identity",
+  /** Enforces `weft.at-most-one` as the leader. */
+  "at-most-one",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -144,7 +144,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
     drainTimeoutMs(spec);
     checkVolumesLabel(spec);
-    checkAtMostOneLabel(spec);
+    checkAtMostOneLabel(spec, draft);
     checkNamedPorts(spec.annotations);
     checkEdgeLabels(draft, spec, serviceId);
   } catch (error) {

@@ -2,10 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { checkAtMostOneLabel } from "../../swarm/at-most-one.ts";
-import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { type ServiceSpec, TaskSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import {
   AnnotationsSchema,
   NodeDescriptionSchema,
+  NodeRole,
   NodeStatus_State,
   UpdateConfig_UpdateOrder,
 } from "../../wire/gen/swarm_types_pb.ts";
@@ -14,14 +15,17 @@ import { openSwarm } from "./testing-volumes.ts";
 
 const withLabel = (value: string) => (spec: ServiceSpec) => ({
   ...spec,
-  annotations: create(AnnotationsSchema, { name: "db", labels: { "weft.at-most-one": value } }),
+  annotations: create(AnnotationsSchema, {
+    name: spec.annotations?.name ?? "",
+    labels: { "weft.at-most-one": value, "weft.volumes": "ignore" },
+  }),
 });
 
 async function openSingle() {
   const swarm = await openSwarm();
-  const deploy = async () => {
+  const deploy = async (name = "db") => {
     const id = await swarm.deploy({
-      source: "",
+      name,
       replicas: 0,
       memoryBytes: 100n,
       order: UpdateConfig_UpdateOrder.START_FIRST,
@@ -42,7 +46,10 @@ test("a task on a lost node is not replaced until the node is removed, whatever 
   await world.restartManager();
   assert.match(await shown(id), waits);
   await world.removeService(id);
-  const next = await deploy();
+  const again = await deploy();
+  assert.match(await shown(again), waits);
+  await world.removeService(again);
+  const next = await deploy("renamed");
   assert.match(await shown(next), waits);
   await world.changeNode("n1", () => undefined);
   assert.equal(await shown(next), "n2");
@@ -70,12 +77,27 @@ test("a slow stop is awaited, in an update with start-first and on a node that h
   }
 });
 
-test("the label is refused where it cannot hold", () => {
+test("the label is refused where it cannot hold", async () => {
+  const { world } = await openSwarm();
   const check = (value: string, options: Parameters<typeof serviceSpec>[1]) => () =>
-    checkAtMostOneLabel(withLabel(value)(serviceSpec("db", options)));
+    checkAtMostOneLabel(withLabel(value)(serviceSpec("db", options)), world.objects);
   assert.doesNotThrow(check("true", { replicas: 1 }));
   assert.doesNotThrow(check("false", { replicas: 2 }));
   assert.throws(check("yes", { replicas: 1 }), /"yes" is not true or false/);
   assert.throws(check("true", { replicas: 2 }), /2 replicas/);
   assert.throws(check("true", { mode: "global" }), /every node/);
+  const description = create(NodeDescriptionSchema, { hostname: "old" });
+  await world.changeNode("n1", (node) => ({ ...node, role: NodeRole.MANAGER, description }));
+  assert.throws(check("true", { replicas: 1 }), /manager old would ignore it/);
+});
+
+test("a job is repeated elsewhere when its node has become too small", async () => {
+  const { world, shown } = await openSwarm();
+  const task = create(TaskSpecSchema, { resources: { reservations: { memoryBytes: 100n } } });
+  const id = await world.createService("job", { mode: "replicatedJob", replicas: 1, task });
+  await world.updateService(id, withLabel("true"));
+  const first = await shown(id);
+  const description = create(NodeDescriptionSchema, { resources: { memoryBytes: 1n } });
+  await world.changeNode(first, (node) => ({ ...node, description }));
+  assert.match(await shown(id), new RegExp(`^(?!${first})n\\d$`));
 });

@@ -69,7 +69,8 @@ export function planUnprotected(view: View, nodeId: string, nowMs: number): read
 export function withConfirmedEnd(view: View, ended: Task): Task {
   const task = view.get("task", ended.id);
   if (task === undefined || stateOf(ended) !== TaskState.REJECTED || !needsConfirmedEnd(view, task)) return ended;
-  return { ...task, desiredState: TaskState.SHUTDOWN };
+  // A job does not repeat a task that was shut down.
+  return { ...task, desiredState: task.jobIteration === undefined ? TaskState.SHUTDOWN : TaskState.REMOVE };
 }
 
 function isSettled(task: Task): boolean {
