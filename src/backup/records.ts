@@ -1,7 +1,14 @@
 import { join } from "node:path";
 import type { Log } from "../base/log.ts";
 import { parseStored } from "../base/stored-json.ts";
-import { type ContainerState, containerCodec, ensureDataDirectory, volumeCodec, withoutFiles } from "../engine/mod.ts";
+import {
+  type ContainerState,
+  containerCodec,
+  ensureDataDirectory,
+  isMountedVolume,
+  volumeCodec,
+  withoutFiles,
+} from "../engine/mod.ts";
 import { type Change, type Entry, envelopeSchema, openSqliteStore, type RecordCodec } from "../store/mod.ts";
 import { ObjectStore } from "../swarm/mod.ts";
 import type { BackupContents } from "./contents.ts";
@@ -43,7 +50,9 @@ export async function adoptRecords(
   for (const { key, value } of await store.list("volume/")) {
     // The backup may lack the volume's files. The next start then makes an empty directory.
     const next = edited({ key, value }, volumeCodec, ({ isDirectoryMade: _, ...volume }) => ({
-      ...(Object.hasOwn(contents.digests, `volumes/${volume.name}`) ? volume : withoutFiles(volume)),
+      ...(Object.hasOwn(contents.digests, `volumes/${volume.name}`) || isMountedVolume(volume.options)
+        ? volume
+        : withoutFiles(volume)),
       mountpoint: moved(volume.mountpoint),
     }));
     changes.push({ kind: "put", key, value: next.bytes });

@@ -101,7 +101,7 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
     statuses.flatMap(({ name, service, reason, move, supersededCopies = [] }) => [
       ...supersededCopies.map(
         ({ node, name: kept }) =>
-          `${node} has a superseded copy of ${name}, ${kept === name ? "and may still write to it" : `set aside as ${kept}`}\n`,
+          `${node} has a superseded copy of ${name}, ${kept === name ? "not set aside yet" : `set aside as ${kept}`}\n`,
       ),
       ...(reason === "" ? [] : [`${service}: ${reason}\n`]),
       ...(move && (move.phase !== "moved" || move.error !== "") ? [`${describeMove(move)}\n`] : []),

@@ -354,7 +354,7 @@ export interface Volume {
   readonly anonymous: boolean;
   /** Set once the directory has been made. If it is missing after that, data was lost. */
   readonly isDirectoryMade?: true;
-  /** Set if it was restored from a backup without its files, until a container uses it. */
+  /** Set if it was restored from a backup without its files, until it gets an identity. */
   readonly lacksFiles?: true;
   /** Set once a service with `weft.volumes=keep` has its data in this volume. */
   readonly identity?: VolumeIdentity;

@@ -72,11 +72,14 @@ export class History {
     if ((await cluster.writers()).length > 0) return;
     const reason = (await cluster.service())?.reason;
     this.#assert(this.#mayNeedOperator, `the service waits although nothing was lost: ${reason}`);
-    const copy = (await cluster.copies()).findLast(({ name }) => name === volumeName);
+    const copy = (await cluster.copies()).findLast(({ name, rows }) => name === volumeName && rows.length > 0);
     await this.play([
       copy ? { kind: "use", host: copy.host } : { kind: "start empty" },
       { kind: "deploy", service: "db" },
     ]);
+    // Every node may have an empty volume, which the manager cannot tell from an old copy.
+    for (const host of hosts)
+      if (!copy && (await cluster.writers()).length === 0) await this.play([{ kind: "use", host }]);
     this.#assert(
       (await cluster.writers()).length === 1,
       `the advice did not help: ${(await cluster.service())?.reason}`,

@@ -1,7 +1,7 @@
 import type { Step } from "./steps.ts";
 
-const on = (kind: Extract<Step, { host: number }>["kind"], host: number): Step => ({ kind, host });
-const deploy: Step = { kind: "deploy", service: "db" };
+export const on = (kind: Extract<Step, { host: number }>["kind"], host: number): Step => ({ kind, host });
+export const deploy: Step = { kind: "deploy", service: "db" };
 
 /** Histories in which release 0.3.0 loses data. They can follow each other on one cluster. */
 export const knownHistories: Readonly<Record<string, readonly Step[]>> = {

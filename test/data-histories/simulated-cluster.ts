@@ -142,7 +142,7 @@ export class SimulatedCluster implements Cluster, Disposable {
       case "prune":
         return node.prune();
       case "mount":
-        return node.mount();
+        return node.volumes.ensure(volumeName);
       case "drain":
       case "activate": {
         const spec = create(NodeSpecSchema, {

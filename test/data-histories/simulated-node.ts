@@ -4,7 +4,6 @@ import { EngineError } from "../../src/base/errors.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
 import { Scope } from "../../src/base/scope.ts";
 import { oldCopyName, withoutFiles } from "../../src/engine/mod.ts";
-import { asUsed } from "../../src/engine/volumes/model.ts";
 import { FakeDisk } from "../../src/manager/volume-moves/fake-nodes.ts";
 import { syncVolumes } from "../../src/node/agent/volume-sync.ts";
 import { Dependencies } from "../../src/node/tasks/dependencies.ts";
@@ -157,11 +156,6 @@ export class SimulatedNode {
     }
   }
 
-  mount(): void {
-    const volume = this.volumes.ensure(volumeName);
-    this.volumes.put({ ...asUsed(volume), rows: volume.rows });
-  }
-
   async disk(): Promise<Disk> {
     const { records, kept } = this.volumes;
     return {
@@ -191,7 +185,6 @@ export class SimulatedNode {
         start: (id, signal) => {
           if (!this.volumes.records.has(volumeName)) throw new EngineError("not-found", "no such volume");
           this.hadTwoWriters ||= this.running().length > 0;
-          this.mount();
           return containers.start(id, signal);
         },
         stop: async (id, options, signal) => {

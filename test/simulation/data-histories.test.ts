@@ -1,8 +1,9 @@
 // `HISTORIES=n` and `SEED=n` in the environment choose more and other histories.
+import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { History } from "../data-histories/history.ts";
-import { knownHistories } from "../data-histories/known-histories.ts";
+import { deploy, knownHistories, on } from "../data-histories/known-histories.ts";
 import { SimulatedCluster } from "../data-histories/simulated-cluster.ts";
 import { histories, type Step } from "../data-histories/steps.ts";
 
@@ -23,3 +24,37 @@ test(`in ${numRuns} generated histories, a kept service has its rows or waits wi
     seed,
     includeErrorInReport: true,
   }));
+
+/** Applies steps without the model, which lets the operator choose any copy. */
+async function applyAll(cluster: SimulatedCluster, steps: readonly Step[]): Promise<string | undefined> {
+  for (const step of steps) {
+    assert.ok(await cluster.apply(step));
+    await cluster.settle();
+    for (const host of await cluster.writers()) await cluster.write(host, 1);
+  }
+  return (await cluster.service())?.reason;
+}
+
+test("a volume that was restored without its files is not taken, even if chosen, until it has some", async () => {
+  using cluster = await SimulatedCluster.open(1);
+  const steps = (["move", "back up", "restore", "mount", "use"] as const).map((kind) => on(kind, 2));
+  assert.match((await applyAll(cluster, [deploy, ...steps])) ?? "", /restored without its files/);
+  await cluster.write(2, 1);
+  await applyAll(cluster, [on("use", 2)]);
+  assert.deepEqual(await cluster.writers(), [2]);
+});
+
+test("a volume that is newer than the manager's backup is awaited on a node that is away", () =>
+  play([on("back up", 1), deploy, on("move", 3), on("cut off", 3), on("restore", 1), deploy], 1));
+
+test("the task on a chosen copy starts after the other one has stopped", async () => {
+  using cluster = await SimulatedCluster.open(1);
+  await applyAll(cluster, [deploy, on("move", 2), on("mount", 3)]);
+  await cluster.apply(on("use", 3));
+  const seen = new Set<string>();
+  for (let turn = 0; turn < 100; turn++) {
+    seen.add((await cluster.writers()).join());
+    await cluster.settle(100);
+  }
+  assert.deepEqual([...seen].filter(Boolean), ["2", "3"]);
+});

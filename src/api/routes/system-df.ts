@@ -126,7 +126,8 @@ async function volumesUsage(modules: ApiModules, records: readonly ContainerReco
   for (const volume of await modules.volumes.list()) {
     // compat: a volume with options is mounted from elsewhere, so it takes no space on this disk.
     if (Object.keys(volume.options).length > 0) continue;
-    const refCount = records.filter((record) => record.mounts.some((mount) => mount.name === volume.name)).length;
+    const users = records.filter((record) => record.mounts.some((mount) => mount.name === volume.name)).length;
+    const refCount = users === 0 && modules.volumes.isKept(volume.name) ? 1 : users;
     const size = await volumePath(volume)
       .directoryBytes(signal)
       .catch(() => -1);

@@ -51,12 +51,12 @@ function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonl
     cause("WEFT629", "warning", {
       what: `volume ${kept} on ${node} is a superseded copy of ${name}, and may have writes that the current one lacks`,
       evidence: [
-        kept === name ? `${node} has not set it aside: it is away, or a container uses it` : "it is set aside",
+        kept === name
+          ? `it is not set aside, and a task may still write to it if ${node} is cut off`
+          : "it is set aside",
       ],
       remedy: [
-        kept === name
-          ? `bring ${node} back or shut it down, and stop other containers that use the volume there`
-          : `take what you need from it, then run on ${node}: ${shell`docker volume rm ${kept}`}`,
+        `take what you need from it, then run on ${node}: ${shell`docker volume rm ${kept}`}`,
         `or switch back to it: ${shell`weft volume use ${name} ${node}`}`,
       ].join("; "),
     }),

@@ -76,13 +76,12 @@ function withSuffix(name: string, suffix: string): string {
 export const oldCopyLabel = "weft.old-copy-of";
 export const anonymousLabel = "com.docker.volume.anonymous";
 
-export function asUsed({ lacksFiles: _, ...volume }: Volume): Volume {
-  return volume;
-}
-
-export function withIdentity(volume: Volume, { id, generation }: VolumeIdentity): Volume {
+export function withIdentity(
+  { lacksFiles: _lacksFiles, ...volume }: Volume,
+  { id, generation }: VolumeIdentity,
+): Volume {
   const { [anonymousLabel]: _, ...labels } = volume.labels;
-  return { ...asUsed(volume), labels, anonymous: false, identity: { id, generation } };
+  return { ...volume, labels, anonymous: false, identity: { id, generation } };
 }
 
 /** The record of a volume that is restored without its files. No kept service takes it for its data. */

@@ -17,15 +17,7 @@ import { checkDirectory, makeDirectory, volumePath } from "./directories.ts";
 import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
 import { type KeptNames, openKeptNames } from "./kept-names.ts";
-import {
-  anonymousLabel,
-  asUsed,
-  checkVolumeName,
-  isOtherwiseMade,
-  isVolumeName,
-  volumeCodec,
-  withIdentity,
-} from "./model.ts";
+import { anonymousLabel, checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec, withIdentity } from "./model.ts";
 import { MountedVolumes, mountPointsIn } from "./mounted.ts";
 import { installStaged, makeStaged, removeStaged, renameDurably, type StagedVolume } from "./staging.ts";
 
@@ -54,6 +46,8 @@ export interface HostVolumes extends Volumes {
   rename(name: string, to: Pick<Volume, "name" | "labels" | "setAsideFrom">): Promise<void>;
   /** Stores the identity that `choose` returns, if any. The volume cannot change meanwhile, and stops being anonymous. */
   identify(name: string, choose: (volume: Volume | undefined) => VolumeIdentity | undefined): Promise<void>;
+  /** False if the volume is empty or missing. */
+  hasFiles(name: string): Promise<boolean>;
   /** Sets the names for which `isKept` is true. */
   keep(names: readonly string[]): Promise<void>;
   /** Calls the listener when a record has changed, or a volume with an identity has lost a holder. */
@@ -211,9 +205,9 @@ class LocalVolumes implements HostVolumes {
 
   rewrite(name: string, labels: Volume["labels"], write: () => Promise<void>): Promise<void> {
     return this.#mutex.run(name, async () => {
-      const volume = await this.find(name);
+      const { lacksFiles: _, ...volume } = await this.find(name);
       await write();
-      await this.#put({ ...asUsed(volume), labels, anonymous: false });
+      await this.#put({ ...volume, labels, anonymous: false });
     });
   }
 
@@ -251,6 +245,11 @@ class LocalVolumes implements HostVolumes {
     this.#changes.emit();
   }
 
+  async hasFiles(name: string): Promise<boolean> {
+    const volume = this.#volumes.get(name);
+    return volume !== undefined && !(await volumePath(volume).isEmptyDirectory(this.#stopping));
+  }
+
   keep(names: readonly string[]): Promise<void> {
     return this.#options.kept.replace(names);
   }
@@ -271,7 +270,6 @@ class LocalVolumes implements HostVolumes {
   async acquire(name: string, user: string, attributes?: Readonly<Record<string, string>>): Promise<Volume> {
     const volume = await this.find(name);
     await checkDirectory(volume, this.#stopping);
-    if (volume.lacksFiles) await this.#mutex.run(name, async () => this.#put(asUsed(await this.find(name))));
     await this.#mounted.acquire(volume, user, this.#stopping);
     if (attributes !== undefined) this.#emit("mount", name, attributes);
     return volume;

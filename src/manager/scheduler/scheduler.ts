@@ -13,6 +13,7 @@ import { stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { awaitReportsForNew } from "../volumes/restores.ts";
 import { adoptAnonymousVolumes, followTasks } from "../volumes/task-history.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
@@ -160,6 +161,7 @@ export class Scheduler implements Disposable {
     for (const task of group) {
       if (this.#mustWait(draft, task)) continue;
       adoptAnonymousVolumes(draft, task);
+      awaitReportsForNew(draft, task);
       this.#placeAmong(draft, { group: [task], replaced, ...nodesByVolumes(draft, task, all) }, tried);
     }
   }

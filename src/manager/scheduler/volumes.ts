@@ -1,7 +1,13 @@
 // Narrows the nodes for a task to those that have its volumes.
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { dataProblemOf } from "../../swarm/volumes/claims.ts";
-import { describeLocation, hostnameIn, type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import {
+  bindingsAt,
+  describeLocation,
+  hostnameIn,
+  type VolumeUse,
+  volumeUsesOf,
+} from "../../swarm/volumes/locations.ts";
 import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
 import { isDrainedNode, movesOf, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
@@ -40,7 +46,13 @@ export function nodesByVolumes(view: View, task: Task, loads: readonly NodeLoad[
   const nodes = uses.some(({ isKept }) => isKept)
     ? requiredNodes(view, { task, uses, all })
     : preferredNodes(view, { task, uses, all });
-  const busy = uses.find((use) => nodes.loads.some(({ node }) => isStillWritten(view, { task, use, nodeId: node.id })));
+  const busy = uses.find((use) => {
+    const candidates = nodes.loads.map(({ node }) => node.id).filter((id) => use.nodeIds.includes(id));
+    const givenUp = use.record.copies
+      .map(({ nodeId }) => nodeId)
+      .filter((id) => use.isKept && bindingsAt(use.record, id).length === 0);
+    return [...candidates, ...givenUp].some((nodeId) => isStillWritten(view, { task, use, nodeId }));
+  });
   if (busy === undefined) return nodes;
   return { loads: [], reason: `waiting for the previous task to release volume "${busy.name}"` };
 }
@@ -181,7 +193,7 @@ function isStillWritten(
   // The orchestrator starts a READY task after its predecessor, but waits for a minute at most.
   if (!use.isKept && task.desiredState === TaskState.READY) return false;
   const isReady = view.get("node", nodeId)?.status?.state === NodeStatus_State.READY;
-  if (!use.nodeIds.includes(nodeId) || !isReady) return false;
+  if (!isReady) return false;
   const spec = view.get("service", task.serviceId)?.spec;
   const goesOnSharing = (other: Task) => {
     const next = { ...other, spec: view.get("service", other.serviceId)?.spec?.task };
@@ -190,7 +202,11 @@ function isStillWritten(
   return view
     .tasksOf("node", nodeId)
     .filter((other) => usesResources(other) && !isCurrent(other))
-    .filter((other) => other.serviceAnnotations?.name === use.binding.service || (use.isKept && !goesOnSharing(other)))
+    .filter(
+      (other) =>
+        other.serviceAnnotations?.name === use.binding.service ||
+        ((use.isKept || other.weftVolumes.length > 0) && !goesOnSharing(other)),
+    )
     .some((other) => boundVolumesOf(spec, other).includes(use.name));
 }
 
@@ -203,5 +219,7 @@ function waitingReason(view: View, { task, uses, all }: Request): string | undef
     ({ node }) => node.status?.state === NodeStatus_State.READY && (node.spec?.availability ?? ACTIVE) === ACTIVE,
   );
   const unmet = explain(task, available);
-  return `waiting for ${volumes.join(" and ")}${unmet === "" ? "" : ` (${unmet})`}`;
+  const isApart = all.length === 0 && new Set(uses.flatMap(({ nodeIds }) => nodeIds)).size > 1;
+  const remedy = isApart ? "; bring them to one node with weft volume move or weft volume use" : "";
+  return `waiting for ${volumes.join(" and ")}${unmet === "" ? "" : ` (${unmet})`}${remedy}`;
 }

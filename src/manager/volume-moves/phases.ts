@@ -113,7 +113,7 @@ export function switchBindings(draft: Draft, id: string): void {
       location?.nodeId === move.sourceId ? service : [],
     );
     const { identity } = claimOn({ name, record }, move.sourceId);
-    const claim = nextClaim(draft, record, { nodeId: move.targetId, id: identity?.id });
+    const claim = nextClaim(draft, record, identity?.id);
     bindServices(draft, name, { services, nodeId: move.targetId, claim });
   }
   update(draft, id, { phase: Phase.SWITCHED });

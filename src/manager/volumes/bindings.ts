@@ -48,25 +48,24 @@ export function boundTo(draft: Draft, { record, binding }: Use, nodeId: string):
   const isInUse = record.bindings.some(
     (other) => other.location && !other.isTentative && other.claim?.identity?.id === id,
   );
+  const accepts = copyOn(record, nodeId)?.lacksFiles === true ? Accepts.ANY : Accepts.EXISTING;
   const claim =
-    resident === undefined ? nextClaim(draft, record, { nodeId, id: isInUse ? undefined : id }) : resident.claim;
+    resident === undefined ? { ...nextClaim(draft, record, isInUse ? undefined : id), accepts } : resident.claim;
   return create(VolumeBindingSchema, { service: binding.service, location: locationOf(draft, record, nodeId), claim });
 }
 
-/** The claim that makes a node's copy the newest generation of an identity. */
-export function nextClaim(
-  { nowMs }: Draft,
-  record: VolumeRecord,
-  { nodeId, id }: { readonly nodeId: string; readonly id: string | undefined },
-): VolumeClaim {
+/** The claim that makes a copy the newest generation of an identity. */
+export function nextClaim({ nowMs }: Draft, record: VolumeRecord, id: string | undefined): VolumeClaim {
   const known = [...record.copies, ...record.bindings.map(({ claim }) => claim)].map((one) => one?.identity);
   // With the time, it also exceeds the generations that a manager has forgotten in a restore.
   const generation = Math.max(
     nowMs,
     ...known.map((one) => (one !== undefined && one.id === id ? one.generation + 1 : 0)),
   );
-  const accepts = copyOn(record, nodeId)?.lacksFiles === true ? Accepts.ANY : Accepts.EXISTING;
-  return create(VolumeClaimSchema, { accepts, identity: id === undefined ? undefined : { id, generation } });
+  return create(VolumeClaimSchema, {
+    accepts: Accepts.EXISTING,
+    identity: id === undefined ? undefined : { id, generation },
+  });
 }
 
 /** Binds services to a node. Those that are bound to it already get the claim too, because they share the copy. */

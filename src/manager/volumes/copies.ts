@@ -15,7 +15,7 @@ import {
   type VolumeIdentity,
   type VolumeReport_Volume,
 } from "../../wire/gen/volumes_pb.ts";
-import { bindServices, copyCreated, copyRemoved, putVolumeRecord } from "./bindings.ts";
+import { copyCreated, copyRemoved, putVolumeRecord } from "./bindings.ts";
 import { followTasks } from "./task-history.ts";
 
 /** Far above any time in milliseconds, and low enough that a next generation exists. */
@@ -67,8 +67,6 @@ export function removeCopy(
       retained.includes(binding) ? binding : copyRemoved(draft, { record, binding }, nodeId),
     ),
   });
-  if (isDataDeleted)
-    bindServices(draft, name, { services: [], nodeId, claim: { ...claim, accepts: Accepts.EXISTING } });
   // The copy with which a task runs elsewhere becomes its data.
   for (const { id } of servicesOf(draft, record.bindings).values()) followTasks(draft, id);
 }

@@ -1,4 +1,4 @@
-// The life of a kept volume's identity. A claim accepts the EXISTING copy from a decision until its node has reported
+// The life of a kept volume's identity. A claim accepts the existing copy from a decision until its node has reported
 // the identity, and from then on only an IDENTICAL one:
 //
 //   first use, upgrade, move, `weft volume use` ---> EXISTING --- the node reports the identity ---> IDENTICAL
@@ -9,10 +9,10 @@ import type { Random } from "../../base/random.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { claimOn, hasIdentityOf, isOlder } from "../../swarm/volumes/claims.ts";
-import { bindingOf, bindingsAt, copyOn, volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { bindingOf, bindingsAt, copyOn, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
 import { isKeptOn } from "../../swarm/volumes/moves.ts";
 import { VolumeClaim_Accepts as Accepts, VolumeClaimSchema, type VolumeCopy } from "../../wire/gen/volumes_pb.ts";
-import { bindServices, nextClaim, putVolumeRecord } from "./bindings.ts";
+import { bindServices, nextClaim } from "./bindings.ts";
 
 /** Brings the claims of a volume's bindings up to date with the copies that nodes have reported. */
 export function settleIdentities(draft: Draft, name: string, random: Random): void {
@@ -26,8 +26,16 @@ export function settleIdentities(draft: Draft, name: string, random: Random): vo
     if (copy?.identity !== undefined && (claim.identity === undefined || hasIdentityOf(claim, copy))) {
       bindToCopy(draft, name, { services: [], copy });
     } else if (!claim.identity && node && hasCapability(node, "volume-identity") && isKeptOn(draft, record, nodeId)) {
-      const { identity } = nextClaim(draft, record, { nodeId, id: newSwarmId(random) });
+      const { identity } = nextClaim(draft, record, newSwarmId(random));
       bindServices(draft, name, { services: [], nodeId, claim: { ...claim, identity } });
+    } else if (
+      copy?.lacksFiles &&
+      !isKeptOn(draft, record, nodeId) &&
+      !claim.identity &&
+      servicesOf(draft, bindingsAt(record, nodeId)).size > 0
+    ) {
+      // Services without the label go on with the empty volume, so it has their data when one gets the label.
+      bindServices(draft, name, { services: [], nodeId, claim: { ...claim, accepts: Accepts.ANY } });
     }
   }
 }
@@ -45,29 +53,7 @@ function followNewest(draft: Draft, name: string, service: string): void {
     bindServices(draft, name, { services: [service], nodeId: copy.nodeId, claim: resident.claim });
 }
 
-/** After a restore: holds the volume's tasks until every node that may have a newer copy has reported. */
-export function awaitReports(draft: Draft, name: string): void {
-  // A node of 0.3.0 may have been upgraded since the backup.
-  const unreportedNodeIds = draft.list("node").flatMap((node) => (hasCapability(node, "volume-moves") ? node.id : []));
-  putVolumeRecord(draft, name, { ...volumeRecordOf(draft, name), unreportedNodeIds });
-}
-
-/** Called when a node has reported all its volumes, or was removed. */
-export function stopAwaiting(draft: Draft, name: string, nodeId: string): void {
-  const record = volumeRecordOf(draft, name);
-  if (!record.unreportedNodeIds.includes(nodeId)) return;
-  const unreportedNodeIds = record.unreportedNodeIds.filter((id) => id !== nodeId);
-  putVolumeRecord(draft, name, { ...record, unreportedNodeIds });
-  if (unreportedNodeIds.length > 0) return;
-  // If the backup is older than the volume's identity, the copy that has one was used later.
-  const copy = newestOf(record.copies.filter((one) => one.identity && bindingsAt(record, one.nodeId).length === 0));
-  const services = record.bindings
-    .filter(({ claim, location }) => !claim?.identity && !copyOn(record, location?.nodeId ?? "")?.identity)
-    .map(({ service }) => service);
-  if (copy !== undefined) bindToCopy(draft, name, { services, copy });
-}
-
-function bindToCopy(
+export function bindToCopy(
   draft: Draft,
   name: string,
   { services, copy }: { readonly services: readonly string[]; readonly copy: VolumeCopy },
@@ -76,6 +62,6 @@ function bindToCopy(
   bindServices(draft, name, { services, nodeId: copy.nodeId, claim });
 }
 
-function newestOf(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
+export function newestOf(copies: readonly VolumeCopy[]): VolumeCopy | undefined {
   return copies.toSorted((a, b) => (a.identity?.generation ?? 0) - (b.identity?.generation ?? 0)).at(-1);
 }

@@ -11,7 +11,6 @@ import {
   hasCopyOn,
   hostnameIn,
   nodeNameOf,
-  servicesOf,
   setAsideCopiesOf,
   volumeRecordOf,
   volumeUsesOf,
@@ -19,7 +18,7 @@ import {
 import { isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
-import type { VolumeBinding, VolumeClaim } from "../../wire/gen/volumes_pb.ts";
+import { type VolumeBinding, type VolumeClaim, VolumeClaim_Accepts } from "../../wire/gen/volumes_pb.ts";
 import { bindServices, givenUp, nextClaim, putBinding, putVolumeRecord } from "./bindings.ts";
 import { followTasks } from "./task-history.ts";
 
@@ -65,8 +64,12 @@ function chosenClaim(
   const staying = record.bindings.filter(
     (other) => !bindings.includes(other) && other.location?.nodeId !== nodeId && other.claim?.identity?.id === id,
   );
-  const isSplit = id !== undefined && servicesOf(draft, staying).size > 0;
-  return { ...nextClaim(draft, record, { nodeId, id: isSplit ? newId : id }), setAsideAs: setAside?.name ?? "" };
+  const isSplit = id !== undefined && staying.length > 0;
+  return {
+    ...nextClaim(draft, record, isSplit ? newId : id),
+    accepts: VolumeClaim_Accepts.CHOSEN,
+    setAsideAs: setAside?.name ?? "",
+  };
 }
 
 function chooseBindings(view: View, request: VolumeRebinding, tasks: readonly Task[]): readonly VolumeBinding[] {

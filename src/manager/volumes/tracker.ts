@@ -7,12 +7,14 @@ import { isVolumeName } from "../../engine/mod.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { maxReportedVolumes, servicesOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import { keptVolumesOf } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { VolumeAssignments, VolumeReport } from "../../wire/gen/volumes_pb.ts";
 import { VolumeAssignmentStreams } from "./assignments.ts";
 import { putVolumeRecord } from "./bindings.ts";
 import { putCopy, removeCopy } from "./copies.ts";
-import { awaitReports, settleIdentities, stopAwaiting } from "./identities.ts";
+import { settleIdentities } from "./identities.ts";
+import { awaitReports, markNode, stopAwaiting } from "./restores.ts";
 import { followTasks } from "./task-history.ts";
 
 interface VolumeTrackerOptions {
@@ -85,16 +87,16 @@ export class VolumeTracker implements Disposable {
     const setAside = new Set(report.present.map(({ setAsideFrom }) => setAsideFrom));
     // A name that is both removed and present has been created again.
     const gone = removed.union(new Set(report.removed).intersection(known));
-    await this.#writeEach(
-      gone.union(present).union(report.isComplete ? this.#awaiting : new Set<string>()),
-      (draft, name) => {
-        const volume = present.get(name);
-        if (gone.has(name)) removeCopy(draft, name, { nodeId, isDeleted: !report.isComplete && !setAside.has(name) });
-        if (volume !== undefined) putCopy(draft, nodeId, volume);
-        if (report.isComplete) stopAwaiting(draft, name, nodeId);
-        settleIdentities(draft, name, this.#random);
-      },
-    );
+    await this.#writeEach(gone.union(present), (draft, name) => {
+      const volume = present.get(name);
+      if (gone.has(name)) removeCopy(draft, name, { nodeId, isDeleted: !report.isComplete && !setAside.has(name) });
+      if (volume !== undefined) putCopy(draft, nodeId, volume);
+      settleIdentities(draft, name, this.#random);
+    });
+    if (!report.isComplete) return;
+    if (this.#objects.get("node", nodeId)?.weftVolumesUnknown)
+      await this.#objects.write((draft) => markNode(draft, nodeId, "reported"));
+    await this.#writeEach(this.#awaiting, (draft, name) => stopAwaiting(draft, name, nodeId));
   }
 
   /** The node's assignments, now and after each change. Its complete report must be stored before. */
@@ -104,6 +106,8 @@ export class VolumeTracker implements Disposable {
 
   /** Call it after a restore, before any node gets its tasks. */
   async awaitReports(): Promise<void> {
+    const nodeIds = this.#objects.list("node").map(({ id }) => id);
+    await this.#writeEach(nodeIds, (draft, id) => markNode(draft, id, "unknown"));
     const names = this.#objects.list("volume").flatMap(({ id, spec }) => (spec?.bindings.length ? id : []));
     await this.#writeEach(names, (draft, name) => {
       awaitReports(draft, name);
@@ -115,6 +119,7 @@ export class VolumeTracker implements Disposable {
     this.#assignments.note(change);
     if (change.kind === "service") {
       for (const task of this.#objects.tasksOf("service", change.id)) this.#markTask(task);
+      for (const name of change.after?.spec ? keptVolumesOf(change.after.spec) : []) this.#dirtyVolumes.add(name);
       if (change.after === undefined && this.#unlocated.size > 0) this.#loop.trigger();
     } else if (change.kind === "node" && change.after === undefined) this.#removedNodes.add(change.id);
     else if (change.kind === "task" && change.after !== undefined) this.#markTask(change.after);

@@ -43,6 +43,10 @@ export class FakeVolumes implements Volumes {
     return this.changed.listen(listener);
   }
 
+  async hasFiles(name: string): Promise<boolean> {
+    return (this.records.get(name)?.rows.length ?? 0) > 0;
+  }
+
   async keep(names: readonly string[]): Promise<void> {
     this.kept = names;
   }

@@ -47,7 +47,7 @@ const retryMs = 1000;
 export interface RunnerEngine {
   readonly containers: ContainerLifecycle;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
-  readonly volumes: Pick<HostVolumes, "identify">;
+  readonly volumes: Pick<HostVolumes, "identify" | "hasFiles">;
   readonly files: TaskFiles;
   readonly defaults: () => ContainerDefaults;
 }

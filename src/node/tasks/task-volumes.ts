@@ -5,12 +5,16 @@ import type { ContainerLifecycle, HostVolumes } from "../../engine/mod.ts";
 import { hasIdentityOf, mismatchOf } from "../../swarm/volumes/claims.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import type { VolumeClaim } from "../../wire/gen/volumes_pb.ts";
+import { type VolumeClaim, VolumeClaim_Accepts } from "../../wire/gen/volumes_pb.ts";
 
 /** Gives the volume the claimed identity. @throws {EngineError} `conflict` if the claim does not accept it. */
-export function claimVolume(volumes: Pick<HostVolumes, "identify">, claim: VolumeClaim): Promise<void> {
-  return volumes.identify(claim.name, (volume) => {
-    const mismatch = mismatchOf(claim, volume);
+export async function claimVolume(
+  volumes: Pick<HostVolumes, "identify" | "hasFiles">,
+  claim: VolumeClaim,
+): Promise<void> {
+  const isFilled = claim.accepts === VolumeClaim_Accepts.CHOSEN && (await volumes.hasFiles(claim.name));
+  await volumes.identify(claim.name, (volume) => {
+    const mismatch = mismatchOf(claim, volume && isFilled ? { ...volume, lacksFiles: false } : volume);
     if (mismatch !== undefined) {
       throw new EngineError("conflict", `volume "${claim.name}" on this node ${mismatch}: see weft volume ls`);
     }

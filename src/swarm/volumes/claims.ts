@@ -3,10 +3,11 @@
 import { create } from "@bufbuild/protobuf";
 import { shell } from "../../base/foreign-text.ts";
 import type { VolumeIdentity } from "../../engine/mod.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeClaim_Accepts as Accepts, type VolumeClaim, VolumeClaimSchema } from "../../wire/gen/volumes_pb.ts";
 import { hasCapability } from "../capabilities.ts";
 import type { View } from "../state/objects.ts";
-import { bindingsAt, copyOn, hostnameIn, type VolumeUse } from "./locations.ts";
+import { bindingsAt, copyOn, describeLocation, hostnameIn, type VolumeUse } from "./locations.ts";
 
 /** A volume, as its node stores or reports it. */
 interface Copy {
@@ -34,7 +35,7 @@ export function mismatchOf(claim: VolumeClaim, copy: Copy | undefined): string |
   if (claim.accepts === Accepts.ANY || hasIdentityOf(claim, copy)) return undefined;
   if (copy === undefined) return "is missing";
   if (copy.lacksFiles === true) return "was restored without its files";
-  if (claim.accepts === Accepts.EXISTING) return undefined;
+  if (claim.accepts !== Accepts.IDENTICAL) return undefined;
   return isOlder(copy.identity, claim.identity) ? "is an outdated copy" : "is not the one that had the service's data";
 }
 
@@ -53,17 +54,25 @@ export function dataProblemOf(view: Pick<View, "get">, volume: Named, nodeId: st
   const hostname = (id: string) => hostnameIn(view, record, id);
   const listed = (ids: readonly string[]) =>
     [...ids.slice(0, maxNamedNodes).map(hostname), ...(ids.length > maxNamedNodes ? ["…"] : [])].join(", ");
-  const use = shell`weft volume use ${name} NODE`;
+  const [use, startEmpty] = [shell`weft volume use ${name} NODE`, shell`weft volume start-empty ${name}`];
   if (record.unreportedNodeIds.length > 0) {
     const reason = `the manager was restored from a backup, and a newer copy of volume "${name}" may be on ${listed(record.unreportedNodeIds)}`;
-    return `${reason}; bring each of these nodes back or remove it, or choose a copy with: ${use}`;
+    const isAnyFilled = record.copies.some(({ lacksFiles }) => !lacksFiles);
+    const choice = isAnyFilled ? `choose a copy with: ${use}` : `go on without data: ${startEmpty}`;
+    return `${reason}; bring each of these nodes back or remove it, or ${choice}`;
   }
   const node = view.get("node", nodeId);
+  const claim = claimOn(volume, nodeId);
+  const same = record.copies.find((copy) => copy.nodeId !== nodeId && hasIdentityOf(claim, copy));
+  if (same !== undefined && (node === undefined || node.status?.state === NodeStatus_State.DOWN)) {
+    const remedy = `if that host has rejoined the swarm, run: ${shell`weft volume use ${name} ${same.nodeId}`}`;
+    return `waiting for volume "${name}" on ${describeLocation(view, record, nodeId)}; ${remedy}`;
+  }
   if (node === undefined || !hasCapability(node, "volume-identity")) return undefined;
-  const mismatch = mismatchOf(claimOn(volume, nodeId), copyOn(record, nodeId));
+  const mismatch = mismatchOf(claim, copyOn(record, nodeId));
   if (mismatch === undefined) return undefined;
   const others = record.copies.map((copy) => copy.nodeId).filter((id) => id !== nodeId);
   const hint = others.length === 0 ? "" : ` (other copies: ${listed(others)})`;
-  const remedy = `restore it, then choose the copy with: ${use}; or give the data up: ${shell`weft volume start-empty ${name}`}`;
+  const remedy = `restore it, then choose the copy with: ${use}; or give the data up: ${startEmpty}`;
   return `volume "${name}" on node ${hostname(nodeId)} ${mismatch}${hint}; ${remedy}`;
 }

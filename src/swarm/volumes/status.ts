@@ -4,8 +4,9 @@ import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { View } from "../state/objects.ts";
 import { isLive, stateOf } from "../state/tasks.ts";
 import type { VolumeStatus } from "../swarm.ts";
-import { dataProblemOf, isOlder } from "./claims.ts";
+import { dataProblemOf, hasIdentityOf } from "./claims.ts";
 import {
+  bindingsAt,
   describeLocation,
   hostnameIn,
   type SetAsideCopy,
@@ -68,7 +69,8 @@ export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
 
 function supersededCopiesOf(view: View, { name, record, binding }: VolumeUse, setAside: readonly SetAsideCopy[]) {
   const remaining = record.copies
-    .filter(({ nodeId, identity }) => nodeId !== binding.location?.nodeId && isOlder(identity, binding.claim?.identity))
+    .filter((copy) => copy.identity && binding.claim?.identity && !hasIdentityOf(binding.claim, copy))
+    .filter(({ nodeId }) => bindingsAt(record, nodeId).length === 0)
     .filter(({ nodeId }) => !movesOf(view, name).some((move) => nodeToCleanUp(move) === nodeId))
     .map(({ nodeId }) => ({ nodeId, name }));
   return [...setAside, ...remaining].map((copy) => ({ node: hostnameIn(view, record, copy.nodeId), name: copy.name }));
