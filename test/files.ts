@@ -9,6 +9,7 @@
 export const firstTier: readonly string[] = [
   "simulation/cluster-basics",
   "simulation/cluster-lost-hosts",
+  "simulation/data-histories",
   "simulation/gossip-cluster",
   "simulation/gossip-liar",
   "conformance/walkthrough",

@@ -206,7 +206,8 @@ export class SimulatedCluster implements Cluster, Disposable {
   #reconnect(host: number): void {
     const node = this.#node(host);
     node.disconnect();
-    this.#clock.after(1 + this.#environment.random.below(maxConnectMs), async () => {
+    // An error fails the test as an unhandled rejection.
+    void this.#clock.sleep(1 + this.#environment.random.below(maxConnectMs)).then(async () => {
       const isUp = !this.cutOff.has(host) && !this.outside.has(host);
       await this.#manager.setState(node.nodeId, isUp ? NodeStatus_State.READY : NodeStatus_State.DOWN);
       if (isUp) node.connect(this.#manager);

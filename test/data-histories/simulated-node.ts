@@ -62,12 +62,15 @@ export class SimulatedNode {
     for (const volume of structuredClone(disk.volumes)) volumes.put(volume);
     volumes.kept = disk.kept;
     volumes.holdersOf = (name) => (name === volumeName ? this.running() : []);
+    const hasData = (name: string) =>
+      Boolean(volumes.records.get(name)?.rows.length || volumes.records.get(name)?.identity);
     this.moves = new FakeDisk({
       get: (name) => volumes.records.get(name)?.rows,
-      has: (name) => volumes.records.has(name),
+      has: hasData,
       set: (name, rows) => {
-        if (volumes.records.has(name)) throw new EngineError("conflict", "it has the volume");
-        volumes.ensure(name, rows);
+        if (hasData(name)) throw new EngineError("conflict", "it has the volume");
+        const { lacksFiles: _, ...volume } = volumes.ensure(name);
+        volumes.put({ ...volume, rows });
       },
       delete: (name) => {
         if (this.running().length > 0) throw new EngineError("conflict", "it is in use");

@@ -14,9 +14,18 @@ export class FakeVolumes implements Volumes {
   holdersOf: (name: string) => readonly string[] = () => [];
   #created = 0;
 
-  ensure(name: string, rows: number[] = []): FakeVolume {
+  ensure(name: string): FakeVolume {
     const createdAt = String(++this.#created);
-    const made = { name, driver: "local", mountpoint: "", createdAt, labels: {}, options: {}, anonymous: false, rows };
+    const made = {
+      name,
+      driver: "local",
+      mountpoint: "",
+      createdAt,
+      labels: {},
+      options: {},
+      anonymous: false,
+      rows: [],
+    };
     return this.put(this.records.get(name) ?? made);
   }
 
