@@ -121,6 +121,7 @@ export { UserPath } from "./user-paths/user-path.ts";
 export { copyInRounds, watchForChanges } from "./volumes/changed-files.ts";
 export { volumePath } from "./volumes/directories.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
+export type { HostVolumes } from "./volumes/host-volumes.ts";
 export {
   checkVolumeName,
   isVolumeName,
@@ -132,6 +133,6 @@ export {
   withIdentity,
   withoutFiles,
 } from "./volumes/model.ts";
-export { type HostVolumes, openVolumes, type VolumesOptions } from "./volumes/open.ts";
+export { openVolumes, type VolumesOptions } from "./volumes/open.ts";
 export { isRsyncPass, type RsyncConnection, type RsyncPass } from "./volumes/rsync.ts";
 export { VolumeTransfers } from "./volumes/transfers.ts";

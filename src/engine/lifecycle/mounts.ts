@@ -5,8 +5,8 @@ import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint, MountSpec
 import { checkPropagation } from "../runtime-spec/user-mounts.ts";
 import { isWithin } from "../user-paths/locate.ts";
 import { UserPath } from "../user-paths/user-path.ts";
+import type { HostVolumes } from "../volumes/host-volumes.ts";
 import { isOtherwiseMade } from "../volumes/model.ts";
-import type { HostVolumes } from "../volumes/open.ts";
 
 /** A container's mounts, and the volumes to fill from the image. */
 export interface ResolvedMounts {

@@ -17,7 +17,7 @@ import { cgroupDriverFor, type RuntimeSettings } from "../runtime-spec/settings.
 import { buildSpec, type HostFacts } from "../runtime-spec/spec.ts";
 import { type OciUser, resolveUser } from "../runtime-spec/users.ts";
 import { type HoldContext, holdMounts, releaseMounts } from "../volumes/hold.ts";
-import type { HostVolumes } from "../volumes/open.ts";
+import type { HostVolumes } from "../volumes/host-volumes.ts";
 import type { LiveContainer } from "./container.ts";
 import { ensureDataDirectory, removeDirectories } from "./data-directory.ts";
 import type { ContainerDirectory } from "./directory.ts";

@@ -8,9 +8,9 @@ import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
 import { locate } from "../user-paths/locate.ts";
 import { withPathTimeout } from "../user-paths/program.ts";
 import { volumesRoot } from "./directories.ts";
+import type { HostVolumes } from "./host-volumes.ts";
 import { mountImage } from "./image-mount.ts";
 import { volumesAmong } from "./model.ts";
-import type { HostVolumes } from "./open.ts";
 
 export interface HoldContext {
   readonly volumes: HostVolumes;

@@ -15,9 +15,9 @@ import { changedListIn, listChangedFiles } from "./changed-files.ts";
 import { missingVolumeDirectory, volumePath } from "./directories.ts";
 import { busyFileBytes, diskBytes } from "./disk-bytes.ts";
 import { isMountedVolume } from "./driver-options.ts";
+import type { HostVolumes } from "./host-volumes.ts";
 import { anonymousLabel, isVolumeName, oldCopyLabel, oldCopyName, partialCopyName } from "./model.ts";
 import { mountPointsIn } from "./mounted.ts";
-import type { HostVolumes } from "./open.ts";
 import { checkHasRsync, type RsyncConnection, type RsyncPass, receiveFiles, sendFiles } from "./rsync.ts";
 import { moveEntries } from "./staging.ts";
 

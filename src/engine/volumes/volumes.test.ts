@@ -13,8 +13,9 @@ import { planForget } from "../lifecycle/plan.ts";
 import { upgradeContainer } from "../lifecycle/record.ts";
 import { type StepContext, StepRunner } from "../lifecycle/steps.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint } from "../model.ts";
+import type { HostVolumes } from "./host-volumes.ts";
 import { volumeCodec, volumeWarnings } from "./model.ts";
-import { type HostVolumes, openVolumes } from "./open.ts";
+import { openVolumes } from "./open.ts";
 
 const never = new AbortController().signal;
 const seal = aesSeal(new Uint8Array(32));
@@ -185,3 +186,25 @@ test("an earlier release did not mark volumes: those that may have been mounted 
   assert.deepEqual(marked(requested), ["/own", "/image"]);
   assert.deepEqual(marked(requested, ["other"]), []);
 });
+
+test("prune spares a kept volume and its superseded copy, also after a restart", () =>
+  withVolumes(async (volumes, store) => {
+    await volumes.create({ ...unnamed, name: "data" });
+    await volumes.rename("data", { name: "data.old-1", labels: {}, setAsideFrom: "data" });
+    for (const name of ["data", "other"]) await volumes.create({ ...unnamed, name });
+    await volumes.keep(["data"]);
+    const dataRoot = join((await volumes.find("data")).mountpoint, "../../..");
+    const restarted = await openVolumes({ ...sources, store, dataRoot, log: silentLog }, never);
+    assert.deepEqual((await restarted.prune(() => true)).deleted, ["other"]);
+    await restarted.keep([]);
+    assert.deepEqual((await restarted.prune(() => true)).deleted, ["data", "data.old-1"]);
+  }));
+
+test("an anonymous volume with an identity outlives its container", () =>
+  withVolumes(async (volumes) => {
+    const { name } = await volumes.create(unnamed);
+    await volumes.identify(name, () => ({ id: "a", generation: 1 }));
+    await volumes.releaseAnonymous(name, "container");
+    const { anonymous, labels, identity } = await volumes.find(name);
+    assert.deepEqual([anonymous, labels, identity], [false, {}, { id: "a", generation: 1 }]);
+  }));
