@@ -361,6 +361,90 @@ paths:
                 $ref: "#/components/schemas/VersionReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/deploy/image:
+    get:
+      operationId: getDeployImage
+      summary: Look up an image in its registry, with the swarm's credentials
+      parameters:
+        - in: query
+          name: name
+          required: true
+          schema:
+            type: string
+            description: With a tag or a digest.
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  digest:
+                    type: string
+                  volumes:
+                    type: array
+                    items:
+                      type: string
+                    description: The paths of its `VOLUME`s.
+                required:
+                  - digest
+                  - volumes
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/deploy/adoption:
+    get:
+      operationId: getDeployAdoption
+      summary: List the nodes whose anonymous volumes a service can keep
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  nodeIds:
+                    type: array
+                    items:
+                      type: string
+                    description: Empty until all managers support it.
+                required:
+                  - nodeIds
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/deploy/volume:
+    get:
+      operationId: getDeployVolume
+      summary: Measure one volume on a node, with a 20-second timeout
+      parameters:
+        - in: query
+          name: name
+          required: true
+          schema:
+            type: string
+            description: A named or anonymous volume.
+        - in: query
+          name: node
+          required: true
+          schema:
+            type: string
+            description: A node name or ID.
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  sizeBytes:
+                    type: number
+                    description: On disk.
+                required:
+                  - sizeBytes
+        default:
+          $ref: "#/components/responses/Error"
   /weft/doctor:
     get:
       operationId: getDoctor

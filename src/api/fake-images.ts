@@ -128,7 +128,7 @@ export class FakeImages implements Images {
     return { body: Readable.from(["fetched"]), modifiedAt: undefined };
   }
   async distribution() {
-    return { mediaType: "", digest: this.digest, sizeBytes: 0, platforms: [] };
+    return { mediaType: "", digest: this.digest, sizeBytes: 0, platforms: [], content: { volumes: [] } };
   }
   async prune() {
     return { removed: [], reclaimedBytes: 0 };

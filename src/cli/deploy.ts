@@ -1,6 +1,7 @@
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
-import type { Change, ComposeOptions } from "../deploy/mod.ts";
+import type { Change, ComposeOptions, Finding, SwarmState, Unmount } from "../deploy/mod.ts";
+import { size } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { dockerApi } from "./docker-api.ts";
 import { endpointOf } from "./endpoint.ts";
@@ -14,7 +15,8 @@ export const deployCommand: Command = {
   name: "deploy",
   summary: "Build a Compose project, deploy it to the swarm, and wait until it is healthy",
   details: `Run it in the project directory, on a manager or with DOCKER_HOST pointing at one. It requires docker compose.
-If a service fails, its last log lines are printed, the services are rolled back, and the exit status is 1.`,
+If a service fails, its last log lines are printed, the deployment is rolled back, and the exit status is 1.
+Services with data are rolled back only if they have failed.`,
   options: {
     file: {
       short: "f",
@@ -30,6 +32,7 @@ If a service fails, its last log lines are printed, the services are rolled back
     "no-build": { about: "do not build; use the manager's images" },
     pull: { about: "update services whose tags point to newer images in the registry" },
     prune: { about: "remove services that are not in the project" },
+    unmount: { value: "SERVICE:PATH", about: "confirm that this path loses its current data", isRepeated: true },
     timeout: {
       value: "TIME",
       about: "how long to wait for services to become healthy (default 10m)",
@@ -41,37 +44,59 @@ If a service fails, its last log lines are printed, the services are rolled back
     // Other commands do not need this module and its libraries.
     const deploy = await import("../deploy/mod.ts");
     const compose = composeOptionsOf(given);
-    const stack = deploy.translateProject(await deploy.readProject(compose, signal), deploy.readLocalPath);
-    if (stack.services.length + stack.refusals.length === 0)
+    const project = await deploy.readProject(compose, signal);
+    if (project.services.size + project.refusals.length === 0)
       throw new Error("the project has no services to deploy: check --profile");
     const api = dockerApi(signal);
     // This fails on dockerd, which has neither the events nor the labels that a deployment needs.
     const httpStatus = () => callWeft("GET /weft/http", {}, signal);
     await httpStatus();
-    const refusals = [...stack.refusals, ...deploy.checkStack(stack, await deploy.observeSwarm(api, stack.name))];
-    if (refusals.length > 0) {
-      const lines = refusals.map(({ owner, key, text }) => `\n  ${visible(`${owner}, ${key}: ${text}`)}`);
-      throw new Error(`cannot deploy ${stack.name}; nothing was changed:${lines.join("")}`);
-    }
+    const swarm = await deploy.observeSwarm(api, project.name);
+    const hasOthers = swarm.services.some(
+      ({ Spec }) => !project.services.has(Spec.Name.slice(project.name.length + 1)),
+    );
+    const stack = deploy.translateProject(project, {
+      readPath: deploy.readLocalPath,
+      knownVolumes: deploy.knownVolumesOf(swarm),
+      allServices: hasOthers ? await deploy.listAllServices(compose, signal) : [],
+    });
+    refuse(stack.name, [...stack.refusals, ...deploy.checkStack(stack, swarm)]);
     const built = stack.services.filter(({ image }) => image.source === "build").map(({ name }) => name);
     if (built.length > 0 && !given.has("no-build")) await deploy.buildImages(built, compose, signal);
 
-    const swarm = await deploy.observeSwarm(api, stack.name);
-    const images = await deploy.resolveImages(api, { stack, services: swarm.services, shouldPull: given.has("pull") });
-    const deployment = { stack, images, shouldPrune: given.has("prune") };
-    const changes = deploy.planChanges(deployment, swarm);
-    const notes = stack.notes.map(({ owner, key, text }) => `${visible(`Note: ${owner}, ${key}: ${text}`)}\n`);
-    const openings = await deploy.checkRouteOpenings(api, { ...deployment, swarm, changes });
+    const shouldPrune = given.has("prune");
+    const deployment = await deploy.prepareDeployment(api, { stack, shouldPull: given.has("pull"), shouldPrune });
+    const { changes, unmounts } = deployment;
+    const confirmed = partsOf(given.value("unmount") ?? "");
+    const unasked = unmounts.filter(
+      ({ service, path, objection }) => objection && !confirmed.includes(`${service}:${path}`),
+    );
+    refuse(stack.name, [
+      ...deploy.checkHandovers(deployment.stack, { services: deployment.swarm.services, shouldPrune }),
+      ...unasked.map((one) => ({
+        owner: `service ${one.service}`,
+        key: "volumes",
+        text: `${one.path} would lose ${formatData(one, swarm)}: ${one.objection}; or confirm with --unmount ${one.service}:${one.path}`,
+      })),
+    ]);
+    const { notes } = deployment.stack;
+    const remarks = [
+      ...notes.map((note) => `Note: ${formatFinding(note)}\n`),
+      ...unmounts.map(
+        (one) => `${visible(`Warning: service ${one.service}: ${one.path} loses ${formatData(one, swarm)}`)}\n`,
+      ),
+    ];
+    const openings = await deploy.checkRouteOpenings(api, deployment);
     print(
-      `${notes.join("")}${deploy.formatRouteOpenings(openings)}${formatChanges(changes)}`,
-      { stack: stack.name, notes: stack.notes, changes, openings },
+      `${remarks.join("")}${deploy.formatRouteOpenings(openings)}${formatChanges(changes)}`,
+      { stack: stack.name, notes, changes, unmounts, openings },
       given.has("json"),
     );
     if (given.has("dry-run")) return 0;
 
     const timeoutMs = parseGoDuration(given.value("timeout") ?? "") ?? defaultTimeoutMs;
     const report = (line: string) => printLine(visible(line));
-    await deploy.rollOut({ ...deployment, changes, api, timeoutMs, report }, signal).catch((error: unknown) => {
+    await deploy.rollOut({ ...deployment, api, timeoutMs, report }, signal).catch((error: unknown) => {
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun go on. Run weft deploy again to finish");
     });
@@ -96,6 +121,25 @@ function composeOptionsOf({ value }: ParsedArguments): ComposeOptions {
     projectName: value("project-name"),
     environment: { ...process.env, ...host },
   };
+}
+
+function refuse(stack: string, refusals: readonly Finding[]): void {
+  if (refusals.length === 0) return;
+  throw new Error(
+    `cannot deploy ${stack}; nothing was changed:${refusals.map((one) => `\n  ${formatFinding(one)}`).join("")}`,
+  );
+}
+
+function formatFinding({ owner, key, text }: Finding): string {
+  return visible(`${owner}, ${key}: ${text}`);
+}
+
+function formatData({ data }: Unmount, { nodes }: SwarmState): string {
+  const parts = data.map(({ kind, name, nodeId, sizeBytes }) => {
+    const node = nodes.find(({ ID }) => ID === nodeId)?.Description?.Hostname ?? nodeId;
+    return `the ${kind} ${name} (${sizeBytes === undefined ? "size unknown" : size(sizeBytes)}${node === undefined ? "" : ` on ${node}`})`;
+  });
+  return [...new Set(parts)].join(", ");
 }
 
 function formatChanges(changes: readonly Change[]): string {

@@ -137,6 +137,8 @@ export interface ServiceRecords {
   findConfig(term: string): Promise<Config>;
   /** Registry logins for all services' tasks. They replace those of the service. */
   registries(): Promise<readonly RegistryLogin[]>;
+  /** The login that nodes get for this image, encoded like the header `X-Registry-Auth`. */
+  registryAuthFor(image: string): Promise<Secret<string> | undefined>;
   resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]>;
   volumes(): Promise<readonly VolumeStatus[]>;
   /** Yields a drain's status whenever it changes, until it is not `draining`. */

@@ -6,6 +6,19 @@ import { openPlugins } from "./buildx.ts";
 import { weft } from "./doctor.ts";
 import { command, type TestLab } from "./lab.ts";
 
+export function healthcheck(test: string) {
+  return { test, interval: "1m", start_period: "5m", start_interval: "300ms" };
+}
+
+/** A service that is healthy and stops at once. */
+export const idle = {
+  image: "toolbox",
+  command: "sleep 10000",
+  stop_signal: "SIGKILL",
+  healthcheck: healthcheck("true"),
+};
+export const crashing = { ...idle, command: "false", restart: "no", healthcheck: healthcheck("false") };
+
 /** The commands go to host 1. The folder is removed with the lab. */
 export async function openProject(lab: TestLab, name: string) {
   const plugins = await openPlugins();
@@ -21,6 +34,24 @@ export async function openProject(lab: TestLab, name: string) {
       const { code, output, stdout } = await tryDeploy(...args);
       assert.equal(code, 0, output);
       return stdout;
+    },
+    /** Expects the exit status 1. */
+    async fails(message: RegExp, ...args: readonly string[]): Promise<void> {
+      const { code, output } = await tryDeploy(...args);
+      assert.match(output, message);
+      assert.equal(code, 1, output);
+    },
+    /** Runs a script in a task, such as `db` or `web.2`. */
+    async exec(task: string, script: string): Promise<string> {
+      for (const { number } of lab.hosts) {
+        const id = await lab.ok(number, "ps", "-q", "--filter", `name=${name}_${task}[.]`);
+        if (id !== "") return await lab.ok(number, "exec", id, "sh", "-c", script);
+      }
+      assert.fail(`${task} does not run`);
+    },
+    /** Writes the compose file. */
+    async define(services: object, more: object = {}): Promise<void> {
+      await this.write({ "compose.yaml": JSON.stringify({ services, ...more }) });
     },
     async write(files: Readonly<Record<string, string>>): Promise<void> {
       for (const [path, text] of Object.entries(files)) {

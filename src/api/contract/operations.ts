@@ -2,6 +2,7 @@ import { addressOperations } from "./addresses.ts";
 import { backupOperations } from "./backup.ts";
 import { bugReportOperations } from "./bug-report.ts";
 import { dataOperations } from "./data.ts";
+import { deployOperations } from "./deploy.ts";
 import { doctorOperations } from "./doctor.ts";
 import { encryptionOperations } from "./encryption.ts";
 import { firewallOperations } from "./firewall.ts";
@@ -23,6 +24,7 @@ export const operations = {
   ...backupOperations,
   ...bugReportOperations,
   ...dataOperations,
+  ...deployOperations,
   ...doctorOperations,
   ...encryptionOperations,
   ...firewallOperations,

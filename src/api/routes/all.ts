@@ -36,6 +36,7 @@ import { weftAddressRoutes } from "./weft-addresses.ts";
 import { weftBackupRoutes } from "./weft-backup.ts";
 import { weftBugReportRoutes } from "./weft-bug-report.ts";
 import { weftDataRoutes } from "./weft-data.ts";
+import { weftDeployRoutes } from "./weft-deploy.ts";
 import { weftDoctorRoutes } from "./weft-doctor.ts";
 import { weftDrainRoutes } from "./weft-drain.ts";
 import { weftEncryptionRoutes } from "./weft-encryption.ts";
@@ -98,6 +99,7 @@ export const allRoutes: readonly Route[] = [
   ...weftVolumeRoutes,
   ...weftDrainRoutes,
   ...weftDataRoutes,
+  ...weftDeployRoutes,
   ...weftRegistryRoutes,
   ...weftUnderlayRoutes,
   ...weftTrafficRoutes,

@@ -53,6 +53,13 @@ export async function readProject(options: ComposeOptions, signal: AbortSignal):
   return { ...project, variables: new Map(variables) };
 }
 
+/** The names of the project's services, including those of inactive profiles. @throws {EngineError} */
+export async function listAllServices(options: ComposeOptions, signal: AbortSignal): Promise<readonly string[]> {
+  const { code, stdout, stderr } = await compose(["config", "--services"], { ...options, profiles: ["*"] }, signal);
+  if (code !== 0) throw new EngineError("invalid", `docker compose cannot read all profiles: ${stderr.trim()}`);
+  return stdout.trim().split(/\s+/);
+}
+
 function projectDirectory({ files: [first], environment }: ComposeOptions): string {
   if (first !== undefined) return dirname(resolve(first));
   if (environment["COMPOSE_FILE"]) return ".";

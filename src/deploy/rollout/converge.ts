@@ -1,17 +1,16 @@
 // Starts each service's change when its dependencies are ready, and waits until all services are.
-import { setTimeout as sleep } from "node:timers/promises";
 import { isJob } from "../stack/model.ts";
-import { type DockerApi, type Service, type Task, withFilters } from "./docker-api.ts";
-import { observeStack } from "./observe.ts";
-import { findService } from "./plan.ts";
+import type { DockerApi, Service, Task } from "./docker-api.ts";
+import { findService, observeStack } from "./observe.ts";
 import { type Progress, progressOf } from "./progress.ts";
+import { watchChanges } from "./watch.ts";
 
 export interface Step {
   /** The service's name in the swarm. */
   readonly name: string;
   readonly dependencies: readonly string[];
-  /** Undefined if the service does not change. */
-  readonly apply: ((current: Service | undefined) => Promise<void>) | undefined;
+  /** Undefined if the service does not change. It returns why the change could not be made, if so. */
+  readonly apply: (() => Promise<string | undefined>) | undefined;
 }
 
 export interface ConvergeOptions {
@@ -25,6 +24,8 @@ export interface Failure {
   readonly name: string;
   readonly reason: string;
   readonly task: Task | undefined;
+  /** The names of all services that have failed. */
+  readonly failed: ReadonlySet<string>;
 }
 
 /** A task without a health check counts as healthy when it has run this long, as for `docker service create`. */
@@ -50,7 +51,8 @@ export async function converge(
     const progress = new Map<string, Progress>();
     for (const step of steps.filter((one) => !waiting.has(one))) {
       const service = findService(state, step.name);
-      if (service === undefined) return { name: step.name, reason: "somebody has removed it", task: undefined };
+      if (service === undefined)
+        return { name: step.name, reason: "somebody has removed it", task: undefined, failed: new Set() };
       const now = progressOf(service, { tasks: state.tasks, isUpdated: step.apply !== undefined, ignored });
       progress.set(step.name, now);
       const isQuiet = step.apply === undefined && now.kind === "ready" && !reported.has(step.name);
@@ -63,10 +65,13 @@ export async function converge(
     }
     const isReady = (name: string) => progress.get(name)?.kind === "ready";
     const due = [...waiting].filter(({ dependencies }) => dependencies.every(isReady));
-    const failure = findFailure(progress, { hasMore: due.length > 0, isLate: performance.now() >= deadline });
-    if (failure !== undefined) return failure;
+    const isLate = performance.now() >= deadline;
+    const failure = findFailure(progress, { hasMore: due.length > 0, isLate });
+    const failed = failedServices(progress, { isLate });
+    if (failure !== undefined) return { ...failure, failed };
     for (const step of due) {
-      await step.apply?.(findService(state, step.name));
+      const reason = await step.apply?.();
+      if (reason !== undefined) return { name: step.name, reason, task: undefined, failed };
       waiting.delete(step);
     }
     if (due.length > 0) continue;
@@ -85,7 +90,7 @@ function provesItself({ Spec: spec }: Service): boolean {
 function findFailure(
   progress: ReadonlyMap<string, Progress>,
   { hasMore, isLate }: { readonly hasMore: boolean; readonly isLate: boolean },
-): Failure | undefined {
+): Omit<Failure, "failed"> | undefined {
   const first = (kind: Progress["kind"]) =>
     [...progress].flatMap(([name, one]) =>
       one.kind === kind && one.kind !== "ready" ? { name, reason: one.text, task: one.task } : [],
@@ -96,27 +101,11 @@ function findFailure(
   return first("failed") ?? (isLate ? (first("crashing") ?? late) : undefined);
 }
 
-/** Events of a busy swarm are handled together, so that the lists are not read for each of them. */
-const batchMs = 50;
-
-async function watchChanges(api: DockerApi) {
-  const events = await api.events(withFilters("/events", { type: ["service", "task"] }));
-  let changed = Promise.withResolvers<void>();
-  const ended = (async () => {
-    for await (const _ of events) changed.resolve();
-    throw new Error("the manager has closed the connection");
-  })();
-  // `next` reports the error, if it is called again.
-  ended.catch(() => {});
-  return {
-    /** Waits for an event that has come since the last call, but at most for this time. */
-    async next(timeoutMs: number, signal: AbortSignal): Promise<void> {
-      const over = new AbortController();
-      const timer = sleep(Math.max(timeoutMs, 0), undefined, { signal: AbortSignal.any([signal, over.signal]) });
-      await Promise.race([ended, changed.promise, timer]).finally(() => over.abort());
-      await sleep(batchMs, undefined, { signal });
-      changed = Promise.withResolvers<void>();
-    },
-    [Symbol.dispose]: () => events[Symbol.dispose](),
-  };
+/** A service whose task is only slow has not failed. One that has got no task started by the timeout has. */
+function failedServices(
+  progress: ReadonlyMap<string, Progress>,
+  { isLate }: { readonly isLate: boolean },
+): ReadonlySet<string> {
+  const hasFailed = (one: Progress) => (one.kind === "starting" ? isLate && !one.isUnderWay : one.kind !== "ready");
+  return new Set([...progress].flatMap(([name, one]) => (hasFailed(one) ? name : [])));
 }

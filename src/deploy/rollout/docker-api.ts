@@ -1,4 +1,5 @@
 // The part of Docker's API that a deployment uses, with the fields that it reads.
+import { EngineError } from "../../base/errors.ts";
 import type { Labels, Port, ServiceSpec, TaskTemplate } from "../stack/model.ts";
 
 /** Every method throws an `EngineError` with the daemon's message. Responses are not made safe for a terminal. */
@@ -27,9 +28,20 @@ export interface Task {
   readonly Slot?: number;
   readonly NodeID?: string;
   readonly Spec: TaskTemplate;
+  readonly NetworksAttachments?: readonly { readonly Addresses?: readonly string[] | null }[];
   readonly DesiredState: string;
-  readonly Status: { readonly State: string; readonly Err?: string };
+  readonly Status: {
+    readonly State: string;
+    readonly Err?: string;
+    readonly ContainerStatus?: { readonly ContainerID?: string };
+  };
   readonly JobIteration?: { readonly Index?: number };
+}
+
+export interface Node {
+  readonly ID: string;
+  readonly Description?: { readonly Hostname?: string };
+  readonly Status?: { readonly State?: string };
 }
 
 export interface Network {
@@ -42,9 +54,19 @@ export interface Network {
 /** A secret or a config. */
 export interface StoredFile {
   readonly ID: string;
-  readonly Spec: { readonly Name: string; readonly Labels?: Labels };
+  readonly Spec: { readonly Name: string; readonly Labels?: Labels; readonly Data?: string };
 }
 
 export function withFilters(path: string, filters: Readonly<Record<string, readonly string[]>>): string {
   return `${path}${path.includes("?") ? "&" : "?"}filters=${encodeURIComponent(JSON.stringify(filters))}`;
+}
+
+/** Returns the daemon's refusal instead of throwing it. */
+export async function orRefusal<T>(response: Promise<T>): Promise<T | EngineError> {
+  try {
+    return await response;
+  } catch (error) {
+    if (error instanceof EngineError) return error;
+    throw error;
+  }
 }

@@ -1,5 +1,14 @@
-import { type FileKind, stackLabel } from "../stack/model.ts";
-import { type DockerApi, type Network, type Service, type StoredFile, type Task, withFilters } from "./docker-api.ts";
+import type { VolumeStatus } from "../../api/contract/mod.ts";
+import { type FileKind, mountsOf, stackLabel } from "../stack/model.ts";
+import {
+  type DockerApi,
+  type Network,
+  type Node,
+  type Service,
+  type StoredFile,
+  type Task,
+  withFilters,
+} from "./docker-api.ts";
 
 export interface StackState {
   readonly services: readonly Service[];
@@ -8,6 +17,8 @@ export interface StackState {
 
 export interface SwarmState extends StackState {
   readonly manager: { readonly id: string; readonly address: string };
+  readonly nodes: readonly Node[];
+  readonly volumes: readonly Pick<VolumeStatus, "name" | "service" | "nodeId">[];
   readonly networks: readonly Network[];
   readonly files: Readonly<Record<FileKind, readonly StoredFile[]>>;
 }
@@ -15,18 +26,30 @@ export interface SwarmState extends StackState {
 /** @throws {EngineError} in Docker's words if the daemon is no manager. */
 export async function observeSwarm(api: DockerApi, stack: string): Promise<SwarmState> {
   const state = await observeStack(api, stack);
-  const [info, networks, secret, config] = await Promise.all([
+  const [info, nodes, volumes, networks, secret, config] = await Promise.all([
     api.call<{ readonly Swarm: { readonly NodeID: string; readonly NodeAddr: string } }>("GET", "/info"),
+    api.call<readonly Node[]>("GET", "/nodes"),
+    api.call<readonly VolumeStatus[]>("GET", "/weft/volumes"),
     api.call<readonly Network[]>("GET", "/networks"),
     api.call<readonly StoredFile[]>("GET", "/secrets"),
     api.call<readonly StoredFile[]>("GET", "/configs"),
   ]);
   const manager = { id: info.Swarm.NodeID, address: info.Swarm.NodeAddr };
-  return { ...state, manager, networks, files: { secret, config } };
+  return { ...state, manager, nodes, volumes, networks, files: { secret, config } };
 }
 
 export async function observeStack(api: DockerApi, stack: string): Promise<StackState> {
   const filters = { label: [`${stackLabel}=${stack}`] };
   const services = await api.call<readonly Service[]>("GET", withFilters("/services?status=true", filters));
   return { services, tasks: await api.call<readonly Task[]>("GET", withFilters("/tasks", filters)) };
+}
+
+export function findService({ services }: Pick<StackState, "services">, name: string): Service | undefined {
+  return services.find(({ Spec }) => Spec.Name === name);
+}
+
+/** The manager's list has the volumes of removed services, but not those of global ones. */
+export function knownVolumesOf({ services, volumes }: SwarmState): ReadonlySet<string> {
+  const mounted = services.flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate).flatMap(({ Source }) => Source ?? []));
+  return new Set([...mounted, ...volumes.map(({ name }) => name)]);
 }

@@ -2,16 +2,17 @@
 import type { Finding } from "../compose/model.ts";
 import {
   type FileKind,
+  holdsData,
   isJob,
   localImageLabel,
+  mountsOf,
   type ServiceSpec,
   type Stack,
   type StackService,
   stackLabel,
 } from "../stack/model.ts";
 import { differences } from "./differences.ts";
-import type { Service } from "./docker-api.ts";
-import type { SwarmState } from "./observe.ts";
+import { findService, type SwarmState } from "./observe.ts";
 import { progressOf } from "./progress.ts";
 import type { Images } from "./resolve-images.ts";
 
@@ -90,7 +91,8 @@ function networkDifferences(wanted: Stack["networks"][number], found: object): r
 export function planChanges({ stack, images, shouldPrune }: Deployment, swarm: SwarmState): readonly Change[] {
   const networks = stack.networks.filter(({ Name }) => findNetwork(swarm, Name) === undefined);
   const files = stack.files.filter(({ kind, spec }) => findFile(swarm, kind, spec.Name) === undefined);
-  const orphans = swarm.services.filter(({ Spec }) => !stack.services.some(({ spec }) => spec.Name === Spec.Name));
+  const listed = new Set([...stack.inactive, ...stack.services.map(({ spec }) => spec.Name)]);
+  const orphans = swarm.services.filter(({ Spec }) => !listed.has(Spec.Name));
   return [
     ...networks.map(({ Name }) => ({ action: "create", kind: "network", name: Name }) as const),
     ...files.map(({ kind, spec }) => ({ action: "create", kind, name: spec.Name }) as const),
@@ -121,8 +123,6 @@ export function specFor(
   const { spec, secrets, configs } = service;
   const { ContainerSpec, Networks = [], Placement } = spec.TaskTemplate;
   const deployed = findService(swarm, spec.Name)?.Spec.TaskTemplate;
-  const node =
-    deployed?.Placement?.Constraints?.find((one) => one.startsWith("node.id==")) ?? `node.id==${swarm.manager.id}`;
   const { reference = service.image.name, platform } = images.get(service.name) ?? {};
   const TaskTemplate = {
     ...spec.TaskTemplate,
@@ -144,15 +144,26 @@ export function specFor(
     Placement: {
       ...Placement,
       ...(platform && { Platforms: [platform] }),
-      ...(service.isBoundToHost && { Constraints: [node] }),
+      ...(service.isBoundToHost && { Constraints: [hostConstraint(spec, swarm)] }),
     },
     ForceUpdate: deployed?.ForceUpdate ?? 0,
   };
   return { ...spec, Labels: { ...spec.Labels, ...(platform && { [localImageLabel]: "local" }) }, TaskTemplate };
 }
 
-export function findService({ services }: Pick<SwarmState, "services">, name: string): Service | undefined {
-  return services.find(({ Spec }) => Spec.Name === name);
+/** A renamed service finds its host by the paths that it writes. */
+function hostConstraint(spec: ServiceSpec, swarm: SwarmState): string {
+  const pathsOf = (one: ServiceSpec) =>
+    new Set(
+      mountsOf(one.TaskTemplate)
+        .filter(holdsData)
+        .map(({ Source }) => Source),
+    );
+  const sharing = swarm.services.filter(({ Spec }) => !pathsOf(Spec).isDisjointFrom(pathsOf(spec)));
+  const constraints = [findService(swarm, spec.Name), ...sharing].flatMap(
+    (one) => one?.Spec.TaskTemplate.Placement?.Constraints ?? [],
+  );
+  return constraints.find((one) => one.startsWith("node.id==")) ?? `node.id==${swarm.manager.id}`;
 }
 
 function findNetwork({ networks }: SwarmState, name: string) {

@@ -4,7 +4,8 @@ import type { Service, Task } from "./docker-api.ts";
 
 export type Progress =
   | { readonly kind: "ready"; readonly text: string }
-  | { readonly kind: "starting"; readonly text: string; readonly task: Task | undefined }
+  /** It is under way if a task has started and none has failed. */
+  | { readonly kind: "starting"; readonly text: string; readonly task: Task | undefined; readonly isUnderWay: boolean }
   /** Its tasks fail again and again. It may still recover when another service is ready. */
   | { readonly kind: "crashing"; readonly text: string; readonly task: Task | undefined }
   | { readonly kind: "failed"; readonly text: string; readonly task: Task | undefined };
@@ -57,7 +58,9 @@ export function progressOf(service: Service, { tasks, isUpdated, ignored }: Obse
   const task = failure ?? open[0]?.at(-1);
   const detail =
     failure === undefined ? (task?.Status.Err ?? task?.Status.State) : `restarting after: ${reasonOf(failure)}`;
-  return { kind: "starting", text: detail === undefined ? count : `${count}, ${detail}`, task };
+  const isUnderWay =
+    failure === undefined && current.some(({ Status }) => ["starting", "running"].includes(Status.State));
+  return { kind: "starting", isUnderWay, text: detail === undefined ? count : `${count}, ${detail}`, task };
 }
 
 /** A change of the placement alone keeps the tasks that meet it. */

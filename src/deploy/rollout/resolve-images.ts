@@ -1,7 +1,10 @@
+import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { imageLabel, localImageLabel, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
-import type { DockerApi, Service } from "./docker-api.ts";
+import { imageLabel, isJob, localImageLabel, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
+import type { Containers } from "./containers.ts";
+import { type DockerApi, orRefusal, type Service } from "./docker-api.ts";
+import { findService } from "./observe.ts";
 
 /** The exact image of each service, by the service's name in the compose file. */
 export type Images = ReadonlyMap<string, ResolvedImage>;
@@ -10,6 +13,8 @@ interface ResolvedImage {
   readonly reference: string;
   /** Set for an image of the manager, which the nodes fetch from there. */
   readonly platform?: { readonly Architecture: string; readonly OS: string } | undefined;
+  /** The paths of its `VOLUME`s; undefined if they are not known. */
+  readonly volumes?: readonly string[] | undefined;
 }
 
 interface LocalImage {
@@ -17,6 +22,14 @@ interface LocalImage {
   readonly Os: string;
   readonly Architecture: string;
   readonly RepoDigests?: readonly string[] | null;
+  readonly Config?: { readonly Volumes?: object | null };
+}
+
+interface ResolveOptions {
+  readonly stack: Stack;
+  readonly services: readonly Service[];
+  readonly containers: Containers;
+  readonly shouldPull: boolean;
 }
 
 /**
@@ -24,31 +37,40 @@ interface LocalImage {
  * it has, unless the manager has built another one or a pull is requested.
  * @throws {EngineError} `not-found` if an image that must be on the manager is not.
  */
-export async function resolveImages(
-  api: DockerApi,
-  options: { readonly stack: Stack; readonly services: readonly Service[]; readonly shouldPull: boolean },
-): Promise<Images> {
-  const resolve = async ({ name: service, spec, image: { name, source } }: StackService): Promise<ResolvedImage> => {
-    const local =
-      source === "registry" ? undefined : await unlessRefused(api.call<LocalImage>("GET", `/images/${name}/json`));
-    if (local !== undefined && !name.includes("@") && (source !== "any" || !local.RepoDigests?.length)) {
-      return { reference: `${name}@${local.Id}`, platform: { Architecture: local.Architecture, OS: local.Os } };
-    }
-    if (source === "build" || source === "manager") {
-      throw new EngineError("not-found", `service ${service} needs the image ${name} on the manager: build or load it`);
-    }
-    const deployed = options.services.find(({ Spec }) => Spec.Name === spec.Name)?.Spec;
-    const current = getOwn(deployed?.Labels, imageLabel) === name ? imageOf(deployed) : undefined;
-    if (current !== undefined && source === "any" && !options.shouldPull) return current;
-    if (name.includes("@")) return { reference: name };
-    const found = await unlessRefused(
-      api.call<{ readonly Descriptor: { readonly digest: string } }>("GET", `/distribution/${name}/json`),
-    );
-    // The nodes may have credentials or an image that the manager lacks.
-    if (found === undefined) return current ?? { reference: name };
-    return { reference: `${/:[^/]*$/.test(name) ? name : `${name}:latest`}@${found.Descriptor.digest}` };
+export async function resolveImages(api: DockerApi, options: ResolveOptions): Promise<Images> {
+  const resolve = async (service: StackService) => {
+    const image = await chooseImage(api, service, options);
+    const { found = [] } = options.containers.get(service.spec.Name) ?? {};
+    const volumes =
+      image.volumes ??
+      found.find(({ task }) => task.Spec.ContainerSpec.Image === image.reference)?.imageVolumes ??
+      (isJob(service.spec) ? undefined : await readVolumes(api, image));
+    return [service.name, { ...image, volumes }] as const;
   };
-  return new Map(await Promise.all(options.stack.services.map(async (one) => [one.name, await resolve(one)] as const)));
+  return new Map(await Promise.all(options.stack.services.map(resolve)));
+}
+
+async function chooseImage(api: DockerApi, service: StackService, options: ResolveOptions): Promise<ResolvedImage> {
+  const { name, source } = service.image;
+  const local = source === "registry" ? undefined : await findLocal(api, name);
+  if (local !== undefined && !name.includes("@") && (source !== "any" || !local.RepoDigests?.length)) {
+    const platform = { Architecture: local.Architecture, OS: local.Os };
+    return { reference: `${name}@${local.Id}`, platform, volumes: volumesOf(local) };
+  }
+  if (source === "build" || source === "manager") {
+    throw new EngineError(
+      "not-found",
+      `service ${service.name} needs the image ${name} on the manager: build or load it`,
+    );
+  }
+  const deployed = findService(options, service.spec.Name)?.Spec;
+  const current = getOwn(deployed?.Labels, imageLabel) === name ? imageOf(deployed) : undefined;
+  if (current !== undefined && source === "any" && !options.shouldPull) return current;
+  if (name.includes("@")) return { reference: name };
+  const found = await lookUp(api, name);
+  // The nodes may have credentials or an image that the manager lacks.
+  if (found instanceof EngineError) return current ?? { reference: name };
+  return { reference: `${/:[^/]*$/.test(name) ? name : `${name}:latest`}@${found.digest}`, volumes: found.volumes };
 }
 
 function imageOf(spec: ServiceSpec | undefined): ResolvedImage {
@@ -57,11 +79,34 @@ function imageOf(spec: ServiceSpec | undefined): ResolvedImage {
   return { reference: container?.Image ?? "", platform: isLocal ? placement?.Platforms?.[0] : undefined };
 }
 
-async function unlessRefused<T>(response: Promise<T>): Promise<T | undefined> {
-  try {
-    return await response;
-  } catch (error) {
-    if (error instanceof EngineError) return undefined;
-    throw error;
-  }
+async function readVolumes(
+  api: DockerApi,
+  { reference, platform }: ResolvedImage,
+): Promise<readonly string[] | undefined> {
+  const local = await findLocal(api, platform === undefined ? reference : reference.replace(/.*@/, ""));
+  if (local !== undefined) return volumesOf(local);
+  // A name has no digest if its registry did not know it.
+  if (platform !== undefined || !reference.includes("@")) return undefined;
+  const found = await lookUp(api, reference);
+  return found instanceof EngineError ? undefined : found.volumes;
+}
+
+function volumesOf({ Config }: LocalImage): readonly string[] {
+  return Object.keys(Config?.Volumes ?? {});
+}
+
+async function findLocal(api: DockerApi, name: string): Promise<LocalImage | undefined> {
+  const found = await orRefusal(api.call<LocalImage>("GET", `/images/${name}/json`));
+  return found instanceof EngineError ? undefined : found;
+}
+
+async function lookUp(api: DockerApi, name: string) {
+  const path = `/weft/deploy/image?${new URLSearchParams({ name })}`;
+  const found = await orRefusal(api.call<ResponseOf<"GET /weft/deploy/image">>("GET", path));
+  if (!(found instanceof EngineError) || found.code !== "unsupported") return found;
+  // The manager runs Weft 0.3.0.
+  const plain = await orRefusal(
+    api.call<{ readonly Descriptor: { readonly digest: string } }>("GET", `/distribution/${name}/json`),
+  );
+  return plain instanceof EngineError ? plain : { digest: plain.Descriptor.digest, volumes: undefined };
 }

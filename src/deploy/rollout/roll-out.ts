@@ -1,21 +1,27 @@
 // Applies a plan: first networks, secrets and configs, then the services in the order of their dependencies.
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { generatedLabel, isJob, type ServiceSpec, stackLabel } from "../stack/model.ts";
+import { generatedLabel, type ServiceSpec, stackLabel } from "../stack/model.ts";
+import type { Containers } from "./containers.ts";
 import { type ConvergeOptions, converge, type Failure, type Step } from "./converge.ts";
-import type { DockerApi, Service } from "./docker-api.ts";
-import { observeStack, observeSwarm } from "./observe.ts";
-import { type Change, type Deployment, findService, specFor } from "./plan.ts";
+import type { DockerApi } from "./docker-api.ts";
+import { planHandovers, prerequisitesOf } from "./handovers.ts";
+import { rollbackSpec } from "./image-volumes.ts";
+import { findService, observeSwarm } from "./observe.ts";
+import { type Change, type Deployment, specFor } from "./plan.ts";
+import { putService } from "./put-service.ts";
+import { type Applied, planRollback, type Undo } from "./rollback.ts";
 import { lastLogLines } from "./task-log.ts";
 
-type RollOutOptions = Deployment & Omit<ConvergeOptions, "stack"> & { readonly changes: readonly Change[] };
+type RollOutOptions = Deployment &
+  Omit<ConvergeOptions, "stack"> & { readonly changes: readonly Change[]; readonly containers: Containers };
 
 /**
  * If it is interrupted, the swarm stays as it is, and the next run goes on from there.
  * @throws {EngineError} after it has reported a failure and rolled back.
  */
 export async function rollOut(options: RollOutOptions, signal: AbortSignal): Promise<void> {
-  const { api, stack, images, changes, report } = options;
+  const { api, stack, images, changes, containers, report } = options;
   const actionFor = (kind: Change["kind"], name: string) =>
     changes.find((one) => one.kind === kind && one.name === name)?.action;
   for (const network of stack.networks) {
@@ -25,68 +31,45 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     if (actionFor(kind, spec.Name) === "create") await api.call("POST", `/${kind}s/create`, spec);
   }
   const swarm = await observeSwarm(api, stack.name);
-  const applied = new Set<string>();
+  const context = { ...options, stack: stack.name };
+  const orphans = new Set(changes.flatMap(({ action, name }) => (action === "remove" ? name : [])));
+  const handovers = planHandovers(stack, swarm.services);
+  const prerequisites = prerequisitesOf(stack, handovers);
+  const applied: Applied[] = [];
+  const prune = async (name: string) => {
+    if (!orphans.delete(name)) return;
+    await api.call("DELETE", `/services/${name}`);
+    applied.push({ name, before: findService(swarm, name)?.Spec, after: undefined });
+    report(`${name}: removed`);
+  };
+  const apply = async (next: ServiceSpec) => {
+    for (const { from, to } of handovers) if (to === next.Name) await prune(from);
+    const deployed = findService(swarm, next.Name)?.Spec;
+    const before = deployed && rollbackSpec(deployed, { next, containers });
+    // The first write becomes the previous spec, so that `docker service rollback` keeps adopted volumes too.
+    for (const spec of before === undefined || before === deployed ? [next] : [before, next]) {
+      const refusal = await putService(spec, context, signal);
+      if (refusal !== undefined) return refusal;
+    }
+    applied.push({ name: next.Name, before, after: next });
+    return undefined;
+  };
   const steps = stack.services.map((service): Step => {
     const spec = specFor(service, { swarm, images });
     const action = actionFor("service", spec.Name);
     const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + (action === "run" ? 1 : 0);
-    const apply = async (current: Service | undefined) => {
-      await putService({ ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } }, { ...options, current });
-      applied.add(spec.Name);
-    };
-    const dependencies = service.dependencies.map((name) => `${stack.name}_${name}`);
-    return { name: spec.Name, dependencies, apply: action === undefined ? undefined : apply };
+    const next = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } };
+    return { name: spec.Name, dependencies: prerequisites.get(spec.Name) ?? [], apply: action && (() => apply(next)) };
   });
-  const failure = await converge(steps, { ...options, stack: stack.name }, signal).catch((error: unknown) => {
-    if (error instanceof Refusal) return error.failure;
-    throw error;
-  });
+  const failure = await converge(steps, context, signal);
   if (failure !== undefined) {
     await reportFailure(failure, options);
-    const outcome = await rollBack({ applied, before: swarm.services }, options, signal);
+    const outcome = await rollBack(planRollback(applied, { ...failure, handovers, prerequisites }), context, signal);
     await removeUnusedFiles(api, stack.name);
     throw new EngineError("conflict", `the deployment failed at ${failure.name}; ${outcome}`);
   }
-  for (const { action, name } of changes) {
-    if (action !== "remove") continue;
-    await api.call("DELETE", `/services/${name}`);
-    report(`${name}: removed`);
-  }
+  for (const name of orphans) await prune(name);
   await removeUnusedFiles(api, stack.name);
-}
-
-/** The manager has refused a service's spec. */
-class Refusal extends Error {
-  readonly failure: Failure;
-
-  constructor(name: string, cause: EngineError) {
-    super(cause.message, { cause });
-    this.failure = { name, reason: cause.message, task: undefined };
-  }
-}
-
-/** The orchestrator also writes the service, so its version may be outdated before the request arrives. */
-const maxAttempts = 3;
-
-async function putService(
-  spec: ServiceSpec,
-  { api, report, current }: Pick<RollOutOptions, "api" | "report"> & { readonly current: Service | undefined },
-): Promise<void> {
-  for (let attempt = 1, service = current; ; attempt++) {
-    const path =
-      service === undefined ? "/services/create" : `/services/${service.ID}/update?version=${service.Version.Index}`;
-    try {
-      const { Warnings } = await api.call<{ readonly Warnings?: readonly string[] | null }>("POST", path, spec);
-      for (const warning of Warnings ?? []) report(`${spec.Name}: warning: ${warning}`);
-      return;
-    } catch (error) {
-      if (!(error instanceof EngineError) || error.code === "unavailable") throw error;
-      const latest = service && (await api.call<Service>("GET", `/services/${service.ID}`));
-      if (latest?.Version.Index === service?.Version.Index || attempt === maxAttempts)
-        throw new Refusal(spec.Name, error);
-      service = latest;
-    }
-  }
 }
 
 async function reportFailure({ name, reason, task }: Failure, { api, report }: RollOutOptions): Promise<void> {
@@ -95,38 +78,40 @@ async function reportFailure({ name, reason, task }: Failure, { api, report }: R
   for (const line of hasRun ? await lastLogLines(api, task) : []) report(`  | ${line}`);
 }
 
-/**
- * Removes the services that were created, and gives the others their earlier specs. Jobs keep theirs, because an update
- * would run the earlier job again.
- * @returns a sentence about the result.
- */
-async function rollBack(
-  { applied, before }: { readonly applied: ReadonlySet<string>; readonly before: readonly Service[] },
-  options: RollOutOptions,
-  signal: AbortSignal,
-): Promise<string> {
-  const { api, stack, report } = options;
-  if (applied.size === 0) return "no service was changed";
+/** @returns a sentence about the result. */
+async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal: AbortSignal): Promise<string> {
+  const { api, report } = options;
+  if (plan.length === 0) return "no service was changed";
   report("Rolling back");
   const steps: Step[] = [];
   const problems: string[] = [];
-  const state = await observeStack(api, stack.name);
-  for (const name of applied) {
-    const earlier = findService({ services: before }, name)?.Spec;
+  const stuck = new Set<string>();
+  for (const undo of plan) {
+    const { name } = undo;
     try {
-      if (earlier === undefined) await api.call("DELETE", `/services/${name}`);
-      else if (!isJob(earlier)) await putService(earlier, { ...options, current: findService(state, name) });
-      if (earlier === undefined) report(`${name}: removed`);
-      else if (isJob(earlier)) report(`${name}: this job has run, and is not undone`);
-      else steps.push({ name, dependencies: [], apply: async () => {} });
+      if (undo.kind === "leave") report(`${name}: not rolled back: ${undo.reason}`);
+      else if (undo.kind === "remove") {
+        await api.call("DELETE", `/services/${name}`);
+        report(`${name}: removed`);
+      } else {
+        const holder = undo.after.find((other) => stuck.has(other));
+        const refusal =
+          holder === undefined ? await putService(undo.spec, options, signal) : `${holder} has replaced it`;
+        if (refusal !== undefined) throw new EngineError("conflict", refusal);
+        steps.push({ name, dependencies: [], apply: async () => undefined });
+      }
     } catch (error) {
       signal.throwIfAborted();
+      stuck.add(name);
       problems.push(`${name}: ${messageOf(error)}`);
     }
   }
-  const failure = await converge(steps, { ...options, stack: stack.name }, signal);
+  const failure = await converge(steps, options, signal);
   if (failure !== undefined) problems.push(`${failure.name}: ${failure.reason}`);
-  return problems.length === 0 ? "it was rolled back" : `the rollback failed too: ${problems.join("; ")}`;
+  if (problems.length > 0) return `the rollback failed too: ${problems.join("; ")}`;
+  const left = plan.flatMap(({ kind, name }) => (kind === "leave" ? name : []));
+  if (left.length === plan.length) return "nothing was rolled back";
+  return left.length === 0 ? "it was rolled back" : `it was rolled back, except for ${left.join(", ")}`;
 }
 
 /** Those of the previous specs stay, so that `docker service rollback` works. */

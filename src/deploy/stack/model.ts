@@ -1,4 +1,5 @@
 // A stack in the shapes of Docker's API. Objects name each other by name; `rollout/` puts in the ids.
+import { posix } from "node:path";
 import type { LocalPath } from "../compose/local-paths.ts";
 import type { Finding, Project } from "../compose/model.ts";
 
@@ -6,7 +7,8 @@ import type { Finding, Project } from "../compose/model.ts";
 export const stackLabel = "com.docker.stack.namespace";
 export const imageLabel = "com.docker.stack.image";
 export const localImageLabel = "weft.image";
-/** Marks the secrets and configs that a deployment may remove when no service uses them. */
+export const volumesLabel = "weft.volumes";
+/** Marks the secrets and configs that a deployment may remove when no service uses them, and the volumes of images. */
 export const generatedLabel = "weft.deploy";
 
 export type Labels = Readonly<Record<string, string>>;
@@ -15,8 +17,10 @@ type Fields = Readonly<Record<string, unknown>>;
 
 export interface Mount extends Fields {
   readonly Type: string;
+  readonly Source?: string | undefined;
   readonly Target: string;
   readonly ReadOnly?: boolean | undefined;
+  readonly VolumeOptions?: Fields & { readonly Labels?: Labels; readonly Subpath?: string | undefined };
 }
 
 interface FileTarget {
@@ -34,6 +38,7 @@ export interface FileReference {
 export interface ContainerSpec extends Fields {
   readonly Image?: string;
   readonly Labels?: Labels;
+  readonly Mounts?: readonly Mount[];
   readonly TTY?: boolean | undefined;
   readonly Healthcheck?: (Fields & { readonly Test?: readonly string[] | undefined }) | undefined;
   readonly Secrets?: readonly { readonly SecretID: string; readonly SecretName: string; readonly File: FileTarget }[];
@@ -66,6 +71,17 @@ export interface ServiceSpec extends Fields {
     readonly ReplicatedJob?: Fields & { readonly TotalCompletions: number };
   };
   readonly TaskTemplate: TaskTemplate;
+  readonly EndpointSpec?: Fields & { readonly Ports?: readonly Port[] };
+  readonly UpdateConfig?: object;
+  readonly RollbackConfig?: object;
+}
+
+/** A mount of a path in the project's folder. */
+export interface ProjectMount {
+  readonly relative: string;
+  readonly target: string;
+  /** The name that it has if it is a volume. */
+  readonly volume: string;
 }
 
 export interface StackService {
@@ -74,6 +90,7 @@ export interface StackService {
   readonly spec: ServiceSpec;
   readonly secrets: readonly FileReference[];
   readonly configs: readonly FileReference[];
+  readonly projectMounts: readonly ProjectMount[];
   readonly image: { readonly name: string; readonly source: "build" | "manager" | "registry" | "any" };
   /** The services that must be ready before it is created or updated. */
   readonly dependencies: readonly string[];
@@ -92,6 +109,8 @@ export interface StackFile {
 export interface Stack {
   readonly name: string;
   readonly services: readonly StackService[];
+  /** The names in the swarm of the services of inactive profiles. They stay as they are. */
+  readonly inactive: readonly string[];
   readonly networks: readonly (Fields & { readonly Name: string; readonly Driver: string; readonly Labels: Labels })[];
   readonly files: readonly StackFile[];
   readonly externals: readonly { readonly kind: FileKind | "network"; readonly name: string }[];
@@ -104,6 +123,8 @@ export interface Stack {
 export interface Translation {
   readonly project: Project;
   readonly readPath: (path: string) => LocalPath;
+  /** The names of the volumes that the swarm's services use or have used. */
+  readonly knownVolumes: ReadonlySet<string>;
   readonly files: Map<string, StackFile>;
   readonly refuse: (key: string, text: string) => void;
   readonly note: (key: string, text: string) => void;
@@ -111,4 +132,28 @@ export interface Translation {
 
 export function isJob({ Mode }: Pick<ServiceSpec, "Mode">): boolean {
   return "ReplicatedJob" in Mode || "GlobalJob" in Mode;
+}
+
+export function mountsOf(template: TaskTemplate | undefined): readonly Mount[] {
+  return template?.ContainerSpec.Mounts ?? [];
+}
+
+export function cleanPath(path: string): string {
+  return posix.resolve("/", path);
+}
+
+export function mountAt(template: TaskTemplate | undefined, path: string): Mount | undefined {
+  return mountsOf(template).find(({ Target }) => cleanPath(Target) === path);
+}
+
+export function isWithin(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(`${directory}/`);
+}
+
+/** Sockets, devices and the time zone are often mounted without `:ro`, and hold no data. */
+const systemPaths = /^\/(?:dev|proc|sys|etc\/localtime|etc\/timezone)(?:\/|$)|\.sock$/;
+
+/** Whether a task can write files there that outlive it. */
+export function holdsData({ Type, Source = "", ReadOnly }: Mount): boolean {
+  return ReadOnly !== true && (Type === "bind" ? !systemPaths.test(Source) : Type === "volume" && Source !== "");
 }

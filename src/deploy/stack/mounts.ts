@@ -2,11 +2,23 @@ import { posix } from "node:path";
 import { parseGoSize } from "../../base/go-values.ts";
 import type { ComposeMount, ComposeService, ComposeVolume } from "../compose/model.ts";
 import { mountedFile } from "./files.ts";
-import { type FileReference, type Mount, stackLabel, type Translation } from "./model.ts";
+import { cleanPath, type FileReference, type Mount, type ProjectMount, stackLabel, type Translation } from "./model.ts";
 
 export interface Storage {
   readonly mounts: Mount[];
   readonly configs: FileReference[];
+  readonly projectMounts: ProjectMount[];
+}
+
+/** Files that only make git keep a directory. */
+const placeholderPattern = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/;
+
+/** Compose keeps an anonymous volume when it replaces the container. A swarm only does that for a named one. */
+export function anonymousVolumeName(
+  service: string,
+  { path, isGlobal }: { readonly path: string; readonly isGlobal: boolean },
+): string {
+  return `${service}_${slug(path)}${isGlobal ? "" : "_{{.Task.Slot}}"}`;
 }
 
 /** @param options.name the service's name in the compose file. */
@@ -15,7 +27,7 @@ export function translateMounts(
   translation: Translation,
 ): Storage {
   const { project } = translation;
-  const storage: Storage = { mounts: [], configs: [] };
+  const storage: Storage = { mounts: [], configs: [], projectMounts: [] };
   for (const mount of service.volumes ?? []) {
     const { type, source, target = "", read_only: ReadOnly, bind, tmpfs } = mount;
     const relative = project.localPaths.get(source ?? "");
@@ -27,12 +39,13 @@ export function translateMounts(
         TmpfsOptions: { SizeBytes: tmpfs?.size, Mode: tmpfs?.mode },
       });
     } else if (type === "volume") {
-      // Compose keeps an anonymous volume when it replaces the container. A swarm only does that for a named one.
-      const slot = service.deploy?.mode?.startsWith("global") === true ? "" : "_{{.Task.Slot}}";
-      const anonymous = { name: `${project.name}_${name}_${slug(target)}${slot}` };
+      const isGlobal = service.deploy?.mode?.startsWith("global") === true;
+      const anonymous = { name: anonymousVolumeName(`${project.name}_${name}`, { path: target, isGlobal }) };
       storage.mounts.push(volumeMount(mount, project.volumes.get(source ?? "") ?? anonymous, translation));
     } else if (relative !== undefined) {
-      const local = translateLocalPath(mount, relative, translation);
+      const projectMount = { relative, target: cleanPath(target), volume: `${project.name}_${slug(relative)}` };
+      storage.projectMounts.push(projectMount);
+      const local = translateLocalPath(mount, projectMount, translation);
       if (typeof local === "string") translation.refuse("volumes", `${relative} ${local}`);
       else {
         storage.mounts.push(...(local.mounts ?? []));
@@ -70,24 +83,32 @@ function volumeMount(mount: ComposeMount, volume: ComposeVolume, { project }: Tr
  */
 function translateLocalPath(
   mount: ComposeMount,
-  relative: string,
+  { relative, volume: name }: ProjectMount,
   translation: Translation,
 ): Partial<Storage> | string {
-  const { project, readPath, note } = translation;
+  const { project, readPath, knownVolumes, note } = translation;
   const { source = "", target = "", read_only: isReadOnly = false } = mount;
   const found = readPath(source);
+  const isWritten = isWrittenByAny(source, translation);
+  const isKnown = knownVolumes.has(name);
+  const hasOnlyPlaceholders =
+    found.kind === "directory" && found.files.every((file) => placeholderPattern.test(file.name));
+  const isEmpty = found.kind === "empty" || (hasOnlyPlaceholders && (isWritten || isKnown));
+  if (isKnown && isWritten && !isEmpty && found.kind !== "file") {
+    note("volumes", `${relative} stays the volume ${name}; the files that this computer has there are not sent`);
+    return { mounts: [volumeMount(mount, { name }, translation)] };
+  }
   if (found.kind === "unusable") {
     return `cannot be sent to the nodes, because ${found.reason}: copy it into the image, or use a named volume`;
   }
-  if (found.kind === "empty") {
+  if (isEmpty) {
     const nested = project.localPaths.keys().find((other) => isBelow(other, source) || isBelow(source, other));
     if (nested !== undefined) return `overlaps with ${project.localPaths.get(nested)}: use a named volume with subpath`;
-    if (!isWrittenByAny(source, translation)) return "does not exist or has no files: create it, or remove the mount";
-    const name = `${project.name}_${slug(relative)}`;
+    if (!isWritten && !isKnown) return "does not exist or has no files: create it, or remove the mount";
     note("volumes", `${relative} has no files, so it is the volume ${name} on the task's node`);
     return { mounts: [volumeMount(mount, { name }, translation)] };
   }
-  if (found.kind === "directory" && isWrittenByAny(source, translation)) {
+  if (found.kind === "directory" && isWritten) {
     return "is a directory that nodes do not have: add :ro to send its files, or for data use a named volume or a host's absolute path";
   }
   const files = found.kind === "file" ? [found.file] : found.files;

@@ -1,5 +1,4 @@
 import { getOwn } from "../../base/records.ts";
-import type { LocalPath } from "../compose/local-paths.ts";
 import type { ComposeService, Finding, Project } from "../compose/model.ts";
 import { translateContainer } from "./container.ts";
 import { translateFiles } from "./files.ts";
@@ -13,6 +12,7 @@ import {
   type StackService,
   stackLabel,
   type Translation,
+  volumesLabel,
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
 import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
@@ -20,20 +20,25 @@ import { modeOf, placementOf, replicasOf, resourcesOf, restartPolicyOf, updateCo
 
 /** Compose has these labels on containers. In a swarm they only work on services. */
 const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
-const volumesLabel = "weft.volumes";
 /** With compose, `docker exec` and `docker logs` work for every container of the project. */
 const defaultLabels = { "weft.remote-commands": "true" };
 /** Every node has these files, and a task does not care whose it gets. */
 const commonPaths = new Set(["/etc/localtime", "/etc/timezone"]);
 
 /** Makes the stack that means the same as the project. It may only be deployed if it has no refusals. */
-export function translateProject(project: Project, readPath: (path: string) => LocalPath): Stack {
+export function translateProject(
+  project: Project,
+  {
+    allServices,
+    ...context
+  }: Pick<Translation, "readPath" | "knownVolumes"> & { readonly allServices: readonly string[] },
+): Stack {
   const notes: Finding[] = [];
   const refusals = [...project.refusals];
   const files = new Map<string, StackFile>();
   const translationFor = (owner: string): Translation => ({
     project,
-    readPath,
+    ...context,
     files,
     refuse: (key, text) => refusals.push({ owner, key, text }),
     note: (key, text) => notes.push({ owner, key, text }),
@@ -52,7 +57,8 @@ export function translateProject(project: Project, readPath: (path: string) => L
   const externals = declared.flatMap(([kind, all]) =>
     [...all.values()].flatMap(({ name = "", external }) => (external === true ? { kind, name } : [])),
   );
-  return { name: project.name, services, networks, files: [...files.values()], externals, notes, refusals };
+  const inactive = allServices.filter((name) => !project.services.has(name)).map((name) => `${project.name}_${name}`);
+  return { name: project.name, services, inactive, networks, files: [...files.values()], externals, notes, refusals };
 }
 
 function translateService(
@@ -70,7 +76,7 @@ function translateService(
     .values()
     .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
   const Mode = modeOf(service, { isAwaited });
-  const { mounts, configs } = translateMounts(named, translation);
+  const { mounts, configs, projectMounts } = translateMounts(named, translation);
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
   const Ports = translatePorts({ serviceName, service }, translation);
   const { moved = [], kept = [] } = Object.groupBy(Object.entries(service.labels ?? {}), ([key]) =>
@@ -114,7 +120,7 @@ function translateService(
       LogDriver: logging && { Name: logging.driver, Options: logging.options },
     },
   };
-  const hasHostPaths = mounts.some((mount) => mount.Type === "bind" && !commonPaths.has(String(mount["Source"])));
+  const hasHostPaths = mounts.some((mount) => mount.Type === "bind" && !commonPaths.has(mount.Source ?? ""));
   const isPlaced = deploy.mode?.startsWith("global") === true || deploy.placement?.constraints !== undefined;
   const isBoundToHost = (hasHostPaths || service.network_mode === "host") && !isPlaced;
   if (isBoundToHost) {
@@ -127,6 +133,7 @@ function translateService(
     spec,
     secrets: translateFiles("secret", service, translation),
     configs: [...translateFiles("config", service, translation), ...configs],
+    projectMounts,
     image,
     dependencies: Object.keys(service.depends_on ?? {}).filter((other) => project.services.has(other)),
     isBoundToHost,
@@ -154,7 +161,7 @@ function volumeLabels(
       driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
   );
   const names = mounts
-    .flatMap((mount) => (mount.Type === "volume" ? String(mount["Source"]) : []))
+    .flatMap((mount) => (mount.Type === "volume" ? (mount.Source ?? "") : []))
     .filter((name) => !remote.some((volume) => volume.name === name));
   const isFree = getOwn(labels, volumesLabel) !== undefined || service.deploy?.mode?.startsWith("global") === true;
   if (names.length === 0 || isFree) return {};

@@ -2,6 +2,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { DistributionInfo, RegistryAuth } from "../engine.ts";
 import { DocumentError, decodeConfig, decodeManifest, maxConfigBytes } from "./codec.ts";
 import { downloadDocument } from "./download.ts";
+import { hostPlatform, selectPlatform } from "./platform.ts";
 import { refuseSchema1 } from "./pull.ts";
 import type { Reference } from "./reference.ts";
 import { type RegistryOptions, type Repository, readWithMirrors } from "./registry/client.ts";
@@ -35,9 +36,11 @@ async function describe(repository: Repository, reference: Reference, signal: Ab
   const found = { mediaType, digest: fetched.digest, sizeBytes: fetched.bytes.length };
   if (document.kind === "index") {
     const platforms = document.manifests.map(({ os, architecture, variant }) => ({ os, architecture, variant }));
-    return { ...found, platforms };
+    const members = document.manifests.map((entry) => [entry, entry] as const);
+    const member = selectPlatform(members, hostPlatform(process.arch)) ?? document.manifests[0];
+    return { ...found, platforms, content: { member: member?.digest } };
   }
   const config = decodeConfig(await downloadDocument(repository, document.config, maxConfigBytes, signal));
   const { os, architecture, variant } = config;
-  return { ...found, platforms: [{ os, architecture, variant }] };
+  return { ...found, platforms: [{ os, architecture, variant }], content: { volumes: config.config.volumes } };
 }

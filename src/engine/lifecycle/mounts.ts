@@ -1,5 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { readFileSync } from "node:fs";
+import { posix } from "node:path";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint, MountSpec, Volume } from "../model.ts";
 import { checkPropagation } from "../runtime-spec/user-mounts.ts";
@@ -39,9 +41,10 @@ export function wantedMounts(
   const own = new Set([...explicit.map((mount) => mount.target), ...Object.keys(spec.host.tmpfs)]);
   const others = inheritedMounts(spec.host.volumesFrom ?? [], mountsOf);
   const inherited = others.filter((mount) => !own.has(mount.destination));
-  const taken = new Set([...own, ...inherited.map((mount) => mount.destination)]);
+  const clean = (path: string) => posix.resolve("/", path);
+  const taken = new Set([...own, ...inherited.map((mount) => mount.destination)].map(clean));
   const implied = [...new Set([...spec.anonymousVolumes, ...image.volumes])]
-    .filter((target) => !taken.has(target))
+    .filter((target) => !taken.has(clean(target)))
     .map((target): MountSpec => ({ ...bareVolume, target }));
   const anonymous: string[] = [];
   const mounts = [...explicit, ...implied].map((mount) => {

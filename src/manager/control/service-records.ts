@@ -7,6 +7,7 @@ import type { DrainStatus, RegistryLogin, ServiceRecords, VolumeMoveStatus, Volu
 import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { loginFor } from "../dispatcher/registry-auth.ts";
 import { followDrain } from "../volume-moves/drain-status.ts";
 import { withoutData } from "./data-writes.ts";
 import { findObject } from "./lookups.ts";
@@ -64,6 +65,11 @@ export class CopiedRecords implements ServiceRecords {
 
   async registries(): Promise<readonly RegistryLogin[]> {
     return loginsOf(this.#objects);
+  }
+
+  async registryAuthFor(image: string): Promise<SecretValue<string> | undefined> {
+    const login = loginFor(this.#objects, image);
+    return login && new SecretValue(Buffer.from(login).toString("base64url"));
   }
 
   async volumes(): Promise<readonly VolumeStatus[]> {

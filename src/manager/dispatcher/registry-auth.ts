@@ -24,7 +24,7 @@ export function withRegistryAuth(view: Pick<ClaimsView, "get" | "holdersOf">, ta
   return { ...task, spec: { ...spec, runtime: { case: "container", value: { ...container, pullOptions } } } };
 }
 
-function loginFor(view: Pick<ClaimsView, "get" | "holdersOf">, image: string): Uint8Array | undefined {
+export function loginFor(view: Pick<ClaimsView, "get" | "holdersOf">, image: string): Uint8Array | undefined {
   for (const registry of registriesOf(image)) {
     const [holder] = view.holdersOf(registryClaim(registry));
     const data = holder === undefined ? undefined : view.get("secret", holder.id)?.spec?.data;

@@ -122,6 +122,11 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
           JSON.parse(await weftOk(lab, "registry", "ls", "--json")),
           await call("GET /weft/registries", {}),
         );
+        await lab.ok(1, "tag", "toolbox", `${server}/toolbox`);
+        const config = `--config=${lab.lab.dataDirectory}/login`;
+        await lab.ok(1, config, "login", "-u", "me", "-p", "right", server);
+        await lab.ok(1, config, "push", `${server}/toolbox`);
+        await call("GET /weft/deploy/image", { query: { name: `${server}/toolbox` } });
         await call("POST /weft/registries/remove", { body: { server } });
       });
     });
@@ -149,6 +154,8 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         "the volume is listed",
         async () => (await call("GET /weft/volumes", { query: { size: true } })).length > 0,
       );
+      await call("GET /weft/deploy/adoption", {});
+      await call("GET /weft/deploy/volume", { query: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/use", { body: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/move", { body: { name: "data", node: "host1" } });
       await lab.ok(1, "node", "update", "--availability", "pause", "host1");

@@ -1,0 +1,22 @@
+import * as z from "zod";
+import type { Operations } from "./schema.ts";
+
+export const deployOperations = {
+  "GET /weft/deploy/image": {
+    summary: "Look up an image in its registry, with the swarm's credentials",
+    query: z.object({ name: z.string().describe("With a tag or a digest.") }),
+    response: z.object({ digest: z.string(), volumes: z.array(z.string()).describe("The paths of its `VOLUME`s.") }),
+  },
+  "GET /weft/deploy/adoption": {
+    summary: "List the nodes whose anonymous volumes a service can keep",
+    response: z.object({ nodeIds: z.array(z.string()).describe("Empty until all managers support it.") }),
+  },
+  "GET /weft/deploy/volume": {
+    summary: "Measure one volume on a node, with a 20-second timeout",
+    query: z.object({
+      name: z.string().describe("A named or anonymous volume."),
+      node: z.string().describe("A node name or ID."),
+    }),
+    response: z.object({ sizeBytes: z.number().describe("On disk.") }),
+  },
+} satisfies Operations;

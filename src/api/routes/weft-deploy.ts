@@ -1,0 +1,41 @@
+import { EngineError } from "../../base/errors.ts";
+import { parseRegistryAuth } from "../../engine/mod.ts";
+import { hasCapability } from "../../swarm/mod.ts";
+import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
+import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
+import type { Call, Route } from "../call.ts";
+import type { ApiModules } from "../modules.ts";
+import { jsonRoute } from "./contract-route.ts";
+
+const measureMs = 20_000;
+
+/** What `weft deploy` needs besides Docker's API. */
+export const weftDeployRoutes: readonly Route[] = [
+  jsonRoute("GET /weft/deploy/image", lookUpImage),
+  jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
+  jsonRoute("GET /weft/deploy/volume", measureVolume),
+];
+
+async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules) {
+  const name = query.text("name");
+  const auth = parseRegistryAuth((await swarm.control().registryAuthFor(name))?.reveal());
+  const found = await images.distribution(name, auth, gone);
+  const member = "member" in found.content ? found.content.member : undefined;
+  const { content } =
+    member === undefined ? found : await images.distribution(`${name.split("@")[0]}@${member}`, auth, gone);
+  if ("member" in content) throw new EngineError("not-found", `the index of ${name} lists no image`);
+  return { digest: found.digest, volumes: content.volumes };
+}
+
+async function listAdoptingNodes(_call: Call, { swarm }: ApiModules) {
+  const { able = [], unable = [] } = Object.groupBy(await swarm.nodes(), (node) =>
+    hasCapability(node, "volume-identity") ? "able" : "unable",
+  );
+  return { nodeIds: unable.some(({ role }) => role === NodeRole.MANAGER) ? [] : able.map(({ id }) => id) };
+}
+
+async function measureVolume({ query, gone }: Call, { swarm }: ApiModules) {
+  const client = swarm.nodeClient(VolumeCalls, (await swarm.findNode(query.text("node"))).id);
+  const { bytes } = await client.measureVolume({ name: query.text("name") }, gone, { timeoutMs: measureMs });
+  return { sizeBytes: bytes };
+}

@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf, swarmOf } from "../testing.ts";
+import { checkHandovers, findFormerWriter, planHandovers, prerequisitesOf } from "./handovers.ts";
+
+const plain = { image: "app" };
+const mounting = (type: string, source: string, more = {}) => ({
+  ...plain,
+  volumes: [{ type, source, target: "/data", ...more }],
+});
+const db = mounting("volume", "data");
+const web = { ...plain, ports: [{ target: 80, published: "8080" }] };
+const stack = (services: object) => stackOf({ services, volumes: { data: { name: "shop_data" } } });
+const refused = (before: object, after: object, { shouldPrune = false } = {}) =>
+  checkHandovers(stack(after), { ...swarmOf(stack(before)), shouldPrune }).map(({ key }) => key);
+
+test("a renamed service needs --prune for its volume, host path or port", () => {
+  const cases = [
+    [db, "volume shop_data"],
+    [mounting("bind", "/srv"), "path /srv"],
+    [web, "port 8080/tcp"],
+  ];
+  for (const [service, resource] of cases) {
+    assert.deepEqual(refused({ old: service }, { renamed: service }), [resource]);
+    assert.deepEqual(refused({ old: service }, { renamed: service }, { shouldPrune: true }), []);
+  }
+});
+
+test("what the file shares or only reads is not handed over", () => {
+  assert.deepEqual(refused({ db }, { db, backup: db }), []);
+  assert.deepEqual(refused({ db, backup: db }, { db }), []);
+  for (const service of [mounting("volume", "data", { read_only: true }), mounting("bind", "/run/docker.sock")]) {
+    assert.deepEqual(refused({ old: service }, { renamed: service }), []);
+  }
+});
+
+test("a service that stays gives a volume up before another gets it, and an exchange is refused", () => {
+  const after = stack({ a: plain, b: db });
+  const handovers = planHandovers(after, swarmOf(stack({ a: db, b: plain })).services);
+  assert.deepEqual(
+    [...prerequisitesOf(after, handovers)],
+    [
+      ["shop_a", []],
+      ["shop_b", ["shop_a"]],
+    ],
+  );
+  assert.deepEqual(refused({ a: db, b: plain }, { a: plain, b: db }), []);
+  assert.deepEqual(refused({ a: db, b: web }, { a: web, b: db }), ["volume shop_data", "port 8080/tcp"]);
+});
+
+test("a removed service's task counts as a writer until it has ended, and one that shares the volume does not", () => {
+  const swarm = swarmOf(stack({ db }));
+  const spec = stack({ postgres: db }).services[0]?.spec ?? assert.fail();
+  assert.equal(findFormerWriter(spec, swarm), undefined);
+  assert.equal(findFormerWriter(spec, { ...swarm, services: [] })?.ID, "shop_db");
+  const tasks = swarm.tasks.map((task) => ({ ...task, Status: { State: "shutdown" } }));
+  assert.equal(findFormerWriter(spec, { ...swarm, services: [], tasks }), undefined);
+});

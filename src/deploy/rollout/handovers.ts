@@ -1,0 +1,93 @@
+// Finds the volumes, host paths, ports and addresses that pass from one service to another. Pure.
+import type { Finding } from "../compose/model.ts";
+import { holdsData, mountsOf, type ServiceSpec, type Stack, type TaskTemplate } from "../stack/model.ts";
+import type { Service, Task } from "./docker-api.ts";
+import { findService, type StackState } from "./observe.ts";
+
+/** Services are named as in the swarm. */
+export interface Handover {
+  readonly from: string;
+  readonly to: string;
+  /** Such as `volume shop_data`. */
+  readonly resource: string;
+}
+
+/** What both services have before, or both have afterwards, is shared and not handed over. */
+export function planHandovers(stack: Stack, services: readonly Service[]): readonly Handover[] {
+  const wanted = new Map(stack.services.map(({ spec }) => [spec.Name, resourcesOf(spec)]));
+  const active = services.filter(({ Spec }) => !stack.inactive.includes(Spec.Name));
+  const held = new Map(active.map(({ Spec }) => [Spec.Name, resourcesOf(Spec)]));
+  return [...held].flatMap(([from, resources]) =>
+    [...resources.difference(wanted.get(from) ?? new Set())].flatMap((resource) =>
+      [...wanted].flatMap(([to, own]) =>
+        own.has(resource) && !held.get(to)?.has(resource) ? { from, to, resource } : [],
+      ),
+    ),
+  );
+}
+
+/** For each service of the stack, those that must be ready before it changes. */
+export function prerequisitesOf(stack: Stack, handovers: readonly Handover[]): ReadonlyMap<string, readonly string[]> {
+  const names = new Set(stack.services.map(({ spec }) => spec.Name));
+  return new Map(
+    stack.services.map(({ spec, dependencies }) => [
+      spec.Name,
+      [
+        ...dependencies.map((name) => `${stack.name}_${name}`),
+        ...handovers.flatMap(({ from, to }) => (to === spec.Name && names.has(from) ? from : [])),
+      ],
+    ]),
+  );
+}
+
+export function checkHandovers(
+  stack: Stack,
+  { services, shouldPrune }: { readonly services: readonly Service[]; readonly shouldPrune: boolean },
+): readonly Finding[] {
+  const handovers = planHandovers(stack, services);
+  const prerequisites = prerequisitesOf(stack, handovers);
+  return handovers.flatMap(({ from, to, resource }) => {
+    const subject = { owner: `service ${to.slice(stack.name.length + 1)}`, key: resource };
+    if (!prerequisites.has(from)) {
+      return shouldPrune
+        ? []
+        : { ...subject, text: `${from} still has it, and is not in the project: --prune stops that service first` };
+    }
+    const awaited = new Set([from]);
+    for (const name of awaited) for (const other of prerequisites.get(name) ?? []) awaited.add(other);
+    const text = `${from} must give it up first, but waits for this service: take it from ${from} in a deployment of its own`;
+    return awaited.has(to) ? { ...subject, text } : [];
+  });
+}
+
+/** A task that may still write to data which its service has given up, and which this spec would newly mount. */
+export function findFormerWriter(spec: ServiceSpec, state: StackState): Task | undefined {
+  const gained = dataOf(spec.TaskTemplate).difference(dataOf(findService(state, spec.Name)?.Spec.TaskTemplate));
+  return state.tasks.find(({ ServiceID, Spec, Status, NetworksAttachments = [] }) => {
+    if (!["assigned", "accepted", "preparing", "ready", "starting", "running"].includes(Status.State)) return false;
+    const owner = state.services.find(({ ID }) => ID === ServiceID)?.Spec;
+    // The manager refuses a fixed address while a removed service's task has it.
+    const addresses = NetworksAttachments.flatMap(({ Addresses }) => Addresses ?? []);
+    if (owner === undefined && addresses.some((one) => resourcesOf(spec).has(`address ${one.split("/")[0]}`)))
+      return true;
+    return owner?.Name !== spec.Name && !dataOf(Spec).difference(dataOf(owner?.TaskTemplate)).isDisjointFrom(gained);
+  });
+}
+
+function resourcesOf({ TaskTemplate, EndpointSpec, Labels }: ServiceSpec): ReadonlySet<string> {
+  const ports = (EndpointSpec?.Ports ?? []).flatMap(({ PublishedPort: port, Protocol }) =>
+    port ? `port ${port}/${Protocol}` : [],
+  );
+  const addresses = Object.entries(Labels).flatMap(([label, value]) =>
+    /^weft\.(?:slot-)?ip\./.test(label) ? `address ${value}` : [],
+  );
+  return new Set([...dataOf(TaskTemplate), ...ports, ...addresses]);
+}
+
+function dataOf(template: TaskTemplate | undefined): ReadonlySet<string> {
+  // With these fields, one template gives each service another name.
+  const mounts = mountsOf(template).filter(
+    (mount) => holdsData(mount) && !/\.(?:Service|Task)\.(?:Name|ID)/.test(mount.Source ?? ""),
+  );
+  return new Set(mounts.map(({ Type, Source }) => `${Type === "bind" ? "path" : Type} ${Source}`));
+}

@@ -1,0 +1,36 @@
+// Gathers what the planners need, and runs them. It changes nothing.
+import type { ResponseOf } from "../../api/contract/mod.ts";
+import { EngineError } from "../../base/errors.ts";
+import type { Stack } from "../stack/model.ts";
+import { observeContainers } from "./containers.ts";
+import { type DockerApi, orRefusal } from "./docker-api.ts";
+import { withImageVolumes } from "./image-volumes.ts";
+import { observeSwarm } from "./observe.ts";
+import { planChanges } from "./plan.ts";
+import { resolveImages } from "./resolve-images.ts";
+import { type MountedData, planUnmounts } from "./unmounts.ts";
+
+export async function prepareDeployment(
+  api: DockerApi,
+  options: { readonly stack: Stack; readonly shouldPull: boolean; readonly shouldPrune: boolean },
+) {
+  const swarm = await observeSwarm(api, options.stack.name);
+  const containers = await observeContainers(api, swarm);
+  const images = await resolveImages(api, { ...options, services: swarm.services, containers });
+  const observed = { swarm, containers, images };
+  const stack = withImageVolumes(options.stack, observed);
+  const { shouldPrune } = options;
+  const changes = planChanges({ stack, images, shouldPrune }, swarm);
+  const unmounts = planUnmounts({ stack, changes }, observed).map(async (unmount) => ({
+    ...unmount,
+    data: await Promise.all(unmount.data.map((one) => withSize(api, one))),
+  }));
+  return { ...observed, stack, shouldPrune, changes, unmounts: await Promise.all(unmounts) };
+}
+
+async function withSize(api: DockerApi, data: MountedData): Promise<MountedData> {
+  if (data.nodeId === undefined) return data;
+  const path = `/weft/deploy/volume?${new URLSearchParams({ name: data.name, node: data.nodeId })}`;
+  const measured = await orRefusal(api.call<ResponseOf<"GET /weft/deploy/volume">>("GET", path));
+  return measured instanceof EngineError ? data : { ...data, sizeBytes: measured.sizeBytes };
+}

@@ -1,0 +1,55 @@
+import { EngineError } from "../../base/errors.ts";
+import type { ServiceSpec } from "../stack/model.ts";
+import type { ConvergeOptions } from "./converge.ts";
+import { orRefusal, type Service } from "./docker-api.ts";
+import { findFormerWriter } from "./handovers.ts";
+import { findService, observeStack, type StackState } from "./observe.ts";
+import { watchChanges } from "./watch.ts";
+
+/** The orchestrator also writes the service, so its version may be outdated before the request arrives. */
+const maxAttempts = 3;
+
+/**
+ * Creates or updates a service, once the tasks that it takes data over from have ended.
+ * @returns why that was not possible, if so.
+ */
+export async function putService(
+  spec: ServiceSpec,
+  options: ConvergeOptions,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { api, stack, report } = options;
+  let state = await observeStack(api, stack);
+  if (findFormerWriter(spec, state) !== undefined) state = await awaitFormerWriters(spec, options, signal);
+  const writer = findFormerWriter(spec, state);
+  if (writer !== undefined)
+    return `task ${writer.ID} on node ${writer.NodeID} has not stopped, and may still write to its data`;
+  for (let attempt = 1, service = findService(state, spec.Name); ; attempt++) {
+    const path =
+      service === undefined ? "/services/create" : `/services/${service.ID}/update?version=${service.Version.Index}`;
+    const response = await orRefusal(api.call<{ readonly Warnings?: readonly string[] | null }>("POST", path, spec));
+    if (!(response instanceof EngineError)) {
+      for (const warning of response.Warnings ?? []) report(`${spec.Name}: warning: ${warning}`);
+      return undefined;
+    }
+    if (response.code === "unavailable") throw response;
+    const latest = service && (await api.call<Service>("GET", `/services/${service.ID}`));
+    if (latest?.Version.Index === service?.Version.Index || attempt === maxAttempts) return response.message;
+    service = latest;
+  }
+}
+
+async function awaitFormerWriters(
+  spec: ServiceSpec,
+  { api, stack, timeoutMs, report }: ConvergeOptions,
+  signal: AbortSignal,
+): Promise<StackState> {
+  report(`${spec.Name}: waiting for the previous writer of its data to stop`);
+  using changes = await watchChanges(api);
+  const deadline = performance.now() + timeoutMs;
+  for (;;) {
+    const state = await observeStack(api, stack);
+    if (findFormerWriter(spec, state) === undefined || performance.now() >= deadline) return state;
+    await changes.next(deadline - performance.now(), signal);
+  }
+}

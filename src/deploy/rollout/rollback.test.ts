@@ -1,0 +1,48 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf } from "../testing.ts";
+import { type Applied, planRollback } from "./rollback.ts";
+
+const [db, web, job] = stackOf({
+  services: {
+    db: { image: "a", volumes: [{ type: "volume", target: "/data" }] },
+    web: { image: "a" },
+    job: { image: "a", deploy: { mode: "replicated-job" } },
+  },
+}).services.map(({ spec }) => spec);
+
+function undo(applied: readonly Applied[], failed: string): string {
+  const handovers = [{ from: "old", to: "db", resource: "volume data" }];
+  const plan = planRollback(applied, {
+    failed: new Set([failed]),
+    handovers,
+    prerequisites: new Map([["db", ["cache"]]]),
+  });
+  return plan.map(({ kind, name }) => `${kind} ${name}`).join(", ");
+}
+
+test("a new service with data stays with what it depends on, unless it has failed", () => {
+  const applied = Object.entries({ cache: web, db, job, web }).map(([name, after]) => ({
+    name,
+    before: undefined,
+    after,
+  }));
+  assert.equal(undo(applied, "web"), "remove web, leave job, leave db, leave cache");
+  assert.equal(undo(applied, "db"), "remove web, leave job, remove db, remove cache");
+  assert.equal(undo(applied, "job"), "remove web, remove job, leave db, leave cache");
+});
+
+test("an updated service with data keeps its new spec, unless it has failed", () => {
+  const applied = Object.entries({ db, job, web }).map(([name, spec]) => ({ name, before: spec, after: spec }));
+  assert.equal(undo(applied, "job"), "restore web, leave job, leave db");
+  assert.equal(undo(applied, "db"), "restore web, leave job, restore db");
+});
+
+test("a renamed service returns only after its successor is gone", () => {
+  const applied = [
+    { name: "old", before: db, after: undefined },
+    { name: "db", before: undefined, after: db },
+  ];
+  assert.equal(undo(applied, "db"), "remove db, restore old");
+  assert.equal(undo(applied, "web"), "leave db, leave old");
+});

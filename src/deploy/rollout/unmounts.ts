@@ -1,0 +1,151 @@
+// Finds the data that a plan takes away from a path. Pure.
+import {
+  cleanPath,
+  holdsData,
+  isWithin,
+  type Mount,
+  mountAt,
+  mountsOf,
+  type ServiceSpec,
+  type Stack,
+  type StackService,
+} from "../stack/model.ts";
+import {
+  isImageVolume,
+  keepsImageVolumes,
+  type Observed,
+  unadoptablePaths,
+  withAdoptedVolumes,
+} from "./image-volumes.ts";
+import { findService } from "./observe.ts";
+import type { Change } from "./plan.ts";
+
+export interface Unmount {
+  /** Its name in the compose file. */
+  readonly service: string;
+  readonly path: string;
+  /** What is at the path now. */
+  readonly data: readonly MountedData[];
+  /** If the file did not ask for it: why it would happen, and how to avoid it. */
+  readonly objection: string | undefined;
+}
+
+export interface MountedData {
+  readonly kind: "volume" | "host path" | "file";
+  readonly name: string;
+  readonly nodeId?: string | undefined;
+  readonly sizeBytes?: number | undefined;
+}
+
+interface Comparison extends Observed {
+  readonly deployed: ServiceSpec;
+  /** Undefined if the service is removed. */
+  readonly next: StackService | undefined;
+}
+
+export function planUnmounts(
+  { stack, changes }: { readonly stack: Stack; readonly changes: readonly Change[] },
+  observed: Observed,
+): readonly Unmount[] {
+  const used = new Set(stack.services.flatMap(({ spec }) => mountsOf(spec.TaskTemplate).map(({ Source }) => Source)));
+  return changes.flatMap(({ kind, action, name }) => {
+    const deployed = findService(observed.swarm, name)?.Spec;
+    if (kind !== "service" || action === "keep" || deployed === undefined) return [];
+    const next = stack.services.find(({ spec }) => spec.Name === name);
+    const comparison = { ...observed, deployed, next };
+    const before = keepsImageVolumes(next?.spec ?? deployed)
+      ? withAdoptedVolumes(deployed, observed.containers)
+      : deployed;
+    const mounts = mountsOf(before.TaskTemplate)
+      .filter((mount) => holdsData(mount) || (mount.Type === "volume" && mount.Source))
+      .filter((mount) => (next === undefined ? !used.has(mount.Source) : !isKept(mount, comparison)))
+      .map((mount) => ({
+        path: cleanPath(mount.Target),
+        data: dataOf(mount, comparison),
+        objection: objectionTo(mount, comparison),
+      }));
+    const unadoptable = (next === undefined ? [] : unadoptablePaths(next, observed)).map((path) => ({
+      path,
+      data: [{ kind: "volume", name: "of its image" } as const],
+      objection: `it cannot be adopted (${observed.containers.get(name)?.error}). Its node must be up, it and the managers must run this release, and the service needs the label weft.remote-commands=true`,
+    }));
+    const service = name.slice(stack.name.length + 1);
+    return [...mounts, ...unadoptable, ...missingFiles(comparison)].map((one) => ({ service, ...one }));
+  });
+}
+
+function isKept(mount: Mount, { deployed, next }: Comparison): boolean {
+  const path = cleanPath(mount.Target);
+  const successor = mountAt(next?.spec.TaskTemplate, path);
+  if (successor !== undefined) {
+    return (
+      successor.Source === mount.Source &&
+      (successor.VolumeOptions?.Subpath ?? "") === (mount.VolumeOptions?.Subpath ?? "")
+    );
+  }
+  // A read-only folder at an image's VOLUME has an anonymous volume below its files, which compose would not make.
+  const isFolder = next?.projectMounts.some(({ target }) => target === path) === true;
+  return isFolder && isAnonymous(mount, deployed) && configsWithin(deployed, path).length > 0;
+}
+
+function isAnonymous(mount: Mount, deployed: ServiceSpec): boolean {
+  return !mountsOf(deployed.TaskTemplate).includes(mount);
+}
+
+function objectionTo(mount: Mount, { deployed, next }: Comparison): string | undefined {
+  const path = cleanPath(mount.Target);
+  const successor = mountAt(next?.spec.TaskTemplate, path);
+  if (isAnonymous(mount, deployed) && successor?.Type !== "tmpfs") {
+    return "it is anonymous, and would be deleted with its container. To keep it, first deploy the project without this change";
+  }
+  if (next === undefined) return undefined;
+  const local = next.projectMounts.find(({ target }) => target === path);
+  if (local !== undefined) {
+    if (local.volume !== mount.Source) return undefined;
+    return `this computer has files at ${local.relative}, which would replace it. To keep it, move them away`;
+  }
+  if (!isImageVolume(mount) || !keepsImageVolumes(next.spec)) return undefined;
+  if (successor === undefined) return `the new image has no such VOLUME. To keep it, list ${path} under volumes`;
+  return isImageVolume(successor) ? "it would be shared. To keep it, name it under volumes" : undefined;
+}
+
+function dataOf(
+  { Type, Source: source = "", Target }: Mount,
+  { deployed, containers, swarm }: Comparison,
+): readonly MountedData[] {
+  if (Type === "bind") return [{ kind: "host path", name: source }];
+  const mounted = (containers.get(deployed.Name)?.found ?? []).flatMap(({ task, volumes }) => {
+    const name = volumes.get(cleanPath(Target));
+    return name === undefined ? [] : ({ kind: "volume", name, nodeId: task.NodeID } as const);
+  });
+  const known = swarm.volumes.find(({ name, service }) => name === source && service === deployed.Name);
+  return known === undefined && mounted.length > 0
+    ? mounted
+    : [{ kind: "volume", name: source, nodeId: known?.nodeId ?? undefined }];
+}
+
+/** The files that an earlier deployment has sent for a mount, and that this computer lacks. */
+function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmount, "service">[] {
+  if (next === undefined) return [];
+  return next.projectMounts.flatMap(({ relative, target: path }) => {
+    if (mountAt(deployed.TaskTemplate, path) !== undefined) return [];
+    const data = configsWithin(deployed, path)
+      .filter(({ File }) => !next.configs.some(({ target }) => target.Name === File.Name))
+      .map(({ ConfigID, File }) => {
+        const content = swarm.files.config.find(({ ID }) => ID === ConfigID)?.Spec.Data;
+        return {
+          kind: "file",
+          name: File.Name,
+          sizeBytes: content === undefined ? undefined : Buffer.byteLength(content, "base64"),
+        } as const;
+      });
+    const objection =
+      mountAt(next.spec.TaskTemplate, path) &&
+      `${relative} is missing or empty on this computer, and would become an empty directory. Restore it`;
+    return data.length === 0 ? [] : { path, data, objection };
+  });
+}
+
+function configsWithin({ TaskTemplate }: ServiceSpec, path: string) {
+  return (TaskTemplate.ContainerSpec.Configs ?? []).filter(({ File }) => isWithin(File.Name, path));
+}
