@@ -1,3 +1,4 @@
+import { hostname } from "node:os";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import type { Change, ComposeOptions, Finding, SwarmState, Unmount } from "../deploy/mod.ts";
@@ -10,6 +11,7 @@ import { print, printLine, table } from "./output.ts";
 import { callWeft } from "./weft-api.ts";
 
 const defaultTimeoutMs = 600_000;
+const unlockTimeoutMs = 10_000;
 
 export const deployCommand: Command = {
   name: "deploy",
@@ -47,10 +49,18 @@ Services with data are rolled back only if they have failed.`,
     const project = await deploy.readProject(compose, signal);
     if (project.services.size + project.refusals.length === 0)
       throw new Error("the project has no services to deploy: check --profile");
-    const api = dockerApi(signal);
     // This fails on dockerd, which has neither the events nor the labels that a deployment needs.
     const httpStatus = () => callWeft("GET /weft/http", {}, signal);
     await httpStatus();
+    const report = (line: string) => printLine(visible(line));
+    const lock = {
+      stack: project.name,
+      holder: `${process.env["USER"] ?? process.env["USERNAME"] ?? "somebody"} on ${hostname()}`,
+      report,
+      cleanUpApi: () => dockerApi(AbortSignal.timeout(unlockTimeoutMs)),
+    };
+    await using locked = given.has("dry-run") ? undefined : await deploy.lockStack(dockerApi(signal), lock, signal);
+    const api = locked ?? dockerApi(signal);
     const swarm = await deploy.observeSwarm(api, project.name);
     const hasOthers = swarm.services.some(
       ({ Spec }) => !project.services.has(Spec.Name.slice(project.name.length + 1)),
@@ -95,7 +105,6 @@ Services with data are rolled back only if they have failed.`,
     if (given.has("dry-run")) return 0;
 
     const timeoutMs = parseGoDuration(given.value("timeout") ?? "") ?? defaultTimeoutMs;
-    const report = (line: string) => printLine(visible(line));
     await deploy.rollOut({ ...deployment, api, timeoutMs, report }, signal).catch((error: unknown) => {
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun go on. Run weft deploy again to finish");

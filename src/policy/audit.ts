@@ -4,7 +4,7 @@ import { userLabelsOf } from "../engine/mod.ts";
 import type { AuditReport, Flow, Flows } from "../flows/mod.ts";
 import { acceptedPolicy, containerWorkload, type Network, type Participant, policyLabels } from "../network/mod.ts";
 import { egressOf } from "../swarm/mod.ts";
-import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
+import { NodeStatus_State, TaskState } from "../wire/gen/swarm_types_pb.ts";
 import { findContainer } from "./node-handlers.ts";
 import { findOnNodes } from "./nodes.ts";
 import { type AuditedMember, memberName, type Suggestion, suggestLabels } from "./suggest.ts";
@@ -36,6 +36,11 @@ export async function suggestFromAudit(
   const filter = { name: members[0]?.identity.stack ?? name, sinceMs, onlyRefused: false };
   const report = await flows.audit(filter, signal);
   const findings = await checkNodes(sources, { ...request, ...report });
+  for (const idle of await idleServices(sources, { ...request, ...report })) {
+    findings.notes.add(
+      `${idle} does not run, and made no connection during the audit: run it once, or add its rules by hand`,
+    );
+  }
   const [services, networks] = [await listServices(sources), await sources.networks.list()];
   const gateways = gatewaysAmong(services);
   const routers = [...services, ...host.containers()].filter(({ labels }) => acceptedPolicy(labels).isRouter);
@@ -86,6 +91,21 @@ async function checkNodes({ swarm }: AuditSources, audit: AuditRequest & AuditRe
     );
   }
   return findings;
+}
+
+/** The names of the services that the audit knows nothing about, such as a migration that ran before it. */
+async function idleServices(
+  { swarm }: AuditSources,
+  { members, flows }: AuditRequest & AuditReport,
+): Promise<readonly string[]> {
+  const seen = new Set(flows.map(({ from }) => from.name));
+  const idle: string[] = [];
+  for (const { identity } of members) {
+    if (identity.kind !== "service" || seen.has(identity.name)) continue;
+    const tasks = await swarm.control().tasksOfService(identity.id);
+    if (!tasks.some(({ status }) => status?.state === TaskState.RUNNING)) idle.push(identity.name);
+  }
+  return idle;
 }
 
 /** The services of a compose project that were audited and do not run now, such as a migration. */

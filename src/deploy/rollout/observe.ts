@@ -13,11 +13,11 @@ import {
 export interface StackState {
   readonly services: readonly Service[];
   readonly tasks: readonly Task[];
+  readonly nodes: readonly Node[];
 }
 
 export interface SwarmState extends StackState {
   readonly manager: { readonly id: string; readonly address: string };
-  readonly nodes: readonly Node[];
   readonly volumes: readonly Pick<VolumeStatus, "name" | "service" | "nodeId">[];
   readonly networks: readonly Network[];
   readonly files: Readonly<Record<FileKind, readonly StoredFile[]>>;
@@ -26,22 +26,25 @@ export interface SwarmState extends StackState {
 /** @throws {EngineError} in Docker's words if the daemon is no manager. */
 export async function observeSwarm(api: DockerApi, stack: string): Promise<SwarmState> {
   const state = await observeStack(api, stack);
-  const [info, nodes, volumes, networks, secret, config] = await Promise.all([
+  const [info, volumes, networks, secret, config] = await Promise.all([
     api.call<{ readonly Swarm: { readonly NodeID: string; readonly NodeAddr: string } }>("GET", "/info"),
-    api.call<readonly Node[]>("GET", "/nodes"),
     api.call<readonly VolumeStatus[]>("GET", "/weft/volumes"),
     api.call<readonly Network[]>("GET", "/networks"),
     api.call<readonly StoredFile[]>("GET", "/secrets"),
     api.call<readonly StoredFile[]>("GET", "/configs"),
   ]);
   const manager = { id: info.Swarm.NodeID, address: info.Swarm.NodeAddr };
-  return { ...state, manager, nodes, volumes, networks, files: { secret, config } };
+  return { ...state, manager, volumes, networks, files: { secret, config } };
 }
 
 export async function observeStack(api: DockerApi, stack: string): Promise<StackState> {
   const filters = { label: [`${stackLabel}=${stack}`] };
   const services = await api.call<readonly Service[]>("GET", withFilters("/services?status=true", filters));
-  return { services, tasks: await api.call<readonly Task[]>("GET", withFilters("/tasks", filters)) };
+  const [tasks, nodes] = await Promise.all([
+    api.call<readonly Task[]>("GET", withFilters("/tasks", filters)),
+    api.call<readonly Node[]>("GET", "/nodes"),
+  ]);
+  return { services, tasks, nodes };
 }
 
 export function findService({ services }: Pick<StackState, "services">, name: string): Service | undefined {

@@ -110,7 +110,7 @@ function changeOf(spec: ServiceSpec, swarm: SwarmState): Change | undefined {
   const fields = differences(spec, deployed.Spec);
   if (fields.length > 0) return { action: "update", ...subject, fields };
   // Without an update, tasks that have failed for good or a paused rollout would stay as they are.
-  const { kind } = progressOf(deployed, { tasks: swarm.tasks, isUpdated: true, ignored: new Set() });
+  const { kind } = progressOf(deployed, { ...swarm, isUpdated: true, ignored: new Set() });
   const isStuck = kind === "failed" && (isJob(spec) || deployed.UpdateStatus?.State !== "rollback_completed");
   return isStuck ? { action: "run", ...subject } : undefined;
 }

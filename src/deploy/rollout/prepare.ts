@@ -2,6 +2,7 @@
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Stack } from "../stack/model.ts";
+import { withAudit } from "./audit.ts";
 import { observeContainers } from "./containers.ts";
 import { type DockerApi, orRefusal } from "./docker-api.ts";
 import { withImageVolumes } from "./image-volumes.ts";
@@ -18,7 +19,11 @@ export async function prepareDeployment(
   const containers = await observeContainers(api, swarm);
   const images = await resolveImages(api, { ...options, services: swarm.services, containers });
   const observed = { swarm, containers, images };
-  const stack = withImageVolumes(options.stack, observed);
+  const imageNotes = [...images].flatMap(([name, { note: text }]) =>
+    text === undefined ? [] : { owner: `service ${name}`, key: "image", text },
+  );
+  const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes] };
+  const stack = withAudit(withImageVolumes(noted, observed), swarm);
   const { shouldPrune } = options;
   const changes = planChanges({ stack, images, shouldPrune }, swarm);
   const unmounts = planUnmounts({ stack, changes }, observed).map(async (unmount) => ({

@@ -33,13 +33,18 @@ function task(State: string, more: Partial<Task> = {}): Task {
 }
 
 const kindOf = (one: Service, tasks: readonly Task[], ignored: readonly Task[] = []) =>
-  progressOf(one, { tasks: [...ignored, ...tasks], isUpdated: true, ignored: new Set(ignored.map(({ ID }) => ID)) })
-    .kind;
+  progressOf(one, {
+    tasks: [...ignored, ...tasks],
+    nodes: [{ ID: "lost", Status: { State: "down" } }],
+    isUpdated: true,
+    ignored: new Set(ignored.map(({ ID }) => ID)),
+  }).kind;
 
 test("a service is ready when its current tasks run and no earlier one does", () => {
   const old = task("running", { Spec: template("old") });
   assert.equal(kindOf(service(), [old]), "starting");
   assert.equal(kindOf(service(), [old, task("running")]), "starting");
+  assert.equal(kindOf(service(), [{ ...old, NodeID: "lost" }, task("running")]), "ready");
   assert.equal(kindOf(service(), [task("failed"), task("running")]), "ready");
   assert.equal(kindOf(service({ Mode: { Global: {} } }), []), "starting");
   assert.equal(kindOf(service({ Mode: { Replicated: { Replicas: 0 } } }), []), "ready");

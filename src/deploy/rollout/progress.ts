@@ -1,6 +1,6 @@
 import { isJob } from "../stack/model.ts";
 import { differences } from "./differences.ts";
-import type { Service, Task } from "./docker-api.ts";
+import type { Node, Service, Task } from "./docker-api.ts";
 
 export type Progress =
   | { readonly kind: "ready"; readonly text: string }
@@ -12,6 +12,7 @@ export type Progress =
 
 interface Observation {
   readonly tasks: readonly Task[];
+  readonly nodes: readonly Node[];
   /** Whether the service's `UpdateStatus` is about this deployment. */
   readonly isUpdated: boolean;
   /** The tasks that had ended before the deployment. Their failures do not count. */
@@ -21,9 +22,12 @@ interface Observation {
 const maxFailuresInSlot = 3;
 
 /** Says how far a service is with its current spec. Pure. */
-export function progressOf(service: Service, { tasks, isUpdated, ignored }: Observation): Progress {
+export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored }: Observation): Progress {
   const { Spec: spec, UpdateStatus: update } = service;
+  // A task on a node that is down keeps the state that it last reported.
+  const down = new Set(nodes.flatMap(({ ID, Status }) => (Status?.State === "down" ? ID : [])));
   const own = tasks
+    .filter(({ NodeID = "", Status }) => !down.has(NodeID) || !["starting", "running"].includes(Status.State))
     .filter(({ ServiceID }) => ServiceID === service.ID)
     .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
   const { Condition: restart = "any", MaxAttempts: maxAttempts = 0 } = spec.TaskTemplate.RestartPolicy ?? {};

@@ -15,6 +15,8 @@ interface ResolvedImage {
   readonly platform?: { readonly Architecture: string; readonly OS: string } | undefined;
   /** The paths of its `VOLUME`s; undefined if they are not known. */
   readonly volumes?: readonly string[] | undefined;
+  /** Says that a newer image could not be looked for. */
+  readonly note?: string;
 }
 
 interface LocalImage {
@@ -35,7 +37,7 @@ interface ResolveOptions {
 /**
  * Decides which image each name means, so that all tasks run the same. As with compose, a service keeps the image that
  * it has, unless the manager has built another one or a pull is requested.
- * @throws {EngineError} `not-found` if an image that must be on the manager is not.
+ * @throws {EngineError} `not-found` if an image that must be on the manager is not, `unavailable` if a pull fails.
  */
 export async function resolveImages(api: DockerApi, options: ResolveOptions): Promise<Images> {
   const resolve = async (service: StackService) => {
@@ -67,10 +69,20 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
   const current = getOwn(deployed?.Labels, imageLabel) === name ? imageOf(deployed) : undefined;
   if (current !== undefined && source === "any" && !options.shouldPull) return current;
   if (name.includes("@")) return { reference: name };
+  const tagged = /:[^/]*$/.test(name) ? name : `${name}:latest`;
+  const repository = tagged.replace(/:[^/]*$/, "").replace(/^docker\.io\/(?:library\/)?/, "");
+  const pulled = local?.RepoDigests?.find((one) => one.startsWith(`${repository}@`));
+  if (local !== undefined && pulled !== undefined && !options.shouldPull) {
+    return { reference: `${tagged}${pulled.slice(repository.length)}`, volumes: volumesOf(local) };
+  }
   const found = await lookUp(api, name);
+  if (!(found instanceof EngineError)) return { reference: `${tagged}@${found.digest}`, volumes: found.volumes };
   // The nodes may have credentials or an image that the manager lacks.
-  if (found instanceof EngineError) return current ?? { reference: name };
-  return { reference: `${/:[^/]*$/.test(name) ? name : `${name}:latest`}@${found.digest}`, volumes: found.volumes };
+  if (current === undefined) return { reference: name };
+  const problem = `cannot look for a newer ${name}: ${found.message}`;
+  const isFromRegistry = current.platform === undefined && current.reference.includes("@");
+  if (!options.shouldPull || !isFromRegistry) return { ...current, note: problem };
+  throw new EngineError("unavailable", `${problem}; nothing was changed. Without --pull, services keep their images`);
 }
 
 function imageOf(spec: ServiceSpec | undefined): ResolvedImage {

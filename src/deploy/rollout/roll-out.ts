@@ -3,7 +3,8 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { generatedLabel, type ServiceSpec, stackLabel } from "../stack/model.ts";
 import type { Containers } from "./containers.ts";
-import { type ConvergeOptions, converge, type Failure, type Step } from "./converge.ts";
+import { type ConvergeOptions, converge, type Step } from "./converge.ts";
+import { describeFailure } from "./describe-failure.ts";
 import type { DockerApi } from "./docker-api.ts";
 import { planHandovers, prerequisitesOf } from "./handovers.ts";
 import { rollbackSpec } from "./image-volumes.ts";
@@ -11,14 +12,13 @@ import { findService, observeSwarm } from "./observe.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 import { putService } from "./put-service.ts";
 import { type Applied, planRollback, type Undo } from "./rollback.ts";
-import { lastLogLines } from "./task-log.ts";
 
 type RollOutOptions = Deployment &
   Omit<ConvergeOptions, "stack"> & { readonly changes: readonly Change[]; readonly containers: Containers };
 
 /**
  * If it is interrupted, the swarm stays as it is, and the next run goes on from there.
- * @throws {EngineError} after it has reported a failure and rolled back.
+ * @throws {EngineError} after it has reported a failure, and rolled back if a change has caused it.
  */
 export async function rollOut(options: RollOutOptions, signal: AbortSignal): Promise<void> {
   const { api, stack, images, changes, containers, report } = options;
@@ -59,23 +59,30 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     const action = actionFor("service", spec.Name);
     const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + (action === "run" ? 1 : 0);
     const next = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } };
-    return { name: spec.Name, dependencies: prerequisites.get(spec.Name) ?? [], apply: action && (() => apply(next)) };
+    return {
+      name: spec.Name,
+      dependencies: prerequisites.get(spec.Name) ?? [],
+      strictDependencies: service.strictDependencies.map((name) => `${stack.name}_${name}`),
+      isChanged: action === "create" || action === "update",
+      apply: action && (() => apply(next)),
+    };
   });
-  const failure = await converge(steps, context, signal);
-  if (failure !== undefined) {
-    await reportFailure(failure, options);
-    const outcome = await rollBack(planRollback(applied, { ...failure, handovers, prerequisites }), context, signal);
+  const result = await converge(steps, context, signal);
+  for (const problem of result.kind === "failed" ? [result.failure] : result.unrelated) {
+    for (const line of await describeFailure(api, problem)) report(line);
+  }
+  if (result.kind === "failed") {
+    const { failure, failed } = result;
+    const outcome = await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal);
     await removeUnusedFiles(api, stack.name);
     throw new EngineError("conflict", `the deployment failed at ${failure.name}; ${outcome}`);
   }
   for (const name of orphans) await prune(name);
   await removeUnusedFiles(api, stack.name);
-}
-
-async function reportFailure({ name, reason, task }: Failure, { api, report }: RollOutOptions): Promise<void> {
-  report(`${name} failed: ${reason}`);
-  const hasRun = task?.NodeID !== undefined && task.Status.State !== "rejected";
-  for (const line of hasRun ? await lastLogLines(api, task) : []) report(`  | ${line}`);
+  if (result.unrelated.length > 0) {
+    const names = result.unrelated.map(({ name }) => name).join(", ");
+    throw new EngineError("conflict", `all changes are deployed, but these unchanged services have failed: ${names}`);
+  }
 }
 
 /** @returns a sentence about the result. */
@@ -98,7 +105,7 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
         const refusal =
           holder === undefined ? await putService(undo.spec, options, signal) : `${holder} has replaced it`;
         if (refusal !== undefined) throw new EngineError("conflict", refusal);
-        steps.push({ name, dependencies: [], apply: async () => undefined });
+        steps.push({ name, dependencies: [], strictDependencies: [], isChanged: true, apply: async () => undefined });
       }
     } catch (error) {
       signal.throwIfAborted();
@@ -106,8 +113,8 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
       problems.push(`${name}: ${messageOf(error)}`);
     }
   }
-  const failure = await converge(steps, options, signal);
-  if (failure !== undefined) problems.push(`${failure.name}: ${failure.reason}`);
+  const result = await converge(steps, options, signal);
+  if (result.kind === "failed") problems.push(`${result.failure.name}: ${result.failure.reason}`);
   if (problems.length > 0) return `the rollback failed too: ${problems.join("; ")}`;
   const left = plan.flatMap(({ kind, name }) => (kind === "leave" ? name : []));
   if (left.length === plan.length) return "nothing was rolled back";

@@ -4,8 +4,8 @@ import { type DockerApi, withFilters } from "./docker-api.ts";
 /** Events of a busy swarm are handled together, so that the lists are not read for each of them. */
 const batchMs = 50;
 
-export async function watchChanges(api: DockerApi) {
-  const events = await api.events(withFilters("/events", { type: ["service", "task"] }));
+export async function watchChanges(api: DockerApi, type: readonly string[] = ["service", "task", "node"]) {
+  const events = await api.events(withFilters("/events", { type }));
   let changed = Promise.withResolvers<void>();
   const ended = (async () => {
     for await (const _ of events) changed.resolve();

@@ -94,6 +94,8 @@ export interface StackService {
   readonly image: { readonly name: string; readonly source: "build" | "manager" | "registry" | "any" };
   /** The services that must be ready before it is created or updated. */
   readonly dependencies: readonly string[];
+  /** Those of them that must be healthy or complete. For the others, compose only wants a start. */
+  readonly strictDependencies: readonly string[];
   /** Whether it mounts paths of a host and names no node, so that it must stay where it first ran. */
   readonly isBoundToHost: boolean;
 }

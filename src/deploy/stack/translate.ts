@@ -128,6 +128,7 @@ function translateService(
       "it uses its host, so it stays on the manager of its first deployment; deploy.placement.constraints chooses another node";
     translation.note(hasHostPaths ? "volumes" : "network_mode", text);
   }
+  const dependencies = Object.entries(service.depends_on ?? {}).filter(([other]) => project.services.has(other));
   return {
     name,
     spec,
@@ -135,7 +136,10 @@ function translateService(
     configs: [...translateFiles("config", service, translation), ...configs],
     projectMounts,
     image,
-    dependencies: Object.keys(service.depends_on ?? {}).filter((other) => project.services.has(other)),
+    dependencies: dependencies.map(([other]) => other),
+    strictDependencies: dependencies.flatMap(([other, { condition, required }]) =>
+      condition === "service_started" || required === false ? [] : other,
+    ),
     isBoundToHost,
   };
 }
