@@ -80,14 +80,21 @@ test("a service cannot leave a lock by another stack, by its removal, or by its 
   await services.createService(spec);
 });
 
-test("a change of policy keeps the rollback and a paused update, and the rollback keeps the rules", async () => {
+test("a change by weft policy keeps the rollback and a paused update, and the rollback keeps the rules", async () => {
   await services.createService(db({}));
   const failed = await update(db({}, { image: "db:2" }));
   const updateStatus = create(UpdateStatusSchema, { state: UpdateStatus_UpdateState.PAUSED });
   await objects.write((draft) => draft.put("service", { ...failed, updateStatus }));
-  await services.updatePolicy([{ id: failed.id, add: { [mode]: "audit" }, remove: [] }]);
-  assert.deepEqual((await update(db(rules, { image: "db:2" }))).updateStatus, updateStatus);
+  await services.updatePolicy([{ id: failed.id, add: rules, remove: [] }]);
+  assert.deepEqual((await records.findService("db")).updateStatus, updateStatus);
   assert.deepEqual(await rolledBack(), db(rules));
+});
+
+test("a rollback undoes an update that has only added a rule", async () => {
+  await services.createService(db({}));
+  await update(db({}, { image: "db:2" }));
+  await update(db({ [to]: "wrong" }, { image: "db:2" }));
+  assert.deepEqual(await rolledBack(), db({}, { image: "db:2" }));
 });
 
 test("a rollback after the rules were removed brings them back, with the same version", async () => {

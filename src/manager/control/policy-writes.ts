@@ -1,7 +1,7 @@
-// Changes of policy labels alone. They replace no task, run no job again, and leave the rollback as it is.
+// The changes of `weft policy`. They replace no task, run no job again, and leave the rollback as it is.
 
 import { isDeepStrictEqual } from "node:util";
-import { create, equals } from "@bufbuild/protobuf";
+import { create } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 import { EngineError } from "../../base/errors.ts";
 import { checkNetworkPolicy, type Labels, policyLabelsIn, withPolicyLabels } from "../../network/mod.ts";
@@ -10,28 +10,21 @@ import { networkRulesKind } from "../../swarm/resources/policy.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { policyProblemOf, servicesOn, withPolicyOf, workloadIn } from "../../swarm/state/policy.ts";
-import { withSortedLists } from "../../swarm/state/sorted-spec.ts";
 import { isLive } from "../../swarm/state/tasks.ts";
 import type { PolicyUpdate } from "../../swarm/swarm.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { type ServiceSpec, ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { checkLock } from "./policy-locks.ts";
 import { writeResource } from "./resources.ts";
 import { checkServicePolicy } from "./service-policy.ts";
-
-export function differsInPolicyAlone(before: ServiceSpec, after: ServiceSpec): boolean {
-  if (isDeepStrictEqual(policyOf(before), policyOf(after))) return false;
-  const rest = (spec: ServiceSpec) => ({ ...withPolicyOf(spec, {}), task: spec.task && withSortedLists(spec.task) });
-  return equals(ServiceSpecSchema, rest(before), rest(after));
-}
 
 function policyOf(spec: ServiceSpec): Labels {
   return policyLabelsIn(spec.annotations?.labels ?? {});
 }
 
 /** The previous spec gets the rules too, so that a rollback keeps them. An update under way goes on, or stays paused. */
-export function withNewPolicy(service: Service, spec: ServiceSpec): Service {
+function withNewPolicy(service: Service, spec: ServiceSpec): Service {
   const { previousSpec, updateStatus } = service;
   const { COMPLETED, ROLLBACK_COMPLETED } = UpdateStatus_UpdateState;
   // The docker command would report the result of an earlier update as that of this change.

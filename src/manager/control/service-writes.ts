@@ -5,7 +5,6 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { isRouted, misspeltSignIns } from "../../http-routing/mod.ts";
-import { openedSides } from "../../network/mod.ts";
 import { checkAtMostOneLabel } from "../../swarm/at-most-one.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
@@ -32,7 +31,6 @@ import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
 import { isNameTaken } from "./lookups.ts";
 import { checkLock, protectRoutes, recordRemoval } from "./policy-locks.ts";
-import { differsInPolicyAlone, withNewPolicy } from "./policy-writes.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
 import { checkServicePolicy } from "./service-policy.ts";
 import { checkPortsAreFree } from "./validation/endpoint-spec.ts";
@@ -110,11 +108,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   const [before, after] = [workloadIn(draft, service), workloadIn(draft, { ...service, spec: nextSpec })];
   if (update.rollback === "") checkSignInSpelling(next, service);
   checkLock(draft, before, after);
-  const isPolicyChange =
-    update.rollback === "" && service.spec !== undefined && differsInPolicyAlone(service.spec, nextSpec);
-  // A change that opens a side is an ordinary update, so that a rollback undoes the deploy of an old file.
-  const keepsRollback = isPolicyChange && !isJob(nextSpec) && openedSides(before, after).length === 0;
-  const written = keepsRollback ? withNewPolicy(service, nextSpec) : { ...next, spec: nextSpec };
+  const written = { ...next, spec: nextSpec };
   if (!isJob(update.spec)) draft.put("service", written);
   else {
     const iteration = (service.jobStatus?.jobIteration?.index ?? 0n) + 1n;

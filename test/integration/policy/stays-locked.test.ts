@@ -111,13 +111,15 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
       assert.match(await weft(1, "policy", "ls", "shpo"), /did you mean shop/);
     });
 
-    await t.test("a rollback after a change of rules undoes the version, and keeps the rules", async () => {
-      await untilReplaced(() => update("db", "--env-add", "VERSION=bad"));
+    await t.test("a rollback after a change of rules undoes that change, and keeps the version", async () => {
+      await untilReplaced(() => update("db", "--env-add", "VERSION=2"));
       await update("db", "--label-add", "weft.allow.from=api:80,migrate:80");
-      await untilReplaced(() => lab.ok(1, "service", "rollback", "-d", "shop_db"));
-      assert.doesNotMatch(await lab.ok(2, "exec", await taskOf(2, "db"), "env"), /VERSION/);
+      await update("db", "--label-add", "weft.allow.from=web:80");
+      await lab.ok(1, "service", "rollback", "-d", "shop_db");
+      assert.match(await lab.ok(2, "exec", await taskOf(2, "db"), "env"), /VERSION/);
       await weft(3, "policy", "check", "shop_web", "shop_db:80");
       assert.match(await weft(0, "policy", "ls", "shop_db"), /from: api:80, migrate:80/);
+      await untilReplaced(() => update("db", "--env-rm", "VERSION"));
     });
 
     await t.test("mistakes get a warning, also in the list", async () => {
