@@ -361,6 +361,78 @@ paths:
                 $ref: "#/components/schemas/VersionReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/deploy/check:
+    post:
+      operationId: postDeployCheck
+      summary: Check changes of services without making them
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                removed:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: string
+                  description: The names of the services that are removed first.
+                networks:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: object
+                    properties:
+                      name:
+                        type: string
+                      labels:
+                        type: object
+                        propertyNames:
+                          type: string
+                        additionalProperties:
+                          type: string
+                    required:
+                      - name
+                      - labels
+                  description: New overlays.
+                services:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: object
+                    propertyNames:
+                      type: string
+                    additionalProperties: {}
+                  description: Specs as in Docker's API, to create or update in this order.
+              required:
+                - removed
+                - networks
+                - services
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  refusals:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        service:
+                          type: string
+                        reason:
+                          type: string
+                      required:
+                        - service
+                        - reason
+                required:
+                  - refusals
+        default:
+          $ref: "#/components/responses/Error"
   /weft/deploy/image:
     get:
       operationId: getDeployImage

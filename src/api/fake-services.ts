@@ -161,6 +161,9 @@ export class FakeServices implements ServiceControl {
     this.calls.push(`version of ${kind} ${find(kind, all, term).id}: ${Buffer.from(data.reveal())}`);
     return { version: 2, services: ["web"] };
   }
+  async checkPlan() {
+    return new Map<string, string>();
+  }
   async registryAuthFor() {
     return undefined;
   }

@@ -82,6 +82,7 @@ Services with data are rolled back only if they have failed.`,
       ({ service, path, objection }) => objection && !confirmed.includes(`${service}:${path}`),
     );
     refuse(stack.name, [
+      ...deployment.stack.refusals,
       ...deploy.checkHandovers(deployment.stack, { services: deployment.swarm.services, shouldPrune }),
       ...unasked.map((one) => ({
         owner: `service ${one.service}`,
@@ -89,6 +90,7 @@ Services with data are rolled back only if they have failed.`,
         text: `${one.path} would lose ${formatData(one, swarm)}: ${one.objection}; or confirm with --unmount ${one.service}:${one.path}`,
       })),
     ]);
+    refuse(stack.name, await deploy.checkAtManager(api, deployment));
     const { notes } = deployment.stack;
     const remarks = [
       ...notes.map((note) => `Note: ${formatFinding(note)}\n`),

@@ -9,6 +9,7 @@ export { listAddresses } from "./rollout/addresses.ts";
 export type { DockerApi } from "./rollout/docker-api.ts";
 export { checkHandovers } from "./rollout/handovers.ts";
 export { lockStack } from "./rollout/lock.ts";
+export { checkAtManager } from "./rollout/manager-check.ts";
 export { knownVolumesOf, observeSwarm, type SwarmState } from "./rollout/observe.ts";
 export { type Change, checkStack } from "./rollout/plan.ts";
 export { prepareDeployment } from "./rollout/prepare.ts";

@@ -137,6 +137,8 @@ export interface ServiceRecords {
   findConfig(term: string): Promise<Config>;
   /** Registry logins for all services' tasks. They replace those of the service. */
   registries(): Promise<readonly RegistryLogin[]>;
+  /** Why the leader would refuse services of this plan, by their names. It changes nothing. */
+  checkPlan(plan: ServicePlan): Promise<ReadonlyMap<string, string>>;
   /** The login that nodes get for this image, encoded like the header `X-Registry-Auth`. */
   registryAuthFor(image: string): Promise<Secret<string> | undefined>;
   resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]>;
@@ -441,4 +443,14 @@ export interface DrainStatus {
   readonly state: "draining" | "drained" | "failed";
   /** A line for each group of volumes and each service that the node still has. */
   readonly remaining: readonly string[];
+}
+
+/** Changes that are made in the order of these fields. */
+export interface ServicePlan {
+  /** The names of services. */
+  readonly removed: readonly string[];
+  /** New overlays. */
+  readonly networks: readonly { readonly name: string; readonly labels: Readonly<Record<string, string>> }[];
+  /** Each is created, or updates the service of its name. */
+  readonly services: readonly ServiceSpec[];
 }

@@ -22,6 +22,8 @@ export const crashing = { ...idle, command: "false", restart: "no", healthcheck:
 /** The commands go to host 1. The folder is removed with the lab. */
 export async function openProject(lab: TestLab, name: string) {
   const plugins = await openPlugins();
+  const other = process.env["WEFT_COMPOSE_DIR"];
+  if (other) await writeFile(`${plugins.path}/config.json`, JSON.stringify({ cliPluginsExtraDirs: [other] }));
   const directory = `${lab.lab.dataDirectory}/${name}`;
   const variables = [`DOCKER_CONFIG=${plugins.path}`, `DOCKER_HOST=unix://${lab.host(1).socket}`];
   const run = (...words: readonly string[]) =>

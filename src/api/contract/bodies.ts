@@ -6,6 +6,18 @@ const port = z.int().min(1).max(65535);
 
 export const nameBody = z.object({ name: z.string() });
 
+export const deployPlanBody = z.object({
+  removed: z.array(z.string()).max(1000).describe("The names of the services that are removed first."),
+  networks: z
+    .array(z.object({ name: z.string(), labels: z.record(z.string(), z.string()) }))
+    .max(1000)
+    .describe("New overlays."),
+  services: z
+    .array(z.record(z.string(), z.unknown()))
+    .max(1000)
+    .describe("Specs as in Docker's API, to create or update in this order."),
+});
+
 export const addAddressBody = z.object({
   address: z.string(),
   link: z.string().optional(),

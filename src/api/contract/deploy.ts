@@ -1,7 +1,13 @@
 import * as z from "zod";
+import { deployPlanBody } from "./bodies.ts";
 import type { Operations } from "./schema.ts";
 
 export const deployOperations = {
+  "POST /weft/deploy/check": {
+    summary: "Check changes of services without making them",
+    body: deployPlanBody,
+    response: z.object({ refusals: z.array(z.object({ service: z.string(), reason: z.string() })) }),
+  },
   "GET /weft/deploy/image": {
     summary: "Look up an image in its registry, with the swarm's credentials",
     query: z.object({ name: z.string().describe("With a tag or a digest.") }),

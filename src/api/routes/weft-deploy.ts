@@ -4,17 +4,29 @@ import { hasCapability } from "../../swarm/mod.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import type { Call, Route } from "../call.ts";
+import { deployPlanBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
+import { decodeBody } from "../parse/go-json.ts";
+import { parseServiceSpec } from "../parse/service.ts";
 import { jsonRoute } from "./contract-route.ts";
 
 const measureMs = 20_000;
 
 /** What `weft deploy` needs besides Docker's API. */
 export const weftDeployRoutes: readonly Route[] = [
+  jsonRoute("POST /weft/deploy/check", checkPlan),
   jsonRoute("GET /weft/deploy/image", lookUpImage),
   jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
   jsonRoute("GET /weft/deploy/volume", measureVolume),
 ];
+
+async function checkPlan(call: Call, { swarm }: ApiModules) {
+  const plan = decodeBody(deployPlanBody, await call.json(), "plan");
+  const refusals = await swarm
+    .control()
+    .checkPlan({ ...plan, services: plan.services.map((spec) => parseServiceSpec(spec)) });
+  return { refusals: [...refusals].map(([service, reason]) => ({ service, reason })) };
+}
 
 async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules) {
   const name = query.text("name");

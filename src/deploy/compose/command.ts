@@ -5,9 +5,8 @@ import { existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { getOwn } from "../../base/records.ts";
 import type { Project } from "./model.ts";
-import { parseProject } from "./parse.ts";
+import { parseProbe, parseProject, withHostPathsCreated } from "./parse.ts";
 
 export interface ComposeOptions {
   readonly files: readonly string[];
@@ -18,7 +17,7 @@ export interface ComposeOptions {
   readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
-type Invocation = ComposeOptions & { readonly cwd?: string };
+type Invocation = ComposeOptions & { readonly cwd?: string; readonly input?: string };
 
 const requirement = "weft deploy needs the docker command with its plugin compose";
 const usualFiles = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
@@ -43,14 +42,18 @@ export async function readProject(options: ComposeOptions, signal: AbortSignal):
   const unresolved = await reading;
   const project = parseProject({ resolved: resolved.stdout, unresolved: unresolved.stdout });
   const names = [...project.secrets.values(), ...project.configs.values()].flatMap((file) => file.environment ?? []);
-  const isExported = names.every((name) => getOwn(options.environment, name) !== undefined);
-  // The compose of Debian 13 lacks the option. Its users are asked to export the variable.
-  const listing = isExported ? "" : (await compose(["config", "--environment"], options, signal)).stdout;
-  const variables = names.flatMap((name) => {
-    const value = getOwn(options.environment, name) ?? findVariable(listing, name);
-    return value === undefined ? [] : [[name, value] as const];
-  });
-  return { ...project, variables: new Map(variables) };
+  const mounts = [...project.services.values()].flatMap(({ volumes = [] }) => volumes);
+  const isAmbiguous = mounts.some(({ bind }) => bind !== undefined && bind.create_host_path === undefined);
+  if (names.length === 0 && !isAmbiguous) return { ...project, variables: new Map() };
+  // A project of our own shows the exact values of variables, and which value of create_host_path this compose omits.
+  const probe = { image: "probe", environment: [...new Set(names)], volumes: ["/probe:/probe"] };
+  const input = JSON.stringify({ services: { probe } });
+  const { stdout } = await config(
+    { ...options, cwd: inProject.cwd, files: [], projectName: project.name, input },
+    "--format=json",
+  );
+  const { variables, omitsTrue } = parseProbe(stdout);
+  return { ...(omitsTrue ? withHostPathsCreated(project) : project), variables };
 }
 
 /** The names of the project's services, including those of inactive profiles. @throws {EngineError} */
@@ -69,27 +72,15 @@ function projectDirectory({ files: [first], environment }: ComposeOptions): stri
   return ".";
 }
 
-function argumentsOf({ files, envFiles, profiles, projectName }: ComposeOptions): readonly string[] {
+function argumentsOf({ files, envFiles, profiles, projectName, input }: Invocation): readonly string[] {
   return [
     "compose",
+    ...(input === undefined ? [] : ["--file=-"]),
     ...files.map((file) => `--file=${resolve(file)}`),
     ...envFiles.map((file) => `--env-file=${resolve(file)}`),
     ...profiles.map((profile) => `--profile=${profile}`),
     ...(projectName === undefined ? [] : [`--project-name=${projectName}`]),
   ];
-}
-
-/** Compose lists variables in sorted order, without quotes. So a value goes on until a line begins with a later name. */
-function findVariable(listing: string, name: string): string | undefined {
-  const lines = listing.replace(/\n$/, "").split("\n");
-  const start = lines.findIndex((line) => line.startsWith(`${name}=`));
-  if (start < 0) return undefined;
-  const isNext = (line: string, index: number) => index > start && /^[\w.-]+=/.test(line) && line > `${name}=`;
-  const end = lines.findIndex(isNext);
-  return lines
-    .slice(start, end < 0 ? undefined : end)
-    .join("\n")
-    .slice(name.length + 1);
 }
 
 /** Builds the images of these services. The user sees the progress on standard error. */
@@ -111,9 +102,10 @@ async function compose(words: readonly string[], invocation: Invocation, signal:
   const child = spawn("docker", [...argumentsOf(invocation), ...words], {
     cwd: invocation.cwd,
     env: invocation.environment,
-    stdio: ["ignore", "pipe", "pipe"],
     signal,
   });
+  // The exit status says why compose did not read its input.
+  child.stdin.on("error", () => {}).end(invocation.input);
   try {
     const [stdout, stderr, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
     return { code, stdout, stderr };

@@ -12,6 +12,8 @@ export interface LocalFile {
   readonly name: string;
   readonly data: Uint8Array;
   readonly isExecutable: boolean;
+  /** Whether its mode keeps other users from reading it. */
+  readonly isPrivate?: boolean;
 }
 
 export type LocalPath =
@@ -49,5 +51,8 @@ function readFile(path: string, name: string): LocalFile {
   const stats = statSync(path);
   if (!stats.isFile()) throw new Error(`${name || "it"} is not a regular file`);
   if (stats.size > maxFileBytes) throw new Error(`${name || "it"} has 500 KiB or more`);
-  return { name, data: readFileSync(path), isExecutable: (stats.mode & 0o100) !== 0 };
+  const data = readFileSync(path);
+  // Windows has no execute bit, and Docker Desktop mounts all files with it.
+  const isExecutable = process.platform === "win32" || (stats.mode & 0o100) !== 0;
+  return { name, data, isExecutable, isPrivate: (stats.mode & 0o004) === 0 };
 }

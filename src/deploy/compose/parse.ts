@@ -47,6 +47,25 @@ export function parseProject({ resolved, unresolved }: ComposeOutput): Omit<Proj
   };
 }
 
+/** Reads the service `probe`, which has variables without values, and a host path in the short syntax. */
+export function parseProbe(output: string) {
+  const { probe } = z.object({ services: z.object({ probe: serviceSchema }) }).parse(decode(output)).services;
+  const values = Object.entries(probe.environment ?? {}).map(([name, value]) => [name, value ?? ""] as const);
+  return { variables: new Map(values), omitsTrue: probe.volumes?.[0]?.bind?.create_host_path === undefined };
+}
+
+/** Compose 5 omits `create_host_path` if it is true, and Compose 2 if it is false. */
+export function withHostPathsCreated(project: Omit<Project, "variables">): Omit<Project, "variables"> {
+  const services = [...project.services].map(([name, service]) => {
+    const volumes = service.volumes?.map((mount) => ({
+      ...mount,
+      bind: mount.bind && { create_host_path: true, ...mount.bind },
+    }));
+    return [name, { ...service, volumes }] as const;
+  });
+  return { ...project, services: new Map(services) };
+}
+
 /** Compose doubles each dollar sign, so that its output is a compose file again. */
 function decode(output: string): unknown {
   return JSON.parse(output.replaceAll("$$", "$"));

@@ -19,6 +19,11 @@ export function differences(one: object, other: object): readonly string[] {
   });
 }
 
+/** A change of the placement alone keeps the tasks that meet it. */
+export function hasSameTasks(template: object, other: object): boolean {
+  return differences(template, other).every((field) => field === "Placement");
+}
+
 function normalize(key: string, value: unknown): unknown {
   if (!value || value === defaults.get(key)) return undefined;
   if (typeof value !== "object") return key === "MaxFailureRatio" ? Math.fround(Number(value)) : value;

@@ -40,6 +40,7 @@ export interface Task {
 
 export interface Node {
   readonly ID: string;
+  readonly Spec?: { readonly Availability?: string };
   readonly Description?: { readonly Hostname?: string };
   readonly Status?: { readonly State?: string };
 }

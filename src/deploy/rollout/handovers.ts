@@ -1,8 +1,10 @@
 // Finds the volumes, host paths, ports and addresses that pass from one service to another. Pure.
 import type { Finding } from "../compose/model.ts";
-import { holdsData, mountsOf, type ServiceSpec, type Stack, type TaskTemplate } from "../stack/model.ts";
+import { holdsData, mountsOf, type ServiceSpec, type Stack, swarmName, type TaskTemplate } from "../stack/model.ts";
 import type { Service, Task } from "./docker-api.ts";
 import { findService, type StackState } from "./observe.ts";
+
+export const addressLabelPattern = /^weft\.(?:slot-)?ip\./;
 
 /** Services are named as in the swarm. */
 export interface Handover {
@@ -33,7 +35,7 @@ export function prerequisitesOf(stack: Stack, handovers: readonly Handover[]): R
     stack.services.map(({ spec, dependencies }) => [
       spec.Name,
       [
-        ...dependencies.map((name) => `${stack.name}_${name}`),
+        ...dependencies.map((name) => swarmName(stack.name, name)),
         ...handovers.flatMap(({ from, to }) => (to === spec.Name && names.has(from) ? from : [])),
       ],
     ]),
@@ -79,7 +81,7 @@ function resourcesOf({ TaskTemplate, EndpointSpec, Labels }: ServiceSpec): Reado
     port ? `port ${port}/${Protocol}` : [],
   );
   const addresses = Object.entries(Labels).flatMap(([label, value]) =>
-    /^weft\.(?:slot-)?ip\./.test(label) ? `address ${value}` : [],
+    addressLabelPattern.test(label) ? `address ${value}` : [],
   );
   return new Set([...dataOf(TaskTemplate), ...ports, ...addresses]);
 }

@@ -56,3 +56,7 @@ export function knownVolumesOf({ services, volumes }: SwarmState): ReadonlySet<s
   const mounted = services.flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate).flatMap(({ Source }) => Source ?? []));
   return new Set([...mounted, ...volumes.map(({ name }) => name)]);
 }
+
+export function hostnameOf({ nodes }: StackState, nodeId: string): string {
+  return nodes.find(({ ID }) => ID === nodeId)?.Description?.Hostname ?? nodeId;
+}

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stackOf, swarmOf } from "../testing.ts";
 import { withAudit } from "./audit.ts";
-import { planChanges, specFor } from "./plan.ts";
+import { planChanges } from "./plan.ts";
 
 const image = "app";
 const images = new Map();
@@ -15,11 +15,26 @@ test("a service that left the file is removed only on request, and one of an ina
   assert.deepEqual(planChanges({ stack, images, shouldPrune: true }, swarm), [{ action: "remove", ...subject }]);
 });
 
-test("a renamed service stays with its host path, whichever manager deploys it", () => {
-  const db = { image, volumes: [{ type: "bind", source: "/srv/db", target: "/data" }] };
-  const swarm = { ...swarmOf(stackOf({ services: { db } })), manager: { id: "other", address: "" } };
-  const specs = stackOf({ services: { postgres: db } }).services.map((one) => specFor(one, { swarm, images }));
-  assert.deepEqual(specs[0]?.TaskTemplate.Placement?.Constraints, ["node.id==manager"]);
+test("depends_on.restart restarts a service when the tasks of its dependency are replaced", () => {
+  const web = { image, depends_on: { db: { restart: true } } };
+  const project = (db: object) =>
+    stackOf({ services: { db: { image, ...db }, web, other: { image, depends_on: { db: {} } } } });
+  const changed = (db: object) =>
+    planChanges({ stack: project(db), images, shouldPrune: false }, swarmOf(project({}))).map(({ name }) => name);
+  assert.deepEqual(changed({ user: "1" }), ["shop_db", "shop_web"]);
+  assert.deepEqual(changed({ scale: 2 }), ["shop_db"]);
+});
+
+test("a health check gets a start period, but no task is replaced for it", () => {
+  const project = (more = {}) =>
+    stackOf({ services: { web: { image, healthcheck: { test: ["CMD", "true"], ...more } } } });
+  const [usual, without] = [swarmOf(project()), swarmOf(project({ start_period: "0s" }))];
+  assert.deepEqual(
+    [usual, without].map(({ tasks }) => tasks[0]?.Spec.ContainerSpec.Healthcheck?.["StartPeriod"]),
+    [300e9, 0],
+  );
+  for (const swarm of [usual, without])
+    assert.deepEqual(planChanges({ stack: project(), images, shouldPrune: false }, swarm), []);
 });
 
 test("an audit goes on and includes new services, but never suspends the rules of the file", () => {

@@ -2,16 +2,16 @@
 import type { Finding } from "../compose/model.ts";
 import {
   type FileKind,
-  holdsData,
   isJob,
   localImageLabel,
-  mountsOf,
   type ServiceSpec,
   type Stack,
   type StackService,
   stackLabel,
+  swarmName,
+  type TaskTemplate,
 } from "../stack/model.ts";
-import { differences } from "./differences.ts";
+import { differences, hasSameTasks } from "./differences.ts";
 import { findService, type SwarmState } from "./observe.ts";
 import { progressOf } from "./progress.ts";
 import type { Images } from "./resolve-images.ts";
@@ -93,10 +93,23 @@ export function planChanges({ stack, images, shouldPrune }: Deployment, swarm: S
   const files = stack.files.filter(({ kind, spec }) => findFile(swarm, kind, spec.Name) === undefined);
   const listed = new Set([...stack.inactive, ...stack.services.map(({ spec }) => spec.Name)]);
   const orphans = swarm.services.filter(({ Spec }) => !listed.has(Spec.Name));
+  const specs = new Map(stack.services.map((service) => [service, specFor(service, { swarm, images })]));
+  const replaced = [...specs.values()]
+    .filter(
+      ({ Name, TaskTemplate }) =>
+        !hasSameTasks(TaskTemplate, findService(swarm, Name)?.Spec.TaskTemplate ?? TaskTemplate),
+    )
+    .map(({ Name }) => Name);
+  const services = [...specs].flatMap(([{ restartsWith }, spec]): Change | readonly Change[] => {
+    const change = changeOf(spec, swarm);
+    const isRestarted = restartsWith.some((name) => replaced.includes(swarmName(stack.name, name)));
+    if (!isRestarted || change?.action === "create" || replaced.includes(spec.Name)) return change ?? [];
+    return { action: "update", kind: "service", name: spec.Name, fields: [...(change?.fields ?? []), "ForceUpdate"] };
+  });
   return [
     ...networks.map(({ Name }) => ({ action: "create", kind: "network", name: Name }) as const),
     ...files.map(({ kind, spec }) => ({ action: "create", kind, name: spec.Name }) as const),
-    ...stack.services.flatMap((service) => changeOf(specFor(service, { swarm, images }), swarm) ?? []),
+    ...services,
     ...orphans.map(
       ({ Spec }) => ({ action: shouldPrune ? "remove" : "keep", kind: "service", name: Spec.Name }) as const,
     ),
@@ -108,7 +121,10 @@ function changeOf(spec: ServiceSpec, swarm: SwarmState): Change | undefined {
   const deployed = findService(swarm, spec.Name);
   if (deployed === undefined) return { action: "create", ...subject };
   const fields = differences(spec, deployed.Spec);
-  if (fields.length > 0) return { action: "update", ...subject, fields };
+  // A job still has its first constraints, because to remove them would run it again.
+  const isUnconstrainedJob = isJob(spec) && spec.TaskTemplate.Placement?.Constraints === undefined;
+  if (fields.some((field) => field !== "Placement" || !isUnconstrainedJob))
+    return { action: "update", ...subject, fields };
   // Without an update, tasks that have failed for good or a paused rollout would stay as they are.
   const { kind } = progressOf(deployed, { ...swarm, isUpdated: true, ignored: new Set() });
   const isStuck = kind === "failed" && (isJob(spec) || deployed.UpdateStatus?.State !== "rollback_completed");
@@ -124,7 +140,7 @@ export function specFor(
   const { ContainerSpec, Networks = [], Placement } = spec.TaskTemplate;
   const deployed = findService(swarm, spec.Name)?.Spec.TaskTemplate;
   const { reference = service.image.name, platform } = images.get(service.name) ?? {};
-  const TaskTemplate = {
+  const template = {
     ...spec.TaskTemplate,
     ContainerSpec: {
       ...ContainerSpec,
@@ -144,26 +160,26 @@ export function specFor(
     Placement: {
       ...Placement,
       ...(platform && { Platforms: [platform] }),
-      ...(service.isBoundToHost && { Constraints: [hostConstraint(spec, swarm)] }),
     },
     ForceUpdate: deployed?.ForceUpdate ?? 0,
   };
+  // The start period alone is no reason to replace tasks.
+  const TaskTemplate =
+    deployed !== undefined && hasSameTasks(template, deployed) ? template : withStartPeriod(template);
   return { ...spec, Labels: { ...spec.Labels, ...(platform && { [localImageLabel]: "local" }) }, TaskTemplate };
 }
 
-/** A renamed service finds its host by the paths that it writes. */
-function hostConstraint(spec: ServiceSpec, swarm: SwarmState): string {
-  const pathsOf = (one: ServiceSpec) =>
-    new Set(
-      mountsOf(one.TaskTemplate)
-        .filter(holdsData)
-        .map(({ Source }) => Source),
-    );
-  const sharing = swarm.services.filter(({ Spec }) => !pathsOf(Spec).isDisjointFrom(pathsOf(spec)));
-  const constraints = [findService(swarm, spec.Name), ...sharing].flatMap(
-    (one) => one?.Spec.TaskTemplate.Placement?.Constraints ?? [],
-  );
-  return constraints.find((one) => one.startsWith("node.id==")) ?? `node.id==${swarm.manager.id}`;
+const startPeriodNs = 300e9;
+/** The engine's default. */
+const startIntervalNs = 5e9;
+
+/** Compose lets a container become healthy however late, and a swarm kills it. So a health check gets a start period. */
+function withStartPeriod(template: TaskTemplate): TaskTemplate {
+  const { Healthcheck: check } = template.ContainerSpec;
+  if ((check?.Test?.[0] ?? "NONE") === "NONE" || check?.["StartPeriod"] !== undefined) return template;
+  const StartInterval = check?.["StartInterval"] ?? Math.min(check?.Interval || startIntervalNs, startIntervalNs);
+  const Healthcheck = { ...check, StartPeriod: startPeriodNs, StartInterval };
+  return { ...template, ContainerSpec: { ...template.ContainerSpec, Healthcheck } };
 }
 
 function findNetwork({ networks }: SwarmState, name: string) {

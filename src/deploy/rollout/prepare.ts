@@ -7,6 +7,7 @@ import { observeContainers } from "./containers.ts";
 import { type DockerApi, orRefusal } from "./docker-api.ts";
 import { withImageVolumes } from "./image-volumes.ts";
 import { observeSwarm } from "./observe.ts";
+import { withPlacement } from "./placement.ts";
 import { planChanges } from "./plan.ts";
 import { resolveImages } from "./resolve-images.ts";
 import { type MountedData, planUnmounts } from "./unmounts.ts";
@@ -23,7 +24,7 @@ export async function prepareDeployment(
     text === undefined ? [] : { owner: `service ${name}`, key: "image", text },
   );
   const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes] };
-  const stack = withAudit(withImageVolumes(noted, observed), swarm);
+  const stack = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
   const { shouldPrune } = options;
   const changes = planChanges({ stack, images, shouldPrune }, swarm);
   const unmounts = planUnmounts({ stack, changes }, observed).map(async (unmount) => ({

@@ -1,5 +1,5 @@
 import { isJob } from "../stack/model.ts";
-import { differences } from "./differences.ts";
+import { hasSameTasks } from "./differences.ts";
 import type { Node, Service, Task } from "./docker-api.ts";
 
 export type Progress =
@@ -67,10 +67,9 @@ export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored 
   return { kind: "starting", isUnderWay, text: detail === undefined ? count : `${count}, ${detail}`, task };
 }
 
-/** A change of the placement alone keeps the tasks that meet it. */
 function isCurrent(task: Task, { Spec: spec, JobStatus: job }: Service): boolean {
   if (isJob(spec)) return (task.JobIteration?.Index ?? 0) === (job?.JobIteration?.Index ?? 0);
-  return differences(task.Spec, spec.TaskTemplate).every((field) => field === "Placement");
+  return hasSameTasks(task.Spec, spec.TaskTemplate);
 }
 
 /** A global service that has no task yet is not ready. */

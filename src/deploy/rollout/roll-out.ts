@@ -1,7 +1,8 @@
 // Applies a plan: first networks, secrets and configs, then the services in the order of their dependencies.
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { generatedLabel, type ServiceSpec, stackLabel } from "../stack/model.ts";
+import { generatedLabel, isJob, type ServiceSpec, stackLabel, swarmName } from "../stack/model.ts";
+import { withDynamicRange } from "../stack/networks.ts";
 import type { Containers } from "./containers.ts";
 import { type ConvergeOptions, converge, type Step } from "./converge.ts";
 import { describeFailure } from "./describe-failure.ts";
@@ -9,6 +10,7 @@ import type { DockerApi } from "./docker-api.ts";
 import { planHandovers, prerequisitesOf } from "./handovers.ts";
 import { rollbackSpec } from "./image-volumes.ts";
 import { findService, observeSwarm } from "./observe.ts";
+import { withConstraints } from "./placement.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 import { putService } from "./put-service.ts";
 import { type Applied, planRollback, type Undo } from "./rollback.ts";
@@ -25,7 +27,8 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
   const actionFor = (kind: Change["kind"], name: string) =>
     changes.find((one) => one.kind === kind && one.name === name)?.action;
   for (const network of stack.networks) {
-    if (actionFor("network", network.Name) === "create") await api.call("POST", "/networks/create", network);
+    if (actionFor("network", network.Name) === "create")
+      await api.call("POST", "/networks/create", withDynamicRange(network, stack));
   }
   for (const { kind, spec } of stack.files) {
     if (actionFor(kind, spec.Name) === "create") await api.call("POST", `/${kind}s/create`, spec);
@@ -54,17 +57,22 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     applied.push({ name: next.Name, before, after: next });
     return undefined;
   };
+  const unconstrained: ServiceSpec[] = [];
   const steps = stack.services.map((service): Step => {
     const spec = specFor(service, { swarm, images });
     const action = actionFor("service", spec.Name);
-    const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + (action === "run" ? 1 : 0);
+    const isForced =
+      action === "run" || changes.some(({ name, fields }) => name === spec.Name && fields?.includes("ForceUpdate"));
+    const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + (isForced ? 1 : 0);
     const next = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } };
+    const first = service.firstConstraints && withConstraints(next, service.firstConstraints);
+    if (action && first && !isJob(next)) unconstrained.push(next);
     return {
       name: spec.Name,
       dependencies: prerequisites.get(spec.Name) ?? [],
-      strictDependencies: service.strictDependencies.map((name) => `${stack.name}_${name}`),
+      strictDependencies: service.strictDependencies.map((name) => swarmName(stack.name, name)),
       isChanged: action === "create" || action === "update",
-      apply: action && (() => apply(next)),
+      apply: action && (() => apply(first ?? next)),
     };
   });
   const result = await converge(steps, context, signal);
@@ -76,6 +84,11 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     const outcome = await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal);
     await removeUnusedFiles(api, stack.name);
     throw new EngineError("conflict", `the deployment failed at ${failure.name}; ${outcome}`);
+  }
+  for (const spec of unconstrained) {
+    const refusal = await putService(spec, context, signal);
+    if (refusal !== undefined)
+      report(`${spec.Name}: warning: it stays tied to its node until the next deployment: ${refusal}`);
   }
   for (const name of orphans) await prune(name);
   await removeUnusedFiles(api, stack.name);

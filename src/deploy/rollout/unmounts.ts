@@ -85,7 +85,7 @@ function isKept(mount: Mount, { deployed, next }: Comparison): boolean {
   }
   // A read-only folder at an image's VOLUME has an anonymous volume below its files, which compose would not make.
   const isFolder = next?.projectMounts.some(({ target }) => target === path) === true;
-  return isFolder && isAnonymous(mount, deployed) && configsWithin(deployed, path).length > 0;
+  return isFolder && isAnonymous(mount, deployed) && filesWithin(deployed, path).length > 0;
 }
 
 function isAnonymous(mount: Mount, deployed: ServiceSpec): boolean {
@@ -129,8 +129,8 @@ function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmo
   if (next === undefined) return [];
   return next.projectMounts.flatMap(({ relative, target: path }) => {
     if (mountAt(deployed.TaskTemplate, path) !== undefined) return [];
-    const data = configsWithin(deployed, path)
-      .filter(({ File }) => !next.configs.some(({ target }) => target.Name === File.Name))
+    const data = filesWithin(deployed, path)
+      .filter(({ File }) => ![...next.secrets, ...next.configs].some(({ target }) => target.Name === File.Name))
       .map(({ ConfigID, File }) => {
         const content = swarm.files.config.find(({ ID }) => ID === ConfigID)?.Spec.Data;
         return {
@@ -146,6 +146,9 @@ function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmo
   });
 }
 
-function configsWithin({ TaskTemplate }: ServiceSpec, path: string) {
-  return (TaskTemplate.ContainerSpec.Configs ?? []).filter(({ File }) => isWithin(File.Name, path));
+function filesWithin({ TaskTemplate }: ServiceSpec, path: string) {
+  const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec;
+  return [...Secrets.map(({ File }) => ({ File, ConfigID: undefined })), ...Configs].filter(({ File }) =>
+    isWithin(File.Name, path),
+  );
 }

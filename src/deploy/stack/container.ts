@@ -1,5 +1,6 @@
 import type { ComposeService } from "../compose/model.ts";
 import type { ContainerSpec, Translation } from "./model.ts";
+import { replicasOf } from "./scheduling.ts";
 
 /** The settings of a task's container, apart from its image, labels and storage. */
 export function translateContainer(service: ComposeService, translation: Translation): ContainerSpec {
@@ -39,6 +40,26 @@ export function translateContainer(service: ComposeService, translation: Transla
       StartInterval: health.start_interval,
     },
   };
+}
+
+/** A service's name leads to healthy tasks only. If the health check calls that name, /etc/hosts gives it to the task. */
+export function withOwnName({
+  name,
+  service,
+}: {
+  readonly name: string;
+  readonly service: ComposeService;
+}): ComposeService {
+  const command = service.healthcheck?.test?.join(" ") ?? "";
+  const called = [...command.matchAll(/(?:\/\/(?:[^\s/@]*@)?|\s-[hz]\s*|--host[=\s])([\w.-]+)|\s([\w.-]+):\d/g)].map(
+    ([, host, withPort]) => host ?? withPort,
+  );
+  const aliases = Object.values(service.networks ?? {}).flatMap(({ aliases = [] }) => aliases);
+  const own = [name, service.container_name ?? name, ...aliases].find((one) => called.includes(one));
+  if (own === undefined || own === service.hostname) return service;
+  // Some servers listen only on the address of their host name.
+  if (service.hostname === undefined && replicasOf(service) === 1) return { ...service, hostname: own };
+  return { ...service, extra_hosts: [...(service.extra_hosts ?? []), `${own}=127.0.0.1`] };
 }
 
 /** The API calls the entry point `Command`, and takes an empty one for the image's. */

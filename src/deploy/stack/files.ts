@@ -37,7 +37,7 @@ function dataOf({ file, environment, content }: ComposeFile, { project, readPath
     if (text !== "") return Buffer.from(text);
     return environment === undefined
       ? "a swarm stores no empty content"
-      : `export ${environment} with a value that is not empty`;
+      : `set ${environment} to a value that is not empty`;
   }
   const found = readPath(file);
   if (found.kind === "unusable") return `cannot read ${file}: ${found.reason}`;
@@ -45,12 +45,17 @@ function dataOf({ file, environment, content }: ComposeFile, { project, readPath
   return found.file.data.length === 0 ? `${file} is empty, and a swarm stores no empty data` : found.file.data;
 }
 
-/** Makes a config of a mounted file. */
+/** Makes a secret of a mounted file that is private, and a config of any other. */
 export function mountedFile(file: LocalFile, target: string, translation: Translation): FileReference {
   const path = posix.join(target, file.name);
   const name = `${translation.project.name}_${posix.basename(path)}`;
+  // A swarm stores no empty data, but a template may have no output.
+  const content =
+    file.data.length > 0
+      ? { data: file.data, file: {} }
+      : { data: Buffer.from('{{""}}'), file: { template_driver: "golang" } };
   return {
-    name: addFile({ kind: "config", name, data: file.data, file: {} }, translation),
+    name: addFile({ kind: file.isPrivate ? "secret" : "config", name, ...content }, translation),
     target: { Name: path, UID: "0", GID: "0", Mode: file.isExecutable ? executable : readable },
   };
 }

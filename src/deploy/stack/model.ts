@@ -1,4 +1,5 @@
 // A stack in the shapes of Docker's API. Objects name each other by name; `rollout/` puts in the ids.
+import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import type { LocalPath } from "../compose/local-paths.ts";
 import type { Finding, Project } from "../compose/model.ts";
@@ -40,7 +41,9 @@ export interface ContainerSpec extends Fields {
   readonly Labels?: Labels;
   readonly Mounts?: readonly Mount[];
   readonly TTY?: boolean | undefined;
-  readonly Healthcheck?: (Fields & { readonly Test?: readonly string[] | undefined }) | undefined;
+  readonly Healthcheck?:
+    | (Fields & { readonly Test?: readonly string[] | undefined; readonly Interval?: number | undefined })
+    | undefined;
   readonly Secrets?: readonly { readonly SecretID: string; readonly SecretName: string; readonly File: FileTarget }[];
   readonly Configs?: readonly { readonly ConfigID: string; readonly ConfigName: string; readonly File: FileTarget }[];
 }
@@ -90,12 +93,18 @@ export interface StackService {
   readonly spec: ServiceSpec;
   readonly secrets: readonly FileReference[];
   readonly configs: readonly FileReference[];
+  /** The volumes that are on one node, by their names. Those with a template in the name are left out. */
+  readonly localVolumes: readonly string[];
   readonly projectMounts: readonly ProjectMount[];
   readonly image: { readonly name: string; readonly source: "build" | "manager" | "registry" | "any" };
   /** The services that must be ready before it is created or updated. */
   readonly dependencies: readonly string[];
   /** Those of them that must be healthy or complete. For the others, compose only wants a start. */
   readonly strictDependencies: readonly string[];
+  /** Those of them whose update restarts it. */
+  readonly restartsWith: readonly string[];
+  /** Constraints for this deployment only, so that its new volumes are created beside those of other services. */
+  readonly firstConstraints?: readonly string[];
   /** Whether it mounts paths of a host and names no node, so that it must stay where it first ran. */
   readonly isBoundToHost: boolean;
 }
@@ -108,12 +117,21 @@ export interface StackFile {
   readonly spec: Fields & { readonly Name: string };
 }
 
+interface StackNetwork extends Fields {
+  readonly Name: string;
+  readonly Driver: string;
+  readonly Labels: Labels;
+  readonly IPAM: Fields & {
+    readonly Config: readonly Readonly<Record<"Subnet" | "IPRange", string | undefined>>[] | undefined;
+  };
+}
+
 export interface Stack {
   readonly name: string;
   readonly services: readonly StackService[];
   /** The names in the swarm of the services of inactive profiles. They stay as they are. */
   readonly inactive: readonly string[];
-  readonly networks: readonly (Fields & { readonly Name: string; readonly Driver: string; readonly Labels: Labels })[];
+  readonly networks: readonly StackNetwork[];
   readonly files: readonly StackFile[];
   readonly externals: readonly { readonly kind: FileKind | "network"; readonly name: string }[];
   /** Keys that work in another way than with compose. */
@@ -134,6 +152,16 @@ export interface Translation {
 
 export function isJob({ Mode }: Pick<ServiceSpec, "Mode">): boolean {
   return "ReplicatedJob" in Mode || "GlobalJob" in Mode;
+}
+
+const maxNameLength = 63;
+
+/** A name that is too long for a swarm ends in a hash. Other services still reach it by its name in the file. */
+export function swarmName(stack: string, service: string): string {
+  const name = `${stack}_${service}`;
+  if (name.length <= maxNameLength) return name;
+  const hash = `-${createHash("sha256").update(name).digest("hex").slice(0, 8)}`;
+  return `${name.slice(0, maxNameLength - hash.length)}${hash}`;
 }
 
 export function mountsOf(template: TaskTemplate | undefined): readonly Mount[] {

@@ -1,11 +1,21 @@
 import { posix } from "node:path";
 import { parseGoSize } from "../../base/go-values.ts";
+import type { LocalFile } from "../compose/local-paths.ts";
 import type { ComposeMount, ComposeService, ComposeVolume } from "../compose/model.ts";
 import { mountedFile } from "./files.ts";
-import { cleanPath, type FileReference, type Mount, type ProjectMount, stackLabel, type Translation } from "./model.ts";
+import {
+  cleanPath,
+  type FileReference,
+  type Mount,
+  type ProjectMount,
+  stackLabel,
+  swarmName,
+  type Translation,
+} from "./model.ts";
 
 export interface Storage {
   readonly mounts: Mount[];
+  readonly secrets: FileReference[];
   readonly configs: FileReference[];
   readonly projectMounts: ProjectMount[];
 }
@@ -27,7 +37,7 @@ export function translateMounts(
   translation: Translation,
 ): Storage {
   const { project } = translation;
-  const storage: Storage = { mounts: [], configs: [], projectMounts: [] };
+  const storage: Storage = { mounts: [], secrets: [], configs: [], projectMounts: [] };
   for (const mount of service.volumes ?? []) {
     const { type, source, target = "", read_only: ReadOnly, bind, tmpfs } = mount;
     const relative = project.localPaths.get(source ?? "");
@@ -40,7 +50,7 @@ export function translateMounts(
       });
     } else if (type === "volume") {
       const isGlobal = service.deploy?.mode?.startsWith("global") === true;
-      const anonymous = { name: anonymousVolumeName(`${project.name}_${name}`, { path: target, isGlobal }) };
+      const anonymous = { name: anonymousVolumeName(swarmName(project.name, name), { path: target, isGlobal }) };
       storage.mounts.push(volumeMount(mount, project.volumes.get(source ?? "") ?? anonymous, translation));
     } else if (relative !== undefined) {
       const projectMount = { relative, target: cleanPath(target), volume: `${project.name}_${slug(relative)}` };
@@ -49,6 +59,7 @@ export function translateMounts(
       if (typeof local === "string") translation.refuse("volumes", `${relative} ${local}`);
       else {
         storage.mounts.push(...(local.mounts ?? []));
+        storage.secrets.push(...(local.secrets ?? []));
         storage.configs.push(...(local.configs ?? []));
       }
     } else {
@@ -112,10 +123,12 @@ function translateLocalPath(
     return "is a directory that nodes do not have: add :ro to send its files, or for data use a named volume or a host's absolute path";
   }
   const files = found.kind === "file" ? [found.file] : found.files;
-  const empty = files.find(({ data }) => data.length === 0);
-  if (empty !== undefined) return `cannot be sent, because ${empty.name || "it"} is empty: add a line to it`;
   if (!isReadOnly) note("volumes", `${relative} is sent to the nodes as a read-only copy; add :ro to confirm that`);
-  return { configs: files.map((file) => mountedFile(file, target, translation)) };
+  const send = (file: LocalFile) => mountedFile(file, target, translation);
+  return {
+    secrets: files.filter((file) => file.isPrivate).map(send),
+    configs: files.filter((file) => !file.isPrivate).map(send),
+  };
 }
 
 function isBelow(path: string, directory: string): boolean {

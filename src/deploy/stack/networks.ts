@@ -1,6 +1,10 @@
-import { isLoopback, tryParseIp } from "../../base/ip.ts";
+import { contains, formatCidr, isLoopback, nthAddress, sizeOf, tryParseCidr, tryParseIp } from "../../base/ip.ts";
+import { getOwn } from "../../base/records.ts";
 import type { ComposeNetwork, ComposeService } from "../compose/model.ts";
 import { type Labels, type Port, type Stack, stackLabel, type TaskTemplate, type Translation } from "./model.ts";
+
+/** A smaller range would soon run out. */
+const maxRangePrefix = 27;
 
 /** A bridge connects the containers of one host, so its counterpart in a swarm is an overlay. */
 export function translateNetwork(network: ComposeNetwork, { project, refuse }: Translation): Stack["networks"][number] {
@@ -27,6 +31,32 @@ export function translateNetwork(network: ComposeNetwork, { project, refuse }: T
     EnableIPv6: network.enable_ipv6,
     IPAM: { Driver: ipam.driver, Config },
   };
+}
+
+/**
+ * Virtual IPs and nodes take addresses too, before a later service has reserved its fixed one. So a new network gives them
+ * the largest part of its subnet that has no fixed address.
+ */
+export function withDynamicRange(network: Stack["networks"][number], { services }: Stack): object {
+  const fixed = services.flatMap(
+    ({ spec }) => tryParseIp(getOwn(spec.Labels, `weft.slot-ip.${network.Name}`) ?? "") ?? [],
+  );
+  const Config = network.IPAM.Config?.map((config) => {
+    const subnet = tryParseCidr(config.Subnet ?? "");
+    if (subnet === undefined || config.IPRange !== undefined || !fixed.some((ip) => contains(subnet, ip)))
+      return config;
+    const parts = [1, 2, 3]
+      .filter((bits) => subnet.prefix + bits <= maxRangePrefix)
+      .flatMap((bits) =>
+        Array.from({ length: 2 ** bits }, (_, index) => ({
+          address: nthAddress(subnet, (sizeOf(subnet) >> BigInt(bits)) * BigInt(index)),
+          prefix: subnet.prefix + bits,
+        })),
+      );
+    const free = parts.find((part) => !fixed.some((ip) => contains(part, ip)));
+    return { ...config, IPRange: free && formatCidr(free) };
+  });
+  return { ...network, IPAM: { ...network.IPAM, Config } };
 }
 
 /** @returns the attachments, and the labels for fixed addresses. */

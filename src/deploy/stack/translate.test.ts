@@ -121,3 +121,18 @@ test("a service whose completion is awaited becomes a job that is not restarted"
   assert.equal(migrate?.spec.TaskTemplate.RestartPolicy?.Condition, "none");
   assert.deepEqual(app?.dependencies, ["migrate"]);
 });
+
+test("a health check that calls the service's own name reaches its own task", () => {
+  const container = (command: string, more = {}) =>
+    web({ healthcheck: { test: ["CMD-SHELL", command] }, ...more }).spec.TaskTemplate.ContainerSpec;
+  for (const command of ["curl http://web/up", "wget web:80", "pg_isready -h web", "psql postgres://me:x@web/db"]) {
+    assert.equal(container(command)["Hostname"], "web", command);
+  }
+  for (const command of ["pg_isready -U web", "curl http://website/web"])
+    assert.equal(container(command)["Hostname"], undefined);
+  assert.deepEqual(container("curl http://web", { scale: 2 })["Hosts"], ["127.0.0.1 web"]);
+});
+
+test("a service with a container name never runs twice", () => {
+  assert.partialDeepStrictEqual(web({ container_name: "one" }).spec.UpdateConfig, { Order: "stop-first" });
+});

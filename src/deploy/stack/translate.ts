@@ -1,6 +1,6 @@
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Finding, Project } from "../compose/model.ts";
-import { translateContainer } from "./container.ts";
+import { translateContainer, withOwnName } from "./container.ts";
 import { translateFiles } from "./files.ts";
 import {
   imageLabel,
@@ -11,6 +11,7 @@ import {
   type StackFile,
   type StackService,
   stackLabel,
+  swarmName,
   type Translation,
   volumesLabel,
 } from "./model.ts";
@@ -57,7 +58,9 @@ export function translateProject(
   const externals = declared.flatMap(([kind, all]) =>
     [...all.values()].flatMap(({ name = "", external }) => (external === true ? { kind, name } : [])),
   );
-  const inactive = allServices.filter((name) => !project.services.has(name)).map((name) => `${project.name}_${name}`);
+  const inactive = allServices
+    .filter((name) => !project.services.has(name))
+    .map((name) => swarmName(project.name, name));
   return { name: project.name, services, inactive, networks, files: [...files.values()], externals, notes, refusals };
 }
 
@@ -68,15 +71,15 @@ function translateService(
   const { name, service } = named;
   const { project, refuse } = translation;
   const { deploy = {}, logging } = service;
-  const serviceName = `${project.name}_${name}`;
+  const serviceName = swarmName(project.name, name);
   if (!/^[a-zA-Z0-9](?:[\w-]{0,61}[a-zA-Z0-9])?$/.test(serviceName)) {
-    refuse("name", `${serviceName} is no valid name in a swarm: use up to 63 letters, digits, - and _`);
+    refuse("name", `${serviceName} is no valid name in a swarm: use letters, digits, - and _`);
   }
   const isAwaited = project.services
     .values()
     .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
   const Mode = modeOf(service, { isAwaited });
-  const { mounts, configs, projectMounts } = translateMounts(named, translation);
+  const { mounts, secrets, configs, projectMounts } = translateMounts(named, translation);
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
   const Ports = translatePorts({ serviceName, service }, translation);
   const { moved = [], kept = [] } = Object.groupBy(Object.entries(service.labels ?? {}), ([key]) =>
@@ -84,11 +87,13 @@ function translateService(
   );
   const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
   const image = imageOf(named, project);
-  // Two tasks must not have the same data, port or place at once. All others are replaced without a gap.
+  // Two tasks must not have the same data, port, name, address or place at once. All others are replaced without a gap.
   const isExclusive =
     mounts.some(({ Type, ReadOnly }) => Type !== "tmpfs" && ReadOnly !== true) ||
     Ports.some(({ PublishMode }) => PublishMode === "host") ||
     service.network_mode === "host" ||
+    service.container_name !== undefined ||
+    Object.keys(labels).some((label) => label.startsWith("weft.slot-ip.")) ||
     deploy.placement?.max_replicas_per_node !== undefined;
   const order = isExclusive ? "stop-first" : "start-first";
   const updates = !isJob({ Mode }) && {
@@ -109,7 +114,7 @@ function translateService(
     EndpointSpec: { Mode: deploy.endpoint_mode ?? "vip", Ports },
     TaskTemplate: {
       ContainerSpec: {
-        ...translateContainer(service, translation),
+        ...translateContainer(withOwnName(named), translation),
         Labels: { ...Object.fromEntries(kept), [stackLabel]: project.name },
         Mounts: mounts,
       },
@@ -125,21 +130,28 @@ function translateService(
   const isBoundToHost = (hasHostPaths || service.network_mode === "host") && !isPlaced;
   if (isBoundToHost) {
     const text =
-      "it uses its host, so it stays on the manager of its first deployment; deploy.placement.constraints chooses another node";
+      "it uses its host, so it stays on one node: where its volumes are, or else on the manager of its first deployment; deploy.placement.constraints chooses another node";
     translation.note(hasHostPaths ? "volumes" : "network_mode", text);
   }
+  // Compose also prints `restart: true` for each link, which the user has not asked for.
+  const isLinked = (other: string) => service.links?.some((link) => link.split(":")[0] === other);
   const dependencies = Object.entries(service.depends_on ?? {}).filter(([other]) => project.services.has(other));
   return {
     name,
     spec,
-    secrets: translateFiles("secret", service, translation),
+    secrets: [...translateFiles("secret", service, translation), ...secrets],
     configs: [...translateFiles("config", service, translation), ...configs],
+    localVolumes:
+      getOwn(spec.Labels, volumesLabel) === "ignore"
+        ? []
+        : localVolumesOf(mounts, project).filter((one) => !one.includes("{{")),
     projectMounts,
     image,
     dependencies: dependencies.map(([other]) => other),
     strictDependencies: dependencies.flatMap(([other, { condition, required }]) =>
       condition === "service_started" || required === false ? [] : other,
     ),
+    restartsWith: dependencies.flatMap(([other, { restart }]) => (restart === true && !isLinked(other) ? other : [])),
     isBoundToHost,
   };
 }
@@ -160,13 +172,7 @@ function volumeLabels(
   }: { readonly service: ComposeService; readonly mounts: readonly Mount[]; readonly labels: Labels },
   { project, refuse }: Translation,
 ): Labels {
-  const remote = [...project.volumes.values()].filter(
-    ({ driver = "local", driver_opts: options }) =>
-      driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
-  );
-  const names = mounts
-    .flatMap((mount) => (mount.Type === "volume" ? (mount.Source ?? "") : []))
-    .filter((name) => !remote.some((volume) => volume.name === name));
+  const names = localVolumesOf(mounts, project);
   const isFree = getOwn(labels, volumesLabel) !== undefined || service.deploy?.mode?.startsWith("global") === true;
   if (names.length === 0 || isFree) return {};
   const shared = names.find((name) => !name.includes(".Task.Slot"));
@@ -177,4 +183,14 @@ function volumeLabels(
     );
   }
   return { [volumesLabel]: "keep" };
+}
+
+function localVolumesOf(mounts: readonly Mount[], project: Project): readonly string[] {
+  const remote = [...project.volumes.values()].filter(
+    ({ driver = "local", driver_opts: options }) =>
+      driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
+  );
+  return mounts
+    .flatMap((mount) => (mount.Type === "volume" ? (mount.Source ?? "") : []))
+    .filter((name) => !remote.some((volume) => volume.name === name));
 }

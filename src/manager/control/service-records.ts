@@ -3,7 +3,14 @@ import { Secret as SecretValue } from "../../base/secret.ts";
 import type { Resource, ResourceKind } from "../../swarm/resources/kind.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { DrainStatus, RegistryLogin, ServiceRecords, VolumeMoveStatus, VolumeStatus } from "../../swarm/swarm.ts";
+import type {
+  DrainStatus,
+  RegistryLogin,
+  ServicePlan,
+  ServiceRecords,
+  VolumeMoveStatus,
+  VolumeStatus,
+} from "../../swarm/swarm.ts";
 import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -11,6 +18,7 @@ import { loginFor } from "../dispatcher/registry-auth.ts";
 import { followDrain } from "../volume-moves/drain-status.ts";
 import { withoutData } from "./data-writes.ts";
 import { findObject } from "./lookups.ts";
+import { checkPlan } from "./plan-check.ts";
 import { loginsOf } from "./registry-logins.ts";
 
 /** The requests that any manager can answer, because it has a copy of the swarm's records. */
@@ -65,6 +73,10 @@ export class CopiedRecords implements ServiceRecords {
 
   async registries(): Promise<readonly RegistryLogin[]> {
     return loginsOf(this.#objects);
+  }
+
+  async checkPlan(plan: ServicePlan): Promise<ReadonlyMap<string, string>> {
+    return this.#objects.preview((draft) => checkPlan(draft, plan));
   }
 
   async registryAuthFor(image: string): Promise<SecretValue<string> | undefined> {

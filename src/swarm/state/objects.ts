@@ -252,14 +252,7 @@ export class ObjectStore implements ClaimsView, Disposable {
         this.#queue.unshift(...writes.slice(at));
         break;
       }
-      const stamp = { index: index + 1n, now: this.#clock.wall() };
-      const committed = {
-        tables: this.#tables,
-        tasks: this.#tasks,
-        claims: this.#claims,
-        quarantine: this.#quarantine,
-      };
-      const draft = new DraftView(committed, batch, stamp);
+      const draft = this.#draft(batch, index);
       try {
         const value = act(draft);
         results.push({ done, notify: () => done.resolve(value) });
@@ -331,6 +324,16 @@ export class ObjectStore implements ClaimsView, Disposable {
     if (edit.kind === "task") this.#tasks.put(before as Task | undefined, edit.after as Task | undefined);
     this.#claims.put(edit.kind, before, edit.after);
     return { ...edit, before } as ObjectChange;
+  }
+
+  /** Runs a write on the committed objects, and discards its changes. */
+  preview<T>(act: (draft: Draft) => T): T {
+    return act(this.#draft(new Overlay(), this.#index));
+  }
+
+  #draft(batch: Overlay, lastIndex: bigint): DraftView {
+    const committed = { tables: this.#tables, tasks: this.#tasks, claims: this.#claims, quarantine: this.#quarantine };
+    return new DraftView(committed, batch, { index: lastIndex + 1n, now: this.#clock.wall() });
   }
 }
 

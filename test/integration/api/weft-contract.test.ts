@@ -154,6 +154,13 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         "the volume is listed",
         async () => (await call("GET /weft/volumes", { query: { size: true } })).length > 0,
       );
+      await call("POST /weft/deploy/check", {
+        body: {
+          removed: [],
+          networks: [],
+          services: [{ Name: "a b", TaskTemplate: { ContainerSpec: { Image: "a" } } }],
+        },
+      });
       await call("GET /weft/deploy/adoption", {});
       await call("GET /weft/deploy/volume", { query: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/use", { body: { name: "data", node: "host1" } });

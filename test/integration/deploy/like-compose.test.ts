@@ -6,9 +6,10 @@ import { openProject } from "../../support/deploy.ts";
 import { withLab } from "../../support/lab.ts";
 
 const files = {
-  ".env": "GREETING=hello\nTOKEN='two\nlines'\n",
+  ".env": "GREETING=hello\nTOKEN='two\nlines==\nmore'\n",
   "app.env": "FROM_FILE=yes\n",
   "password.txt": "hunter2",
+  "conf/empty.conf": "",
   "conf/one.conf": "one\n",
   "conf/more/two.conf": "two\n",
   "parts/cache.yaml": `
@@ -25,7 +26,7 @@ services:
 env | grep -E '^(GREETING|DOLLAR|BRACES|LINES|EMPTY|UNSET|FROM_FILE)=' | sort
 id; pwd; hostname; ulimit -n; ulimit -Hn
 grep -E 'CapBnd|NoNewPrivs' /proc/self/status
-cat /proc/sys/net/core/somaxconn /proc/self/oom_score_adj /conf/one.conf /conf/more/two.conf /run/secrets/password /inline
+cat /proc/sys/net/core/somaxconn /proc/self/oom_score_adj /conf/one.conf /conf/empty.conf /conf/more/two.conf /run/secrets/password /inline
 grep fixed /etc/hosts
 grep search /etc/resolv.conf
 df -k /dev/shm /scratch | awk '{ print $2, $6 }'
@@ -99,7 +100,7 @@ test("weft deploy beside docker compose", { timeout: 1_200_000 }, async (t) => {
     await t.test("a program sees the same", async () => {
       assert.match(await project.deploy(), /^shop_app +10\.30\.10\.111:18081, and at every other node$/m);
       const asTask = await inApp("/report");
-      assert.equal(await inApp("cat", "/run/secrets/token"), "two\nlines");
+      assert.equal(await inApp("cat", "/run/secrets/token"), "two\nlines==\nmore");
       assert.doesNotMatch(await lab.ok(1, "service", "ls"), /18080/);
 
       // Compose cannot copy a secret into a read-only container, and the ports and the subnet are taken.

@@ -60,12 +60,12 @@ test("weft deploy on three hosts", { timeout: 1_800_000 }, async (t) => {
       assert.equal(await page(), "twotwotwo");
     });
 
-    await t.test("a spec that the manager refuses fails the deployment", async () => {
+    await t.test("a spec that the manager refuses changes nothing", async () => {
       await project.write({
         "compose.yaml": compose("labels: { weft.allow.from: 'db:no-port' }"),
         "schema.sql": schema,
       });
-      await assertFails(/shop_web failed: .*weft\.allow\.from/);
+      await assertFails(/nothing was changed:\n {2}service web, .*weft\.allow\.from/);
       await project.write({ "compose.yaml": compose() });
       await project.deploy();
       assert.deepEqual([await page(), await migrations()], ["threethreethree", 2]);

@@ -1,0 +1,72 @@
+import type { ResponseOf } from "../../api/contract/mod.ts";
+import { EngineError } from "../../base/errors.ts";
+import type { Finding } from "../compose/model.ts";
+import type { ServiceSpec, StackService } from "../stack/model.ts";
+import { type DockerApi, orRefusal } from "./docker-api.ts";
+import { addressLabelPattern, planHandovers, prerequisitesOf } from "./handovers.ts";
+import type { SwarmState } from "./observe.ts";
+import { type Change, type Deployment, specFor } from "./plan.ts";
+
+type Plan = Deployment & { readonly swarm: SwarmState; readonly changes: readonly Change[] };
+
+/** Lets the manager try all writes of the plan, without making them. */
+export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readonly Finding[]> {
+  const { stack, swarm, changes } = plan;
+  const isPlanned = (kind: Change["kind"], name: string) =>
+    changes.some((one) => one.kind === kind && one.name === name);
+  const handovers = planHandovers(stack, swarm.services);
+  const networks = stack.networks.filter(({ Name }) => isPlanned("network", Name));
+  // An address can be checked only when its network has a subnet, and its former holder has stopped.
+  const canCheckAddresses = networks.length === 0 && handovers.length === 0;
+  const services = inOrder(prerequisitesOf(stack, handovers))
+    .flatMap((name) => stack.services.filter(({ spec }) => spec.Name === name && isPlanned("service", name)))
+    .map((service) => checkableSpec(service, { ...plan, canCheckAddresses }));
+  const body = {
+    removed: changes.flatMap(({ action, name }) =>
+      action === "remove" && handovers.some(({ from }) => from === name) ? name : [],
+    ),
+    networks: networks.map(({ Name, Labels }) => ({ name: Name, labels: Labels })),
+    services,
+  };
+  const response = await orRefusal(api.call<ResponseOf<"POST /weft/deploy/check">>("POST", "/weft/deploy/check", body));
+  if (response instanceof EngineError) {
+    // A manager of Weft 0.3.0 checks each service only when it is written.
+    if (response.code === "unsupported") return [];
+    throw response;
+  }
+  return response.refusals.map(({ service, reason }) => ({
+    owner: `service ${service.slice(stack.name.length + 1)}`,
+    key: "refused by the manager",
+    text: reason,
+  }));
+}
+
+/** Names its networks, and leaves out the secrets and configs that do not exist yet. */
+function checkableSpec(service: StackService, plan: Plan & { readonly canCheckAddresses: boolean }): ServiceSpec {
+  const spec = specFor(service, plan);
+  const { Secrets = [], Configs = [], ...container } = spec.TaskTemplate.ContainerSpec;
+  const ContainerSpec = {
+    ...container,
+    Secrets: Secrets.filter(({ SecretID }) => SecretID !== ""),
+    Configs: Configs.filter(({ ConfigID }) => ConfigID !== ""),
+  };
+  const labels = Object.entries(spec.Labels).filter(
+    ([label]) => plan.canCheckAddresses || !addressLabelPattern.test(label),
+  );
+  const { Networks = [] } = service.spec.TaskTemplate;
+  return {
+    ...spec,
+    Labels: Object.fromEntries(labels),
+    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec, Networks },
+  };
+}
+
+function inOrder(prerequisites: ReadonlyMap<string, readonly string[]>): readonly string[] {
+  const seen = new Set<string>();
+  const visit = (name: string): readonly string[] => {
+    if (seen.has(name)) return [];
+    seen.add(name);
+    return [...(prerequisites.get(name) ?? []).flatMap(visit), name];
+  };
+  return [...prerequisites.keys()].flatMap(visit);
+}

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf, swarmOf } from "../testing.ts";
+import { withPlacement } from "./placement.ts";
+
+const using = (...sources: readonly string[]) => ({
+  image: "app",
+  volumes: sources.map((source) => ({
+    type: source.startsWith("/") ? "bind" : "volume",
+    source,
+    target: `/${source}`,
+  })),
+});
+const place = (services: object, swarm = swarmOf()) =>
+  withPlacement(stackOf({ services, volumes: { a: { name: "a" }, b: { name: "b" } } }), swarm);
+const nodesOf = (...args: Parameters<typeof place>) =>
+  place(...args).services.map(({ spec, firstConstraints: first }) =>
+    `${first ? `first ${first}` : (spec.TaskTemplate.Placement?.Constraints ?? "any")}`.replace("node.id==", ""),
+  );
+const having = (nodes: Readonly<Record<string, string>>) => ({
+  ...swarmOf(),
+  volumes: Object.entries(nodes).map(([name, nodeId]) => ({ name, nodeId, service: "shop_db" })),
+});
+
+test("a host path ties a service to the node of its volumes, and with it those that share the path", () => {
+  const services = { db: using("a", "/backups"), upload: using("/backups/db"), other: using("/srv") };
+  assert.deepEqual(nodesOf(services, having({ a: "worker" })), ["worker", "worker", "manager"]);
+});
+
+test("a renamed service stays with its host path, whichever manager deploys it", () => {
+  const swarm = { ...swarmOf(place({ db: using("/srv") })), manager: { id: "other", address: "" } };
+  assert.deepEqual(nodesOf({ postgres: using("/srv") }, swarm), ["manager"]);
+});
+
+test("new volumes are created where all services of their group can run", () => {
+  const three = { db: using("a"), files: using("b"), backup: using("a", "b") };
+  assert.deepEqual(nodesOf(three), ["first manager", "first manager", "first manager"]);
+  assert.deepEqual(nodesOf(three, having({ a: "worker" })), ["any", "first worker", "any"]);
+  assert.deepEqual(nodesOf({ server: using("a"), agent: using("a", "/run/docker.sock") }), [
+    "first manager",
+    "manager",
+  ]);
+  assert.deepEqual(nodesOf({ db: using("a"), backup: using("a") }), ["any", "any"]);
+  const db = { ...using("a"), deploy: { placement: { constraints: ["node.role==worker"] } } };
+  assert.deepEqual(nodesOf({ db, backup: using("a") }), ["node.role==worker", "first node.role==worker"]);
+});
+
+test("a service with volumes on two nodes is refused", () => {
+  const { refusals } = place({ backup: using("a", "b") }, having({ a: "one", b: "two" }));
+  assert.match(refusals[0]?.text ?? "", /weft volume move b one/);
+});

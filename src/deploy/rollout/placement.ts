@@ -1,0 +1,131 @@
+// Puts services that share volumes or host paths on one node. The scheduler places one task at a time, and does not know
+// what a later service will need. Pure.
+import { shell } from "../../base/foreign-text.ts";
+import type { Finding } from "../compose/model.ts";
+import {
+  holdsData,
+  isWithin,
+  type Mount,
+  mountsOf,
+  type ServiceSpec,
+  type Stack,
+  type StackService,
+} from "../stack/model.ts";
+import { findService, hostnameOf, type SwarmState } from "./observe.ts";
+
+const pinPrefix = "node.id==";
+
+export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
+  const movable = stack.services.filter(({ spec }) => spec.Mode.Replicated ?? spec.Mode.ReplicatedJob);
+  const services = stack.services.map((service): StackService => {
+    if (!movable.includes(service) || constraintsOf(service.spec) !== undefined) return service;
+    const group = groupOf(service, movable);
+    const [volumeNode] = volumeNodesOf(service, swarm).values();
+    if (service.isBoundToHost) {
+      const pin = pinOf(findService(swarm, service.spec.Name)?.Spec);
+      const constraints = pin === undefined ? constraintsFor(group, swarm) : [`${pinPrefix}${pin}`];
+      return { ...service, spec: withConstraints(service.spec, constraints) };
+    }
+    // One volume that all members have brings them together by itself.
+    const isSimple =
+      group.every(({ isBoundToHost, spec }) => !isBoundToHost && constraintsOf(spec) === undefined) &&
+      service.localVolumes.some((name) => group.every(({ localVolumes }) => localVolumes.includes(name))) &&
+      group.every((member) => volumeNodesOf(member, swarm).size === 0);
+    if (group.length === 1 || volumeNode !== undefined || isSimple) return service;
+    return { ...service, firstConstraints: constraintsFor(group, swarm) };
+  });
+  const placed = services.filter(({ name }) => movable.some((one) => one.name === name));
+  return {
+    ...stack,
+    services,
+    notes: [...stack.notes, ...placed.flatMap((service) => noteSplitPath(service, placed))],
+    refusals: [...stack.refusals, ...placed.flatMap((service) => checkOneNode(service, swarm))],
+  };
+}
+
+export function withConstraints(spec: ServiceSpec, Constraints: readonly string[]): ServiceSpec {
+  return {
+    ...spec,
+    TaskTemplate: { ...spec.TaskTemplate, Placement: { ...spec.TaskTemplate.Placement, Constraints } },
+  };
+}
+
+/** The service itself comes first. */
+function groupOf(service: StackService, all: readonly StackService[]): readonly StackService[] {
+  const group = new Set([service]);
+  for (const { localVolumes, spec } of group) {
+    for (const other of all) {
+      if (other.localVolumes.some((name) => localVolumes.includes(name)) || sharePath(spec, other.spec))
+        group.add(other);
+    }
+  }
+  return [...group];
+}
+
+function sharePath(one: ServiceSpec, other: ServiceSpec): boolean {
+  const bindsOf = ({ TaskTemplate }: ServiceSpec) => mountsOf(TaskTemplate).filter(({ Type }) => Type === "bind");
+  const overlap = ({ Source: a = "" }: Mount, { Source: b = "" }: Mount) => isWithin(a, b) || isWithin(b, a);
+  return bindsOf(one).some((a) => bindsOf(other).some((b) => (holdsData(a) || holdsData(b)) && overlap(a, b)));
+}
+
+function constraintsFor(group: readonly StackService[], swarm: SwarmState): readonly string[] {
+  const chosen = group.map(({ spec }) => constraintsOf(spec)).find((constraints) => constraints !== undefined);
+  if (chosen !== undefined) return chosen;
+  // A renamed service finds its host by its paths.
+  const related = swarm.services.filter(({ Spec }) =>
+    group.some(({ spec }) => spec.Name === Spec.Name || sharePath(spec, Spec)),
+  );
+  const active = swarm.nodes
+    .filter(({ Spec, Status }) => Spec?.Availability === "active" && Status?.State === "ready")
+    .map(({ ID }) => ID);
+  const isOnManager = group.some(({ isBoundToHost }) => isBoundToHost) || active.includes(swarm.manager.id);
+  const [nodeId = swarm.manager.id] = [
+    ...group.flatMap((member) => [...volumeNodesOf(member, swarm).values()]),
+    ...related.flatMap(({ Spec }) => pinOf(Spec) ?? []),
+    ...(isOnManager ? [] : active),
+  ];
+  return [`${pinPrefix}${nodeId}`];
+}
+
+/** The node of each of the service's volumes that has one. */
+function volumeNodesOf({ spec, localVolumes }: StackService, { volumes }: SwarmState): ReadonlyMap<string, string> {
+  const templates = mountsOf(spec.TaskTemplate).flatMap(({ Source = "" }) => (Source.includes("{{") ? Source : []));
+  const isOfSlotOne = (name: string) =>
+    templates.some((one) => one.replace("{{.Task.Slot}}", "1") === name || one.includes(`"1"}}${name}{{`));
+  const own = volumes.filter(
+    ({ name, service }) => service === spec.Name && (localVolumes.includes(name) || isOfSlotOne(name)),
+  );
+  const all = [...volumes.filter(({ name }) => localVolumes.includes(name)), ...own];
+  return new Map(all.flatMap(({ name, nodeId }) => (nodeId === null ? [] : [[name, nodeId] as const])));
+}
+
+/** Refuses a new mount with which the service could run nowhere. */
+function checkOneNode(service: StackService, swarm: SwarmState): readonly Finding[] {
+  const deployed = mountsOf(findService(swarm, service.spec.Name)?.Spec.TaskTemplate);
+  const nodes = volumeNodesOf(service, swarm);
+  const home = (service.isBoundToHost ? pinOf(service.spec) : undefined) ?? [...nodes.values()][0] ?? "";
+  if (service.localVolumes.every((name) => deployed.some(({ Source }) => Source === name))) return [];
+  return [...nodes].flatMap(([name, nodeId]) => {
+    if (swarm.volumes.some((one) => one.name === name && one.nodeId === home)) return [];
+    const [from, to] = [hostnameOf(swarm, nodeId), hostnameOf(swarm, home)];
+    const text = `${name} is on ${from}, and its other mounts are on ${to}: first run '${shell`weft volume move ${name} ${to}`}'`;
+    return { owner: `service ${service.name}`, key: "volumes", text };
+  });
+}
+
+function noteSplitPath({ name, spec, isBoundToHost }: StackService, all: readonly StackService[]): readonly Finding[] {
+  const other = all.find((one) => one.isBoundToHost && sharePath(spec, one.spec) && pinOf(one.spec) !== pinOf(spec));
+  if (!isBoundToHost || other === undefined) return [];
+  const text = `it runs on another node than ${other.name}, so their common host path has different files`;
+  return [{ owner: `service ${name}`, key: "volumes", text }];
+}
+
+function constraintsOf(spec: ServiceSpec | undefined): readonly string[] | undefined {
+  return spec?.TaskTemplate.Placement?.Constraints;
+}
+
+function pinOf(spec: ServiceSpec | undefined): string | undefined {
+  return constraintsOf(spec)
+    ?.find((one) => one.startsWith(pinPrefix))
+    ?.slice(pinPrefix.length);
+}
