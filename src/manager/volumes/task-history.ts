@@ -1,6 +1,6 @@
 import { type Draft, madeIn } from "../../swarm/state/objects.ts";
 import { isLive, startFailure, stateOf } from "../../swarm/state/tasks.ts";
-import { type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import { unavailabilityOf, type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -46,11 +46,14 @@ export function adoptAnonymousVolumes(draft: Draft, task: Task): void {
   for (const use of volumeUsesOf(draft, task)) {
     const isUnknown = use.record.copies.length + use.record.bindings.length === 0;
     if (!use.isKept || !isUnknown || !/^[0-9a-f]{64}$/.test(use.name)) continue;
-    const last = draft
+    const ran = draft
       .tasksOf("service", task.serviceId)
       .filter((other) => other.slot === task.slot && (hasRun(other) || stateOf(other) === TaskState.STARTING))
-      .sort((a, b) => Number(madeIn(a) - madeIn(b)))
-      .at(-1);
+      .sort((a, b) => Number(madeIn(a) - madeIn(b)));
+    // After a failed update with start-first, the task that runs is not the newest.
+    const runs = (other: Task) =>
+      stateOf(other) === TaskState.RUNNING && unavailabilityOf(draft, other.nodeId) !== "down";
+    const last = ran.findLast(runs) ?? ran.at(-1);
     if (last !== undefined) putBinding(draft, use.name, boundTo(draft, use, last.nodeId));
   }
 }
