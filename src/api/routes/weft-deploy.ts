@@ -12,7 +12,7 @@ import { jsonRoute } from "./contract-route.ts";
 
 const measureMs = 20_000;
 
-/** What `weft deploy` needs besides Docker's API. */
+/** The routes that `weft deploy` needs besides Docker's API. */
 export const weftDeployRoutes: readonly Route[] = [
   jsonRoute("POST /weft/deploy/check", checkPlan),
   jsonRoute("GET /weft/deploy/image", lookUpImage),

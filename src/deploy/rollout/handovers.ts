@@ -14,7 +14,7 @@ export interface Handover {
   readonly resource: string;
 }
 
-/** What both services have before, or both have afterwards, is shared and not handed over. */
+/** A resource that both services have before, or both have afterwards, is shared and not handed over. */
 export function planHandovers(stack: Stack, services: readonly Service[]): readonly Handover[] {
   const wanted = new Map(stack.services.map(({ spec }) => [spec.Name, resourcesOf(spec)]));
   const active = services.filter(({ Spec }) => !stack.inactive.includes(Spec.Name));

@@ -104,7 +104,9 @@ function unlistedPaths(
 
 /** A swarm would expand a template in a path. */
 function usablePaths(paths: readonly string[]): readonly string[] {
-  return [...new Set(paths.map(cleanPath))].filter((path) => path !== "/" && !path.includes("{{")).sort();
+  return [...new Set(paths.map(cleanPath))]
+    .filter((path) => path !== "/" && !path.includes("{{"))
+    .sort((a, b) => (a < b ? -1 : 1));
 }
 
 /** Mounts the anonymous volumes of a deployed service's containers by their names. */
@@ -119,7 +121,10 @@ export function withAdoptedVolumes(deployed: ServiceSpec, containers: Containers
       return /^[0-9a-f]{64}$/.test(name) ? `if eq .Task.Slot "${slotOf(task)}"}}${name}{{else` : [];
     });
     if (cases.length === 0) return [];
-    return { ...imageVolume(deployed, path), Source: `{{${cases.sort().join(" ")}}}${nameFor(deployed, path)}{{end}}` };
+    return {
+      ...imageVolume(deployed, path),
+      Source: `{{${cases.sort((a, b) => (a < b ? -1 : 1)).join(" ")}}}${nameFor(deployed, path)}{{end}}`,
+    };
   });
   return withVolumes(deployed, adopted);
 }

@@ -26,7 +26,7 @@ interface Situation {
 
 interface Decision<Step> {
   readonly due: readonly Step[];
-  /** What the deployment fails at. */
+  /** The problem that ends the deployment. */
   readonly failure: Problem | undefined;
   /** The names of all services that have failed. One whose task is only slow has not. */
   readonly failed: ReadonlySet<string>;

@@ -11,7 +11,7 @@ interface Edit {
   readonly service?: object;
   /** The image's volumes; null if it cannot be read. */
   readonly image?: readonly string[] | null;
-  /** What this computer has at `./data`. */
+  /** The files of this computer at `./data`. */
   readonly local?: LocalPath;
   /** The name of the volume that the container has at `/data`. */
   readonly mounted?: string;

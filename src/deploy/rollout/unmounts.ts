@@ -24,7 +24,7 @@ export interface Unmount {
   /** Its name in the compose file. */
   readonly service: string;
   readonly path: string;
-  /** What is at the path now. */
+  /** The data that the path has now. */
   readonly data: readonly MountedData[];
   /** If the file did not ask for it: why it would happen, and how to avoid it. */
   readonly objection: string | undefined;
