@@ -5,7 +5,7 @@ import type { IpAddress } from "../../base/ip.ts";
 // left gossip stay until something says that its containers are gone:
 //
 //   the host's kernel   the manager       names and backends   overlay peers and connections
-//   answers             expects it back   stay                 stay
+//   answers             expects it back   stay, or come back   stay
 //   answers             says down         are hidden           stay
 //   is silent           expects it back   are hidden           stay for `silentHostGraceMs`
 //   is silent           says down         are hidden           go
@@ -33,12 +33,15 @@ export interface AbsentHostDeps {
   readonly isMember: (host: IpAddress) => boolean;
 }
 
-/** Yields `hide` whenever the host's names should be hidden, and ends when its remaining records should go. */
+/** `outdated`: the containers behind the host's names have probably ended. Otherwise only its kernel's response counts. */
+export type AbsentHostState = "answering" | "silent" | "outdated";
+
+/** Yields the host's state after each check, and ends when its remaining records should go. */
 export async function* watchAbsentHost(
   host: IpAddress,
   { clock, probe, isDown, isMember }: AbsentHostDeps,
   signal: AbortSignal,
-): AsyncGenerator<"hide"> {
+): AsyncGenerator<AbsentHostState> {
   const absentSince = clock.now();
   let answeredAt = absentSince;
   const answers = async () => {
@@ -55,6 +58,8 @@ export async function* watchAbsentHost(
     const isGivenUp = isDown(host, now - absentSince);
     if (isGivenUp && (!isRunning || now - absentSince >= maxDownMs)) return;
     if (now - answeredAt >= silentHostGraceMs) return;
-    if (isGivenUp || !isRunning || memberChecks > checksAfterReturn.hide) yield "hide";
+    if (isGivenUp || memberChecks > checksAfterReturn.hide) yield "outdated";
+    // A daemon that is back repeats the names that are still right.
+    else if (memberChecks === 0) yield isRunning ? "answering" : "silent";
   }
 }

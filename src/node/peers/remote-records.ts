@@ -2,6 +2,7 @@ import { Hub } from "../../base/async.ts";
 import { enterGroup, leaveGroup, valueFor } from "../../base/groups.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { TableEvent } from "../../gossip/mod.ts";
+import type { AbsentHostState } from "./absent-host.ts";
 
 /** Another node's entry in a gossip table. */
 export interface RemoteRecord {
@@ -30,7 +31,8 @@ export type RecordListener = (key: string, record: RemoteRecord | undefined) => 
 interface Retained extends RecordFacts {
   readonly record: RemoteRecord;
   readonly host: IpAddress;
-  isHidden: boolean;
+  /** Watchers see a name only while this is `answering`. `outdated` is final. */
+  state: AbsentHostState;
 }
 
 interface Table {
@@ -99,7 +101,7 @@ export class RemoteRecords {
       if (retained !== undefined && isLost !== true) this.#drop(retained);
     } else if (isLost === true) {
       const lost = this.#retain(live);
-      if (lost?.outlivesDaemon === false) this.#hide(lost);
+      if (lost?.outlivesDaemon === false) this.#setState(lost, "outdated");
     } else {
       table.live.delete(key);
       this.#emit(table, key, undefined);
@@ -130,13 +132,13 @@ export class RemoteRecords {
     const complete = new Set(records.filter(({ owner }) => answered.includes(owner)).map(({ host }) => host));
     for (const one of tables.flatMap(({ retained }) => [...retained.values()])) {
       if (complete.has(one.host)) this.#drop(one);
-      else if (present.has(one.host)) this.#hide(one);
+      else if (present.has(one.host)) this.#setState(one, "outdated");
     }
   }
 
-  /** Hides a host's retained names from watchers. */
-  hideNames(host: IpAddress): void {
-    for (const one of this.#retainedByHost.get(host) ?? []) this.#hide(one);
+  /** Hides a host's retained names from watchers, or shows them again. */
+  setHostState(host: IpAddress, state: AbsentHostState): void {
+    for (const one of this.#retainedByHost.get(host) ?? []) this.#setState(one, state);
   }
 
   /** Drops a host's retained records. */
@@ -168,7 +170,7 @@ export class RemoteRecords {
       this.#emit(table, key, undefined);
       return undefined;
     }
-    const retained = { ...facts, record, host, isHidden: false };
+    const retained: Retained = { ...facts, record, host, state: "answering" };
     table.retained.set(key, retained);
     table.retainedByAddress.set(facts.address, retained);
     enterGroup(this.#retainedByHost, host, retained);
@@ -185,15 +187,17 @@ export class RemoteRecords {
     if (!this.#retainedByHost.has(host)) this.absences.emit({ host, isAbsent: false });
   }
 
-  #hide(one: Retained): void {
-    if (one.isHidden || !one.isName) return;
-    one.isHidden = true;
-    this.#emit(this.#table(one.record), one.record.key, undefined);
+  #setState(one: Retained, state: AbsentHostState): void {
+    if (one.state === "outdated" || !one.isName) return;
+    const [wasVisible, isVisible] = [one.state === "answering", state === "answering"];
+    one.state = state;
+    if (isVisible !== wasVisible)
+      this.#emit(this.#table(one.record), one.record.key, isVisible ? one.record : undefined);
   }
 
   #drop(one: Retained): void {
     this.#unretain(one);
-    if (!one.isHidden) this.#emit(this.#table(one.record), one.record.key, undefined);
+    if (one.state === "answering") this.#emit(this.#table(one.record), one.record.key, undefined);
     this.abandoned.emit(one.record);
   }
 
@@ -218,5 +222,8 @@ export class RemoteRecords {
 }
 
 function visibleIn({ live, retained }: Table): readonly RemoteRecord[] {
-  return [...live.values(), ...retained.values().flatMap(({ record, isHidden }) => (isHidden ? [] : [record]))];
+  return [
+    ...live.values(),
+    ...retained.values().flatMap(({ record, state }) => (state === "answering" ? [record] : [])),
+  ];
 }

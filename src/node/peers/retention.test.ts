@@ -152,3 +152,14 @@ test("a process that has never synced leaves no snapshot", () => {
   second.retention[Symbol.dispose]();
   assert.equal(open(saved).retention.hasSnapshot, true);
 });
+
+test("names come back when a silent host answers again, but not after it was down", async () => {
+  const { world, records, pass } = openWithLostHost();
+  const seen: boolean[] = [];
+  records.watch("names", "n", (_key, record) => seen.push(record !== undefined));
+  for (const change of [{ answers: false }, { answers: true }, { isDown: true }, { isDown: false }]) {
+    Object.assign(world, change);
+    await pass(1000);
+  }
+  assert.deepEqual(seen, [true, false, true, false]);
+});

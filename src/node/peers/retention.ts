@@ -69,7 +69,7 @@ export class Retention implements Disposable {
   }
 
   async #watchHost(host: IpAddress, signal: AbortSignal): Promise<void> {
-    for await (const _hide of watchAbsentHost(host, this.#deps, signal)) this.#records.hideNames(host);
+    for await (const state of watchAbsentHost(host, this.#deps, signal)) this.#records.setHostState(host, state);
     this.#records.release(host);
   }
 
