@@ -41,7 +41,9 @@ export function swarmInfoOf(
     nodeAddress: node?.advertiseAddress ?? member?.addresses.advertise?.address ?? "",
     lostAddress,
     controlAvailable: control !== undefined,
-    error: own.isLocked ? refusal("locked").message : lost || error || withoutLeader || node?.error || warning || doubt,
+    error: own.isLocked
+      ? refusal("locked").message
+      : lost || error || withoutLeader || node?.error || warning || own.managing?.quorum.problem || doubt,
     remoteManagers: node?.managers ?? [],
     aloneMs: node?.agent.aloneMs ?? 0,
     isLeaderless,

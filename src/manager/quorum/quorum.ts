@@ -383,6 +383,7 @@ export class Quorum implements Leadership, AsyncDisposable {
       directory,
       name: nodeId,
       onRemoved: () => void this.#onMemberRemoved(), // logs its failure
+      replace: () => this.#replaceMember(),
       clock,
       log,
     });
@@ -424,6 +425,29 @@ export class Quorum implements Leadership, AsyncDisposable {
     } catch (error) {
       this.#options.log.error("cannot store that this manager has no vote", { error });
     }
+  }
+
+  /**
+   * Gives up a member whose data is damaged, so that the leader adds a new one. Only a majority of the others can remove
+   * it, so the data is deleted only if they have all records. @returns whether they did.
+   */
+  async #replaceMember(): Promise<boolean> {
+    const { nodeId, log } = this.#options;
+    const shared = this.#shared;
+    if (shared === undefined) return false;
+    using others = new EtcdClient(() => shared.member.socketOf(voterSocket));
+    const options = { signal: shared.scope.signal, timeoutMs: memberCallMs };
+    try {
+      const { members } = await others.cluster.memberList({}, options);
+      const own = members.find(({ peerURLs }) => nodeOf(peerURLs) === nodeId);
+      if (own !== undefined) await others.cluster.memberRemove({ ID: own.ID }, options);
+    } catch (error) {
+      log.warn("this manager's etcd is damaged, and the other managers cannot replace it now", { error });
+      return false;
+    }
+    log.warn("this manager's etcd is damaged, and gets its data from the other managers again");
+    await this.#onMemberRemoved();
+    return true;
   }
 
   async #save(etcd: EtcdRecord): Promise<void> {

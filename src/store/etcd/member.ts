@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { closeSync, existsSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { fetchText } from "../../base/http-client.ts";
@@ -8,6 +9,7 @@ import { parseJsonObject } from "../../base/json.ts";
 import type { Log } from "../../base/log.ts";
 import { atUsualPriority } from "../../base/priority.ts";
 import { EtcdClient } from "./client.ts";
+import { crashReasonIn, isDataDamaged } from "./crash-reason.ts";
 import { type Etcd, findEtcds } from "./program.ts";
 import { chooseBeside, chooseForData, mayFollow, noteVersion } from "./upgrade.ts";
 
@@ -16,8 +18,11 @@ const statusMs = 10_000;
 const checkIntervalMs = 50;
 const endMs = 10_000;
 const restartMs = 500;
-const missingProgramRetryMs = 5000;
+const slowRetryMs = 5000;
 const keptLogLines = 5;
+/** After so many runs in a row that were shorter than `shortRunMs`, restarting is not expected to help. */
+const maxShortRuns = 3;
+const shortRunMs = 30_000;
 
 export interface EtcdMemberOptions {
   /** The programs to choose from: paths, or names in PATH. A new cluster gets the first one that is there. */
@@ -31,6 +36,8 @@ export interface EtcdMemberOptions {
   readonly history?: string;
   /** Called when the member was removed from its cluster. It does not start again. */
   readonly onRemoved: () => void;
+  /** Called while the member keeps ending because of its data. It starts again unless the result is true. Never rejects. */
+  readonly replace?: () => Promise<boolean>;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -62,6 +69,9 @@ export class EtcdMember implements AsyncDisposable {
   readonly #lastLines: string[] = [];
   #isBeginning = false;
   #problem = "";
+  #shortRuns = 0;
+  /** Why etcd has ended last. */
+  #crash = "";
   #version: string | undefined;
 
   constructor(options: EtcdMemberOptions) {
@@ -84,10 +94,12 @@ export class EtcdMember implements AsyncDisposable {
   }
 
   /**
-   * The reason why this host's etcd is not started: it is missing, or has the wrong version. Empty if there is none.
+   * The reason why this host's etcd does not run: it is missing, has the wrong version, or keeps ending. Empty if there is none.
    */
   get problem(): string {
-    return this.#problem;
+    return (
+      this.#problem || (this.#shortRuns >= maxShortRuns ? `etcd keeps ending on this manager: ${this.#crash}` : "")
+    );
   }
 
   /** The version of etcd that runs here, or ran last. */
@@ -144,6 +156,7 @@ export class EtcdMember implements AsyncDisposable {
 
   /** Deletes the member's data. Called when it was removed from its cluster. */
   forget(): void {
+    this.#shortRuns = 0;
     rmSync(join(this.#options.directory, "data"), { recursive: true, force: true });
   }
 
@@ -174,7 +187,7 @@ export class EtcdMember implements AsyncDisposable {
       const problem = messageOf(error);
       if (problem !== this.#problem) log.error("etcd is not started", { error: problem });
       this.#problem = problem;
-      if (!this.#isEnding) this.#beginAfter(missingProgramRetryMs, cluster);
+      if (!this.#isEnding) this.#beginAfter(slowRetryMs, cluster);
     } finally {
       this.#isBeginning = false;
     }
@@ -218,26 +231,42 @@ export class EtcdMember implements AsyncDisposable {
     ];
     const child = spawn("setpriv", args, { cwd, env: environment, stdio: ["ignore", "ignore", "pipe"] });
     this.#child = child;
-    child.stderr.setEncoding("utf8").on("data", (text: string) => this.#record(text));
+    let reason: string | undefined;
+    createInterface({ input: child.stderr }).on("line", (line) => {
+      reason ??= crashReasonIn(line);
+      this.#record(line);
+    });
+    const stable = this.#options.clock.after(shortRunMs, () => {
+      this.#shortRuns = 0;
+    });
     this.#exited = new Promise((resolve) => {
       const onEnd = (code: number | null) => {
         if (this.#child !== child) return;
         this.#child = undefined;
+        stable[Symbol.dispose]();
         resolve();
         if (this.#isEnding) return;
         // compat: etcd ends with this code when it learns that it was removed from the cluster, and at each start after
         // that.
         if (code === 0) return onRemoved();
-        log.error("etcd has ended; starting it again", { code, words: this.#lastLines });
-        this.#beginAfter(restartMs, cluster);
+        log.error("etcd has ended; starting it again", { code, reason, words: this.#lastLines });
+        this.#crash = reason ?? this.#lastLines.at(-1) ?? "it says nothing";
+        // Without a code, something else has killed it.
+        if (code === null || ++this.#shortRuns < maxShortRuns) this.#beginAfter(restartMs, cluster);
+        else void this.#replaceOrRetry(cluster, reason); // never rejects
       };
       child.on("error", () => onEnd(null));
       child.on("exit", onEnd);
     });
   }
 
-  #record(text: string): void {
-    this.#lastLines.push(...text.split("\n").filter((line) => line !== ""));
+  async #replaceOrRetry(cluster: EtcdCluster, reason: string | undefined): Promise<void> {
+    const isReplaced = reason !== undefined && isDataDamaged(reason) && (await this.#options.replace?.());
+    if (isReplaced !== true && !this.#isEnding) this.#beginAfter(slowRetryMs, cluster);
+  }
+
+  #record(line: string): void {
+    if (line !== "") this.#lastLines.push(line);
     this.#lastLines.splice(0, this.#lastLines.length - keptLogLines);
   }
 }
