@@ -95,6 +95,7 @@ export interface ActiveNodeStart {
   readonly formerPeers: () => readonly string[];
   readonly onResources: (update: ResourceUpdate) => void;
   readonly onManagers: (managers: readonly ManagerPeer[]) => void;
+  readonly onCopy: (evidence: string) => void;
   readonly onDataPathPort: (portHostOrder: number) => void;
   /**
    * Called when the swarm wants this node to change between worker and manager, and has given it the certificate for
@@ -213,6 +214,7 @@ export class ActiveNode implements AsyncDisposable {
       checkSession: ({ node }, peer) => checkDemotion(start.manager?.objects.get("node", this.nodeId), node, peer),
       listener: {
         onSession: (message) => this.#onSession(message),
+        onCopy: start.onCopy,
         onSessionEnd: () => {
           this.#session = { ...this.#session, kind: "ended" };
           this.down.update(undefined);

@@ -81,7 +81,7 @@ async function reconcileAddresses(membership: LocalMembership, hidden: IpAddress
   options.log.info("this node goes on at another address", { from: node.advertiseAddress });
   const next = { ...member, addresses: tunnel === undefined ? addresses : atTunnel(member.addresses, tunnel) };
   await membership.moveTo(next);
-  await membership.takeUp(next, closed);
+  await membership.takeUp(next, closed, member);
 }
 
 async function hasRouteToManager({ managers }: Member): Promise<boolean> {

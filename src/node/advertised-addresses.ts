@@ -113,7 +113,7 @@ export function knownAddress({ advertise, lastSeen }: SwarmAddresses): IpAddress
   return advertise?.address ?? lastSeen?.address;
 }
 
-function otherManagers(member: Member, objects: ObjectStore | undefined): Member["managers"] {
+export function otherManagers(member: Member, objects: ObjectStore | undefined): Member["managers"] {
   return managersOf(objects?.list("node") ?? [], member).filter(({ address }) => address !== "");
 }
 

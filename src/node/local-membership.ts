@@ -8,10 +8,12 @@ import type { Change } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { announceLock } from "../swarm/locked-manager.ts";
 import { type Member, type Membership, MembershipStore, type SwarmAddresses } from "../swarm/membership.ts";
+import { addressOf } from "../swarm/other-managers.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
 import type { LostAddress } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
-import { currentAddresses, lostAddressOf } from "./advertised-addresses.ts";
+import { currentAddresses, lostAddressOf, otherManagers } from "./advertised-addresses.ts";
+import { managerIdAt } from "./agent/moved-managers.ts";
 import { ClockBehind, expiredRoot, loadCredentials, loadManagerCredentials } from "./credentials.ts";
 import { erase } from "./leave.ts";
 import { NodeRuntime, type NodeRuntimeListener } from "./node-runtime.ts";
@@ -82,6 +84,11 @@ export class LocalMembership {
         this.#remember({ addresses: { ...before.addresses, lastSeen: undefined } });
         listener.onManagerReached();
       },
+      onCopy: (evidence) => {
+        this.change(() => this.#stopAsCopy(evidence)).catch((error: unknown) =>
+          options.log.error("cannot stop the work of this copy of a node", { error }),
+        );
+      },
       onDataPathPort: (dataPathPort) => this.#remember({ dataPathPort }),
     };
     this.runtime = new NodeRuntime(options, this.own, received, closed);
@@ -135,10 +142,15 @@ export class LocalMembership {
     this.#record = record;
   }
 
-  /** Begins the node's work again. If it fails, `error` has the reason. */
-  async takeUp(before: Member, signal: AbortSignal): Promise<void> {
+  /**
+   * Begins the node's work again. If it fails, `error` has the reason.
+   * @param former the member with the addresses at which it worked last.
+   */
+  async takeUp(before: Member, signal: AbortSignal, former = before): Promise<void> {
     try {
       const links = this.options.kernel.links("host");
+      const evidence = before.copyEvidence ?? (await this.#findOriginalManager(former, links, signal));
+      if (evidence !== undefined) return await this.#stopAsCopy(evidence);
       const addresses = await currentAddresses(before, this.own.store?.objects, links);
       const [from, to] = [before.addresses.advertise?.address, addresses.advertise?.address];
       if (to !== undefined && to !== from) {
@@ -239,6 +251,34 @@ export class LocalMembership {
     this.own.store = undefined;
     this.#error = "";
     this.warning = "";
+  }
+
+  /**
+   * Looks whether this manager still runs at an address that this host lacks. That must be known before etcd starts:
+   * a copy would vote in the original's name, and announce its own address for it.
+   */
+  async #findOriginalManager(
+    member: Member,
+    links: readonly LinkInfo[],
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const objects = this.own.store?.objects;
+    if (objects === undefined || otherManagers(member, objects).length === 0) return undefined;
+    if (lostAddressOf(member, objects, links) === undefined) return undefined;
+    const [address, own] = [addressOf(member), await this.runtime.certificates.load()];
+    const isRunning = own !== undefined && (await managerIdAt({ address, own }, signal)) === member.nodeId;
+    return isRunning ? `manager ${member.nodeId} is running at ${address}` : undefined;
+  }
+
+  /** Ends this host's part in the swarm without a word to other nodes, which would take it for the original's. */
+  async #stopAsCopy(copyEvidence: string): Promise<void> {
+    if (this.joined === undefined || this.closed.aborted) return;
+    this.#error = `this host is a copy of another one, and runs no tasks: ${copyEvidence}. To make it a node of its own, run "docker swarm leave --force" here and join again`;
+    this.options.log.error("this host stays out of the swarm", { error: this.#error });
+    await this.save({ ...this.joined, copyEvidence }, "swarm.copy");
+    await this.stop();
+    await this.underlay.remove();
+    await forgetTasks(this.options, this.closed);
   }
 
   #takeUpAgain(): void {

@@ -11,7 +11,7 @@ import type { SwarmOptions } from "./swarm-options.ts";
 
 export type NodeRuntimeListener = Pick<
   ActiveNodeStart,
-  "onGossip" | "formerPeers" | "onResources" | "onManagers" | "onDataPathPort" | "onRole" | "underlay"
+  "onGossip" | "formerPeers" | "onResources" | "onManagers" | "onDataPathPort" | "onRole" | "onCopy" | "underlay"
 > &
   Pick<RunningManagerStart, "onSuccessor" | "onTunnel" | "onForward"> & {
     readonly onBegin: () => Promise<void>;

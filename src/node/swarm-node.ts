@@ -150,7 +150,7 @@ export class SwarmNode implements Swarm {
       const membership = this.#member.record;
       if (membership === undefined) return forgetTasks(this.#options, this.#closed.signal);
       if (membership.kind === "leaving") return this.#member.forget();
-      await this.#member.underlay.resume();
+      if (this.#member.joined?.copyEvidence === undefined) await this.#member.underlay.resume();
       if (membership.kind === "joining") {
         void this.#joinInBackground(membership, "until it works"); // logs its own failure
         return;

@@ -54,6 +54,11 @@ export type Membership =
        * tunnels.
        */
       readonly dataPathPort?: number;
+      /**
+       * Set once another host was found running as this node. This one then stays out of the swarm, also while the other
+       * is away, because its volumes are outdated.
+       */
+      readonly copyEvidence?: string;
     }
   /** The node is leaving, and everything of the swarm is being removed. */
   | { readonly kind: "leaving" };
@@ -121,6 +126,7 @@ const storedSchema = z.discriminatedUnion("kind", [
     role: stringAs(),
     managers: z.array(schemaOf<ManagerPeer>({ nodeId: string, address: string })),
     dataPathPort: number.optional(),
+    copyEvidence: string.optional(),
   }),
   z.object({ kind: z.literal("leaving") }),
 ]);

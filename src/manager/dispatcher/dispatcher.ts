@@ -1,13 +1,14 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
-import type { Hub } from "../../base/async.ts";
+import { Hub } from "../../base/async.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { Draft, ObjectChange } from "../../swarm/state/objects.ts";
+import { nodeNameOf } from "../../swarm/volumes/locations.ts";
 import {
   type AssignmentsMessage,
   type HeartbeatResponse,
@@ -46,6 +47,9 @@ const maxRegistrations = { foreign: 3, own: 20 } as const;
 /** How long a planned restart of weftd may take, even on a busy host. docs/services.md mentions this time. */
 const restartMs = 60_000;
 
+/** So many heartbeats show that a session is still in use. A regular one and a goodbye may arrive late. */
+const provingHeartbeats = 3;
+
 /** How many removed nodes are reported as down, for nodes that were restarting at the time. */
 const maxRemoved = 32;
 
@@ -63,6 +67,9 @@ interface NodeSession {
   readonly ended: AbortController;
   /** The session's newest stream. Only when this one ends does it say something about the node. */
   stream: Wakeup;
+  /** The source address of that stream; undefined when it has ended. */
+  connectedFrom: string | undefined;
+  heartbeats: number;
 }
 
 interface SessionCaller {
@@ -100,6 +107,8 @@ export class Dispatcher implements Disposable {
   readonly #sessions = new Map<string, NodeSession>();
   readonly #registrations = new Map<string, { readonly count: number; readonly atMs: number }>();
   readonly #closed = new AbortController();
+  /** Emits when a session has had a heartbeat, has ended, or has lost its stream or its host. */
+  readonly #sessionEvents = new Hub<void>();
   readonly #assignments: AssignmentStreams;
   readonly #statuses: TaskStatuses;
   readonly #lost: LostNodes;
@@ -133,7 +142,10 @@ export class Dispatcher implements Disposable {
         this.#endSession(nodeId);
         this.#lost.markUnknown(nodeId, cutOff, () => !this.#sessions.has(nodeId));
       },
-      onChange: () => this.#refreshUnreachable(),
+      onChange: () => {
+        this.#refreshUnreachable();
+        this.#sessionEvents.emit();
+      },
     });
     this.#managerAddresses = addressesOf(options.managers());
     for (const { networkBootstrapKeys } of options.objects.list("cluster")) this.keys.set(networkBootstrapKeys);
@@ -155,9 +167,11 @@ export class Dispatcher implements Disposable {
 
   async *session(caller: SessionCaller, request: SessionRequest, signal: AbortSignal): AsyncGenerator<SessionMessage> {
     const { nodeId } = caller;
+    await this.#refuseCopy(caller, request, signal);
     const session = await this.#register(caller, request);
     const wakeup = new Wakeup();
     session.stream = wakeup;
+    session.connectedFrom = caller.address;
     const until = AbortSignal.any([signal, session.ended.signal, this.#closed.signal]);
     try {
       let last: SessionMessage | undefined;
@@ -173,7 +187,11 @@ export class Dispatcher implements Disposable {
       }
     } finally {
       // A node that closed or reset its connection was alive at that moment.
-      if (session.stream === wakeup && this.#sessions.get(nodeId) === session) this.#detector.closed(nodeId);
+      if (session.stream === wakeup && this.#sessions.get(nodeId) === session) {
+        this.#detector.closed(nodeId);
+        session.connectedFrom = undefined;
+        this.#sessionEvents.emit();
+      }
     }
   }
 
@@ -181,6 +199,8 @@ export class Dispatcher implements Disposable {
     const session = this.#find(nodeId, sessionId);
     const { ms, watch } = this.#periodOf(session);
     this.#detector.heartbeat(nodeId, watch);
+    session.heartbeats++;
+    this.#sessionEvents.emit();
     return create(HeartbeatResponseSchema, { period: durationFromMs(Math.round(ms)) });
   }
 
@@ -264,6 +284,31 @@ export class Dispatcher implements Disposable {
     this.#ringAll();
   }
 
+  /**
+   * Waits until it is clear whether a node that calls from a second address has moved or was cloned. An agent has one
+   * session at a time, so heartbeats that go on in the first one come from another host.
+   * @throws {ConnectError} AlreadyExists for a copy.
+   */
+  async #refuseCopy({ nodeId, address }: SessionCaller, request: SessionRequest, signal: AbortSignal): Promise<void> {
+    const { clock, objects, log } = this.#options;
+    const first = this.#sessions.get(nodeId);
+    if (first?.connectedFrom === undefined || first.connectedFrom === address || !first.caller.isOurs) return;
+    const { connectedFrom, heartbeats } = first;
+    const isAlive = () => first.heartbeats >= heartbeats + provingHeartbeats;
+    const isGone = () =>
+      first.ended.signal.aborted || first.connectedFrom === undefined || this.#detector.isUnreachable(nodeId);
+    const ended = AbortSignal.any([signal, this.#closed.signal]);
+    // A caller that knows the session's id is most likely the same process, whose host still answers at both addresses.
+    const limit =
+      first.id === request.sessionId ? [clock.timeout((provingHeartbeats + 1) * this.#periodOf(first).ms)] : [];
+    await this.#sessionEvents
+      .until(() => isAlive() || isGone(), AbortSignal.any([ended, ...limit]))
+      .catch(() => ended.throwIfAborted());
+    if (!isAlive()) return;
+    log.warn("a copy of a node was refused", { node: nodeId, original: connectedFrom, copy: address });
+    throw new ConnectError(`node ${nodeNameOf(objects, nodeId)} is running at ${connectedFrom}`, Code.AlreadyExists);
+  }
+
   async #register(caller: SessionCaller, request: SessionRequest): Promise<NodeSession> {
     const { objects, random } = this.#options;
     const { nodeId, address, advertised } = caller;
@@ -280,6 +325,8 @@ export class Dispatcher implements Disposable {
           caller,
           ended: new AbortController(),
           stream: new Wakeup(),
+          connectedFrom: undefined,
+          heartbeats: 0,
         };
     if (!isKnown) {
       this.#end(nodeId);
@@ -355,6 +402,7 @@ export class Dispatcher implements Disposable {
     const session = this.#sessions.get(nodeId);
     this.#sessions.delete(nodeId);
     session?.ended.abort(new ConnectError("node must disconnect", Code.Aborted));
+    this.#sessionEvents.emit();
   }
 
   /**

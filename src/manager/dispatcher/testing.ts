@@ -53,8 +53,8 @@ export async function setUp(options: { readonly nodes?: readonly string[]; reado
     probe: async (address) => (awake.has(address) ? "listening" : "silent"),
   });
   const stop = new AbortController();
-  const session = async (nodeId: string, sessionId = "", isOurs = false, signal = stop.signal) => {
-    const address = nodeId === "n1" ? "10.0.0.9" : `10.1.0.${nodeId.slice(1)}`;
+  const session = async (nodeId: string, sessionId = "", isOurs = false, signal = stop.signal, from?: string) => {
+    const address = from ?? (nodeId === "n1" ? "10.0.0.9" : `10.1.0.${nodeId.slice(1)}`);
     const stream = dispatcher.session(
       { nodeId, address, isOurs, advertised: isOurs ? `10.9.0.${nodeId.slice(1)}` : "" },
       create(SessionRequestSchema, { sessionId }),

@@ -37,6 +37,24 @@ describe("Dispatcher with agents of our own", () => {
     return { ...world, ids, reported, ends, join, beat, isReady };
   }
 
+  it("refuses a second host of a node whose heartbeats go on, also one that knows the session", async () => {
+    const { session, ids, beat } = await swarm();
+    for (const id of ["", ids.get("n2")]) {
+      const refused = assert.rejects(session("n2", id, true, undefined, "10.7.0.1"), /n2 is running at 10\.1\.0\.2/);
+      await beat(2000, nodes);
+      await refused;
+    }
+  });
+
+  it("accepts a node at another address when the first has fallen silent, in spite of late heartbeats", async () => {
+    const { session, beat, stateOf } = await swarm();
+    const moved = session("n2", "", true, undefined, "10.7.0.1");
+    await beat(1000, nodes);
+    await beat(2000, ["n1", "n3", "n4"]);
+    await moved;
+    assert.equal(stateOf("n2")?.addr, "10.7.0.1");
+  });
+
   it("requests a heartbeat every half second, of foreign ones every five", async () => {
     const { dispatcher, ids, session } = await swarm();
     const periodOf = (id: string) => durationMs(dispatcher.heartbeat(id, ids.get(id) ?? "").period as Duration);

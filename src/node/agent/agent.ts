@@ -53,6 +53,8 @@ export interface AgentListener {
   onSession(message: SessionMessage): void;
   /** Called when no session is registered any more. */
   onSessionEnd(): void;
+  /** Called when a manager has found that another host runs as this node. The agent opens no more sessions. */
+  onCopy?(evidence: string): void;
   onAssignments(message: AssignmentsMessage): void;
 }
 
@@ -117,7 +119,7 @@ export class Agent {
   async run(signal: AbortSignal): Promise<void> {
     using watch = this.#openWatch(this.#options);
     this.#watch = watch;
-    const { remotes, random, clock, log } = this.#options;
+    const { remotes, listener, random, clock, log } = this.#options;
     while (!signal.aborted) {
       if (this.#leaving !== undefined) await withSignal(this.#leaving.promise, signal).catch(() => {});
       await clock.sleep(random.below(Math.max(1, Math.floor(this.#backoffMs))), signal).catch(() => {});
@@ -129,6 +131,10 @@ export class Agent {
         } catch (error) {
           if (signal.aborted) return;
           this.lastError = error;
+          if (error instanceof ConnectError && error.code === Code.AlreadyExists && listener.onCopy !== undefined) {
+            this.#leaving ??= Promise.withResolvers<void>();
+            listener.onCopy(error.rawMessage);
+          }
           remotes.observe(peer, "bad");
           log.info("the session with a manager ended", { manager: peer.address, error });
         }

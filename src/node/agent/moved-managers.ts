@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { formatHostPort } from "../../base/ip.ts";
 import type { GossipMember } from "../../gossip/mod.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
-import { dialManager, trustOf } from "../../swarm/connection.ts";
+import { dialManager, type ManagerRoute, trustOf } from "../../swarm/connection.ts";
 import type { ManagerPeer, Remotes } from "../../swarm/remotes.ts";
 import { isManagerAt } from "./new-managers.ts";
 
@@ -40,15 +40,21 @@ export async function findMovedManagers(options: MovedManagersOptions, signal: A
     const known = remotes.list();
     const addresses = known.map(({ address }) => formatHostPort(member.address, Number(address.split(":").at(-1))));
     for (const address of new Set(addresses).difference(new Set(known.map((peer) => peer.address)))) {
-      let nodeId = "";
-      const connection = dialManager(address, {
-        ...trustOf(credentials()),
-        onIdentity: (identity) => {
-          nodeId = identity.nodeId;
-        },
-      });
-      const isKnown = (await isManagerAt(connection, signal)) && known.some((peer) => peer.nodeId === nodeId);
-      if (isKnown && isAlone()) onFound({ nodeId, address });
+      const nodeId = await managerIdAt({ address, own: credentials() }, signal);
+      if (nodeId !== undefined && known.some((peer) => peer.nodeId === nodeId) && isAlone())
+        onFound({ nodeId, address });
     }
   }
+}
+
+/** The node id in the certificate of the manager that answers there; undefined if none of this swarm does. */
+export async function managerIdAt({ address, own }: ManagerRoute, signal: AbortSignal): Promise<string | undefined> {
+  let nodeId: string | undefined;
+  const connection = dialManager(address, {
+    ...trustOf(own),
+    onIdentity: (identity) => {
+      nodeId = identity.nodeId;
+    },
+  });
+  return (await isManagerAt(connection, signal)) ? nodeId : undefined;
 }
