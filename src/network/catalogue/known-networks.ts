@@ -77,13 +77,14 @@ export class KnownNetworks {
 
   /**
    * Leaves out swarm networks that are only kept for containers that are stopping: the cluster has removed them, and
-   * their names are free. A manager without any network has not read its store yet.
+   * their names are free. A manager without even the predefined networks has not read its store yet.
    */
   #present(networks: readonly Network[]): readonly Network[] {
     const swarm = this.#swarm();
     if (swarm.role !== "manager" || !networks.some(isOfSwarm)) return networks;
     const ids = new Set(swarm.list().map(({ id }) => id));
-    return ids.size === 0 ? networks : networks.filter((network) => !isOfSwarm(network) || ids.has(network.id));
+    if (ids.size === 0 && swarm.predefined().length === 0) return networks;
+    return networks.filter((network) => !isOfSwarm(network) || ids.has(network.id));
   }
 
   #elsewhere(): readonly Network[] {

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { DoctorReport } from "../../../src/api/mod.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { doctor, found } from "../../support/doctor.ts";
-import { eventually, withLab } from "../../support/lab.ts";
+import { eventually, succeeds, withLab } from "../../support/lab.ts";
 
 test("weft doctor --production lists the open items of the checklist, until they are done", async () => {
   await withLab("wdocprod", 3, async (lab) => {
@@ -12,6 +12,9 @@ test("weft doctor --production lists the open items of the checklist, until they
       JSON.parse((await doctor(lab, host, "--production", "--json")).stdout);
     const codes = async (host: number) => (await report(host)).findings.map(({ code }) => code);
     await formSwarm(lab);
+    const docker = `docker -H unix://${lab.host(1).socket}`;
+    const replace = `yes | ${docker} network rm ingress && ${docker} network create -d overlay --ingress ingress`;
+    await succeeds("the checklist's new ingress network", () => lab.inHost(1, "sh", "-c", replace));
     const sleeper = ["--init", "toolbox", "sleep", "10000"];
     await lab.ok(1, "run", "-d", "--name=chatty", ...sleeper);
     await lab.ok(1, "run", "-d", "--log-driver=local", ...sleeper);
