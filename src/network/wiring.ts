@@ -229,7 +229,15 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
   const { catalogue, hasIpv6, netnsDirectory, sourceGuard, policy, remote, driver, known, hostPorts } = earlier;
   const { local, predefined, names, settings, balancers, discovery, mesh, egress } = earlier;
   const events = new Hub<NetworkEvent>();
-  const dnsDeps = { kernel, keeper: options.socketStore, clock, random, log, meter };
+  const dnsDeps = {
+    kernel,
+    keeper: options.socketStore,
+    clock,
+    random,
+    log,
+    meter,
+    silentUpstreams: new Set<string>(),
+  };
   const driverOf = (network: Network) => driver(network.spec.driver);
   const findNetwork = (term: string) => known.tryFindFor(term);
   const endpointNames = new EndpointNames({ names, discovery, peerTable });

@@ -26,6 +26,9 @@ export interface NameView {
   whenLearnt(): Promise<void> | undefined;
 }
 
+/** As in the C library, further servers are ignored. */
+export const maxUpstreams = 3;
+
 export interface Upstream {
   readonly address: IpAddress;
   /** The interface of the host on which a link-local address is. */
@@ -35,6 +38,8 @@ export interface Upstream {
   readonly from: Netns;
   /** The address that asks, if routing shall not choose it. */
   readonly source?: IpAddress;
+  /** How long it may take at most, if clients would otherwise give up before the next one is asked. */
+  readonly timeoutMs?: number;
 }
 
 /** A running resolver inside one namespace, listening on 127.0.0.11. Disposing closes its sockets for good. */

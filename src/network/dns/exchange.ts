@@ -55,7 +55,7 @@ export function queryOverUdp(
     };
     let isSettled = false;
     const giveUp = () => settle(undefined);
-    const timer = deps.clock.after(exchangeTimeoutMs, giveUp);
+    const timer = deps.clock.after(Math.min(exchangeTimeoutMs, upstream.timeoutMs ?? exchangeTimeoutMs), giveUp);
     const send = () => {
       if (isSettled) return;
       socket.send(withId(query.bytes, id), (error) => {

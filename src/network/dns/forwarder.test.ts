@@ -20,18 +20,22 @@ const says = (ip: string, afterMs = 0): Behaviour => ({
 const fails = (code: Rcode, afterMs = 0): Behaviour => ({ afterMs, answer: encodeEmpty(query, code) });
 const silent = (afterMs: number): Behaviour => ({ afterMs, answer: undefined });
 
-function world(behaviours: readonly Behaviour[], clock: Clock = fastClock) {
+function world(behaviours: readonly Behaviour[], clock: Clock = fastClock, silentOnHost?: Set<string>) {
   const requested: string[] = [];
-  const forwarder = new Forwarder(clock, async (_query, { address }, _transport, signal) => {
-    requested.push(address);
-    const behaviour = behaviours[upstreams.findIndex((u) => u.address === address)] as Behaviour;
-    try {
-      await fastClock.sleep(behaviour.afterMs, signal);
-    } catch {
-      return undefined;
-    }
-    return behaviour.answer;
-  });
+  const forwarder = new Forwarder(
+    clock,
+    async (_query, { address }, _transport, signal) => {
+      requested.push(address);
+      const behaviour = behaviours[upstreams.findIndex((u) => u.address === address)] as Behaviour;
+      try {
+        await fastClock.sleep(behaviour.afterMs, signal);
+      } catch {
+        return undefined;
+      }
+      return behaviour.answer;
+    },
+    silentOnHost,
+  );
   const exchange = async (count = behaviours.length) => {
     requested.length = 0;
     const answer = await forwarder.forward(query, upstreams.slice(0, count), "udp", never);
@@ -141,4 +145,15 @@ test("waiting queries begin a few in each turn of the event loop, however many p
 
   await Promise.all(all);
   assert.equal(begun, all.length);
+});
+
+test("an upstream that was silent for another container is awaited only for names that the next one lacks", async () => {
+  for (const [second, last] of [
+    [says("10.0.0.2"), 2],
+    [fails(rcode.nameError), 1],
+  ] as const) {
+    const shared = new Set<string>();
+    await world([silent(0), says("10.0.0.2")], fastClock, shared).ask();
+    assert.deepEqual(await world([says("10.0.0.1", 5000), second], fastClock, shared).ask(), { code: 0, last });
+  }
 });

@@ -1,7 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { nsKey } from "../../kernel/mod.ts";
 import { type Query, rcode, responseCode } from "../../wire/dns/mod.ts";
-import type { Upstream } from "./dns.ts";
+import { maxUpstreams, type Upstream } from "./dns.ts";
 
 export type Transport = "udp" | "tcp";
 /** Asks one upstream; undefined if it does not answer. */
@@ -12,7 +12,6 @@ export type Exchange = (
   signal: AbortSignal,
 ) => Promise<Uint8Array | undefined>;
 
-const maxUpstreams = 3;
 const maxConcurrent = 1024;
 const maxQueueWaitMs = 4000;
 const admittedPerTurn = 16;
@@ -22,18 +21,22 @@ const graceMs = 50;
 /**
  * Asks upstreams in order, like the C library: the next one only if one fails or does not answer. Servers may know
  * different names, so a fast one must not overtake a slow one. After a server was silent for a whole query, it is asked
- * together with the next one until it answers again, so nobody waits for it twice.
+ * together with the next one until it answers again, so nobody waits for it twice. If it was silent only for another
+ * container, which may have asked for a name that takes long, it is still awaited for names that the next one lacks.
  */
 export class Forwarder {
   readonly #exchange: Exchange;
   readonly #clock: Clock;
   /** Upstreams that left the last query without an answer, and whether one is under way that may take its full time. */
   readonly #silent = new Map<string, { isProbed: boolean }>();
+  readonly #silentOnHost: Set<string>;
   readonly #queue: (() => void)[] = [];
   #running = 0;
   #isAdmitting = false;
 
-  constructor(clock: Clock, exchange: Exchange) {
+  /** @param silentOnHost the host's upstreams that left their last query without an answer; all forwarders share it. */
+  constructor(clock: Clock, exchange: Exchange, silentOnHost = new Set<string>()) {
+    this.#silentOnHost = silentOnHost;
     this.#clock = clock;
     this.#exchange = exchange;
   }
@@ -103,19 +106,21 @@ export class Forwarder {
     const upstream = question.upstreams[index];
     if (upstream === undefined || signal.aborted) return undefined;
     const silence = this.#silent.get(keyOf(upstream));
-    if (silence === undefined) {
+    if (silence === undefined && !this.#silentOnHost.has(keyOf(upstream))) {
       return (await this.#queryOne(question, upstream, signal)) ?? this.#queryFrom(question, index + 1, signal);
     }
     const stop = new AbortController();
     const racing = AbortSignal.any([signal, stop.signal]);
     // One query continues to the end, so that a slow server is noticed again.
-    const isProbe = !silence.isProbed;
-    silence.isProbed = true;
+    const isProbe = silence?.isProbed !== true;
+    if (silence !== undefined) silence.isProbed = true;
     const own = this.#queryOne(question, upstream, isProbe ? question.signal : racing).finally(() => {
-      if (isProbe) silence.isProbed = false;
+      if (isProbe && silence !== undefined) silence.isProbed = false;
     });
     const next = this.#queryFrom(question, index + 1, racing);
     const late = async (answer: Uint8Array | undefined) => {
+      if (silence === undefined && answer !== undefined && responseCode(answer) === rcode.nameError)
+        return (await own) ?? answer;
       if (answer !== undefined) await this.#clock.sleep(graceMs, racing).catch(() => {});
       return answer ?? own;
     };
@@ -136,6 +141,8 @@ export class Forwarder {
     const key = keyOf(upstream);
     if (answer !== undefined) this.#silent.delete(key);
     else if (!signal.aborted && !this.#silent.has(key)) this.#silent.set(key, { isProbed: false });
+    if (answer !== undefined) this.#silentOnHost.delete(key);
+    else if (!signal.aborted && upstream.from === "host" && transport === "udp") this.#silentOnHost.add(key);
     const code = answer === undefined ? undefined : responseCode(answer);
     return code === rcode.serverFailure || code === rcode.refused ? undefined : answer;
   }

@@ -39,6 +39,8 @@ export interface DnsServerDeps {
   readonly random: Random;
   readonly log: Log;
   readonly meter?: Meter;
+  /** Shared by the servers of a host, so that a new container need not wait for an upstream that is known to be silent. */
+  readonly silentUpstreams?: Set<string>;
 }
 
 /** The address at which containers find their resolver; port 53 there leads to the ports that the server got. */
@@ -86,8 +88,11 @@ class Resolver implements DnsServer {
     this.#deps = deps;
     this.#warn = rateLimitedWarn(deps.log, deps.clock);
     this.#options = options;
-    this.#forwarder = new Forwarder(deps.clock, (query, upstream, transport, signal) =>
-      transport === "udp" ? queryOverUdp(deps, query, upstream, signal) : queryOverTcp(deps, query, upstream, signal),
+    this.#forwarder = new Forwarder(
+      deps.clock,
+      (query, upstream, transport, signal) =>
+        transport === "udp" ? queryOverUdp(deps, query, upstream, signal) : queryOverTcp(deps, query, upstream, signal),
+      deps.silentUpstreams,
     );
     this.#clients = new StreamClients(deps.clock, (bytes) => this.#answer(bytes, "tcp", maxMessageSize));
     this.#tcp = createServer({ allowHalfOpen: true, noDelay: true }, (socket) => this.#clients.add(socket));

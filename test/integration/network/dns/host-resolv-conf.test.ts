@@ -88,5 +88,16 @@ test("containers and the host's resolv.conf", async (t) => {
       assert.equal(await resolved("one", "wiki"), "198.51.100.2");
       assert.equal(await resolved("one", "db.zone2.test"), "198.51.100.2");
     });
+
+    await t.test("with a short timeout and two silent servers, a new container finds what the host finds", async () => {
+      await lab.inHost(1, "ip", "addr", "add", "192.0.2.3/32", "dev", "lo");
+      const drop = "ip daddr { 192.0.2.1, 192.0.2.3 } drop";
+      await lab.inHost(1, "nft", `table ip silent { chain in { type filter hook input priority 0; ${drop}; }; }`);
+      await writeFile(file, `${[1, 3, 2].map((last) => `nameserver 192.0.2.${last}\n`).join("")}options timeout:2\n`);
+      for (const network of ["host", "back"]) {
+        await run(`new-${network}`, "--network", network);
+        assert.equal(await resolved(`new-${network}`, "wiki.test"), "198.51.100.2", network);
+      }
+    });
   });
 });
