@@ -61,7 +61,7 @@ const watchPeriodMs = 500;
 const database = "io.containerd.metadata.v1.bolt/meta.db";
 
 /**
- * Uses the containerd that an earlier weftd left running, unless its program was upgraded, or starts one. Restarts it
+ * Uses the containerd that an earlier weftd left running, unless it is outdated, or starts one. Restarts it
  * if it dies.
  *
  * @throws {EngineError} `unavailable` if it cannot be started, `conflict` if one of another data root still runs; the
@@ -106,11 +106,12 @@ class Supervisor implements ContainerdProcess {
     return this.#pid;
   }
 
-  /** Ends a containerd whose program was upgraded. This is only done before weftd has work that it would interrupt. */
+  /** Ends a containerd that `outdatedReason` rejects. This is only done before weftd has work that it would interrupt. */
   async endOutdated(signal: AbortSignal): Promise<void> {
     const { binary = "containerd", root, log } = this.#options;
     const pid = this.#runningPid();
-    if (pid === undefined || replacedProgram(pid) === undefined) return;
+    const reason = pid === undefined ? undefined : outdatedReason(pid);
+    if (pid === undefined || reason === undefined) return;
     refuseOtherRoot(pid, this.#configPath, root);
     try {
       await promisify(execFile)(binary, ["--version"], { signal, timeout: readyTimeoutMs });
@@ -118,7 +119,7 @@ class Supervisor implements ContainerdProcess {
       log.warn("the installed containerd does not run; keeping the old process", { pid, reason: messageOf(error) });
       return;
     }
-    log.info("containerd was upgraded; starting the installed one", { pid });
+    log.info(`containerd ${reason}; starting the installed one`, { pid });
     this.#pid = pid;
     if (isAlive(pid)) await this.#end("SIGTERM");
     endWaitingShim(this.#options);
@@ -298,6 +299,18 @@ class Supervisor implements ContainerdProcess {
     } catch (error) {
       return messageOf(error);
     }
+  }
+}
+
+/** Why a running containerd must be replaced, as the rest of a sentence that begins with its name. */
+function outdatedReason(pid: number): string | undefined {
+  if (replacedProgram(pid) !== undefined) return "was upgraded";
+  try {
+    // Network namespaces are mounts. A runc that does not see ours fails with "can't get final child's PID".
+    const isElsewhere = readlinkSync(`/proc/${pid}/ns/mnt`) !== readlinkSync("/proc/self/ns/mnt");
+    return isElsewhere ? "runs in another mount namespace" : undefined;
+  } catch {
+    return undefined; // it has just ended
   }
 }
 
