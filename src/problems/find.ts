@@ -1,5 +1,5 @@
 import { shell } from "../base/foreign-text.ts";
-import type { ContainerFacts, NodeFacts, ServiceFacts, WorkloadProblem } from "./model.ts";
+import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts, WorkloadProblem } from "./model.ts";
 import { countTasks, type PlacedTask, type TasksByService } from "./tasks.ts";
 
 interface Workloads extends TasksByService {
@@ -44,19 +44,32 @@ function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number):
   );
   const [latest] = failures;
   const missing = (tasks.current.get(id) ?? []).filter(({ condition }) => condition !== "running");
-  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs - task.createdMs > startTimeoutMs);
+  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs > dueMs(task, service));
   const isOnlyLost =
     missing.length > 0 && running > 0 && latest === undefined && missing.every(({ condition }) => condition === "lost");
   const count = failures.length > 1 ? [`${failures.length} tasks failed in the last ${recentMinutes} min`] : [];
   const details = { evidence: [reasonOf(missing, latest), ...count], command: inspectCommand(name, latest) };
 
   if (running < wanted && !isOnlyLost && (isLate || latest !== undefined)) {
+    if (latest === undefined && missing.length > 0 && missing.every(isStarting)) {
+      return [{ code: "WEFT610", severity: "warning", what: `${name} is still starting`, ...details }];
+    }
     const what = running === 0 ? `${name} is not running` : `${name} runs ${running} of ${wanted}`;
     return [{ code: "WEFT610", severity: running === 0 ? "error" : "warning", what, ...details }];
   }
   return failures.length > 2
     ? [{ code: "WEFT611", severity: "warning", what: `${name} keeps failing`, ...details }]
     : [];
+}
+
+/** When a task should run. */
+function dueMs({ state, sinceMs, createdMs }: TaskFacts, { startPeriodMs = 0 }: ServiceFacts): number {
+  return startTimeoutMs + (state === "starting" ? sinceMs + startPeriodMs : createdMs);
+}
+
+/** Whether the task waits to become healthy. Its health check ends it if that takes too long. */
+function isStarting({ task, condition }: PlacedTask): boolean {
+  return condition === "starting" && task.state === "starting";
 }
 
 /** A failure counts until its slot has completed, however long ago it was: jobs run while nobody watches. */

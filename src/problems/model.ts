@@ -38,6 +38,8 @@ export interface ServiceFacts {
   /** The state of the last update, such as `updating`, `paused` or `rollback_paused`; empty when there was none. */
   readonly update: string;
   readonly updateMessage: string;
+  /** The start period of the service's health check. Managers do not know that of an image. */
+  readonly startPeriodMs?: number;
 }
 
 export interface TaskFacts {

@@ -88,7 +88,7 @@ export interface DockerService {
   readonly CreatedAt?: string;
   readonly Spec?: Named & {
     readonly TaskTemplate?: {
-      readonly ContainerSpec?: { readonly Image?: string };
+      readonly ContainerSpec?: { readonly Image?: string; readonly Healthcheck?: { readonly StartPeriod?: number } };
       readonly Networks?: readonly { readonly Target?: string }[] | null;
     };
     readonly Networks?: readonly { readonly Target?: string }[] | null;
@@ -124,6 +124,7 @@ export function serviceView({ ID, CreatedAt, Spec, Endpoint, UpdateStatus }: Doc
     ...edgeLabelsOf(Spec?.Labels ?? {}),
     update: UpdateStatus?.State ?? "",
     updateMessage: UpdateStatus?.Message ?? "",
+    startPeriodMs: (template?.ContainerSpec?.Healthcheck?.StartPeriod ?? 0) / 1e6,
     createdMs: msOf(CreatedAt),
   };
 }

@@ -140,8 +140,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
           cause("WEFT408", "warning", {
             what: "weftd does not get enough CPU time, so DNS, tasks and commands are slow on this node",
             evidence: [`late ${late.times} times in the last minute, by up to ${(late.worstMs / 1000).toFixed(1)} s`],
-            remedy:
-              "give this host fewer tasks or more CPUs, or weftd a higher priority: renice -n -10 -p $(pidof weftd)",
+            remedy: `give this host fewer tasks or more CPUs, or weftd a higher priority: renice -n -10 -p ${process.pid}`,
           }),
         ]),
   ];

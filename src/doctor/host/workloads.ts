@@ -1,5 +1,5 @@
 import type { DescEnum } from "@bufbuild/protobuf";
-import { type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
+import { durationMs, type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import type { ContainerList, ContainerRecord } from "../../engine/mod.ts";
 import {
@@ -93,6 +93,8 @@ const modes = {
 } as const;
 
 function serviceFacts({ id, spec, updateStatus }: Service): ServiceFacts {
+  const startPeriod =
+    spec?.task?.runtime.case === "container" ? spec.task.runtime.value.healthcheck?.startPeriod : undefined;
   return {
     id,
     name: spec?.annotations?.name ?? id,
@@ -100,6 +102,7 @@ function serviceFacts({ id, spec, updateStatus }: Service): ServiceFacts {
     replicas: spec?.mode.case === "replicated" ? Number(spec.mode.value.replicas) : undefined,
     update: nameOf(UpdateStatus_UpdateStateSchema, updateStatus?.state),
     updateMessage: updateStatus?.message ?? "",
+    startPeriodMs: startPeriod === undefined ? 0 : durationMs(startPeriod),
   };
 }
 

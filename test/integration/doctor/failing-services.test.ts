@@ -13,12 +13,17 @@ test("weft doctor names a crashing service, a paused update, a failed job and fa
     await create("done --mode replicated-job toolbox true");
     assert.deepEqual(await found(lab, 1), []);
 
+    const unready = "-d --health-cmd false --health-interval 1h";
+    await create(`db ${unready} --health-start-period 1h toolbox sleep 1000`);
+    await eventually("db starts", async () => (await docker("service ps db")).includes("Starting"));
+    await create(`slow ${unready} toolbox sleep 1000`);
     await create("crash -d toolbox false");
     await create("dump -d --mode replicated-job --restart-condition none toolbox false");
     await docker("service update -d --no-resolve-image --args false web");
     await docker("run -d --name sick --health-cmd false --health-interval 1s toolbox sleep 1000");
     await docker("run -d --name loop --restart always toolbox false");
     const expected = [
+      "slow is still starting",
       "crash is not running",
       "The update of web has stopped",
       "A task of dump failed",
@@ -31,7 +36,7 @@ test("weft doctor names a crashing service, a paused update, a failed job and fa
     });
     assert.match(await reported(lab, 1, "WEFT613"), /on host1: task: non-zero exit \(1\)\ndocker service logs/);
 
-    await docker("service rm crash dump web");
+    await docker("service rm slow crash dump web");
     await docker("rm -f sick loop");
     assert.deepEqual(await found(lab, 1), []);
   });
