@@ -3115,6 +3115,12 @@ components:
         certificate:
           type: string
           description: The certificate for HTTPS, such as `automatic, 71 days`, or why there is none.
+        hasCertificateFault:
+          description: Whether the certificate has expired, or its last order has failed.
+          type: boolean
+        checkedBy:
+          description: The number of proxies that have reported their state.
+          type: number
         protection:
           description: Such as `password` or `sign-in by auth`; empty for none. Releases up to 0.3.0 do not send it.
           type: string
@@ -3125,7 +3131,7 @@ components:
           type: string
           description: Why the route is not served; empty if it is.
         faultCode:
-          description: "`unknown-entry-point`, or empty for errors without a code. Release 0.2.0 does not send it."
+          description: "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `some-proxies`, or empty. Release 0.2.0 does not send it."
           type: string
       required:
         - route

@@ -1,4 +1,5 @@
 import { hostname } from "node:os";
+import { systemClock } from "../base/clock.ts";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import type { Change, ComposeOptions, Finding, SwarmState, Unmount } from "../deploy/mod.ts";
@@ -51,7 +52,7 @@ Services with data are rolled back only if they have failed.`,
       throw new Error("the project has no services to deploy: check --profile");
     // This fails on dockerd, which has neither the events nor the labels that a deployment needs.
     const httpStatus = () => callWeft("GET /weft/http", {}, signal);
-    await httpStatus();
+    const before = await httpStatus();
     const report = (line: string) => printLine(visible(line));
     const lock = {
       stack: project.name,
@@ -111,7 +112,12 @@ Services with data are rolled back only if they have failed.`,
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun go on. Run weft deploy again to finish");
     });
-    const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus());
+    const services = stack.services.map(({ spec }) => spec.Name);
+    const http = await deploy.awaitRoutes(
+      { services, before, httpStatus, timeoutMs, clock: systemClock, report },
+      signal,
+    );
+    const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), http);
     process.stdout.write(`The stack ${stack.name} is running.\n${table(addresses.map((row) => row.map(visible)))}`);
     return 0;
   },

@@ -297,20 +297,31 @@ export function formatStoppedRoutes(status: Status): string {
   return `These HTTP routes are not served:\n${lines.join("")}${formatPending(status)}`;
 }
 
+function servedText(checkedBy: number | undefined): string {
+  return checkedBy === 0 ? "served (no proxy has confirmed it)" : "served";
+}
+
 /** The output of `weft http status`. Pure. */
 export function formatStatus(status: Status): string {
   const { isEnabled, routes, nodes } = status;
   const hasProtected = routes.some(({ protection = "" }) => protection !== "");
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", ...(hasProtected ? ["PROTECTION"] : []), "STATUS"],
-    ...routes.map(({ route, service, running, wanted, certificate, protection, leadsTo, fault: problem }) => [
-      route,
-      service,
-      `${running}/${wanted}`,
-      certificate,
-      ...(hasProtected ? [protection || (problem === "" ? "none" : "-")] : []),
-      problem || (isEnabled ? (leadsTo === "" ? "served" : `leads to ${leadsTo}`) : "HTTP routing is not enabled"),
-    ]),
+    ...routes.map(
+      ({ route, service, running, wanted, certificate, protection, checkedBy, leadsTo, fault: problem }) => [
+        route,
+        service,
+        `${running}/${wanted}`,
+        certificate,
+        ...(hasProtected ? [protection || (problem === "" ? "none" : "-")] : []),
+        problem ||
+          (isEnabled
+            ? leadsTo === ""
+              ? servedText(checkedBy)
+              : `leads to ${leadsTo}`
+            : "HTTP routing is not enabled"),
+      ],
+    ),
   ];
   const widths = (cells[0] ?? [])
     .slice(0, -1)

@@ -18,7 +18,7 @@ import {
 } from "../engine/mod.ts";
 import { type Flows, HostFlows, SwarmFlows } from "../flows/mod.ts";
 import type { GossipMember } from "../gossip/mod.ts";
-import { ReceivedRoutes, withProxyImage } from "../http-routing/mod.ts";
+import { type HttpProxy, ReceivedRoutes, withProxyImage } from "../http-routing/mod.ts";
 import { openKernel, openSocketStore, SocketFiles } from "../kernel/mod.ts";
 import {
   type ContainerNetworks,
@@ -103,7 +103,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
 
   // The node needs modules that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine>();
-  const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge }>();
+  const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge; readonly proxies: HttpProxy }>();
   const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, opened: opened.promise, networks: () => network.node };
   const swarm = stack.use(
@@ -177,7 +177,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     filesDirectory: join(execRoot, "tasks"),
     defaults: () => containerDefaults(config()),
   });
-  stack.use(openHttpRouting(context, { containers, network, swarm, routes }));
+  const { proxies } = stack.use(openHttpRouting(context, { containers, network, swarm, routes }));
   const sandboxIds = [...containers.list().flatMap((record) => record.sandboxId ?? []), ...edge.sandboxIds()];
   await cluster.networks.keepOnly(attachmentsInUse(sandboxIds, network.containers));
 
@@ -226,7 +226,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       slowestWriteMs: () => store.slowestWriteMs(),
     }),
   );
-  opened.resolve({ doctor, edge });
+  opened.resolve({ doctor, edge, proxies });
 
   const owned = stack.move();
   return {

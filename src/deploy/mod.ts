@@ -6,6 +6,7 @@ export { buildImages, type ComposeOptions, listAllServices, readProject } from "
 export { readLocalPath } from "./compose/local-paths.ts";
 export type { Finding } from "./compose/model.ts";
 export { listAddresses } from "./rollout/addresses.ts";
+export { awaitRoutes } from "./rollout/await-routes.ts";
 export type { DockerApi } from "./rollout/docker-api.ts";
 export { checkHandovers } from "./rollout/handovers.ts";
 export { lockStack } from "./rollout/lock.ts";

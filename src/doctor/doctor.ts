@@ -6,7 +6,7 @@ import type { NodeHandlers, Swarm } from "../swarm/mod.ts";
 import type { DoctorCalls } from "../wire/gen/node_doctor_pb.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
-import { httpRoutesCheck, readPendingRoutes } from "./host/http-routes.ts";
+import { httpRoutesCheck, readHttpRoutes } from "./host/http-routes.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
@@ -114,9 +114,9 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const second = isOver ? first : await readHost(sources, signal);
       const workloads =
         only.length === 0 || only.includes(workloadCheck.name) ? await readWorkloads(options) : undefined;
-      const pendingRoutes =
-        only.length === 0 || only.includes(httpRoutesCheck.name) ? await readPendingRoutes(options) : undefined;
-      const requested = { tries, missingFiles, peers, workloads, pendingRoutes };
+      const routes =
+        only.length === 0 || only.includes(httpRoutesCheck.name) ? await readHttpRoutes(options, signal) : undefined;
+      const requested = { tries, missingFiles, peers, workloads, ...routes };
       return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only));
     },
     examineProduction: async () => {

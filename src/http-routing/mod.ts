@@ -35,6 +35,7 @@ export { foreignAliasWarnings, withBoundAliases } from "./protection/sign-in-ali
 export { HttpProxy } from "./proxy.ts";
 export { withSupervisor } from "./proxy-container.ts";
 export { withProxyImage } from "./proxy-image.ts";
+export { type NodeProxyReport, type Observations, proxyReportSchema } from "./proxy-report.ts";
 export {
   ableLabel,
   isProxyTask,
@@ -45,7 +46,7 @@ export {
 } from "./proxy-service.ts";
 export { decodeRules, encodeRules, type LabelRules, proxySetOf, withRules } from "./proxy-sets.ts";
 export { ReceivedRoutes } from "./received-routes.ts";
-export { type CertificateFacts, type RouteRefusal, refusedRoutes, reportRoutes } from "./report.ts";
+export { type RouteRefusal, type RouteReport, refusedRoutes, reportRoutes } from "./report.ts";
 export { httpsOnlyHosts, type RouteEffect, routeEffects } from "./route-changes.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { isRouted, readService, type SwarmFacts } from "./service.ts";

@@ -174,7 +174,23 @@ export interface LabelProblem {
 }
 
 /** The problems that programs can tell from others. */
-export type FaultCode = "unknown-entry-point";
+export type FaultCode =
+  | "invalid-labels"
+  | "unknown-entry-point"
+  /** Traefik's settings exclude the service. */
+  | "excluded"
+  | "no-proxy"
+  | "no-certificate"
+  | "no-task"
+  /** The tasks may still be starting. */
+  | "not-ready"
+  | "unreachable"
+  | "no-sign-in"
+  /** HAProxy does not accept the options. */
+  | "refused"
+  | "shadowed"
+  /** Other proxies serve the route. */
+  | "some-proxies";
 
 /** The routes that were read from the labels of one service. */
 export interface Reading {

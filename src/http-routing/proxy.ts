@@ -1,6 +1,7 @@
 import { closeSync } from "node:fs";
 import { messageOf } from "../base/errors.ts";
 import { InsideDirectory, openOfProcess, type RunningContainer } from "../engine/mod.ts";
+import type { ProxyReport } from "./proxy-report.ts";
 import { directory } from "./proxy-service.ts";
 import { type HttpProxyOptions, RunningProxy } from "./running-proxy.ts";
 
@@ -37,6 +38,12 @@ export class HttpProxy implements AsyncDisposable {
     this.#stack.dispose();
     for (const key of [...this.#running.keys()]) this.#end(key);
     await Promise.all(this.#ending);
+  }
+
+  /** Leaves out the proxies that are starting or stopping. */
+  async reports(signal: AbortSignal): Promise<readonly ProxyReport[]> {
+    const results = await Promise.allSettled([...this.#running.values()].map((proxy) => proxy.report(signal)));
+    return results.flatMap((one) => (one.status === "fulfilled" ? (one.value ?? []) : []));
   }
 
   #reconcile(): void {

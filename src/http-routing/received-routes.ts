@@ -13,8 +13,10 @@ export class ReceivedRoutes {
   readonly #log: Log;
   readonly #services = new Map<string, RoutedService>();
   readonly #certificates = new Map<string, ProxyCertificate>();
-  /** Services (as they were sent) and ids of certificates that HAProxy has refused. */
-  readonly #refused = new Set<string>();
+  /** HAProxy's reasons for refusing services (as they were sent) and certificates (by id). */
+  readonly #refused = new Map<string, string>();
+  /** The reasons for the present versions of services, by their ids. */
+  readonly #refusals = new Map<string, string>();
   #isComplete = false;
 
   constructor(log: Log) {
@@ -47,6 +49,10 @@ export class ReceivedRoutes {
     return this.#services.values();
   }
 
+  refusals(): ReadonlyMap<string, string> {
+    return this.#refusals;
+  }
+
   /** All certificates, those that are valid for longer first. Of two for one name, the first counts. */
   certificates(): readonly ProxyCertificate[] {
     return [...this.#certificates.values()].sort(byEnd);
@@ -57,7 +63,7 @@ export class ReceivedRoutes {
     for (const [id, reason] of services) {
       const service = this.#services.get(id);
       if (service === undefined) continue;
-      this.#refused.add(JSON.stringify(service));
+      this.#refused.set(JSON.stringify(service), reason);
       this.#keep(id, service);
       this.#log.error("HAProxy refuses what a service asks for, so it is not served", {
         service: service.name,
@@ -66,7 +72,7 @@ export class ReceivedRoutes {
       this.changes.emit();
     }
     for (const [id, reason] of certificates) {
-      this.#refused.add(id);
+      this.#refused.set(id, reason);
       if (!this.#certificates.delete(id)) continue;
       this.#log.error("HAProxy refuses a certificate, so it is not used", { secret: id, reason });
       this.changes.emit();
@@ -75,6 +81,7 @@ export class ReceivedRoutes {
 
   #receiveService(id: string, data: Uint8Array | undefined): void {
     this.#services.delete(id);
+    this.#refusals.delete(id);
     if (data === undefined) return;
     try {
       this.#keep(id, decodeService(data));
@@ -85,6 +92,8 @@ export class ReceivedRoutes {
 
   /** The protected routes of a refused service are closed, so that no open route gets their requests. */
   #keep(id: string, service: RoutedService): void {
+    const reason = this.#refused.get(JSON.stringify(service));
+    if (reason !== undefined) this.#refusals.set(id, reason);
     const guarded = service.entries.filter(({ middlewares }) => isProtected(middlewares));
     const closed = [...(service.closed ?? []), ...guarded];
     const versions = [service, ...(closed.length === 0 ? [] : [{ ...service, entries: [], closed }])];

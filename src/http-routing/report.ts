@@ -1,22 +1,24 @@
 import { shell } from "../base/foreign-text.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { covers } from "./certificates.ts";
-import type { ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
 import { type FaultCode, hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
 import { type Failure, retryTime } from "./orders/schedule.ts";
-import { describeProtection, readAccess } from "./protection/access.ts";
-import { readService, type SwarmFacts } from "./service.ts";
+import { describeProtection, readAccess, type ServiceAccess } from "./protection/access.ts";
+import { type Observations, observedFault, type RouteFault } from "./proxy-report.ts";
+import { type ReadService, readService, type SwarmFacts } from "./service.ts";
 
 /** One route, as users see it. */
 export interface RouteReport {
   /** The route, such as `shop.example.com/api`. */
   readonly route: string;
   readonly service: string;
-  readonly running: number;
-  readonly wanted: number;
   /** The certificate for HTTPS, such as `automatic, 71 days`, or why there is none. */
   readonly certificate: string;
+  /** Whether the certificate has expired, or its last order has failed. */
+  readonly hasCertificateFault: boolean;
+  /** The number of proxies that have reported. */
+  readonly checkedBy: number;
   /** Such as `password` or `sign-in by auth`; empty if everybody may use it. */
   readonly protection: string;
   /** The address to which requests are redirected; empty if they are served. */
@@ -27,7 +29,7 @@ export interface RouteReport {
 }
 
 /** The certificates and failed orders that the report needs. */
-export interface CertificateFacts {
+interface CertificateFacts {
   /** All certificates. Of several for one host, the first is served. */
   readonly known: readonly KnownCertificate[];
   /** Failed orders, by name; undefined if no certificates are ordered. */
@@ -52,70 +54,87 @@ export function refusedRoutes(
   });
 }
 
-export interface CountedService {
-  readonly service: Service;
-  readonly running: number;
-  readonly wanted: number;
+interface ReportSources {
+  readonly facts: SwarmFacts;
+  readonly refusal: RouteRefusal | undefined;
+  readonly isRunning: (serviceId: string) => boolean;
+  readonly seen: Observations;
+  readonly certificates: CertificateFacts;
 }
 
 /** Every route that services request, sorted by name. Pure. */
-export function reportRoutes(
-  services: readonly CountedService[],
-  swarm: SwarmFacts & { readonly refusal?: RouteRefusal },
-  /** The settings of all sets of proxies. */
-  proxies: readonly ProxySettings[],
-  certificates: CertificateFacts,
-): readonly RouteReport[] {
-  const state = { services: services.map(({ service }) => service), facts: swarm };
-  const rows = services.flatMap(({ service, running, wanted }): readonly RouteReport[] => {
-    const read = readService(service, swarm, proxies);
+export function reportRoutes(services: readonly Service[], sources: ReportSources): readonly RouteReport[] {
+  const { facts } = sources;
+  const proxies = facts.proxySets().map(({ settings }) => settings);
+  const rows = services.flatMap((service): readonly RouteReport[] => {
+    const read = readService(service, facts, proxies);
     if (read === undefined) return [];
-    const { redirects = [], cluster = "", name } = read.service;
-    const entries = shownEntries(read.service);
-    const row = { service: name, running, wanted, leadsTo: "", protection: "" };
-    const access = readAccess(service, state);
-    const isMissing = cluster !== "" && !proxies.some((one) => one.cluster === cluster);
-    const missing = isMissing ? `there are no proxies ${cluster}: ${shell`weft http enable --cluster ${cluster}`}` : "";
-    const hasDefault = proxies.some((one) => one.cluster === cluster && one.defaultCertificate === "self-signed");
-    const leading = new Map(redirects.map(({ host, path, to }) => [`${host}${path}`, to]));
-    const routes = new Map(
-      [...entries, ...redirects.map(({ host, path }) => ({ hosts: [host], path }))].flatMap(({ hosts, path }) =>
-        hosts.map((host) => [`${host}${path}`, host] as const),
-      ),
-    );
-    const plain = new Set(
-      entries.filter(isForPlain).flatMap(({ hosts, path }) => hosts.map((host) => `${host}${path}`)),
-    );
-    const blocked = swarm.refusal === undefined ? [] : refusedRoutes(service, read.service, swarm.refusal);
-    const served = [...routes].map(([route, host]): RouteReport => {
-      const leadsTo = leading.get(route) ?? "";
-      const isShut = !hasDefault && !plain.has(route) && !certificates.known.some((one) => covers(one, host));
-      const own = isShut ? withoutCertificate : running === 0 ? "no running task" : "";
-      const problem =
-        missing || (leadsTo === "" ? own || (blocked.find((one) => one.route === route)?.reason ?? "") : "");
-      const protection = describeProtection(access, route);
-      return {
-        ...row,
-        route,
-        protection,
-        certificate: certificateOf(host, certificates) ?? (hasDefault ? "self-signed" : "-"),
-        leadsTo,
-        fault: problem,
-        faultCode: "",
-      };
-    });
-    const refused = read.faults.map(
-      ({ route, reason, code }): RouteReport => ({
-        ...row,
-        route,
-        certificate: "-",
-        fault: reason,
-        faultCode: code ?? "",
-      }),
-    );
-    return [...served, ...refused];
+    const invalid = read.faults.map(({ route, reason, code = "invalid-labels" as const }) => ({
+      route,
+      service: read.service.name,
+      certificate: "-",
+      hasCertificateFault: false,
+      checkedBy: 0,
+      protection: "",
+      leadsTo: "",
+      fault: reason,
+      faultCode: code,
+    }));
+    return [...validRoutes({ ...read, access: readAccess(service, { services, facts }) }, sources), ...invalid];
   });
   return rows.sort((a, b) => (a.route < b.route ? -1 : a.route > b.route ? 1 : 0));
+}
+
+function validRoutes(
+  { service, access }: ReadService & { readonly access: ServiceAccess },
+  { facts, refusal, isRunning, seen, certificates }: ReportSources,
+): readonly RouteReport[] {
+  const { id: serviceId, redirects = [], cluster = "" } = service;
+  const proxies = facts.proxySets().find(({ settings }) => settings.cluster === cluster)?.settings;
+  const hasDefault = proxies?.defaultCertificate === "self-signed";
+  const blocked = refusal === undefined ? [] : refusedRoutes(access.service, service, refusal);
+  const leading = new Map(redirects.map(({ host, path, to }) => [`${host}${path}`, to]));
+  const faultOf = (route: string, host: string): RouteFault | undefined => {
+    if (cluster !== "" && proxies === undefined) {
+      return {
+        code: "no-proxy",
+        reason: `there are no proxies ${cluster}: ${shell`weft http enable --cluster ${cluster}`}`,
+      };
+    }
+    if (leading.has(route)) return undefined;
+    const entries = shownEntries(service).filter(
+      ({ hosts, path }) => `${host}${path}` === route && hosts.includes(host),
+    );
+    if (!hasDefault && !entries.some(isForPlain) && !certificates.known.some((one) => covers(one, host))) {
+      return { code: "no-certificate", reason: withoutCertificate };
+    }
+    if (!isRunning(serviceId)) return { code: "no-task", reason: "no running task" };
+    const { reason } = blocked.find((one) => one.route === route) ?? {};
+    if (reason !== undefined) return { code: "unreachable", reason };
+    return proxies && observedFault({ serviceId, cluster, entries }, seen);
+  };
+  const named = [
+    ...shownEntries(service).flatMap(({ hosts, path }) => hosts.map((host) => ({ host, path }))),
+    ...redirects,
+  ];
+  return [...new Map(named.map(({ host, path }) => [`${host}${path}`, host]))].map(([route, host]) => {
+    const fault = faultOf(route, host);
+    return {
+      route,
+      service: service.name,
+      certificate: certificateOf(host, certificates) ?? (hasDefault ? "self-signed" : "-"),
+      hasCertificateFault: hasCertificateFault(host, certificates),
+      checkedBy: seen.reports.filter((one) => one.cluster === cluster).length,
+      protection: describeProtection(access, route),
+      leadsTo: leading.get(route) ?? "",
+      fault: fault?.reason ?? "",
+      faultCode: fault?.code ?? "",
+    };
+  });
+}
+
+function hasCertificateFault(host: string, { known, failures, nowMs }: CertificateFacts): boolean {
+  return failures?.has(host) === true || (known.find((one) => covers(one, host))?.endsMs ?? nowMs) < nowMs;
 }
 
 /** The status of a route that is served by HTTPS only and has no certificate. */

@@ -17,6 +17,7 @@ import { Haproxy } from "./haproxy/haproxy.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
+import { type ProxyReport, targetStates } from "./proxy-report.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
 import { type Backend, type RouteTable, routeTable } from "./table.ts";
@@ -128,6 +129,32 @@ export class RunningProxy implements AsyncDisposable {
   routesChanged(): void {
     this.#table = undefined;
     this.#reconcile();
+  }
+
+  /** Undefined while the proxy gets no requests yet. */
+  async report(signal: AbortSignal): Promise<ProxyReport | undefined> {
+    if (!this.#isServing) return undefined;
+    await withSignal(this.#serving.settle(), signal);
+    const { routes } = this.#options;
+    const [table, services] = [this.#table, [...routes.services()]];
+    const stateOf = await this.#haproxy.serverStates(signal);
+    const states = [...(table?.backends.values() ?? [])].flatMap((backend) =>
+      backend.targets.flatMap((target) => {
+        const ofTasks = tasksOf({ ...backend, targets: [target] }, this.#joined).map((one) => stateOf(backend, one));
+        const state = targetStates.find((one) => ofTasks.some((found) => found === one)) ?? "no-task";
+        return { serviceId: target.serviceId, port: target.port, state };
+      }),
+    );
+    const unused = (table === undefined ? [] : services).flatMap(({ id, entries }) =>
+      entries.map(({ port }) => ({ serviceId: id, port, state: "unused" as const })),
+    );
+    // Later ones replace earlier ones, so a target of several backends has its worst state.
+    const all = [...unused, ...states.sort((a, b) => targetStates.indexOf(a.state) - targetStates.indexOf(b.state))];
+    return {
+      cluster: this.#settings.cluster,
+      targets: [...new Map(all.map((one) => [`${one.serviceId}:${one.port}`, one])).values()],
+      refusals: [...routes.refusals()].map(([serviceId, reason]) => ({ serviceId, reason })),
+    };
   }
 
   #reconcile(): void {

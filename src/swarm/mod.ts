@@ -23,6 +23,7 @@ export {
   readRoutingObjects,
   routingFacts,
 } from "./http-proxies/plan.ts";
+export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
 export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";
 export { type FloatingAddress, floatingAddressKind } from "./resources/floating-address.ts";

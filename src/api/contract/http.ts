@@ -8,6 +8,11 @@ const routeReport = namedObject("RouteReport", {
   running: z.number(),
   wanted: z.number(),
   certificate: z.string().describe("The certificate for HTTPS, such as `automatic, 71 days`, or why there is none."),
+  hasCertificateFault: z
+    .boolean()
+    .optional()
+    .describe("Whether the certificate has expired, or its last order has failed."),
+  checkedBy: z.number().optional().describe("The number of proxies that have reported their state."),
   protection: z
     .string()
     .optional()
@@ -17,7 +22,9 @@ const routeReport = namedObject("RouteReport", {
   faultCode: z
     .string()
     .optional()
-    .describe("`unknown-entry-point`, or empty for errors without a code. Release 0.2.0 does not send it."),
+    .describe(
+      "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `some-proxies`, or empty. Release 0.2.0 does not send it.",
+    ),
 });
 
 const routeEffect = namedObject("RouteEffect", {

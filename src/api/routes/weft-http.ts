@@ -1,18 +1,12 @@
-import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import {
   ableLabel,
-  accountSecretName,
-  type CertificateFacts,
   covers,
-  failuresOf,
   isRouted,
   KnownCertificates,
   proxyServiceName,
-  type RoutedService,
   readService,
   refusedRoutes,
-  reportRoutes,
 } from "../../http-routing/mod.ts";
 import {
   disableProxies,
@@ -23,6 +17,7 @@ import {
   pendingChanges,
   planProxies,
   proxySettingsOf,
+  readRouteStatus,
   readRoutingObjects,
   routingFacts,
   type ServiceRecords,
@@ -112,7 +107,7 @@ async function disable(call: Call, { swarm }: ApiModules) {
   return {};
 }
 
-async function status(_call: Call, { swarm, networks, clock }: ApiModules) {
+async function status(call: Call, { swarm, networks, clock }: ApiModules) {
   const control = swarm.control();
   const services = await control.services();
   const sets = services.filter(isProxyService).map((service) => ({ service, settings: proxySettingsOf(service) }));
@@ -120,26 +115,21 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules) {
   const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
   const nodes = await swarm.nodes();
   const lostNodes = new Set(nodes.filter((node) => !isUp(node)).map(({ id }) => id));
-  const counted = services.map((service) => {
-    const counts = serviceStatus(service, { tasks: tasks.get(service.id) ?? [], lostNodes });
-    return { service, running: Number(counts["RunningTasks"]), wanted: Number(counts["DesiredTasks"]) };
-  });
+  const countsOf = (service: Service | undefined) => {
+    const counts = service && serviceStatus(service, { tasks: tasks.get(service.id) ?? [], lostNodes });
+    return { running: Number(counts?.["RunningTasks"] ?? 0), wanted: Number(counts?.["DesiredTasks"] ?? 0) };
+  };
+  const byName = new Map(services.map((one) => [one.spec?.annotations?.name, one]));
   const running = (tasks.get(first?.id ?? "") ?? []).filter(
     (task) => task.status?.state === TaskState.RUNNING && !lostNodes.has(task.nodeId),
   );
   const serving = new Set(running.map(({ nodeId }) => nodeId));
   const objects = await readRoutingObjects(control, networks);
-  const facts = routingFacts(objects);
-  const proxies = sets.map(({ settings }) => settings);
-  const read = services.flatMap((service) => readService(service, facts, proxies)?.service ?? []);
+  const refusal = await routeRefusal({ swarm, networks });
+  const routes = await readRouteStatus({ swarm, objects, clock, refusal }, call.gone);
   return {
     isEnabled: sets.length > 0,
-    routes: reportRoutes(
-      counted,
-      { ...facts, refusal: await routeRefusal({ swarm, networks }) },
-      proxies,
-      await certificateFacts(control, read, clock),
-    ),
+    routes: routes.map((one) => ({ ...one, ...countsOf(byName.get(one.service)) })),
     nodes: nodes.map((node) => ({
       name: hostnameOf(node),
       isServing: first === undefined || serving.has(node.id),
@@ -147,16 +137,6 @@ async function status(_call: Call, { swarm, networks, clock }: ApiModules) {
     })),
     pending: pendingChanges(objects),
   };
-}
-
-async function certificateFacts(
-  control: ServiceRecords,
-  services: readonly RoutedService[],
-  clock: Clock,
-): Promise<CertificateFacts> {
-  const known = await new KnownCertificates().refresh(control, services);
-  const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
-  return { known, failures: account && failuresOf(account), nowMs: clock.wall().getTime() };
 }
 
 /** Adds warnings about the service's own routes that are not served. */

@@ -27,9 +27,9 @@ export function openHttpRouting(
     readonly swarm: OpenSwarm;
     readonly routes: ReceivedRoutes;
   },
-): AsyncDisposable {
+): AsyncDisposable & { readonly proxies: HttpProxy } {
   const stack = new AsyncDisposableStack();
-  stack.use(
+  const proxies = stack.use(
     new HttpProxy({ containers, networks: network.node, policy: network.policy, routes, clock, log: log("http") }),
   );
   const orders = stack.use(new Scope({ clock, log: log("http") }));
@@ -51,5 +51,5 @@ export function openHttpRouting(
   orders.keep("http-certificates", (until) =>
     runOrders({ swarm: ordering, order, resolve: resolveAddresses, clock, log: log("http") }, until),
   );
-  return stack;
+  return { proxies, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }

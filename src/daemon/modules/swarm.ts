@@ -10,7 +10,7 @@ import type { Edge } from "../../edge/mod.ts";
 import { FullDisk, type HostVolumes, type Images, VolumeTransfers } from "../../engine/mod.ts";
 import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
-import { ableLabel, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
+import { ableLabel, type HttpProxy, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers, volumeHandlers } from "../../node/mod.ts";
@@ -21,6 +21,7 @@ import { openTunnels } from "../../underlay/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
+import { HttpCalls } from "../../wire/gen/node_http_pb.ts";
 import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
@@ -36,7 +37,7 @@ export function openNode(
     readonly volumes: HostVolumes;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine>;
-    readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge }>;
+    readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge; readonly proxies: HttpProxy }>;
     readonly routes: ReceivedRoutes;
     readonly policy: () => HostPolicy;
     readonly hostFlows: HostFlows;
@@ -82,6 +83,9 @@ export function openNode(
           later.opened.then(({ edge }) => edge.handlers),
         ),
         provide(FlowCalls, flowHandlers(later.hostFlows)),
+        provide(HttpCalls, {
+          reportProxies: async (_request, until) => ({ proxies: await (await later.opened).proxies.reports(until) }),
+        }),
         provide(PolicyCalls, policyHandlers(later.policy)),
         provide(TaskCalls, options.apiModules.then(taskHandlers)),
         provide(

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseCidr, parseIp, parseMac } from "../../base/ip.ts";
+import type { RouteReport } from "../../http-routing/mod.ts";
 import type { EncryptedNetwork, EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
 import type { CauseCode } from "../causes.ts";
 import { diagnoseHost } from "../doctor.ts";
@@ -147,6 +148,9 @@ const encrypted = (extra: Partial<EncryptedNetwork>): Partial<HostReadings> => (
 
 const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, what: RegExp])[] = [
   ["WEFT630", pendingRoute("closes"), /without Traefik's settings/],
+  ["WEFT632", httpRoute({ faultCode: "unreachable" }), /is not served/],
+  ["WEFT633", httpRoute({ faultCode: "invalid-labels" }), /is not served/],
+  ["WEFT634", httpRoute({ hasCertificateFault: true }), /cannot be ordered/],
   ["WEFT631", pendingRoute("opens"), /could be served/],
   [
     "WEFT103",
@@ -434,4 +438,9 @@ describe("diagnoseHost()", () => {
 function pendingRoute(effect: "opens" | "closes"): Partial<HostReadings> {
   const routes = [{ route: "a.example/", service: "a", effect, reason: "" }];
   return { pendingRoutes: [{ command: "weft http enable", notes: [], routes }] };
+}
+
+function httpRoute(found: Partial<RouteReport>): Partial<HostReadings> {
+  const texts = { route: "a.example/", service: "a", certificate: "-", protection: "", leadsTo: "", fault: "dead" };
+  return { httpRoutes: [{ ...texts, checkedBy: 1, hasCertificateFault: false, faultCode: "", ...found }] };
 }

@@ -2,6 +2,7 @@ import type { Cidr, IpAddress } from "../../base/ip.ts";
 import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
+import type { RouteReport } from "../../http-routing/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport, TableUsage } from "../../network/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
 import type { PendingChange, SwarmInfo, VolumeStatus } from "../../swarm/mod.ts";
@@ -61,6 +62,7 @@ export interface HostReadings {
   readonly workloads?: WorkloadReadings | undefined;
   /** Missing in regular checks. */
   readonly pendingRoutes?: readonly PendingChange[] | undefined;
+  readonly httpRoutes?: readonly RouteReport[];
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
 }

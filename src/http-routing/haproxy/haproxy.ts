@@ -14,6 +14,7 @@ import { Processes } from "./processes.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
 import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands } from "./server.ts";
+import { parseServerStates, type ServerState, serverStatesCommand } from "./server-states.ts";
 import type { ProxySettings } from "./settings.ts";
 
 export interface HaproxyOptions {
@@ -120,6 +121,13 @@ export class Haproxy {
   /** HAProxy's response to `show info`. */
   info(signal: AbortSignal): Promise<string> {
     return this.#request("show info", signal);
+  }
+
+  /** Reads the results of HAProxy's checks. */
+  async serverStates(signal: AbortSignal): Promise<(backend: Backend, server: ProxyServer) => ServerState> {
+    const names = this.#slots?.names;
+    const states = parseServerStates(await this.#request(serverStatesCommand, signal));
+    return ({ key }, { name }) => states.get(`${names?.get(key)}/${name}`) ?? "unchecked";
   }
 
   #request(command: string, signal: AbortSignal): Promise<string> {

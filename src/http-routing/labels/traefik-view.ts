@@ -82,7 +82,8 @@ export class TraefikView {
     if (isDisabled || own.size === 0) return { labels: others, faults: [] };
     if (ignored !== undefined) {
       const rules = [...own].flatMap(([label, rule]) => (/^\w+\.routers\.[^.]+\.rule$/.test(label) ? rule : []));
-      return { labels: others, faults: [...new Set(rules)].map((route) => ({ route, reason: ignored })) };
+      const excluded = this.#traefik.unknown === undefined && ({ code: "excluded" } as const);
+      return { labels: others, faults: [...new Set(rules)].map((route) => ({ route, reason: ignored, ...excluded })) };
     }
     const problems = this.#addDefaultRules(own, service);
     const { labels, faults } = this.#withEntryPoints(own);

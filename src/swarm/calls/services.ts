@@ -2,6 +2,7 @@ import type { DescService } from "@bufbuild/protobuf";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
+import { HttpCalls } from "../../wire/gen/node_http_pb.ts";
 import { PolicyCalls } from "../../wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
@@ -13,6 +14,7 @@ export const nodeServices: readonly DescService[] = [
   DoctorCalls,
   EdgeCalls,
   FlowCalls,
+  HttpCalls,
   PolicyCalls,
   TaskCalls,
   TrafficCalls,

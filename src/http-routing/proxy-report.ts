@@ -1,0 +1,104 @@
+// A proxy's account of the tasks that it reaches, and what follows from it for a route.
+import * as z from "zod";
+import { serverStates } from "./haproxy/server-states.ts";
+import type { Target } from "./middlewares.ts";
+import { type Entry, type FaultCode, hasTasks } from "./model.ts";
+
+/** A target has the state of its best task. It is `unused` if other routes get all of its requests. */
+export const targetStates = [...serverStates, "no-task", "unused"] as const;
+
+export const proxyReportSchema = z.object({
+  cluster: z.string(),
+  targets: z.array(
+    z.object({ serviceId: z.string(), port: z.number(), state: z.enum(targetStates).catch("unchecked") }),
+  ),
+  /** The services whose options HAProxy has refused. */
+  refusals: z.array(z.object({ serviceId: z.string(), reason: z.string().transform((text) => text.slice(0, 300)) })),
+});
+export type ProxyReport = z.infer<typeof proxyReportSchema>;
+export type NodeProxyReport = ProxyReport & { readonly node: string };
+
+export interface Observations {
+  readonly reports: readonly NodeProxyReport[];
+  /** The sets of proxies that have a running task. */
+  readonly runningSets: ReadonlySet<string>;
+  /** The sockets of a task that proxies cannot connect to, by the id of its service. */
+  readonly listeners: ReadonlyMap<string, readonly { readonly address: string; readonly port: number }[]>;
+  readonly nameOf: (serviceId: string) => string;
+}
+
+export interface RouteFault {
+  readonly code: FaultCode;
+  readonly reason: string;
+}
+
+interface ObservedRoute {
+  readonly serviceId: string;
+  readonly cluster: string;
+  readonly entries: readonly Entry[];
+}
+
+/** Why visitors do not get a route whose labels are right; undefined if no proxy knows a reason. Pure. */
+export function observedFault(route: ObservedRoute, seen: Observations): RouteFault | undefined {
+  if (!seen.runningSets.has(route.cluster)) return { code: "no-proxy", reason: "no proxy runs" };
+  const reports = seen.reports.filter(({ cluster }) => cluster === route.cluster);
+  const failing = reports.flatMap((report) => {
+    const fault = faultAt(report, { route, seen });
+    return fault === undefined ? [] : { node: report.node, fault };
+  });
+  const [first] = failing;
+  if (first === undefined || failing.length === reports.length) return first?.fault;
+  return { code: "some-proxies", reason: `on ${failing.map(({ node }) => node).join(", ")}: ${first.fault.reason}` };
+}
+
+function faultAt(
+  report: ProxyReport,
+  { route: { serviceId, entries }, seen }: { readonly route: ObservedRoute; readonly seen: Observations },
+): RouteFault | undefined {
+  const refusal = report.refusals.find((one) => one.serviceId === serviceId);
+  if (refusal !== undefined) return { code: "refused", reason: `HAProxy refuses its options: ${refusal.reason}` };
+  for (const { port, middlewares = [] } of entries.filter(hasTasks)) {
+    const own = targetFault({ serviceId, port }, { report, seen });
+    if (own !== undefined) return own;
+    for (const target of middlewares.flatMap((one) => (one.kind === "forward-auth" && one.callee.target) || [])) {
+      const fault = targetFault(target, { report, seen });
+      if (fault === undefined) continue;
+      const code = fault.code === "not-ready" ? fault.code : "no-sign-in";
+      return { code, reason: `its sign-in ${seen.nameOf(target.serviceId)} fails: ${fault.reason}` };
+    }
+  }
+  return undefined;
+}
+
+function targetFault(
+  { serviceId, port }: Omit<Target, "network">,
+  { report, seen }: { readonly report: ProxyReport; readonly seen: Observations },
+): RouteFault | undefined {
+  const state = report.targets.find((one) => one.serviceId === serviceId && one.port === port)?.state ?? "unchecked";
+  switch (state) {
+    case "ready":
+      return undefined;
+    case "unchecked":
+      return { code: "not-ready", reason: "the proxy has not checked the tasks yet" };
+    case "unhealthy":
+      return { code: "not-ready", reason: "no task passes the route's health check" };
+    case "no-task":
+      return { code: "unreachable", reason: "the proxy finds no running task" };
+    case "unused":
+      return { code: "shadowed", reason: "another route gets all of its requests" };
+    case "unreachable":
+      return connectionFault(port, seen.listeners.get(serviceId));
+  }
+}
+
+function connectionFault(port: number, listeners: ReturnType<Observations["listeners"]["get"]>): RouteFault {
+  const refused = `no task accepts connections on port ${port}`;
+  if (listeners === undefined || listeners.length === 0) return { code: "not-ready", reason: refused };
+  const sockets = listeners.map((one) =>
+    ["0.0.0.0", "::"].includes(one.address) ? `port ${one.port}` : `port ${one.port} of ${one.address}`,
+  );
+  const reason = sockets.includes(`port ${port}`)
+    ? `the proxy cannot connect to port ${port}, on which the task listens: check the network and its policy`
+    : `${refused}; the task listens on ${[...new Set(sockets)].slice(0, 10).join(", ")}`;
+  return { code: "unreachable", reason };
+}
