@@ -43,16 +43,25 @@ export function findOpenings(change: StateChange): readonly Opening[] {
     );
   const present = routesIn(after);
   const ofRequests = [...routesIn(before)].flatMap(([cluster, former]) =>
-    [...reroutings(former, present.get(cluster) ?? [])].flatMap((one) => openedByRerouting(one) ?? []),
+    [...reroutings(former, present.get(cluster) ?? [])]
+      .filter((one) => !isSignInPage(one, after))
+      .flatMap((one) => openedByRerouting(one) ?? []),
   );
   const ofServices = [...after].flatMap(([name, next]) => {
     const old = before.get(name);
     if (old === next || ofRequests.some(({ owner }) => owner.name === name)) return [];
     if (old !== undefined) return openedInService(old, next);
     const owner = ownerOf(next.service);
-    return openedInLabels({ owner, requested: change.formerly(owner) ?? [] }, next);
+    return openedInLabels({ owner, requested: change.formerly(owner) ?? [], routes: [] }, next);
   });
   return [...new Map([...ofRequests, ...ofServices].map((one) => [describeRouteOpening(one), one])).values()];
+}
+
+/** A sign-in service needs a path of its own below the site, such as `/oauth2`. */
+function isSignInPage({ from, to }: Rerouting, after: ReadonlyMap<string, ServiceAccess>): boolean {
+  if (isSameService(from, to) || to.route.entry.path.length <= from.route.entry.path.length) return false;
+  const signIns = after.get(from.route.owner.name)?.routes.flatMap((route) => route.signIns) ?? [];
+  return signIns.some(({ name }) => name === to.route.owner.name);
 }
 
 function openedByRerouting(rerouting: Rerouting): Opening | undefined {
@@ -106,11 +115,11 @@ function openedInService(old: ServiceAccess, next: ServiceAccess): readonly Open
   const namesOf = ({ routes }: ServiceAccess) => new Set(routes.map(nameOf));
   const isComparable = old.faulty.length + next.faulty.length === 0 && namesOf(next).isSubsetOf(namesOf(old));
   if (exposed.length > 0 || isComparable || isDeepStrictEqual(labelsOf(old), labelsOf(next))) return exposed;
-  return openedInLabels({ owner, requested: old.requested }, next);
+  return openedInLabels({ owner, requested: old.requested, routes: old.routes }, next);
 }
 
 function openedInLabels(
-  { owner, requested }: Pick<ServiceAccess, "requested"> & { readonly owner: Owner },
+  { owner, requested, routes }: Pick<ServiceAccess, "requested" | "routes"> & { readonly owner: Owner },
   next: ServiceAccess,
 ): readonly Opening[] {
   const lost = next.requested.flatMap(({ router, guards }) => {
@@ -119,7 +128,8 @@ function openedInLabels(
     return (same.length > 0 ? same : gone).flatMap((one) => lostGuards(one.guards, guards));
   });
   const lacking = next.routes.filter(({ isServed, guards }) => isServed && lost.some((one) => !guards.includes(one)));
-  const [route] = [...lacking.map(nameOf), ...next.faulty];
+  const changed = lacking.filter(({ key }) => !routes.some((one) => one.key === key));
+  const [route] = [...changed.map(nameOf), ...next.faulty, ...lacking.map(nameOf)];
   return route === undefined || lost.length === 0 ? [] : [{ route, owner, effect: loses([...new Set(lost)]) }];
 }
 

@@ -128,6 +128,7 @@ const cases: readonly (readonly [what: string, first: Labels, name: string, seco
   ["a mistake", closedSite, "prod_web", { ...closedSite, ...invalid }],
   ["no route", closedSite, "prod_web", {}],
   ["a path of an open site", site, "test_api", admin],
+  ["the sign-in's own path", { ...site, ...signIn }, "prod_auth", { ...site, "com.docker.lb.context_root": "/oauth2" }],
   ["a canary", site, "prod_canary", site],
   ["a site around the path", { ...admin, ...password }, "test_web", site],
   ["a name below a wildcard", { "com.docker.lb.hosts": "*.example", ...password }, "test_web", site],

@@ -97,7 +97,10 @@ test("a new open router exposes a service only if all its others were protected"
 test("a router that changes its host keeps its guards", () => {
   const others = { ...router("a", "a.example", "password"), ...router("z", "z.example") };
   const before = { ...others, ...router("b", "b.example", "password") };
-  assert.match(ofOneService(before, { ...others, ...router("b", "c.example") }).join(), /^\S+ loses its password$/);
+  assert.match(
+    ofOneService(before, { ...others, ...router("b", "c.example") }).join(),
+    /^c.example\/ loses its password$/,
+  );
 });
 
 test("a protected router may go while an open one is renamed", () => {
