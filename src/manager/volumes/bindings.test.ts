@@ -32,13 +32,21 @@ test(
   "a next generation exceeds all known ones of its data, also if the clock went back",
   withRecords((draft) => {
     const later = draft.nowMs + 1000;
-    const copies = [copy("n1", `a:${later}`), { nodeId: "n2", lacksFiles: true }];
+    const copies = [copy("n1", `a:${later}`), copy("n2")];
     const { record } = useOfDb(draft, { copies, bindings: [bound("db", "n3", `b:${later + 5}`)] });
-    const generations = ["a", "b", "c", undefined].map(
-      (id) => nextClaim(draft, record, { nodeId: "n1", id }).identity?.generation,
-    );
+    const generations = ["a", "b", "c", undefined].map((id) => nextClaim(draft, record, id).identity?.generation);
     assert.deepEqual(generations, [later + 1, later + 6, draft.nowMs, undefined]);
-    assert.equal(nextClaim(draft, record, { nodeId: "n2", id: "a" }).accepts, Accepts.ANY);
+  }),
+);
+
+test(
+  "a first use accepts a volume that was restored without its files",
+  withRecords((draft) => {
+    const use = useOfDb(draft, { copies: [copy("n1"), { nodeId: "n2", lacksFiles: true }] });
+    assert.deepEqual(
+      ["n1", "n2"].map((id) => boundTo(draft, use, id).claim?.accepts),
+      [Accepts.EXISTING, Accepts.ANY],
+    );
   }),
 );
 

@@ -65,16 +65,16 @@ test(
 );
 
 test(
-  "a task that is to run goes on waiting, and accepts a restored volume",
+  "a task that is to run goes on waiting for the same data",
   withRecords((draft) => {
     putTask(draft, "db", { id: "former", desiredState: TaskState.SHUTDOWN });
     assert.equal(afterRemoval(draft, onN1), "db unbound");
     const task = putTask(draft, "db");
-    assert.equal(afterRemoval(draft, onN1), "db n1 a:2 EXISTING");
+    assert.equal(afterRemoval(draft, onN1), "db n1 a:2 IDENTICAL");
     draft.put("task", { ...task, status: task.status && { ...task.status, state: TaskState.REJECTED } });
     putService(draft, "idle");
     const bindings = [...onN1.bindings, bound("idle", "n1", "a:2")];
-    assert.equal(afterRemoval(draft, { ...onN1, bindings }), "db n1 a:2 EXISTING, idle n1 a:2 EXISTING");
+    assert.equal(afterRemoval(draft, { ...onN1, bindings }), "db n1 a:2 IDENTICAL, idle n1 a:2 IDENTICAL");
   }),
 );
 

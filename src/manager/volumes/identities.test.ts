@@ -3,9 +3,17 @@ import { test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { bound, copy, describeBindings, putNode, putRecord, withRecords } from "../../swarm/volumes/testing.ts";
+import {
+  bound,
+  copy,
+  describeBindings,
+  putNode,
+  putRecord,
+  putService,
+  withRecords,
+} from "../../swarm/volumes/testing.ts";
 import { VolumeClaim_Accepts as Accepts } from "../../wire/gen/volumes_pb.ts";
-import { awaitReports, settleIdentities, stopAwaiting } from "./identities.ts";
+import { settleIdentities } from "./identities.ts";
 
 function settled(draft: Draft, record: Parameters<typeof putRecord>[1]): string {
   putRecord(draft, record);
@@ -54,27 +62,17 @@ test(
 );
 
 test(
-  "after a restore, the last report binds services without an identity to the copy that has one",
+  "a volume that was restored without its files becomes the data only of services without the label",
   withRecords((draft) => {
-    putNode(draft, "n3", { lacks: "volume-moves" });
-    const bindings = [bound("db", "n1"), { service: "job" }, bound("web", "n3"), bound("other", "n4", "c:1")];
-    putRecord(draft, { bindings, copies: [copy("n1"), copy("n2", "a:1"), copy("n3", "b:2")] });
-    const before = describeBindings(draft);
-    stopAwaiting(draft, "data", "n1");
-    awaitReports(draft, "data");
-    assert.deepEqual(volumeRecordOf(draft, "data").unreportedNodeIds, ["n1", "n2"]);
-    stopAwaiting(draft, "data", "n2");
-    assert.equal(describeBindings(draft), before);
-    stopAwaiting(draft, "data", "n1");
-    assert.equal(describeBindings(draft), "db n2 a:1 IDENTICAL, job n2 a:1 IDENTICAL, web n3, other n4 c:1 IDENTICAL");
-  }),
-);
-
-test(
-  "after a restore, a copy without an identity attracts no service",
-  withRecords((draft) => {
-    putRecord(draft, { bindings: [bound("db", "n1")], copies: [copy("n2")], unreportedNodeIds: ["n2"] });
-    stopAwaiting(draft, "data", "n2");
-    assert.equal(describeBindings(draft), "db n1");
+    putService(draft, "cache", { isKept: false });
+    const isAccepted = (lacksFiles: boolean, ...bindings: ReturnType<typeof bound>[]) => {
+      settled(draft, { bindings, copies: [{ nodeId: "n1", lacksFiles }] });
+      return volumeRecordOf(draft, "data").bindings[0]?.claim?.accepts === Accepts.ANY;
+    };
+    assert.ok(isAccepted(true, bound("cache", "n1")));
+    assert.ok(!isAccepted(false, bound("cache", "n1")));
+    assert.ok(!isAccepted(true, bound("cache", "n1"), bound("db", "n1")));
+    assert.ok(!isAccepted(true, bound("cache", "n1", "a:1")));
+    assert.ok(!isAccepted(true, bound("removed", "n1")));
   }),
 );

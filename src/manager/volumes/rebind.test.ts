@@ -31,20 +31,20 @@ test(
   "the chosen copy becomes the newest generation, and no report is awaited any more",
   withRecords((draft) => {
     putRecord(draft, { bindings: [{ service: "job" }, db], copies, unreportedNodeIds: ["n3"] });
-    assert.equal(use(draft, "n2"), "job n2 a:new EXISTING, db n2 a:new EXISTING");
+    assert.equal(use(draft, "n2"), "job n2 a:new CHOSEN, db n2 a:new CHOSEN");
     assert.deepEqual(volumeRecordOf(draft, "data").unreportedNodeIds, []);
   }),
 );
 
 test(
-  "a service gets another identity only if an existing one stays with the former copy",
+  "a service gets another identity only if another one stays with the former copy",
   withRecords((draft) => {
     putService(draft, "web");
     const cases = [
-      [bound("web", "n1", "a:1"), "db n2 split:new EXISTING, web n1 a:1 IDENTICAL"],
-      [bound("removed", "n1", "a:1"), "db n2 a:new EXISTING, removed n1 a:1 IDENTICAL"],
-      [bound("web", "n2", "b:1"), "db n2 b:new EXISTING, web n2 b:new EXISTING"],
-      [{ service: "web" }, "db n2 a:new EXISTING, web unbound"],
+      [bound("web", "n1", "a:1"), "db n2 split:new CHOSEN, web n1 a:1 IDENTICAL"],
+      [bound("removed", "n1", "a:1"), "db n2 split:new CHOSEN, removed n1 a:1 IDENTICAL"],
+      [bound("web", "n2", "b:1"), "db n2 b:new CHOSEN, web n2 b:new CHOSEN"],
+      [{ service: "web" }, "db n2 a:new CHOSEN, web unbound"],
     ] as const;
     for (const [other, expected] of cases) {
       putRecord(draft, { bindings: [db, other], copies });
@@ -95,7 +95,7 @@ test(
     assert.throws(() => use(draft, "n2"), /is being moved/);
     putMove(draft, Phase.SWITCHED);
     assert.throws(() => use(draft, "n1"), /yet to set it aside/);
-    assert.equal(use(draft, "n2"), "db n2 a:new EXISTING");
+    assert.equal(use(draft, "n2"), "db n2 a:new CHOSEN");
   }),
 );
 
