@@ -17,7 +17,7 @@ export const lastReleaseRoot = "f465482.tar.xz";
 const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
 const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
 
-export function testDataRoot(labName: string, root: string): void {
+export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
     const prepare = async ({ dataDirectory }: Lab) => {
       const dataRoot = `${dataDirectory}/1`;
@@ -26,7 +26,8 @@ export function testDataRoot(labName: string, root: string): void {
       assert.equal(unpacked.code, 0, unpacked.output);
     };
     await withLab(
-      labName,
+      // The stored volumes have the path of this lab.
+      "wolddata",
       2,
       async (lab) => {
         const docker = (...words: readonly string[]) => lab.ok(1, ...words);

@@ -1,3 +1,3 @@
 import { lastReleaseRoot, testDataRoot } from "./data-roots.ts";
 
-testDataRoot("wolddata", lastReleaseRoot);
+testDataRoot(lastReleaseRoot);

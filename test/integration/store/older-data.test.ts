@@ -1,3 +1,3 @@
 import { lastReleaseRoot, roots, testDataRoot } from "./data-roots.ts";
 
-for (const root of roots) if (root !== lastReleaseRoot) testDataRoot("wolderdata", root);
+for (const root of roots) if (root !== lastReleaseRoot) testDataRoot(root);
