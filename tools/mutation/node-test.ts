@@ -17,13 +17,31 @@ function bodyOf(declaration: Declaration): (() => unknown) | undefined {
   return skip ? undefined : run;
 }
 
+/** The `beforeEach` hooks of the file or suite that is being declared. */
+let hooks: (() => unknown)[] = [];
+
+export function beginFile(): void {
+  hooks = [];
+}
+
+export function beforeEach(hook: () => unknown): void {
+  hooks.push(hook);
+}
+
 export function test(name: string, ...declaration: Declaration): void {
-  const run = bodyOf(declaration);
-  if (run !== undefined) declaredTests.push({ name, run });
+  const body = bodyOf(declaration);
+  if (body === undefined) return;
+  const steps = [...hooks, body];
+  const run = async () => {
+    for (const step of steps) await step();
+  };
+  declaredTests.push({ name, run });
 }
 
 export function describe(_name: string, ...declaration: Declaration): void {
+  const outer = [...hooks];
   bodyOf(declaration)?.();
+  hooks = outer;
 }
 
 export { test as it };

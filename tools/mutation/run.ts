@@ -26,7 +26,7 @@ function runStryker({ folder, sources, tests }: Target): Promise<readonly Mutant
     mutator: { excludedMutations: ["StringLiteral"] },
     plugins: [`${import.meta.dirname}/runner-plugin.ts`],
     testRunner: "weft",
-    unitFiles: globSync(tests.map((name) => `src/${folder}/${name}.test.ts`)).sort(),
+    unitFiles: tests.flatMap((name) => globSync(`src/${folder}/${name}.test.ts`).sort()),
     concurrency: 1,
     // A timeout counts as a kill, so a busy machine must not cause one.
     timeoutMS: 60_000,

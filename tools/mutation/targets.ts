@@ -5,7 +5,7 @@ export interface Target {
   readonly folder: string;
   /** The files to mutate, relative to the folder and without ".ts". */
   readonly sources: readonly string[];
-  /** Patterns for the unit tests that must notice, relative to the folder and without ".test.ts". */
+  /** Patterns for the unit tests that must notice, relative to the folder and without ".test.ts". Fast ones first. */
   readonly tests: readonly string[];
 }
 
@@ -15,7 +15,29 @@ export const targets: readonly Target[] = [
     sources: ["address-classes", "identity", "labels", "protection", "rules", "verdict"],
     tests: ["*"],
   },
-  { folder: "manager/control", sources: ["authorization", "policy-locks"], tests: ["authorization", "policy-locks"] },
-  { folder: "swarm/resources", sources: ["policy-lock"], tests: ["../../manager/control/policy-locks"] },
+  {
+    folder: "manager/control",
+    sources: ["authorization", "policy-locks"],
+    tests: ["authorization", "policy-locks", "route-protection"],
+  },
+  {
+    folder: "swarm/resources",
+    sources: ["policy-lock"],
+    tests: ["../../manager/control/{policy-locks,route-protection}"],
+  },
   { folder: "swarm/tokens", sources: ["tokens"], tests: ["*"] },
+  { folder: "http-routing", sources: ["route-order"], tests: ["route-order"] },
+  { folder: "http-routing/labels", sources: ["callees", "clients"], tests: ["callees", "clients"] },
+  {
+    folder: "http-routing/protection",
+    sources: ["guards", "openings"],
+    tests: ["*", "../../swarm/state/route-openings", "../../manager/control/route-protection"],
+  },
+  { folder: "swarm/volumes", sources: ["claims", "moves"], tests: ["claims", "moves"] },
+  {
+    folder: "manager/volumes",
+    sources: ["bindings", "copies", "identities", "rebind", "restores", "task-claims"],
+    tests: ["*"],
+  },
+  { folder: "manager/volume-moves", sources: ["phases"], tests: ["phases"] },
 ];

@@ -1,7 +1,7 @@
 import { registerHooks } from "node:module";
 import { pathToFileURL } from "node:url";
 import { dependentsOf } from "../checks/imports.ts";
-import { type DeclaredTest, declaredTests } from "./node-test.ts";
+import { beginFile, type DeclaredTest, declaredTests } from "./node-test.ts";
 
 const testModule = import.meta.resolve("./node-test.ts");
 
@@ -39,7 +39,10 @@ export class TestLoader {
 
   async #importAll(): Promise<readonly DeclaredTest[]> {
     declaredTests.length = 0;
-    for (const url of this.#urls) await import(url);
+    for (const url of this.#urls) {
+      beginFile();
+      await import(url);
+    }
     return [...declaredTests];
   }
 }

@@ -6,10 +6,10 @@ import type { Labels } from "../../network/mod.ts";
 import { from, to } from "../../network/policy/testing.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { policyLockKind } from "../../swarm/resources/policy.ts";
-import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
+import { rollbackTarget, routeVerdict } from "../../swarm/resources/policy-lock.ts";
 import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
-import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NetworkSchema, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { checkLock, recordRemoval } from "./policy-locks.ts";
 import { writeResource } from "./resources.ts";
@@ -91,5 +91,40 @@ describe("the lock of a stack", () => {
         callers: [],
       });
       assert.deepEqual(rollbackTarget(draft, closed, spec(from("web"))).spec, spec(from("web")));
+    }));
+
+  it("refuses a rollback that would leave the stack", () =>
+    withLock((draft) => {
+      const previous = spec({ "com.docker.stack.namespace": "blog" });
+      assert.match(rollbackTarget(draft, closed, previous).violation ?? "", /to another stack/);
+    }));
+});
+
+describe("the lock of a stack with HTTP routes", () => {
+  const site = { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" };
+  const password = { "weft.http.users": "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" };
+
+  function routed(draft: Draft, labels: Labels, name = "shop_web"): Service {
+    draft.put("network", create(NetworkSchema, { id: "net", spec: { annotations: { name: "net" } } }));
+    const { annotations } = spec(labels, name);
+    return create(ServiceSchema, { id: name, spec: { annotations, task: { networks: [{ target: "net" }] } } });
+  }
+
+  it("keeps all labels of a route in a rollback if it must, and no others", () =>
+    withLock((draft) => {
+      const office = { ...site, "weft.http.rule": "ClientIP(`10.0.0.0/8`)" };
+      const present = routed(draft, { ...office, "my.traefik.version": "2" });
+      const previous = routed(draft, { ...site, "weft.http.priority": "5", "my.traefik.version": "1" });
+      const target = rollbackTarget(draft, present, previous.spec ?? assert.fail());
+      assert.deepEqual(target.spec, routed(draft, { ...office, "my.traefik.version": "1" }).spec);
+    }));
+
+  it("requires the password only of the service that had it", () =>
+    withLock((draft) => {
+      recordRemoval(draft, routed(draft, { ...site, ...password }));
+      const creating = (name: string) =>
+        routeVerdict(draft, { before: undefined, after: routed(draft, site, name) }).violation;
+      assert.match(creating("shop_web") ?? "", /loses its password\. Correct the labels/);
+      assert.equal(creating("shop_blog"), undefined);
     }));
 });
