@@ -18,6 +18,8 @@ export interface HostVolumes extends Volumes {
   rename(name: string, to: Pick<Volume, "name" | "labels" | "setAsideFrom">): Promise<void>;
   /** Stores the identity that `choose` returns, if any. The volume cannot change meanwhile, and stops being anonymous. */
   identify(name: string, choose: (volume: Volume | undefined) => VolumeIdentity | undefined): Promise<void>;
+  /** Makes an anonymous volume a named one, which outlives its containers and a plain prune. Others stay as they are. */
+  adopt(name: string): Promise<void>;
   /** False if the volume is empty or missing. */
   hasFiles(name: string): Promise<boolean>;
   /** Sets the names for which `isKept` is true. */

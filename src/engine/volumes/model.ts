@@ -80,8 +80,12 @@ export function withIdentity(
   { lacksFiles: _lacksFiles, ...volume }: Volume,
   { id, generation }: VolumeIdentity,
 ): Volume {
+  return { ...asNamed(volume), identity: { id, generation } };
+}
+
+export function asNamed(volume: Volume): Volume {
   const { [anonymousLabel]: _, ...labels } = volume.labels;
-  return { ...volume, labels, anonymous: false, identity: { id, generation } };
+  return { ...volume, labels, anonymous: false };
 }
 
 /** The record of a volume that is restored without its files. No kept service takes it for its data. */

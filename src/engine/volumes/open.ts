@@ -17,7 +17,15 @@ import { checkDriverOptions, isMountedVolume } from "./driver-options.ts";
 import { fillVolume } from "./fill.ts";
 import type { HostVolumes } from "./host-volumes.ts";
 import { type KeptNames, openKeptNames } from "./kept-names.ts";
-import { anonymousLabel, checkVolumeName, isOtherwiseMade, isVolumeName, volumeCodec, withIdentity } from "./model.ts";
+import {
+  anonymousLabel,
+  asNamed,
+  checkVolumeName,
+  isOtherwiseMade,
+  isVolumeName,
+  volumeCodec,
+  withIdentity,
+} from "./model.ts";
 import { MountedVolumes, mountPointsIn } from "./mounted.ts";
 import { installStaged, makeStaged, removeStaged, renameDurably, type StagedVolume } from "./staging.ts";
 
@@ -187,6 +195,13 @@ class LocalVolumes implements HostVolumes {
       const volume = this.#volumes.get(name);
       const identity = choose(volume);
       if (volume !== undefined && identity !== undefined) await this.#put(withIdentity(volume, identity));
+    });
+  }
+
+  adopt(name: string): Promise<void> {
+    return this.#mutex.run(name, async () => {
+      const volume = this.#volumes.get(name);
+      if (volume?.anonymous === true) await this.#put(asNamed(volume));
     });
   }
 

@@ -208,3 +208,15 @@ test("an anonymous volume with an identity outlives its container", () =>
     const { anonymous, labels, identity } = await volumes.find(name);
     assert.deepEqual([anonymous, labels, identity], [false, {}, { id: "a", generation: 1 }]);
   }));
+
+test("an adopted volume outlives its container, and loses the label by which prune finds it", async () => {
+  await withVolumes(async (volumes) => {
+    const mounts = await mountsOf(volumes, { "/data": "" });
+    for (const name of ["data-0", "missing"]) await volumes.adopt(name);
+    await removeWithVolumes(volumes, "task", mounts);
+    assert.deepEqual(
+      (await volumes.list()).map(({ name, labels }) => [name, labels]),
+      [["data-0", {}]],
+    );
+  });
+});

@@ -4,7 +4,10 @@ import type { ContainerDefaults, HostVolumes, Images, TaskContainers } from "../
 export interface TaskEngine {
   readonly containers: TaskContainers;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
-  readonly volumes: Pick<HostVolumes, "list" | "changes" | "identify" | "hasFiles" | "keep" | "isKept" | "rename">;
+  readonly volumes: Pick<
+    HostVolumes,
+    "list" | "changes" | "identify" | "adopt" | "hasFiles" | "keep" | "isKept" | "rename"
+  >;
   /** The directory for tasks' secrets and configs, which are only in memory. */
   readonly filesDirectory: string;
   /** The defaults from the daemon's options, which can change. */

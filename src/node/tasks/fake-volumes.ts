@@ -67,6 +67,11 @@ export class FakeVolumes implements Volumes {
       this.put({ ...withIdentity(volume, identity), rows: volume.rows });
   }
 
+  async adopt(name: string): Promise<void> {
+    const volume = this.records.get(name);
+    if (volume?.anonymous === true) this.put({ ...volume, anonymous: false });
+  }
+
   async rename(...[name, to]: Parameters<Volumes["rename"]>): Promise<void> {
     const volume = this.records.get(name);
     if (volume === undefined || this.records.has(to.name)) return;

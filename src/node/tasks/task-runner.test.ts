@@ -374,3 +374,13 @@ test("after a restart of the daemon: goes on with what runs, reports what ended,
   assert.match((await gone.until(TaskState.FAILED)).err, /this task's container was removed/);
   gone.stop.abort();
 });
+
+test("a task adopts the anonymous volume that it mounts by name", async () => {
+  const task = testTask({ mounts: [{ type: Mount_Type.VOLUME, source: "earlier", target: "/data" }] });
+  const { fake, until, stop } = world(task, ({ volumes }) =>
+    volumes.put({ ...volumes.ensure("earlier"), anonymous: true }),
+  );
+  await until(TaskState.RUNNING);
+  stop.abort();
+  assert.equal(fake.volumes.records.get("earlier")?.anonymous, false);
+});

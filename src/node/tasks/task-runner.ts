@@ -47,7 +47,7 @@ const retryMs = 1000;
 export interface RunnerEngine {
   readonly containers: ContainerLifecycle;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
-  readonly volumes: Pick<HostVolumes, "identify" | "hasFiles">;
+  readonly volumes: Pick<HostVolumes, "adopt" | "identify" | "hasFiles">;
   readonly files: TaskFiles;
   readonly defaults: () => ContainerDefaults;
 }
@@ -257,7 +257,9 @@ export class TaskRunner {
     const task = this.#task;
     // This happens before the image is pulled, so that impossible tasks fail at once.
     this.#context.checkAble(task);
-    taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files: [] });
+    const { host } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files: [] }).spec;
+    // An earlier task's anonymous volume would be deleted with that task, even while this one waits for its image.
+    for (const { type, source } of host.mounts) if (type === "volume") await engine.volumes.adopt(source);
     const ready = Promise.all([ensureNetworks(task, signal), ensureTaskImage(this.#context, task, signal)]);
     [, this.#imageRemark] = await withSignal(ready, signal);
     const files = await this.#ensureFiles(engine, signal);
