@@ -3,7 +3,7 @@ import { isJob } from "../stack/model.ts";
 import type { DockerApi, Service } from "./docker-api.ts";
 import { nextSteps, type PlannedStep, type Problem } from "./next-steps.ts";
 import { findService, observeStack } from "./observe.ts";
-import { type Progress, progressOf } from "./progress.ts";
+import { mayMove, type Progress, progressOf } from "./progress.ts";
 import { watchChanges } from "./watch.ts";
 
 export interface Step extends PlannedStep {
@@ -56,6 +56,9 @@ export async function converge(
       if (now.kind !== "ready") stableAt.set(step.name, Number.POSITIVE_INFINITY);
       else if (stableAt.get(step.name) === Number.POSITIVE_INFINITY) {
         stableAt.set(step.name, performance.now() + (provesItself(service) ? 0 : stableMs));
+      } else if (!stableAt.has(step.name) && step.isChanged && mayMove(service, state.tasks)) {
+        // The manager may not have begun the update yet, and reports nothing if all tasks can stay.
+        stableAt.set(step.name, performance.now() + stableMs);
       }
     }
     const { due, failure, failed, unrelated } = nextSteps(steps, { progress, isLate: performance.now() >= deadline });

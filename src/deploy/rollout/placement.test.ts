@@ -49,3 +49,10 @@ test("a service with volumes on two nodes is refused", () => {
   const { refusals } = place({ backup: using("a", "b") }, having({ a: "one", b: "two" }));
   assert.match(refusals[0]?.text ?? "", /weft volume move b one/);
 });
+
+test("a service stays with the files in its host path when its constraint is removed", () => {
+  const deploy = { placement: { constraints: ["node.role==worker"] } };
+  const swarm = swarmOf(place({ db: { ...using("/srv"), deploy }, agent: { ...using("/run/docker.sock"), deploy } }));
+  assert.deepEqual(nodesOf({ db: using("/srv"), agent: using("/run/docker.sock") }, swarm), ["worker", "manager"]);
+  assert.deepEqual(nodesOf({ renamed: using("/srv") }, swarm), ["worker"]);
+});

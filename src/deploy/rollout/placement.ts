@@ -11,6 +11,7 @@ import {
   type Stack,
   type StackService,
 } from "../stack/model.ts";
+import type { Service, Task } from "./docker-api.ts";
 import { findService, hostnameOf, type SwarmState } from "./observe.ts";
 
 const pinPrefix = "node.id==";
@@ -22,7 +23,8 @@ export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
     const group = groupOf(service, movable);
     const [volumeNode] = volumeNodesOf(service, swarm).values();
     if (service.isBoundToHost) {
-      const pin = pinOf(findService(swarm, service.spec.Name)?.Spec);
+      const deployed = findService(swarm, service.spec.Name);
+      const pin = deployed && hostOf(deployed, swarm);
       const constraints = pin === undefined ? constraintsFor(group, swarm) : [`${pinPrefix}${pin}`];
       return { ...service, spec: withConstraints(service.spec, constraints) };
     }
@@ -81,10 +83,22 @@ function constraintsFor(group: readonly StackService[], swarm: SwarmState): read
   const isOnManager = group.some(({ isBoundToHost }) => isBoundToHost) || active.includes(swarm.manager.id);
   const [nodeId = swarm.manager.id] = [
     ...group.flatMap((member) => [...volumeNodesOf(member, swarm).values()]),
-    ...related.flatMap(({ Spec }) => pinOf(Spec) ?? []),
+    ...related.flatMap((one) => hostOf(one, swarm) ?? []),
     ...(isOnManager ? [] : active),
   ];
   return [`${pinPrefix}${nodeId}`];
+}
+
+/** The node that a deployed service is tied to, or else the one on which it has last written to a host path. */
+function hostOf({ ID, Spec: spec }: Service, { tasks }: SwarmState): string | undefined {
+  const writes = ({ Spec }: Task) => mountsOf(Spec).some((mount) => mount.Type === "bind" && holdsData(mount));
+  const writers = tasks
+    .filter((task) => task.ServiceID === ID && task.Slot && writes(task))
+    .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const last =
+    writers.findLast(({ Status }) => Status.State === "running") ??
+    writers.findLast(({ Status }) => Status.ContainerStatus?.ContainerID);
+  return pinOf(spec) ?? last?.NodeID;
 }
 
 /** The node of each of the service's volumes that has one. */

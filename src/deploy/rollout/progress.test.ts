@@ -66,3 +66,11 @@ test("a job is judged by its latest run", () => {
   assert.equal(kindOf(job, [run("complete", 1), run("failed", 2)]), "failed");
   assert.equal(kindOf(job, [run("failed", 1), run("complete", 2)]), "ready");
 });
+
+test("a task from before a new constraint does not count while the manager replaces tasks", () => {
+  const TaskTemplate = { ...template("new"), Placement: { Constraints: ["node.role==worker"] } };
+  const during = (State: string) => service({ TaskTemplate }, { UpdateStatus: { State } });
+  assert.equal(kindOf(during("updating"), [task("running")]), "starting");
+  assert.equal(kindOf(during("updating"), [task("running", { Spec: TaskTemplate })]), "ready");
+  assert.equal(kindOf(during("completed"), [task("running")]), "ready");
+});

@@ -40,7 +40,8 @@ export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored 
     return { kind: "failed", text: task === undefined ? (update?.Message ?? "") : reasonOf(task), task };
   }
 
-  const current = own.filter((task) => isCurrent(task, service));
+  const isMoving = (task: Task) => isUpdated && update?.State === "updating" && mayMove(service, [task]);
+  const current = own.filter((task) => isCurrent(task, service) && !isMoving(task));
   const slots = [...Map.groupBy(current, ({ Slot, NodeID }) => Slot ?? NodeID).values()];
   const isRunning = ({ DesiredState, Status }: Task) => DesiredState === "running" && Status.State === "running";
   const isDone = (task: Task) => (task.Status.State === "complete" && mayComplete) || (isRunning(task) && !isJob(spec));
@@ -65,6 +66,14 @@ export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored 
   const isUnderWay =
     failure === undefined && current.some(({ Status }) => ["starting", "running"].includes(Status.State));
   return { kind: "starting", isUnderWay, text: detail === undefined ? count : `${count}, ${detail}`, task };
+}
+
+/** Whether a task runs without one of the constraints. The manager either adds it to the task, or replaces the task. */
+export function mayMove({ ID, Spec: spec }: Service, tasks: readonly Task[]): boolean {
+  const wanted = new Set(spec.TaskTemplate.Placement?.Constraints);
+  return tasks
+    .filter(({ ServiceID, Status }) => ServiceID === ID && Status.State === "running")
+    .some(({ Spec }) => !wanted.isSubsetOf(new Set(Spec.Placement?.Constraints)));
 }
 
 function isCurrent(task: Task, { Spec: spec, JobStatus: job }: Service): boolean {

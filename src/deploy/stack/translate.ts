@@ -130,7 +130,7 @@ function translateService(
   const isBoundToHost = (hasHostPaths || service.network_mode === "host") && !isPlaced;
   if (isBoundToHost) {
     const text =
-      "it uses its host, so it stays on one node: where its volumes are, or else on the manager of its first deployment; deploy.placement.constraints chooses another node";
+      "it uses its host, so it stays on one node: where its data is, or else on the manager of its first deployment; deploy.placement.constraints chooses another node";
     translation.note(hasHostPaths ? "volumes" : "network_mode", text);
   }
   // Compose also prints `restart: true` for each link, which the user has not asked for.

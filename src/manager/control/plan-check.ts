@@ -4,6 +4,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import type { ServicePlan } from "../../swarm/swarm.ts";
 import { NetworkSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { constraintProblemOf } from "./constraint-changes.ts";
 import { nameOf } from "./lookups.ts";
 import { createService, removeService, updateService } from "./service-writes.ts";
 
@@ -25,6 +26,8 @@ export function checkPlan(draft: Draft, { removed, networks, services }: Service
     try {
       if (before === undefined) createService(draft, { ...write, id: `planned${index}` });
       else updateService(draft, { ...write, id: before.id, version: before.meta?.version?.index ?? 0n, rollback: "" });
+      const problem = constraintProblemOf(draft, { before: before?.spec, spec });
+      if (problem !== undefined) refusals.set(name, problem);
     } catch (error) {
       if (!(error instanceof ConnectError || error instanceof EngineError)) throw error;
       refusals.set(name, error instanceof ConnectError ? error.rawMessage : error.message);
