@@ -25,6 +25,7 @@ export interface Observed {
   readonly images: Images;
 }
 
+export const anonymousNamePattern = /^[0-9a-f]{64}$/;
 const imageMark = { [generatedLabel]: "image" };
 
 /** Whether the mount exists only because of the image. */
@@ -118,7 +119,7 @@ export function withAdoptedVolumes(deployed: ServiceSpec, containers: Containers
     if (mount !== undefined && (mount.Type !== "volume" || mount.Source)) return [];
     const cases = found.flatMap(({ task, volumes }) => {
       const name = volumes.get(path) ?? "";
-      return /^[0-9a-f]{64}$/.test(name) ? `if eq .Task.Slot "${slotOf(task)}"}}${name}{{else` : [];
+      return anonymousNamePattern.test(name) ? `if eq .Task.Slot "${slotOf(task)}"}}${name}{{else` : [];
     });
     if (cases.length === 0) return [];
     return {

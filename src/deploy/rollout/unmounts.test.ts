@@ -16,12 +16,15 @@ interface Edit {
   /** The name of the volume that the container has at `/data`. */
   readonly mounted?: string;
   readonly error?: string;
+  /** The volumes that the manager remembers for the service. */
+  readonly known?: readonly string[];
 }
 
 /** Deploys the service `db` after each edit, and describes the last plan. */
 function planAfter(...edits: readonly Edit[]) {
   let swarm = swarmOf();
-  const plans = edits.map(({ service, image = [], local, mounted, error }) => {
+  const plans = edits.map(({ service, image = [], local, mounted, error, known = [] }) => {
+    swarm = { ...swarm, volumes: known.map((name) => ({ name, service: "shop_db", nodeId: "worker" })) };
     const project = { services: { db: { image: "db", ...service } }, volumes: { a: { name: "a" }, b: { name: "b" } } };
     const found = swarm.tasks.map((task) => ({
       task,
@@ -110,4 +113,16 @@ test("the files of this computer do not change what a deployed path is", () => {
     planAfter({ service: readOnly, local: folder("a", "b") }, { service: readOnly, local: folder("a") }).lost,
     "/data/b: asked",
   );
+});
+
+test("a checkout that has only the placeholder of a deployed folder is refused", () => {
+  const having = (...names: readonly string[]) => ({ service: bind({ read_only: true }), local: folder(...names) });
+  assert.match(planAfter(having(".gitkeep", "key"), having(".gitkeep")).lost, /^.data.key: .* is missing or empty/);
+  assert.equal(planAfter(having(".gitkeep"), having(".keep")).lost, "");
+});
+
+test("a removed service does not return without its adopted volume, unless it has had another since", () => {
+  assert.match(planAfter({ image, known: [anonymous] }).lost, /had it before it was removed/);
+  assert.equal(planAfter({ image, known: [anonymous, "shop_db_.data_1"] }).lost, "");
+  assert.equal(planAfter({ image, known: [anonymous], service: volume("a") }).lost, "");
 });

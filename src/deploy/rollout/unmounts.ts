@@ -10,7 +10,9 @@ import {
   type Stack,
   type StackService,
 } from "../stack/model.ts";
+import { anonymousVolumeName, placeholderPattern } from "../stack/mounts.ts";
 import {
+  anonymousNamePattern,
   isImageVolume,
   keepsImageVolumes,
   type Observed,
@@ -50,8 +52,9 @@ export function planUnmounts(
   const used = new Set(stack.services.flatMap(({ spec }) => mountsOf(spec.TaskTemplate).map(({ Source }) => Source)));
   return changes.flatMap(({ kind, action, name }) => {
     const deployed = findService(observed.swarm, name)?.Spec;
-    if (kind !== "service" || action === "keep" || deployed === undefined) return [];
+    if (kind !== "service" || action === "keep") return [];
     const next = stack.services.find(({ spec }) => spec.Name === name);
+    if (deployed === undefined) return next === undefined ? [] : formerlyAdopted(next, { ...observed, used });
     const comparison = { ...observed, deployed, next };
     const before = keepsImageVolumes(next?.spec ?? deployed)
       ? withAdoptedVolumes(deployed, observed.containers)
@@ -71,6 +74,26 @@ export function planUnmounts(
     }));
     const service = name.slice(stack.name.length + 1);
     return [...mounts, ...unadoptable, ...missingFiles(comparison)].map((one) => ({ service, ...one }));
+  });
+}
+
+/** Only a service's spec says at which paths its adopted volumes belong, so they do not return after its removal. */
+function formerlyAdopted(
+  { name: service, spec }: StackService,
+  { swarm, used }: Observed & { readonly used: ReadonlySet<string | undefined> },
+): readonly Unmount[] {
+  const own = swarm.volumes.filter((volume) => volume.service === spec.Name);
+  const data = own
+    .filter(({ name }) => anonymousNamePattern.test(name) && !used.has(name))
+    .map(({ name, nodeId }) => ({ kind: "volume", name, nodeId: nodeId ?? undefined }) as const);
+  if (data.length === 0) return [];
+  const objection =
+    "the service had it before it was removed. To keep it, mount it there as an external volume of that name";
+  return mountsOf(spec.TaskTemplate).flatMap(({ Source, Target }) => {
+    const path = cleanPath(Target);
+    if (Source !== anonymousVolumeName(spec.Name, { path, isGlobal: "Global" in spec.Mode })) return [];
+    const exists = own.some(({ name }) => name === Source.replace("{{.Task.Slot}}", "1"));
+    return exists ? [] : { service, path, data, objection };
   });
 }
 
@@ -129,8 +152,9 @@ function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmo
   if (next === undefined) return [];
   return next.projectMounts.flatMap(({ relative, target: path }) => {
     if (mountAt(deployed.TaskTemplate, path) !== undefined) return [];
+    const sent = [...next.secrets, ...next.configs].map(({ target }) => target.Name);
     const data = filesWithin(deployed, path)
-      .filter(({ File }) => ![...next.secrets, ...next.configs].some(({ target }) => target.Name === File.Name))
+      .filter(({ File }) => !sent.includes(File.Name) && !placeholderPattern.test(File.Name))
       .map(({ ConfigID, File }) => {
         const content = swarm.files.config.find(({ ID }) => ID === ConfigID)?.Spec.Data;
         return {
@@ -139,9 +163,11 @@ function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmo
           sizeBytes: content === undefined ? undefined : Buffer.byteLength(content, "base64"),
         } as const;
       });
+    const hasFiles = sent.some((name) => isWithin(name, path) && !placeholderPattern.test(name));
     const objection =
-      mountAt(next.spec.TaskTemplate, path) &&
-      `${relative} is missing or empty on this computer, and would become an empty directory. Restore it`;
+      hasFiles && mountAt(next.spec.TaskTemplate, path) === undefined
+        ? undefined
+        : `${relative} is missing or empty on this computer, and would become an empty directory. Restore it`;
     return data.length === 0 ? [] : { path, data, objection };
   });
 }

@@ -21,7 +21,7 @@ export interface Storage {
 }
 
 /** Files that only make git keep a directory. */
-const placeholderPattern = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/;
+export const placeholderPattern = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/;
 
 /** Compose keeps an anonymous volume when it replaces the container. A swarm only does that for a named one. */
 export function anonymousVolumeName(
