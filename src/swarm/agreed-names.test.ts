@@ -18,6 +18,9 @@ test("what hosts of other releases look for keeps its name", () => {
     "local-images",
     "task-calls",
     "volume-moves",
+    "prepared-moves",
+    "volume-identity",
+    "at-most-one",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

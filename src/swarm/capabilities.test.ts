@@ -17,6 +17,9 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "local-images",
     "task-calls",
     "volume-moves",
+    "prepared-moves",
+    "volume-identity",
+    "at-most-one",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);
