@@ -40,7 +40,7 @@ export async function withHeldConnections(
   port: number,
   word: string,
   during: () => Promise<void>,
-  { host = "127.0.0.1", count = 10_000 } = {},
+  { host = "127.0.0.1", count = 10_000, beforeClosing = async () => {} } = {},
 ): Promise<{ readonly held: number; readonly grownBytes: number }> {
   const before = process.memoryUsage().rss;
   const child = spawn(process.execPath, ["-e", program, host, String(port), String(count), word], {
@@ -66,6 +66,7 @@ export async function withHeldConnections(
     const grownBytes = process.memoryUsage().rss - before;
     const held = await countHeld(port, sources);
     if (held === 0) throw new Error("the server holds no connection of the crowd, so its limit was not tested");
+    await beforeClosing();
     return { held, grownBytes };
   } finally {
     child.kill();

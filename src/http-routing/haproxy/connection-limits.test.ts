@@ -27,10 +27,10 @@ test("of a crowd's connections those beyond the limit are closed at once, and ot
   const limits = { crowd: 300, fromOneAddress: 200 };
   await proxy.open({}, limits).serve(servedBy({ "a.example": [task] }), new AbortController().signal);
   const served = async () => assert.equal(await askFrom("127.0.0.3", proxy.port), 200);
-  const { held } = await withHeldConnections(proxy.port, "", served, { count: 2000 });
+  const beforeClosing = () => assert.rejects(askFrom("127.0.0.1", proxy.port), { code: "ECONNRESET" });
+  const { held } = await withHeldConnections(proxy.port, "", served, { count: 2000, beforeClosing });
   t.diagnostic(`${held} held`);
   assert.ok(held > 300 && held < 520, `${held} connections are held`);
-  await assert.rejects(askFrom("127.0.0.1", proxy.port), { code: "ECONNRESET" });
 });
 
 test("trusted proxies may bring any number of clients", { skip: hasNoHaproxy, timeout: 120_000 }, async () => {
