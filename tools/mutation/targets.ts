@@ -40,4 +40,5 @@ export const targets: readonly Target[] = [
     tests: ["*"],
   },
   { folder: "manager/volume-moves", sources: ["phases"], tests: ["phases"] },
+  { folder: "deploy/rollout", sources: ["handovers", "plan", "rollback"], tests: ["handovers", "plan", "rollback"] },
 ];

@@ -56,3 +56,26 @@ test("a removed service's task counts as a writer until it has ended, and one th
   const tasks = swarm.tasks.map((task) => ({ ...task, Status: { State: "shutdown" } }));
   assert.equal(findFormerWriter(spec, { ...swarm, services: [], tasks }), undefined);
 });
+
+test("a fixed address is handed over, and a removed service's task holds it until it has ended", () => {
+  const fixed = { ...plain, labels: { "weft.slot-ip.front": "10.0.0.5" } };
+  assert.deepEqual(refused({ old: fixed }, { renamed: fixed }), ["address 10.0.0.5"]);
+  const swarm = swarmOf(stack({ old: fixed }));
+  const spec = stack({ renamed: fixed }).services[0]?.spec ?? assert.fail();
+  const isHeld = (Addresses: readonly string[], services = swarm.services) => {
+    const tasks = swarm.tasks.map((task) => ({ ...task, NetworksAttachments: [{ Addresses }] }));
+    return findFormerWriter(spec, { ...swarm, services, tasks }) !== undefined;
+  };
+  assert.deepEqual(
+    [isHeld(["10.1.0.2/24", "10.0.0.5/24"], []), isHeld(["10.0.0.6/24"], []), isHeld(["10.0.0.5/24"])],
+    [true, false, false],
+  );
+});
+
+test("a service of an inactive profile hands nothing over, and a removed one is no prerequisite", () => {
+  const { services } = swarmOf(stack({ old: db }));
+  const after = stack({ cache: plain, db: { ...db, depends_on: { cache: {} } } });
+  assert.deepEqual(planHandovers({ ...after, inactive: ["shop_old"] }, services), []);
+  assert.deepEqual(prerequisitesOf(after, planHandovers(after, services)).get("shop_db"), ["shop_cache"]);
+  assert.equal(checkHandovers(after, { services, shouldPrune: false })[0]?.owner, "service db");
+});

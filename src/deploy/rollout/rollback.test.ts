@@ -46,3 +46,14 @@ test("a renamed service returns only after its successor is gone", () => {
   assert.equal(undo(applied, "db"), "remove db, restore old");
   assert.equal(undo(applied, "web"), "leave db, leave old");
 });
+
+test("a restore names only its own successors, and a dependency is undone if it has failed or existed before", () => {
+  const added = { name: "db", before: undefined, after: db };
+  assert.equal(undo([{ name: "cache", before: undefined, after: web }, added], "cache"), "leave db, remove cache");
+  assert.equal(undo([{ name: "cache", before: web, after: web }, added], "web"), "leave db, restore cache");
+  const handovers = ["old", "other"].map((from) => ({ from, to: `${from}2`, resource: "volume data" }));
+  const outcome = { failed: new Set<string>(), handovers, prerequisites: new Map() };
+  assert.deepEqual(planRollback([{ name: "old", before: db, after: undefined }], outcome), [
+    { kind: "restore", name: "old", spec: db, after: ["old2"] },
+  ]);
+});
