@@ -94,6 +94,9 @@ export function testDataRoot(root: string): void {
               const page = await lab.inHost(2, "curl", "-s", "-m", "5", `http://${lab.host(1).address}:8091/`);
               return page.stdout === "started\n".repeat(3);
             });
+            await docker("service", "scale", "-d", "shop_db=0");
+            await eventually("its tasks are gone", async () => (await docker("ps", "-aq", "-f", "volume=rows")) === "");
+            assert.doesNotMatch(await docker("volume", "prune", "-af"), /rows/);
           });
         }
 
