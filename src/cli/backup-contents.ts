@@ -46,7 +46,17 @@ function volumeText({ bytes, pauseMs }: BackupContents["volumes"][number]): stri
 /** The summary after `weft backup`. Pure. */
 export function formatTaken(
   contents: BackupContents,
-  { file, bytes, isSealed }: { readonly file: string; readonly bytes: number | undefined; readonly isSealed: boolean },
+  {
+    file,
+    bytes,
+    isSealed,
+    withVolumes,
+  }: {
+    readonly file: string;
+    readonly bytes: number | undefined;
+    readonly isSealed: boolean;
+    readonly withVolumes: boolean;
+  },
 ): string {
   const without = contents.volumes.filter(({ bytes: files }) => files === null).map(({ name }) => name);
   const secrecy = contents.swarm.isLocked
@@ -59,7 +69,9 @@ export function formatTaken(
     `Written: ${file === "-" ? "standard output" : file}${bytes === undefined ? "" : `, ${size(bytes)}`}`,
     ...(without.length === 0
       ? []
-      : [`Not saved: the files of ${without.length === 1 ? "volume" : "volumes"} ${without.join(", ")} (--volumes)`]),
+      : [
+          `Not saved: the files of ${without.length === 1 ? "volume" : "volumes"} ${without.join(", ")}${withVolumes ? "" : " (--volumes)"}`,
+        ]),
     "Never saved: containers' logs, containers of services (the manager creates new ones), files mounted from the host",
     secrecy,
     "",

@@ -130,8 +130,9 @@ async function backup(
   else await writeWhole(file, download, signal);
   const contents = await callWeft("GET /weft/backup/{id}", { id }, signal);
   const bytes = file === "-" ? undefined : (await stat(file)).size;
+  const isSealed = contents.swarm.isLocked || key !== undefined;
   // This is written to standard error, because standard output may carry the backup.
-  process.stderr.write(formatTaken(contents, { file, bytes, isSealed: contents.swarm.isLocked || key !== undefined }));
+  process.stderr.write(formatTaken(contents, { file, bytes, isSealed, withVolumes: has("volumes") }));
 }
 
 /** Replaces the file only when the new one is complete. */

@@ -36,6 +36,12 @@ export interface ConsistentCopy {
   readonly pauseMs: number;
 }
 
+interface GroupCopy {
+  readonly copies: readonly ConsistentCopy[];
+  /** @throws {EngineError} if a volume that is read in place has changed since before the pause. */
+  readonly checkOriginals: () => Promise<void>;
+}
+
 /** A container may start or stop during the pause, and a volume may be removed. */
 const attempts = { backoff: { firstMs: 250, maxMs: 1000 }, maxAttempts: 3 };
 
@@ -49,7 +55,8 @@ export class ConsistentCopies {
   /**
    * Yields a copy of each volume whose directory exists. A copy may be deleted when the next one is requested. Volumes
    * that one container writes to are from the same moment.
-   * @throws {EngineError} instead of yielding a copy that is not consistent.
+   * @throws {EngineError} if a copy is not consistent. A volume without space for a copy is yielded itself and checked
+   * afterwards, so nothing that was read is valid before the generator has ended.
    */
   async *of({ volumes, maxPauseMs }: CopyRequest, signal: AbortSignal): AsyncGenerator<ConsistentCopy> {
     const { containers, dataRoot, clock, random } = this.#deps;
@@ -58,7 +65,9 @@ export class ConsistentCopies {
       const copy = (until: AbortSignal) => this.#copyGroup({ volumes: group, maxPauseMs }, path, until);
       const attempt = () => reserveFreeSpace({ path, clock }, copy, signal);
       try {
-        yield* await retry(attempt, { clock, ...attempts, isRetryable }, signal);
+        const { copies, checkOriginals } = await retry(attempt, { clock, ...attempts, isRetryable }, signal);
+        yield* copies;
+        await checkOriginals();
       } catch (cause) {
         signal.throwIfAborted();
         const text = `cannot make a consistent copy of ${group.map(({ name }) => name).join(", ")}: ${messageOf(cause)}`;
@@ -69,15 +78,16 @@ export class ConsistentCopies {
     }
   }
 
-  async #copyGroup(request: CopyRequest, scratch: string, signal: AbortSignal): Promise<readonly ConsistentCopy[]> {
+  async #copyGroup(request: CopyRequest, scratch: string, signal: AbortSignal): Promise<GroupCopy> {
     const { containers, clock } = this.#deps;
     const directory = join(scratch, "mirrors");
     await this.#remove(directory);
-    const volumes: Volume[] = [];
+    const existing: Volume[] = [];
     for (const volume of request.volumes) {
-      if ((await missingVolumeDirectory(volume, signal)) === undefined) volumes.push(volume);
+      if ((await missingVolumeDirectory(volume, signal)) === undefined) existing.push(volume);
     }
-    await checkCanCopy(volumes, scratch, signal);
+    const { originals, bytes } = await planCopies(existing, scratch, signal);
+    const volumes = existing.filter((volume) => !originals.includes(volume));
     const mirrors = new Map(
       volumes.map(({ name, mountpoint }) => [name, new Mirror(mountpoint, join(directory, name))]),
     );
@@ -86,13 +96,19 @@ export class ConsistentCopies {
     };
     const writers = () => writersOf(volumes, containers.list());
     if (writers().length > 0) await copyInRounds(clock, () => update({ isLive: true }, signal));
+    const checkOriginals = await watchOriginals(originals, bytes, signal);
     const act = (until: AbortSignal) => whileUnchanged(volumes, () => update({ isLive: false }, until), until);
     const pauseMs = await whilePaused(
       this.#deps,
       { containerIds: writers(), maxPauseMs: request.maxPauseMs, act },
       signal,
     );
-    return Array.from(mirrors, ([name, mirror]) => ({ name, directory: mirror.directory, pauseMs }));
+    const copies = existing.map(({ name, mountpoint }) => ({
+      name,
+      directory: mirrors.get(name)?.directory ?? mountpoint,
+      pauseMs,
+    }));
+    return { copies, checkOriginals };
   }
 
   /** It is repeated, because the programs of an aborted copy write until they have ended. */
@@ -110,19 +126,39 @@ function isRetryable(error: unknown): boolean {
   return !hasCode(error, "exhausted") && !hasCode(error, "unsupported");
 }
 
-async function checkCanCopy(volumes: readonly Volume[], scratch: string, signal: AbortSignal): Promise<void> {
+/** @returns the largest volumes, as far as there is no space to copy them, and the size of all. */
+async function planCopies(volumes: readonly Volume[], scratch: string, signal: AbortSignal) {
   checkHasRsync();
   checkHasCtr();
-  let bytes = 0;
+  const sizes = new Map<Volume, number>();
   for (const volume of volumes) {
     const { path, mountPoints } = locate(volume.mountpoint, volumesRoot(volume));
     const inner = mountPoints.find((point) => point !== path);
     if (inner !== undefined) throw new EngineError("unsupported", `another file system is mounted at ${inner}`);
-    bytes += await diskBytes(volume.mountpoint, signal);
+    sizes.set(volume, await diskBytes(volume.mountpoint, signal));
   }
-  if (hasFreeSpace(scratch, bytes) || (await canClone(scratch, signal))) return;
-  const text = `it needs ${Math.ceil(bytes / 1e6)} MB of free space beside the volumes: docker system df shows what takes the space`;
-  throw new EngineError("exhausted", text);
+  const tooLarge: Volume[] = [];
+  let bytes = 0;
+  for (const [volume, size] of [...sizes].sort(([, a], [, b]) => a - b)) {
+    bytes += size;
+    if (!hasFreeSpace(scratch, bytes)) tooLarge.push(volume);
+  }
+  return { originals: tooLarge.length > 0 && (await canClone(scratch, signal)) ? [] : tooLarge, bytes };
+}
+
+async function watchOriginals(
+  originals: readonly Volume[],
+  groupBytes: number,
+  signal: AbortSignal,
+): Promise<GroupCopy["checkOriginals"]> {
+  if (originals.length === 0) return async () => {};
+  const directories = originals.map(({ mountpoint }) => mountpoint);
+  const hasChanged = await watchForChanges({ directories, isLive: true }, signal);
+  return async () => {
+    if (!(await hasChanged())) return;
+    const need = `it needs ${Math.ceil(groupBytes / 1e6)} MB of free space beside the volumes, because files change during the backup`;
+    throw new EngineError("exhausted", `${need}: docker system df shows what takes the space`);
+  };
 }
 
 /** This check makes a copy consistent. The pause only lets it pass. */

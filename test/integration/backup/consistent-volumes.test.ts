@@ -72,11 +72,23 @@ test("consistent backups", { timeout: 900_000 }, async (t) => {
     });
     await lab.ok(1, "rm", "-f", "writer");
 
-    await t.test("a copy that would fill the disk is refused", async () => {
+    await t.test("a volume without space for a copy is saved only if it does not change", async () => {
       await must(command(["mount", "-t", "tmpfs", "-o", "size=10m", "weft-test", root]));
       try {
         await lab.ok(1, ..."run --rm -v big:/big toolbox dd if=/dev/zero of=/big/file bs=1M count=6".split(" "));
-        await assertRefused(consistent(), /copy of big: it needs 7 MB of free space/);
+        await lab.ok(
+          1,
+          ..."run -d --init --name app -v big:/big -v small:/small toolbox sh -c".split(" "),
+          "while usleep 2000; do echo >>/small/log; done",
+        );
+        assert.match((await consistent()).output, /big +6\.\d+ MB, consistent.*small .*consistent/s);
+        await lab.ok(1, "rm", "-f", "app");
+        const before = readFileSync(file);
+        const writing = setInterval(() => appendFileSync(logOf("big"), "\n"), 2);
+        await assertRefused(consistent(), /copy of big: it needs 7 MB of free space/).finally(() =>
+          clearInterval(writing),
+        );
+        assert.ok(readFileSync(file).equals(before));
       } finally {
         await must(command(["umount", "-l", root]));
       }
