@@ -79,3 +79,7 @@ test("a service of an inactive profile hands nothing over, and a removed one is 
   assert.deepEqual(prerequisitesOf(after, planHandovers(after, services)).get("shop_db"), ["shop_cache"]);
   assert.equal(checkHandovers(after, { services, shouldPrune: false })[0]?.owner, "service db");
 });
+
+test("a host path is handed over also if it is written with a final slash", () => {
+  assert.deepEqual(refused({ old: mounting("bind", "/srv/") }, { renamed: mounting("bind", "/srv") }), ["path /srv"]);
+});

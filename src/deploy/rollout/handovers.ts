@@ -1,6 +1,14 @@
 // Finds the volumes, host paths, ports and addresses that pass from one service to another. Pure.
 import type { Finding } from "../compose/model.ts";
-import { holdsData, mountsOf, type ServiceSpec, type Stack, swarmName, type TaskTemplate } from "../stack/model.ts";
+import {
+  cleanPath,
+  holdsData,
+  mountsOf,
+  type ServiceSpec,
+  type Stack,
+  swarmName,
+  type TaskTemplate,
+} from "../stack/model.ts";
 import type { Service, Task } from "./docker-api.ts";
 import { findService, type StackState } from "./observe.ts";
 
@@ -91,5 +99,7 @@ function dataOf(template: TaskTemplate | undefined): ReadonlySet<string> {
   const mounts = mountsOf(template).filter(
     (mount) => holdsData(mount) && !/\.(?:Service|Task)\.(?:Name|ID)/.test(mount.Source ?? ""),
   );
-  return new Set(mounts.map(({ Type, Source }) => `${Type === "bind" ? "path" : Type} ${Source}`));
+  return new Set(
+    mounts.map(({ Type, Source = "" }) => (Type === "bind" ? `path ${cleanPath(Source)}` : `${Type} ${Source}`)),
+  );
 }

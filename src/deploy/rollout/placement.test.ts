@@ -56,3 +56,15 @@ test("a service stays with the files in its host path when its constraint is rem
   assert.deepEqual(nodesOf({ db: using("/srv"), agent: using("/run/docker.sock") }, swarm), ["worker", "manager"]);
   assert.deepEqual(nodesOf({ renamed: using("/srv") }, swarm), ["worker"]);
 });
+
+test("new constraints get a note about the files in a host path", () => {
+  const on = (role: string) => ({ ...using("/srv"), deploy: { placement: { constraints: [`node.role==${role}`] } } });
+  const swarm = swarmOf(place({ db: on("worker") }));
+  const isNoted = (db: object) => place({ db }, swarm).notes.some(({ text }) => text.includes("/srv stay on worker"));
+  assert.deepEqual([on("manager"), on("worker"), using("/srv")].map(isNoted), [true, false, false]);
+});
+
+test("a host path with a final slash is shared with the paths below it", () => {
+  const services = { db: using("a", "/backups/"), upload: using("/backups/db") };
+  assert.deepEqual(nodesOf(services, having({ a: "worker" })), ["worker", "worker"]);
+});

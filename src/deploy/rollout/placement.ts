@@ -3,6 +3,7 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { Finding } from "../compose/model.ts";
 import {
+  cleanPath,
   holdsData,
   isWithin,
   type Mount,
@@ -40,7 +41,10 @@ export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
   return {
     ...stack,
     services,
-    notes: [...stack.notes, ...placed.flatMap((service) => noteSplitPath(service, placed))],
+    notes: [
+      ...stack.notes,
+      ...placed.flatMap((service) => [...noteSplitPath(service, placed), ...noteLeftPaths(service, swarm)]),
+    ],
     refusals: [...stack.refusals, ...placed.flatMap((service) => checkOneNode(service, swarm))],
   };
 }
@@ -66,7 +70,8 @@ function groupOf(service: StackService, all: readonly StackService[]): readonly 
 
 function sharePath(one: ServiceSpec, other: ServiceSpec): boolean {
   const bindsOf = ({ TaskTemplate }: ServiceSpec) => mountsOf(TaskTemplate).filter(({ Type }) => Type === "bind");
-  const overlap = ({ Source: a = "" }: Mount, { Source: b = "" }: Mount) => isWithin(a, b) || isWithin(b, a);
+  const overlap = ({ Source: a = "" }: Mount, { Source: b = "" }: Mount) =>
+    isWithin(cleanPath(a), cleanPath(b)) || isWithin(cleanPath(b), cleanPath(a));
   return bindsOf(one).some((a) => bindsOf(other).some((b) => (holdsData(a) || holdsData(b)) && overlap(a, b)));
 }
 
@@ -132,6 +137,21 @@ function noteSplitPath({ name, spec, isBoundToHost }: StackService, all: readonl
   if (!isBoundToHost || other === undefined) return [];
   const text = `it runs on another node than ${other.name}, so their common host path has different files`;
   return [{ owner: `service ${name}`, key: "volumes", text }];
+}
+
+/** Only the manager can evaluate constraints, and only the user knows whether a path is on a share. */
+function noteLeftPaths({ name, spec }: StackService, swarm: SwarmState): readonly Finding[] {
+  const deployed = findService(swarm, spec.Name);
+  const nodeId = deployed && hostOf(deployed, swarm);
+  const known = [...(constraintsOf(deployed?.Spec) ?? []), `${pinPrefix}${nodeId}`];
+  if (nodeId === undefined || (constraintsOf(spec) ?? []).every((one) => known.includes(one))) return [];
+  return mountsOf(deployed?.Spec.TaskTemplate)
+    .filter((mount) => mount.Type === "bind" && holdsData(mount))
+    .map(({ Source }) => ({
+      owner: `service ${name}`,
+      key: "deploy.placement.constraints",
+      text: `its files in ${Source} stay on ${hostnameOf(swarm, nodeId)}, even if the new constraints take it to another node`,
+    }));
 }
 
 function constraintsOf(spec: ServiceSpec | undefined): readonly string[] | undefined {

@@ -47,6 +47,7 @@ export function checkStack(stack: Stack, swarm: SwarmState): readonly Finding[] 
       text: `the swarm does not have it; create it with: ${command}`,
     };
   });
+  const caution = "volumes that the file does not name may then start empty";
   const conflicts = stack.networks.flatMap((wanted) => {
     const owner = `network ${wanted.Name}`;
     const found = swarm.networks.find(({ Name }) => Name === wanted.Name);
@@ -59,13 +60,13 @@ export function checkStack(stack: Stack, swarm: SwarmState): readonly Finding[] 
       };
     }
     const fields = networkDifferences(wanted, found);
-    const text = `a swarm cannot change this: give the network another name, or run 'docker stack rm ${stack.name}' first`;
+    const text = `a swarm cannot change this: give the network another name, or run 'docker stack rm ${stack.name}' first; ${caution}`;
     return fields.length === 0 ? [] : { owner, key: fields.join(", "), text };
   });
   const modes = stack.services.flatMap(({ name, spec }) => {
     const [deployed] = Object.keys(findService(swarm, spec.Name)?.Spec.Mode ?? spec.Mode);
     if (deployed === undefined || Object.hasOwn(spec.Mode, deployed)) return [];
-    const text = `a swarm cannot change it from ${deployed}: run 'docker service rm ${spec.Name}' first`;
+    const text = `a swarm cannot change it from ${deployed}: run 'docker service rm ${spec.Name}' first; ${caution}`;
     return { owner: `service ${name}`, key: "mode", text };
   });
   return [...missing, ...conflicts, ...modes];
