@@ -1,5 +1,6 @@
 import { type Draft, madeIn } from "../../swarm/state/objects.ts";
 import { isLive, startFailure, stateOf } from "../../swarm/state/tasks.ts";
+import { isAnonymousName } from "../../swarm/volumes/claims.ts";
 import { unavailabilityOf, type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -45,7 +46,7 @@ export function followTasks(draft: Draft, serviceId: string): boolean {
 export function adoptAnonymousVolumes(draft: Draft, task: Task): void {
   for (const use of volumeUsesOf(draft, task)) {
     const isUnknown = use.record.copies.length + use.record.bindings.length === 0;
-    if (!use.isKept || !isUnknown || !/^[0-9a-f]{64}$/.test(use.name)) continue;
+    if (!use.isKept || !isUnknown || !isAnonymousName(use.name)) continue;
     const ran = draft
       .tasksOf("service", task.serviceId)
       .filter((other) => other.slot === task.slot && (hasRun(other) || stateOf(other) === TaskState.STARTING))

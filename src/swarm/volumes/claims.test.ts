@@ -74,3 +74,17 @@ test(
     assert.match(problemWith("n1", "n2", "n3", "n4"), /may be on host1, host2, host3, …;/);
   }),
 );
+
+test(
+  "an anonymous volume is called missing only after its node has reported it once",
+  withRecords((draft) => {
+    const problemWith = (accepts: Accepts) =>
+      dataProblemOf(
+        draft,
+        { ...volume({ bindings: [bound("db", "n1", "a:1", accepts)] }), name: "f".repeat(64) },
+        "n1",
+      ) ?? "";
+    assert.match(problemWith(Accepts.EXISTING), /^waiting for node host1 to adopt/);
+    assert.match(problemWith(Accepts.IDENTICAL), /is missing/);
+  }),
+);

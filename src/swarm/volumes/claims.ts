@@ -19,6 +19,10 @@ type Named = Pick<VolumeUse, "name" | "record">;
 
 const maxNamedNodes = 3;
 
+export function isAnonymousName(name: string): boolean {
+  return /^[0-9a-f]{64}$/.test(name);
+}
+
 /** Whether both are generations of the same data, and the first is the earlier one. */
 export function isOlder(one: VolumeIdentity | undefined, other: VolumeIdentity | undefined): boolean {
   return one !== undefined && one.id === other?.id && one.generation < other.generation;
@@ -74,5 +78,9 @@ export function dataProblemOf(view: Pick<View, "get">, volume: Named, nodeId: st
   const others = record.copies.map((copy) => copy.nodeId).filter((id) => id !== nodeId);
   const hint = others.length === 0 ? "" : ` (other copies: ${listed(others)})`;
   const remedy = `restore it, then choose the copy with: ${use}; or give the data up: ${startEmpty}`;
+  // A node reports an anonymous volume only when it has got its identity.
+  if (isAnonymousName(name) && claim.accepts === Accepts.EXISTING && record.copies.length === 0) {
+    return `waiting for node ${hostname(nodeId)} to adopt volume "${name}"; only if docker volume ls there lacks it, ${remedy}`;
+  }
   return `volume "${name}" on node ${hostname(nodeId)} ${mismatch}${hint}; ${remedy}`;
 }
