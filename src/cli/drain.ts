@@ -19,6 +19,7 @@ Run it on a manager, or point DOCKER_HOST at one.`,
     try {
       for await (const { state, remaining } of response.lines()) {
         if (state === "drained") {
+          for (const line of remaining) printLine(line);
           printLine(`${node} is drained: it has no tasks and no kept volumes. To see the new tasks, run: weft ps`);
           return 0;
         }

@@ -15,7 +15,7 @@ const capabilities = [
   "task-calls",
   /** Sends and receives volumes. */
   "volume-moves",
-  /** Prepares the tasks of a move before they are assigned. */
+  /** Prepares the tasks of a move before they are assigned, and checks their host paths. */
   "prepared-moves",
   /** Stores the identities of kept volumes, and checks them before a task starts. */
   "volume-identity",

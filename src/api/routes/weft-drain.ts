@@ -2,7 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { shell } from "../../base/foreign-text.ts";
-import { keepsVolumes } from "../../swarm/mod.ts";
+import { volumesLeftBehind } from "../../swarm/mod.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import { drainBody } from "../contract/bodies.ts";
@@ -36,15 +36,10 @@ async function drain(call: Call, { swarm }: ApiModules): Promise<Reply> {
   };
 }
 
-/** A volume moves if any service keeps it. With any other, a task would start on another node without its data. */
 async function checkLeavesNoData(swarm: ApiModules["swarm"], nodeId: string): Promise<void> {
   const control = swarm.control();
-  const keepers = new Set(
-    (await control.services()).flatMap(({ spec }) => (keepsVolumes(spec) ? spec?.annotations?.name : [])),
-  );
   const here = (await control.volumes()).filter((status) => status.nodeId === nodeId);
-  const moving = new Set(here.filter(({ service }) => keepers.has(service)).map(({ name }) => name));
-  const left = here.filter(({ name, state }) => state === "in use" && !moving.has(name));
+  const left = volumesLeftBehind(here, await control.services());
   if (left.length === 0) return;
   const commands = new Set(
     left.map(({ service }) => shell`docker service update --label-add weft.volumes=keep ${service}`),

@@ -57,6 +57,12 @@ export class UserPath {
     return (await directory.read()) === null;
   }
 
+  /** Whether there is no such file, or only an empty directory. */
+  async isEmpty(signal: AbortSignal): Promise<boolean> {
+    if ((await this.stat(signal)) === undefined) return true;
+    return (await this.#run(["find", "-H", this.#path, "-maxdepth", "0", "-type", "d", "-empty"], signal)) !== "";
+  }
+
   async directoryBytes(signal: AbortSignal): Promise<number> {
     const { isExternal, mountPoints } = this.#location;
     if (!isExternal && mountPoints.length === 0) return await directoryBytes(this.#path);

@@ -36,7 +36,7 @@ interface Leader {
 interface Deployment {
   readonly name?: string;
   readonly label?: string | undefined;
-  /** The names of its volumes, with spaces between them. */
+  /** The names of its volumes, and its host paths, with spaces between them. */
   readonly source?: string;
   readonly replicas?: number;
   readonly on?: string;
@@ -80,7 +80,9 @@ export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Dispos
   }
   const deploy = async (wanted: Deployment = {}) => {
     const { name = "db", label, source = "data", replicas = 1, on, memoryBytes = 0n, order = STOP_FIRST } = wanted;
-    const mounts = source.split(" ").map((one) => ({ type: Mount_Type.VOLUME, source: one }));
+    const mounts = source
+      .split(" ")
+      .map((one) => ({ type: one.startsWith("/") ? Mount_Type.BIND : Mount_Type.VOLUME, source: one }));
     const task = create(TaskSpecSchema, {
       runtime: { case: "container", value: { image: "v1", mounts } },
       placement: { constraints: on === undefined ? [] : [`node.id==${on}`] },

@@ -5,7 +5,7 @@ import { shell } from "../../base/foreign-text.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { ObjectStore, View } from "../../swarm/state/objects.ts";
 import type { DrainStatus } from "../../swarm/swarm.ts";
-import { isLostNode, nodeNameOf } from "../../swarm/volumes/locations.ts";
+import { bindingsAt, isLostNode, nodeNameOf } from "../../swarm/volumes/locations.ts";
 import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
@@ -36,16 +36,23 @@ export function drainStatusOf(view: View, nodeId: string): DrainStatus {
   const groups = Array.from(keptGroupsOn(view, nodeId), (group) => progressOf(view, group));
   const remaining = groups.map(({ text }) => text);
   if (groups.length > 0 && groups.every(({ isStuck }) => isStuck)) return { state: "failed", remaining };
-  // A node that is down reports neither of these.
-  if (!isLostNode(view, nodeId)) {
-    const switched = movesOf(view).filter((move) => move.sourceId === nodeId && move.phase === Phase.SWITCHED);
-    for (const { volumes, error } of switched)
-      remaining.push(`${volumes.join(", ")}: renaming the old copy${error && ` (${error})`}`);
-    const tasks = view.tasksOf("node", nodeId).filter((task) => task.serviceId !== "" && usesResources(task));
-    for (const service of new Set(tasks.map((task) => task.serviceAnnotations?.name)))
-      remaining.push(`${service}: waiting for its tasks to leave`);
+  if (groups.length === 0 && isLostNode(view, nodeId)) {
+    const text =
+      "the node is down and gets no new tasks, but its old ones may still run: bring it back, or power it off";
+    return { state: "failed", remaining: [text] };
   }
-  return { state: remaining.length === 0 ? "drained" : "draining", remaining };
+  const switched = movesOf(view).filter((move) => move.sourceId === nodeId && move.phase === Phase.SWITCHED);
+  for (const { volumes, error } of switched)
+    remaining.push(`${volumes.join(", ")}: renaming the old copy${error && ` (${error})`}`);
+  const tasks = view.tasksOf("node", nodeId).filter((task) => task.serviceId !== "" && usesResources(task));
+  for (const service of new Set(tasks.map((task) => task.serviceAnnotations?.name)))
+    remaining.push(`${service}: waiting for its tasks to leave`);
+  if (remaining.length > 0) return { state: "draining", remaining };
+  const left = view.list("volume").filter(({ spec }) => spec !== undefined && bindingsAt(spec, nodeId).length > 0);
+  return {
+    state: "drained",
+    remaining: left.map(({ id }) => `${id}: its data stays on the node, because no service keeps it`),
+  };
 }
 
 function progressOf(view: View, group: VolumeGroup): { readonly text: string; readonly isStuck: boolean } {

@@ -18,6 +18,8 @@ export class FakeDisk {
   readonly staged = new Map<string, number[]>();
   readonly setAside: number[][] = [];
   readonly partial: number[][] = [];
+  /** The host paths that have files. */
+  readonly filledPaths = new Set<string>();
   isFull = false;
   runningTaskIds = (): readonly string[] => [];
   /** The move that has brought each volume. */
@@ -59,6 +61,7 @@ export class FakeDisk {
         if (names.some((name) => volumes.has(name))) throw new EngineError("conflict", "it has the volume");
         return {};
       },
+      findEmptyPaths: ({ paths }) => ({ paths: paths.filter((path) => !this.filledPaths.has(path)) }),
       prepareTask: () => ({}),
       async *receiveVolume(requests) {
         const iterator = requests[Symbol.asyncIterator]();

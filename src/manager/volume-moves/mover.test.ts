@@ -130,6 +130,35 @@ test("a task is not stopped if its image disappears from the target during the c
   assert.match(JSON.stringify(drainStatusOf(world.objects, "n3")), /"failed".*No such image/);
 });
 
+test("a service does not leave the files in a host path behind, but an empty one", async () => {
+  const { world, deployOnN3, move, run, diskOf, holders, lastMove } = await openMoves();
+  const id = await deployOnN3({ label: "keep", source: "data /empty /files-{{.Task.Slot}}" });
+  diskOf("n3").filledPaths.add("/files-1");
+  await move("n1");
+  await run();
+  assert.match(lastMove()?.error ?? "", /^service db has files in \/files-1, and the new node has none/);
+  assert.deepEqual([world.tasks(id).length, world.running(id).length], [1, 1]);
+  await world.updateService(id, withReplicas(0));
+  await world.setAvailability("n3", DRAIN);
+  await run(600_000);
+  assert.equal(holders(), "n3");
+  diskOf("n2").filledPaths.add("/files-1");
+  await world.setAvailability("n3", DRAIN);
+  await run(600_000);
+  assert.equal(holders(), "n2");
+});
+
+test("a service stays with a host path that it fills when it stops", async () => {
+  const { world, deployOnN3, move, run, diskOf, hooks, lastMove } = await openMoves();
+  const id = await deployOnN3({ label: "keep", source: "data /dumps" });
+  hooks.step = async () => {
+    if (lastMove()?.phase === "stopped") diskOf("n3").filledPaths.add("/dumps");
+  };
+  await move("n1");
+  await run();
+  assert.equal(world.running(id)[0]?.nodeId, "n3");
+});
+
 test("a drain is not over at any step of a move, although no task runs at some", async () => {
   const { world, deployOnN3, run, hooks } = await openMoves();
   const id = await deployOnN3({ label: "keep" });

@@ -14,7 +14,7 @@ import { type Move, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
 import { withRegistryAuth } from "../dispatcher/registry-auth.ts";
 import { usesResources } from "../scheduler/nodes.ts";
-import { successorsOf, tasksUsing } from "./group.ts";
+import { groupOf, successorsOf, tasksUsing } from "./group.ts";
 import { abortMove, finishMove, noteCleanUpError, stopTasks, switchBindings } from "./phases.ts";
 import { type MoveNodes, slowStep, Transfer, volumeClient } from "./transfer.ts";
 
@@ -48,6 +48,8 @@ export async function decideMove(move: Move, context: MoveContext, signal: Abort
     isStopped = true;
     crashPoint("move.stopped");
     await changed.until(() => !tasksOf(move, context).some(usesResources), signal);
+    // A program may write its first file when it stops.
+    await transfer.checkHostPaths(checkableTasksOf(move, context), signal);
     await transfer.complete(signal);
     await objects.write((draft) => switchBindings(draft, move.id));
     crashPoint("move.switched");
@@ -66,12 +68,12 @@ async function copyWhileRunning(move: Move, context: MoveContext, signal: AbortS
   const transfer = new Transfer(move, nodes);
   const isMoving = (taskId: string) => tasksOf(move, context).some(({ id }) => id === taskId);
   const getReady = async () => {
-    const target = objects.get("node", move.targetId);
-    const tasks = target !== undefined && hasCapability(target, "prepared-moves") ? successorsOf(objects, move) : [];
+    const tasks = preparesMoves(objects, move.targetId) ? successorsOf(objects, move) : [];
     await transfer.prepareTasks(
       tasks.map((task) => withRegistryAuth(objects, task)),
       signal,
     );
+    await transfer.checkHostPaths(checkableTasksOf(move, context), signal);
     await transfer.checkUsers(isMoving, signal);
   };
   await transfer.prepare(signal);
@@ -133,6 +135,16 @@ async function lostVolumesOf(
 
 function tasksOf({ sourceId, volumes }: Move, { objects }: MoveContext) {
   return tasksUsing(objects, { nodeId: sourceId, volumes });
+}
+
+/** The next tasks of the move's services, also of those without replicas, if both nodes can check host paths. */
+function checkableTasksOf({ sourceId, targetId, volumes: [name = ""] }: Move, { objects }: MoveContext) {
+  return [sourceId, targetId].every((id) => preparesMoves(objects, id)) ? groupOf(objects, name, sourceId).tasks : [];
+}
+
+function preparesMoves(objects: ObjectStore, nodeId: string): boolean {
+  const node = objects.get("node", nodeId);
+  return node !== undefined && hasCapability(node, "prepared-moves");
 }
 
 function isInterruption(error: unknown): boolean {

@@ -6,6 +6,7 @@ import { visible } from "../../base/foreign-text.ts";
 import { countSpentBytes } from "../../base/spent-buffers.ts";
 import type { RsyncPass } from "../../engine/mod.ts";
 import { type Channel, type NodeClient, nodeClient } from "../../swarm/calls/channel.ts";
+import { hostPathsOf } from "../../swarm/volumes/mounts.ts";
 import type { Move } from "../../swarm/volumes/moves.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -58,6 +59,20 @@ export class Transfer {
   /** Has the target get the tasks' images. @throws {EngineError} if one of them could not start there. */
   async prepareTasks(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
     for (const task of tasks) await this.#target.prepareTask({ task }, signal, slowStep);
+  }
+
+  /** @throws {EngineError} if a task has files in a host path on the source, and would find none on the target. */
+  async checkHostPaths(tasks: readonly Task[], signal: AbortSignal): Promise<void> {
+    for (const task of tasks) {
+      const paths = hostPathsOf(task);
+      if (paths.length === 0) continue;
+      const onSource = await this.#source.findEmptyPaths({ paths }, signal);
+      const onTarget = await this.#target.findEmptyPaths({ paths }, signal);
+      const lost = paths.filter((path) => onTarget.paths.includes(path) && !onSource.paths.includes(path));
+      if (lost.length === 0) continue;
+      const found = `service ${task.serviceAnnotations?.name} has files in ${visible(lost.join(", "))}, and the new node has none there`;
+      throw new EngineError("conflict", `${found}: host paths do not move, so scale the service to 0 and copy them`);
+    }
   }
 
   /** @throws {EngineError} if a container uses a volume, and is not one of the tasks that are allowed to. */

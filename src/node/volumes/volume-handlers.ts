@@ -1,7 +1,13 @@
 import { PassThrough } from "node:stream";
 import { EngineError } from "../../base/errors.ts";
 import { countSpentBytes } from "../../base/spent-buffers.ts";
-import { isRsyncPass, type RsyncConnection, type TaskContainers, type VolumeTransfers } from "../../engine/mod.ts";
+import {
+  isRsyncPass,
+  type RsyncConnection,
+  type TaskContainers,
+  UserPath,
+  type VolumeTransfers,
+} from "../../engine/mod.ts";
 import type { NodeHandlers } from "../../swarm/calls/channel.ts";
 import type { RsyncData, RsyncData_Start, VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -42,6 +48,14 @@ export function volumeHandlers(
       }),
     installVolume: (request, signal) => transfers.install(request, signal).then(empty),
     uninstallVolume: (request) => transfers.uninstall(request).then(empty),
+    async findEmptyPaths(request, signal) {
+      const paths: string[] = [];
+      for (const path of request.paths) {
+        if (!path.startsWith("/")) throw new EngineError("invalid", `${JSON.stringify(path)} is not an absolute path`);
+        if (await new UserPath(path).isEmpty(signal)) paths.push(path);
+      }
+      return { paths };
+    },
     endMove: (request, signal) => transfers.end(request, signal).then(empty),
   };
 }

@@ -31,9 +31,21 @@ export function boundVolumesOf(spec: ServiceSpec | undefined, task: Task): reado
   return [...new Set(names)];
 }
 
-/** The names of the volumes that a service keeps in its first slots, whether or not it has had a task. */
+/** The sources of the task's bind mounts, except those that depend on its id or node. */
+export function hostPathsOf(task: Task): readonly string[] {
+  return (containerOf(task.spec)?.mounts ?? [])
+    .filter(({ type }) => type === Mount_Type.BIND)
+    .map(({ source }) => stableText(source, task) ?? "")
+    .filter((path) => path.startsWith("/"));
+}
+
+/** The names of the bound volumes of a service's first slots, whether or not it has had a task. */
+export function plannedVolumesOf(spec: ServiceSpec): readonly string[] {
+  return exampleTasks(spec).flatMap((task) => boundVolumesOf(spec, task));
+}
+
 export function keptVolumesOf(spec: ServiceSpec): readonly string[] {
-  return keepsVolumes(spec) ? exampleTasks(spec).flatMap((task) => boundVolumesOf(spec, task)) : [];
+  return keepsVolumes(spec) ? plannedVolumesOf(spec) : [];
 }
 
 /** @throws {EngineError} `invalid` if the service's label asks for what cannot be enforced. */
@@ -125,9 +137,13 @@ function isSharedBySlots(
 
 /** The volume's name, unless it is invalid or depends on the task's id or node. */
 function stableName(source: string, task: Task): string | undefined {
+  const name = stableText(source, task);
+  return name !== undefined && isVolumeName(name) ? name : undefined;
+}
+
+function stableText(template: string, task: Task): string | undefined {
   try {
-    const name = new TemplateExpander(slotScope(task)).expand(source);
-    return isVolumeName(name) ? name : undefined;
+    return new TemplateExpander(slotScope(task)).expand(template);
   } catch (error) {
     if (error instanceof TemplateError) return undefined;
     throw error;

@@ -1,0 +1,30 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { bound, putNode, putRecord, withRecords } from "../../swarm/volumes/testing.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { drainStatusOf } from "./drain-status.ts";
+
+test(
+  "a node that is down is not reported as having no tasks",
+  withRecords((draft) => {
+    const availability = NodeSpec_Availability.DRAIN;
+    putNode(draft, "n1", { availability });
+    assert.equal(drainStatusOf(draft, "n1").state, "drained");
+    putNode(draft, "n1", { availability, state: NodeStatus_State.DOWN });
+    assert.match(JSON.stringify(drainStatusOf(draft, "n1")), /"failed".*may still run/);
+  }),
+);
+
+test(
+  "a finished drain names the data of a removed service",
+  withRecords((draft) => {
+    putNode(draft, "n1", { availability: NodeSpec_Availability.DRAIN });
+    putRecord(draft, { bindings: [bound("removed", "n1")] });
+    putRecord(draft, { bindings: [bound("removed", "n2")] }, "elsewhere");
+    assert.deepEqual(drainStatusOf(draft, "n1"), {
+      state: "drained",
+      remaining: ["data: its data stays on the node, because no service keeps it"],
+    });
+  }),
+);
