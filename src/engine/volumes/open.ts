@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Hub, KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, hasCode } from "../../base/errors.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
@@ -354,12 +354,16 @@ class LocalVolumes implements HostVolumes {
     for (const volume of await this.list()) {
       if (this.#isUsed(volume.name) || !isWanted(volume)) continue;
       const bytes = await this.#bytesOf(volume);
-      await this.#mutex.run(volume.name, async () => {
+      const removing = this.#mutex.run(volume.name, async () => {
         // Somebody may have replaced the volume meanwhile, or started to use it.
         if (this.#volumes.get(volume.name) !== volume || this.#isUsed(volume.name)) return;
         await this.#delete(volume.name);
         deleted.push(volume.name);
         reclaimedBytes += bytes;
+      });
+      await removing.catch((error: unknown) => {
+        // A volume with another file system inside stays.
+        if (!hasCode(error, "conflict")) throw error;
       });
     }
     return { deleted, reclaimedBytes };
