@@ -25,7 +25,7 @@ test(
 );
 
 test(
-  "a task that is told to end gets no claim",
+  "a stopping task gets no claim",
   withRecords((draft) => {
     putRecord(draft, { bindings: [bound("db", "n1")] });
     putTask(draft, "db", { nodeId: "n1", desiredState: TaskState.SHUTDOWN });
