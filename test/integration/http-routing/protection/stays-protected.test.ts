@@ -32,6 +32,7 @@ test("a password is not lost in silence", { skip: process.getuid?.() === 0 ? fal
     const addLabel = (label: string) => lab.docker(1, "service", "update", "-d", "--label-add", label, "shop_web");
     const rollBack = async () => (await lab.docker(1, "service", "rollback", "-d", "shop_web")).output;
     const warning = /HTTP route shop.example\/ of shop_web loses its password/;
+    const refusal = /nothing was changed:\s+service web, .* shop is locked, .* HTTP route .* loses its password/;
 
     assert.match((await addLabel(`weft.htpp.users=ann:${hashes.bcrypt}`)).output, /did you mean weft.http.users/);
     await addLabel(`weft.http.users=ann:${hashes.bcrypt}`);
@@ -45,10 +46,10 @@ test("a password is not lost in silence", { skip: process.getuid?.() === 0 ? fal
 
     await rollBack();
     await weft(lab, 1, "policy", "lock", "shop");
-    assert.match((await project.tryDeploy()).output, /nothing was changed:\s+HTTP route .* shop is locked/);
+    assert.match((await project.tryDeploy()).output, refusal);
     assert.doesNotMatch(await rollBack(), warning);
     await answers("401");
     await lab.ok(1, "service", "rm", "shop_web");
-    assert.match((await project.tryDeploy()).output, /nothing was changed:\s+HTTP route .* shop is locked/);
+    assert.match((await project.tryDeploy()).output, refusal);
   });
 });
