@@ -58,3 +58,9 @@ test("the task on a chosen copy starts after the other one has stopped", async (
   }
   assert.deepEqual([...seen].filter(Boolean), ["2", "3"]);
 });
+
+test("start-empty works when several nodes were restored without the volume's files", () =>
+  play(
+    [deploy, on("move", 1), on("back up", 1), on("move", 2), on("back up", 2), on("restore", 2), on("restore", 1)],
+    1,
+  ));

@@ -90,10 +90,12 @@ function dataNodesOf(view: View, { record, binding, isKept }: VolumeUse, task: T
   const boundIds = (isTentative: boolean) =>
     record.bindings.flatMap((other) => (other.isTentative === isTentative ? (other.location?.nodeId ?? []) : []));
   const hasNotFailed = (id: string) => !binding.failedNodeIds.includes(id);
+  // A service that has given its data up need not choose between volumes that were restored without files.
+  const copies = record.copies.filter(({ lacksFiles }) => !lacksFiles || binding.claim === undefined);
   const tiers = [
     boundIds(false),
     boundIds(true).filter(hasNotFailed),
-    record.copies.map(({ nodeId }) => nodeId).filter(hasNotFailed),
+    copies.map(({ nodeId }) => nodeId).filter(hasNotFailed),
   ].map((ids) => [...new Set(ids)].filter((id) => !binding.outdatedNodeIds.includes(id)));
   const constraints = constraintsOf(task.spec?.placement);
   const isAllowed = (id: string) => {
