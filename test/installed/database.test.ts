@@ -101,7 +101,7 @@ test("a database keeps its rows", async (t) => {
     const before = await runningTask(manager);
     await set("one", "pause");
     await set("two", "drain");
-    await manager.until(tasks, /cannot move volume "shop_data" to node three: node two: rsync is not installed/);
+    await manager.until(tasks, /cannot move volume "shop_data" to node three: node three: rsync is not installed/);
     assert.equal(await runningTask(manager), before);
     for (const host of [second, third]) await host.apt("install rsync");
     await manager.ok(`${psql} 'create table visits (id integer)'`);
