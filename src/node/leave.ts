@@ -1,4 +1,4 @@
-import { rm } from "node:fs/promises";
+import { rmSync } from "node:fs";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
@@ -68,7 +68,8 @@ export async function erase(options: SwarmOptions): Promise<void> {
   await eraseManager(options);
   await certificatesOf(options).remove();
   await new UnderlayRecords(options).remove();
-  if (options.continuity !== undefined) await rm(options.continuity.directory, { recursive: true, force: true });
+  // The peer table may save its records at any await, and the directory would then not be empty.
+  if (options.continuity !== undefined) rmSync(options.continuity.directory, { recursive: true, force: true });
 }
 
 /** Deletes the data that only a manager has: the swarm's records and their keys. */
