@@ -485,6 +485,97 @@ paths:
                   - nodeIds
         default:
           $ref: "#/components/responses/Error"
+  /weft/deploy/capabilities:
+    get:
+      operationId: getDeployCapabilities
+      summary: List the features that all managers support
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  capabilities:
+                    type: array
+                    items:
+                      type: string
+                    description: "`weft run` needs `one-off`."
+                required:
+                  - capabilities
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/logs:
+    get:
+      operationId: getLogs
+      summary: Stream the output of a stack's services
+      parameters:
+        - in: query
+          name: stack
+          required: true
+          schema:
+            type: string
+            description: The stack's name.
+        - in: query
+          name: services
+          required: false
+          schema:
+            description: Only these services, with commas between their full names.
+            type: string
+        - in: query
+          name: since
+          required: false
+          schema:
+            description: "Only lines since this time: RFC 3339 or Unix time."
+            type: string
+        - in: query
+          name: tail
+          required: false
+          schema:
+            description: Only the last lines of all tasks together, sorted by time.
+            type: number
+        - in: query
+          name: follow
+          required: false
+          schema:
+            description: Also stream new lines.
+            type: boolean
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  service:
+                    type: string
+                  slot:
+                    type: string
+                    description: The replica's number, or else the start of the task's ID.
+                  taskId:
+                    type: string
+                  time:
+                    type: string
+                    description: RFC 3339 in UTC, with nanoseconds.
+                  stream:
+                    type: string
+                    enum:
+                      - stdout
+                      - stderr
+                  text:
+                    type: string
+                    description: With its line feed.
+                required:
+                  - service
+                  - slot
+                  - taskId
+                  - time
+                  - stream
+                  - text
+        default:
+          $ref: "#/components/responses/Error"
   /weft/deploy/volume:
     get:
       operationId: getDeployVolume

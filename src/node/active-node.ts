@@ -17,7 +17,7 @@ import { hostOf } from "../swarm/host-of.ts";
 import { probeHost } from "../swarm/host-probe.ts";
 import { gossipSubsystem, ipsecSubsystem } from "../swarm/key-subsystems.ts";
 import { type ManagerPeer, Remotes } from "../swarm/remotes.ts";
-import type { ResourceUpdate } from "../swarm/resources/table.ts";
+import type { NodeResources, ResourceUpdate } from "../swarm/resources/table.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
 import type { SessionMessage } from "../wire/gen/swarm_dispatcher_pb.ts";
@@ -35,6 +35,7 @@ import { findMovedManagers } from "./agent/moved-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
+import { expireImages } from "./images/expire-images.ts";
 import { fetchImage } from "./images/fetch-image.ts";
 import { replicateImages } from "./images/replicate-images.ts";
 import { NodeGossip } from "./node-gossip.ts";
@@ -93,6 +94,7 @@ export interface ActiveNodeStart {
   readonly onGossip: () => void;
   /** Hosts that were in gossip with this one before, and are not now. */
   readonly formerPeers: () => readonly string[];
+  readonly resources: NodeResources;
   readonly onResources: (update: ResourceUpdate) => void;
   readonly onManagers: (managers: readonly ManagerPeer[]) => void;
   readonly onCopy: (evidence: string) => void;
@@ -235,6 +237,10 @@ export class ActiveNode implements AsyncDisposable {
     this.#scope.keep("swarm-renewal", (until) => this.#renewal.run(until));
     if (start.manager === undefined) this.#scope.keep("swarm-moved-managers", (until) => this.#findManagers(until));
     const { images } = options;
+    if (images !== undefined) {
+      const expiring = { ...options, images, resources: start.resources };
+      this.#scope.keep("swarm-expired-images", (until) => expireImages(expiring, until));
+    }
     if (start.manager !== undefined && images !== undefined) {
       const replicating = {
         ...options,

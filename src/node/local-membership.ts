@@ -28,7 +28,15 @@ const clockCheckMs = 3000;
 export interface MembershipListener
   extends Pick<
     NodeRuntimeListener,
-    "onGossip" | "onResources" | "formerPeers" | "onRole" | "onSuccessor" | "onForward" | "onBegin" | "onManagerReached"
+    | "onGossip"
+    | "resources"
+    | "onResources"
+    | "formerPeers"
+    | "onRole"
+    | "onSuccessor"
+    | "onForward"
+    | "onBegin"
+    | "onManagerReached"
   > {
   /** Called with the tunnel address at which the managers want this worker. */
   onHidden(address: IpAddress): void;

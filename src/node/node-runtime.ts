@@ -11,7 +11,15 @@ import type { SwarmOptions } from "./swarm-options.ts";
 
 export type NodeRuntimeListener = Pick<
   ActiveNodeStart,
-  "onGossip" | "formerPeers" | "onResources" | "onManagers" | "onDataPathPort" | "onRole" | "onCopy" | "underlay"
+  | "onGossip"
+  | "formerPeers"
+  | "resources"
+  | "onResources"
+  | "onManagers"
+  | "onDataPathPort"
+  | "onRole"
+  | "onCopy"
+  | "underlay"
 > &
   Pick<RunningManagerStart, "onSuccessor" | "onTunnel" | "onForward"> & {
     readonly onBegin: () => Promise<void>;

@@ -82,6 +82,7 @@ export class SwarmNode implements Swarm {
         this.gossipChanges.emit();
       },
       onBegin: () => this.networks.begun(),
+      resources,
       onResources: (update) => this.resources.update(update),
       formerPeers: () => this.peerTable.absentHosts(),
       onHidden: (address) => void followHost(this.#member, address), // logs its failure

@@ -31,10 +31,14 @@ export async function serviceWarnings(
   { before, after }: ServiceChange,
 ): Promise<readonly string[]> {
   const workload = workloadOfService(after, () => undefined);
+  const services = await sources.swarm.control().services();
+  // A new one-off service is compared with the service that it stands for.
+  const former =
+    before ?? services.find(({ id, spec }) => id !== after.id && spec?.annotations?.name === workload.identity.name);
   return [
-    ...(before === undefined ? [] : await openingsOf(sources, { before, after })),
+    ...(former === undefined ? [] : await openingsOf(sources, { before: former, after })),
     ...(await mistakesOf(sources, workload)).map(({ text }) => text),
-    ...unknownGatewayWarnings(after, await sources.swarm.control().services()),
+    ...unknownGatewayWarnings(after, services),
   ];
 }
 

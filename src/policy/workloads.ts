@@ -1,7 +1,7 @@
 import { valueFor } from "../base/groups.ts";
 import { type ContainerRecord, userLabelsOf } from "../engine/mod.ts";
 import { containerWorkload, type Networks, type Participant, peerSandboxName } from "../network/mod.ts";
-import { aliasesOf, peerKind, workloadOfService } from "../swarm/mod.ts";
+import { aliasesOf, isOneOff, peerKind, workloadOfService } from "../swarm/mod.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import type { Named } from "./mistakes.ts";
 import type { NodesOptions } from "./nodes.ts";
@@ -22,10 +22,12 @@ export async function serviceReader({ networks }: WorkloadSources): Promise<(ser
   return (service) => ({ ...workloadOfService(service, (id) => specs.get(id)), service, aliases: aliasesOf(service) });
 }
 
-/** Only managers know services. */
+/** Only managers know services. A one-off service counts as the service that it stands for. */
 export async function listServices(sources: WorkloadSources): Promise<readonly ServiceParticipant[]> {
   const { swarm } = sources;
-  return swarm.info().controlAvailable ? (await swarm.control().services()).map(await serviceReader(sources)) : [];
+  if (!swarm.info().controlAvailable) return [];
+  const services = (await swarm.control().services()).filter(({ spec }) => !isOneOff(spec?.annotations));
+  return services.map(await serviceReader(sources));
 }
 
 const named = new WeakMap<ContainerRecord, Named>();

@@ -21,6 +21,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "prepared-moves",
     "volume-identity",
     "at-most-one",
+    "one-off",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

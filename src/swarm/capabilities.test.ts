@@ -20,6 +20,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "prepared-moves",
     "volume-identity",
     "at-most-one",
+    "one-off",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -21,6 +21,8 @@ const capabilities = [
   "volume-identity",
   /** Enforces `weft.at-most-one` as the leader. */
   "at-most-one",
+  /** Starts the task of a one-off service when its client has attached. As a manager, it knows such services. */
+  "one-off",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -25,7 +25,7 @@ export interface HostOptions {
   /** The host's networks. Only called from `resume` on, because opening them needs the result of `openSwarm`. */
   readonly networks: () => NodeNetworks;
   /** The host's images, for services that get theirs from managers. */
-  readonly images?: Pick<Images, "toRun" | "readPart" | "receive" | "events">;
+  readonly images?: Pick<Images, "toRun" | "find" | "remove" | "readPart" | "receive" | "events">;
   /** The etcd program for several managers: a path, or a name in PATH. By default the installation's. */
   readonly etcd?: string;
 }

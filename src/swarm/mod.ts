@@ -48,6 +48,7 @@ export {
 } from "./resources/peer.ts";
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
 export { formerGuards, lockNameOf } from "./resources/policy-lock.ts";
+export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";
 export {
@@ -59,6 +60,7 @@ export {
 export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
 export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
 export { ObjectStore } from "./state/objects.ts";
+export { effectiveNameOf, isOneOff } from "./state/one-off.ts";
 export {
   aliasesOf,
   memberWithoutRules,

@@ -17,6 +17,29 @@ export const deployOperations = {
     summary: "List the nodes whose anonymous volumes a service can keep",
     response: z.object({ nodeIds: z.array(z.string()).describe("Empty until all managers support it.") }),
   },
+  "GET /weft/deploy/capabilities": {
+    summary: "List the features that all managers support",
+    response: z.object({ capabilities: z.array(z.string()).describe("`weft run` needs `one-off`.") }),
+  },
+  "GET /weft/logs": {
+    summary: "Stream the output of a stack's services",
+    stream: "lines",
+    query: z.object({
+      stack: z.string().describe("The stack's name."),
+      services: z.string().optional().describe("Only these services, with commas between their full names."),
+      since: z.string().optional().describe("Only lines since this time: RFC 3339 or Unix time."),
+      tail: z.number().optional().describe("Only the last lines of all tasks together, sorted by time."),
+      follow: z.boolean().optional().describe("Also stream new lines."),
+    }),
+    response: z.object({
+      service: z.string(),
+      slot: z.string().describe("The replica's number, or else the start of the task's ID."),
+      taskId: z.string(),
+      time: z.string().describe("RFC 3339 in UTC, with nanoseconds."),
+      stream: z.enum(["stdout", "stderr"]),
+      text: z.string().describe("With its line feed."),
+    }),
+  },
   "GET /weft/deploy/volume": {
     summary: "Measure one volume on a node, with a 20-second timeout",
     query: z.object({

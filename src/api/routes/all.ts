@@ -44,6 +44,7 @@ import { weftFirewallRoutes } from "./weft-firewall.ts";
 import { weftFlowsRoutes } from "./weft-flows.ts";
 import { weftForwardRoutes } from "./weft-forward.ts";
 import { weftHttpRoutes } from "./weft-http.ts";
+import { weftLogsRoutes } from "./weft-logs.ts";
 import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftPolicyRoutes } from "./weft-policy.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
@@ -100,6 +101,7 @@ export const allRoutes: readonly Route[] = [
   ...weftDrainRoutes,
   ...weftDataRoutes,
   ...weftDeployRoutes,
+  ...weftLogsRoutes,
   ...weftRegistryRoutes,
   ...weftUnderlayRoutes,
   ...weftTrafficRoutes,

@@ -10,7 +10,7 @@ import { parsePlatformQuery } from "../parse/platform.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
 import type { ApiVersion } from "../version.ts";
 import { pruneBoundary } from "./containers-lifecycle.ts";
-import { serviceImages } from "./local-image.ts";
+import { neededImages, serviceImages } from "./local-image.ts";
 
 export const imageRoutes: readonly Route[] = [
   { method: "GET", path: "/images/json", handle: list },
@@ -154,7 +154,7 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["dangling", "label", "label!", "until"]);
   const onlyDangling = filters.truth("dangling") ?? true;
   const until = pruneBoundary(filters, modules.clock.wall()).getTime();
-  const needed = await serviceImages(modules);
+  const needed = await neededImages(modules);
   const { removed, reclaimedBytes } = await modules.images.prune({
     isWanted: (image) =>
       !needed.has(image.id) &&

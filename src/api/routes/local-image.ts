@@ -1,7 +1,7 @@
 // The API's part of images without a registry: the manager that gets a request decides what the image's name means.
 import { create } from "@bufbuild/protobuf";
 import { EngineError, hasCode } from "../../base/errors.ts";
-import { localImageLabel, localImagesOf, wantsLocalImage } from "../../swarm/mod.ts";
+import { localImageLabel, localImagesOf, releaseImageKind, wantsLocalImage } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { PlacementSchema, PlatformSchema } from "../../wire/gen/swarm_types_pb.ts";
@@ -52,4 +52,12 @@ export async function serviceImages({ swarm }: Pick<ApiModules, "swarm">): Promi
     if (error instanceof EngineError) return new Map();
     throw error;
   }
+}
+
+/** The ids of the images that services or releases need. It is empty unless this node is a manager. */
+export async function neededImages(modules: Pick<ApiModules, "swarm">): Promise<ReadonlySet<string>> {
+  const { swarm } = modules;
+  const released = swarm.info().controlAvailable ? swarm.resources.list(releaseImageKind) : [];
+  const ids = released.flatMap(({ name, value }) => (value.expiry === undefined ? name : []));
+  return new Set([...ids, ...(await serviceImages(modules)).keys()]);
 }

@@ -17,6 +17,7 @@ export const weftDeployRoutes: readonly Route[] = [
   jsonRoute("POST /weft/deploy/check", checkPlan),
   jsonRoute("GET /weft/deploy/image", lookUpImage),
   jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
+  jsonRoute("GET /weft/deploy/capabilities", listCapabilities),
   jsonRoute("GET /weft/deploy/volume", measureVolume),
 ];
 
@@ -44,6 +45,12 @@ async function listAdoptingNodes(_call: Call, { swarm }: ApiModules) {
     hasCapability(node, "volume-identity") ? "able" : "unable",
   );
   return { nodeIds: unable.some(({ role }) => role === NodeRole.MANAGER) ? [] : able.map(({ id }) => id) };
+}
+
+async function listCapabilities(_call: Call, { swarm }: ApiModules) {
+  const managers = (await swarm.nodes()).filter(({ role }) => role === NodeRole.MANAGER);
+  const [first = [], ...others] = managers.map(({ description }) => description?.weftCapabilities ?? []);
+  return { capabilities: first.filter((name) => others.every((list) => list.includes(name))) };
 }
 
 async function measureVolume({ query, gone }: Call, { swarm }: ApiModules) {

@@ -5,8 +5,10 @@ import { hasCapability } from "../../swarm/capabilities.ts";
 import { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "../../swarm/resources/derived.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, encodedResourceOf, resourceId } from "../../swarm/resources/kind.ts";
+import { isRelease, planReleaseImages, releaseImageKind } from "../../swarm/resources/release-images.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import { affinityLabelOf, egressOf } from "../../swarm/state/edge-labels.ts";
+import { localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectChange, ObjectStore, View } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -21,7 +23,9 @@ interface DerivedResourcesOptions {
   readonly log: Log;
 }
 
-/** Keeps the resources that follow from services and nodes. A swarm that uses none of the features has none. */
+const derivedKinds = [nodeEntryKind.name, egressKind.name, releaseImageKind.name];
+
+/** Keeps the resources that follow from services, nodes and releases. A swarm that uses none of the features has none. */
 export class DerivedResources implements Disposable {
   readonly #objects: ObjectStore;
   readonly #stack = new DisposableStack();
@@ -47,7 +51,11 @@ export class DerivedResources implements Disposable {
   }
 
   #matters(change: ObjectChange): boolean {
-    if (change.kind === "service") return [change.before, change.after].some(needsResources);
+    if (change.kind === "service") {
+      const [before, after] = [change.before, change.after].map((one) => (one ? localImagesOf(one).join() : ""));
+      return before !== after || [change.before, change.after].some(needsResources);
+    }
+    if (change.kind === "config") return isRelease(change.before) || isRelease(change.after);
     if (change.kind === "resource") return (change.after ?? change.before)?.spec?.kind === floatingAddressKind.name;
     if (change.kind !== "node" || !this.#hasNodeEntries) return false;
     const [before, after] = [change.before, change.after].map(
@@ -62,7 +70,7 @@ export class DerivedResources implements Disposable {
     const stale = new Map(this.#objects.list("resource").map((one) => [one.id, encodedResourceOf(one)]));
     const changed = wanted.filter(({ kind, name, json }) => stale.get(resourceId(kind, name))?.json !== json);
     for (const { kind, name } of wanted) stale.delete(resourceId(kind, name));
-    const removed = [...stale].filter(([, { kind }]) => kind === nodeEntryKind.name || kind === egressKind.name);
+    const removed = [...stale].filter(([, { kind }]) => derivedKinds.includes(kind));
     while (changed.length + removed.length > 0) {
       await this.#objects.write((draft) => {
         while (changed.length + removed.length > 0 && !draft.isFull) {
@@ -108,6 +116,11 @@ function derive(view: View): readonly EncodedResource[] {
   const nodes = needsNodes ? view.list("node") : [];
   return [
     ...gateways,
+    ...planReleaseImages(view).map(({ name, value }) => ({
+      kind: releaseImageKind.name,
+      name,
+      json: JSON.stringify(value),
+    })),
     ...nodes.map((node) => ({ kind: nodeEntryKind.name, name: node.id, json: JSON.stringify(entryOf(node, keys)) })),
   ];
 }

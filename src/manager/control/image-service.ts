@@ -2,6 +2,7 @@ import { Code, ConnectError, type ServiceImpl } from "@connectrpc/connect";
 import { EngineError } from "../../base/errors.ts";
 import type { Images } from "../../engine/mod.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
+import { keptImagesOf } from "../../swarm/resources/release-images.ts";
 import { localImageOfTask, localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { isUndecided, movesOf } from "../../swarm/volumes/moves.ts";
@@ -23,7 +24,8 @@ export function imageService(
         .filter(isUndecided)
         .flatMap((move) => successorsOf(objects, move));
       const records = { services: objects.list("service"), tasks: [...objects.list("task"), ...arriving] };
-      if (identity === undefined || !mayRead(records, identity, imageId)) {
+      const isKept = identity?.role === "manager" && keptImagesOf(objects).has(imageId);
+      if (identity === undefined || !(isKept || mayRead(records, identity, imageId))) {
         throw new ConnectError("no task of this node has the image", Code.PermissionDenied);
       }
       try {

@@ -10,6 +10,7 @@ import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
+import { effectiveNameOf, isOneOff } from "../../swarm/state/one-off.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
 import { checkVolumesLabel } from "../../swarm/volumes/mounts.ts";
 import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -29,7 +30,7 @@ import { drainTimeoutMs } from "../orchestrator/drain-timeout.ts";
 import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
 import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
-import { isNameTaken } from "./lookups.ts";
+import { isNameTaken, nameOf } from "./lookups.ts";
 import { checkLock, protectRoutes, recordRemoval } from "./policy-locks.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
 import { checkServicePolicy } from "./service-policy.ts";
@@ -63,7 +64,10 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
   }
   const service = create(ServiceSchema, { id, spec, specVersion: create(VersionSchema) });
   checkSignInSpelling(service, undefined);
-  checkLock(draft, undefined, workloadIn(draft, service));
+  const original = isOneOff(spec.annotations)
+    ? draft.list("service").find((one) => nameOf(one) === effectiveNameOf(spec.annotations))
+    : undefined;
+  checkLock(draft, original && workloadIn(draft, original), workloadIn(draft, service));
   draft.put("service", isJob(spec) ? { ...service, jobStatus: jobStatus(0n, now) } : service);
   protectRoutes(draft, { id });
 }
@@ -187,9 +191,25 @@ function rolledBack(draft: Draft, service: Service, now: Date): Service {
 export function removeService(draft: Draft, id: string): void {
   const service = draft.get("service", id);
   if (service === undefined) throw new ConnectError(`service ${id} not found`, Code.NotFound);
-  recordRemoval(draft, service);
+  if (isOneOff(service.spec?.annotations)) removeOneOffFiles(draft, service);
+  else recordRemoval(draft, service);
   draft.delete("service", id);
   protectRoutes(draft, { id, before: service });
+}
+
+function removeOneOffFiles(draft: Draft, service: Service): void {
+  const filesOf = ({ spec }: Service) => {
+    const { secrets = [], configs = [] } = spec?.task?.runtime.case === "container" ? spec.task.runtime.value : {};
+    return [
+      ...secrets.map(({ secretId }) => ["secret", secretId] as const),
+      ...configs.map(({ configId }) => ["config", configId] as const),
+    ];
+  };
+  const others = draft.list("service").filter(({ id }) => id !== service.id);
+  const used = new Set(others.flatMap(filesOf).map(([, id]) => id));
+  for (const [kind, id] of filesOf(service)) {
+    if (isOneOff(draft.get(kind, id)?.spec?.annotations) && !used.has(id)) draft.delete(kind, id);
+  }
 }
 
 /** Keeps a service's credentials if an update has none. */

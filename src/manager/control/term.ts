@@ -27,6 +27,7 @@ import { KeyRotation } from "./key-rotation.ts";
 import { LegacyNodes } from "./legacy-nodes.ts";
 import { NodeLogBroker } from "./log-broker.ts";
 import { NodeChannels } from "./node-channels.ts";
+import { expireOneOffs } from "./one-off-expiry.ts";
 import { planRootCa } from "./root-ca.ts";
 import { RootRotation } from "./root-rotation.ts";
 import type { LeaderDependencies } from "./services.ts";
@@ -104,6 +105,7 @@ export class Term implements LeaderDependencies, Disposable {
     this.#resources.use(new VolumeMover({ ...options, nodes: this.nodes })).start();
     this.#resources.use(new RootRotation(options)).start();
     this.#resources.use(new DerivedResources(options)).start();
+    this.#resources.use(expireOneOffs(options));
     this.networkKeys.start();
   }
 

@@ -1,9 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
 import { localImageOfTask } from "../../swarm/state/local-image.ts";
+import { isOneOff } from "../../swarm/state/one-off.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -63,6 +65,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   encryption,
   egress,
   localImage,
+  oneOff,
   networkPolicy,
 ];
 
@@ -214,6 +217,14 @@ function localImage(task: Task): Filter | undefined {
   return {
     fits: ({ node }) => hasCapability(node, "local-images"),
     explain: (n) => `weft.image=local is not supported on ${counted(n)} with dockerd or an earlier Weft`,
+  };
+}
+
+function oneOff(task: Task): Filter | undefined {
+  if (!isOneOff(task.serviceAnnotations)) return undefined;
+  return {
+    fits: ({ node }) => hasCapability(node, "one-off"),
+    explain: (n) => `weft run is not supported on ${counted(n)} with dockerd or an earlier Weft`,
   };
 }
 

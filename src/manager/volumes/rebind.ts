@@ -1,8 +1,10 @@
 // A user's decision which copy of a volume has the data.
+
 import { EngineError } from "../../base/errors.ts";
 import { shell } from "../../base/foreign-text.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
+import { effectiveNameOf } from "../../swarm/state/one-off.ts";
 import type { VolumeRebinding } from "../../swarm/swarm.ts";
 import {
   bindingOf,
@@ -124,5 +126,5 @@ function checkCopyExists(view: View, { name, nodeId }: VolumeRebinding): void {
 }
 
 function serviceOf(task: Task): string {
-  return task.serviceAnnotations?.name ?? "";
+  return effectiveNameOf(task.serviceAnnotations);
 }

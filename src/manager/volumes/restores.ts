@@ -1,7 +1,9 @@
 // After the restore of a manager, any node may have a newer copy of a kept volume than the records show. Each volume
 // lists the nodes that it waits for, so that a user can decide for one volume without them.
+
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
+import { effectiveNameOf } from "../../swarm/state/one-off.ts";
 import { bindingsAt, copyOn, servicesOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -40,8 +42,8 @@ export function stopAwaiting(draft: Draft, name: string, nodeId: string): void {
   const unidentified = record.bindings.filter(
     ({ claim, location }) => location && !claim?.identity && !copyOn(record, location.nodeId)?.identity,
   );
-  const services = [...servicesOf(draft, unidentified)].flatMap(([service, { spec }]) =>
-    keepsVolumes(spec) ? service : [],
+  const services = [...servicesOf(draft, unidentified).values()].flatMap(({ spec }) =>
+    keepsVolumes(spec) ? effectiveNameOf(spec?.annotations) : [],
   );
   if (copy !== undefined) bindToCopy(draft, name, { services, copy });
 }

@@ -1,4 +1,5 @@
 import { type Draft, madeIn } from "../../swarm/state/objects.ts";
+import { isOneOff } from "../../swarm/state/one-off.ts";
 import { isLive, startFailure, stateOf } from "../../swarm/state/tasks.ts";
 import { isAnonymousName } from "../../swarm/volumes/claims.ts";
 import { unavailabilityOf, type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
@@ -78,6 +79,8 @@ function bindingAfter(draft: Draft, use: VolumeUse, tasks: readonly Task[]): Vol
   const first = tasks.findLast((task) => task.nodeId === nodeId);
   if (first === undefined) return binding;
   if (hasRun(first)) return boundTo(draft, use, first.nodeId);
+  // The binding of a one-off task is that of its service, whose own first task may be starting there.
+  if (isOneOff(first.serviceAnnotations)) return binding;
   // The node of an orphaned task has not reported what it did.
   return isLive(first) || stateOf(first) === TaskState.ORPHANED ? binding : failedOn(binding, first.nodeId);
 }

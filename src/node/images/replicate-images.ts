@@ -2,11 +2,12 @@ import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { Images } from "../../engine/mod.ts";
+import { isRelease, keptImagesOf } from "../../swarm/resources/release-images.ts";
 import { localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 
 export interface ReplicateOptions {
-  readonly objects: Pick<ObjectStore, "list" | "changes">;
+  readonly objects: ObjectStore;
   readonly images: Pick<Images, "events">;
   /** Gets the image from another manager, unless this one has it. */
   readonly ensure: (id: string, signal: AbortSignal) => Promise<void>;
@@ -16,7 +17,7 @@ export interface ReplicateOptions {
 
 const retryMs = 60_000;
 
-/** Gives this manager a copy of every service's local images, so that they outlive the manager that built them. */
+/** Gives this manager a copy of the local images of all services and releases, so that they outlive the manager that built them. */
 export async function replicateImages(
   { objects, images, ensure, clock, log }: ReplicateOptions,
   signal: AbortSignal,
@@ -25,11 +26,12 @@ export async function replicateImages(
   using _services = objects.changes.listen((changes) => {
     if (changes.some((change) => change.kind === "service" && change.after && localImagesOf(change.after).length > 0))
       wakeup.notify();
+    if (changes.some((change) => change.kind === "config" && isRelease(change.after))) wakeup.notify();
   });
   using _removals = images.events(({ action }) => action === "delete" && wakeup.notify());
   for (;;) {
     let isComplete = true;
-    for (const id of new Set(objects.list("service").flatMap(localImagesOf))) {
+    for (const id of keptImagesOf(objects)) {
       await ensure(id, signal).catch((error: unknown) => {
         signal.throwIfAborted();
         isComplete = false;

@@ -19,6 +19,7 @@ import {
 } from "../../engine/mod.ts";
 import { isProxyTask, withSupervisor } from "../../http-routing/mod.ts";
 import { localImageOfTask } from "../../swarm/state/local-image.ts";
+import { isOneOff } from "../../swarm/state/one-off.ts";
 import { taskHasPolicy } from "../../swarm/state/policy.ts";
 import { taskName } from "../../swarm/state/tasks.ts";
 import { type TaskNode, taskScope } from "../../swarm/templates/task-scope.ts";
@@ -111,7 +112,7 @@ export function taskContainer(
     user: container.user,
     tty: container.tty,
     openStdin: container.openStdin,
-    stdinOnce: false,
+    stdinOnce: isOneOff(task.serviceAnnotations),
     attachStdin: false,
     attachStdout: false,
     attachStderr: false,

@@ -18,6 +18,7 @@ import {
   volumeWarnings,
 } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
+import { isOneOff } from "../../swarm/state/one-off.ts";
 import { endedWithHost, startFailure, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -230,6 +231,14 @@ export class TaskRunner {
       void this.#advance(TaskState.READY, unblockedMessage); // never rejects
     });
     while (this.#desired <= TaskState.READY) await this.#changed.wait(signal);
+    if (!isOneOff(this.#task.serviceAnnotations)) return;
+    // The client attaches when it sees the container's id, so it misses no output, and no command runs without it.
+    const attached = Promise.withResolvers<void>();
+    using _attach = engine.containers.events(({ id, action }) => {
+      if (id === container.id && action === "attach") attached.resolve();
+    });
+    await this.#advance(TaskState.READY, "waiting for its client", statusOfContainer(container));
+    await withSignal(attached.promise, signal);
   }
 
   /**

@@ -17,6 +17,7 @@ import type { Network, Node, Service, Task } from "../../wire/gen/swarm_objects_
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { PortConfig } from "../../wire/gen/swarm_types_pb.ts";
 import type { View } from "./objects.ts";
+import { effectiveNameOf } from "./one-off.ts";
 import { isHostPort, servicePort } from "./ports.ts";
 
 /** Why the node cannot enforce network policy; undefined if it can. */
@@ -56,7 +57,7 @@ export function workloadOfService(
     const { name = "", labels = {} } = specOf(networkId) ?? {};
     return { id: networkId, name, labels: networkPolicyLabels(labels) };
   });
-  const { name = "", labels = {} } = spec?.annotations ?? {};
+  const [name, labels] = [effectiveNameOf(spec?.annotations), spec?.annotations?.labels ?? {}];
   return { ...serviceWorkload(id, name, labels), networks, meshPorts: meshPortsIn(endpoint?.ports ?? []) };
 }
 

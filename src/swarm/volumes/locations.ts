@@ -1,4 +1,5 @@
 // Reads from a manager's records where the data of a service is. manager/volumes/ writes them.
+
 import { create } from "@bufbuild/protobuf";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -11,6 +12,7 @@ import {
   VolumeRecordSchema,
 } from "../../wire/gen/volumes_pb.ts";
 import type { View } from "../state/objects.ts";
+import { effectiveNameOf } from "../state/one-off.ts";
 import { boundVolumesOf, keepsVolumes } from "./mounts.ts";
 
 type Records = Pick<View, "get">;
@@ -43,7 +45,7 @@ export function volumeUsesOf(view: Records, task: Task): readonly VolumeUse[] {
     const record = volumeRecordOf(view, name);
     // An external volume has its driver options on the nodes, and none in the service.
     if (!isKept && record.copies.length > 1 && record.copies.every(({ isMounted }) => isMounted)) return [];
-    return { name, record, binding: bindingOf(record, spec?.annotations?.name ?? ""), isKept };
+    return { name, record, binding: bindingOf(record, effectiveNameOf(spec?.annotations)), isKept };
   });
 }
 
@@ -102,11 +104,10 @@ export function describeLocation(view: Records, record: VolumeRecord, nodeId: st
   return `node ${hostnameIn(view, record, nodeId)}${state === undefined ? "" : `, which is ${state}`}`;
 }
 
-/** The services of these bindings that still exist, by name. */
+/** The services of these bindings that still exist, and the one-off services that stand for them, by name. */
 export function servicesOf(view: View, bindings: readonly VolumeBinding[]): ReadonlyMap<string, Service> {
   const names = new Set(bindings.map(({ service }) => service));
   const all = names.size === 0 ? [] : view.list("service");
-  return new Map(
-    all.map((one) => [one.spec?.annotations?.name ?? "", one] as const).filter(([name]) => names.has(name)),
-  );
+  const bound = all.filter(({ spec }) => names.has(effectiveNameOf(spec?.annotations)));
+  return new Map(bound.map((one) => [one.spec?.annotations?.name ?? "", one]));
 }

@@ -162,6 +162,13 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         },
       });
       await call("GET /weft/deploy/adoption", {});
+      await call("GET /weft/deploy/capabilities", {});
+      await lab.ok(1, "service", "update", "-d", "--label-add", "com.docker.stack.namespace=shop", "client");
+      await lab.ok(1, "exec", client, "sh", "-c", "echo line >/proc/1/fd/1");
+      for await (const line of (await open("GET /weft/logs", { query: { stack: "shop", follow: true } })).lines()) {
+        check("GET /weft/logs", line);
+        break;
+      }
       await call("GET /weft/deploy/volume", { query: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/use", { body: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/move", { body: { name: "data", node: "host1" } });

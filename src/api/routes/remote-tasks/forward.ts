@@ -1,9 +1,11 @@
 // A manager's side: passes a request to the node of a task, and makes a reply of the response. That is another host's
 // data, so only the statuses and headers that these routes have are passed on.
+
 import { Readable, type Writable } from "node:stream";
 import * as z from "zod";
 import { messageOf } from "../../../base/errors.ts";
 import { parseForeignJson } from "../../../base/json.ts";
+import { isOneOff } from "../../../swarm/mod.ts";
 import { encodeFrame, type Hijacked } from "../../../wire/http/mod.ts";
 import { shownHeaders } from "../../authorization.ts";
 import { jsonBytes, readBody } from "../../body.ts";
@@ -14,7 +16,7 @@ import { formatVersion } from "../../version.ts";
 import { drained } from "../stream-pump.ts";
 import { locateContainer, locateExec, type RemoteTarget, remoteExecId } from "./locate.ts";
 import { callNode, type NodeCall } from "./node-call.ts";
-import { isAboutExec, isForwarded, nameOf } from "./routes.ts";
+import { isAboutExec, isForOneOff, isForwarded, nameOf } from "./routes.ts";
 
 /** The longest response is the table of `docker top`. */
 const maxResponseBytes = 32 * 1024 * 1024;
@@ -45,10 +47,12 @@ interface Forwarded {
 export function withRemoteTasks(route: Route): Route {
   if (!isForwarded(route)) return route;
   const { method, path, handle, hijack } = route;
-  const locate = ({ params, headers }: Call, modules: ApiModules) => {
+  const locate = async ({ params, headers }: Call, modules: ApiModules) => {
     const term = params["id"] ?? "";
-    if (isAboutExec(route)) return locateExec(modules, term);
-    return locateContainer(modules, { term, isRequested: path.endsWith("/exec") && headers[anyTaskHeader] === "1" });
+    if (isAboutExec(route)) return await locateExec(modules, term);
+    const isRequested = path.endsWith("/exec") && headers[anyTaskHeader] === "1";
+    const target = await locateContainer(modules, { term, isRequested });
+    return isForOneOff(route) && !isOneOff(target?.task.serviceAnnotations) ? undefined : target;
   };
   if (handle !== undefined) {
     return {
@@ -84,7 +88,7 @@ interface Response extends NodeCall {
 /** Resolves when the response begins. */
 async function send({ route, call, target }: Forwarded, modules: ApiModules): Promise<Response> {
   const { method } = route;
-  const hasJson = method === "POST" && !route.path.endsWith("/resize");
+  const hasJson = method === "POST" && !/\/(?:resize|attach)$/.test(route.path);
   const body = hasJson ? await call.json() : undefined;
   const path = route.path.replace("{id}", encodeURIComponent(target.id.replace(/^\//, "")));
   const head = {

@@ -1,5 +1,8 @@
 import type { Route } from "../../call.ts";
 
+/** Only for the container of `weft run`, which waits for its client. */
+const oneOffRoutes: ReadonlySet<string> = new Set(["POST /containers/{id}/attach", "POST /containers/{id}/resize"]);
+
 /** All that a manager may do with a task on another node. Nothing here stops, changes or removes a container. */
 const forwardedRoutes: ReadonlySet<string> = new Set([
   "GET /containers/{id}/json",
@@ -13,6 +16,7 @@ const forwardedRoutes: ReadonlySet<string> = new Set([
   "POST /exec/{id}/start",
   "POST /exec/{id}/resize",
   "GET /exec/{id}/json",
+  ...oneOffRoutes,
 ]);
 
 export function nameOf({ method, path }: Route): string {
@@ -21,6 +25,10 @@ export function nameOf({ method, path }: Route): string {
 
 export function isForwarded(route: Route): boolean {
   return forwardedRoutes.has(nameOf(route));
+}
+
+export function isForOneOff(route: Route): boolean {
+  return oneOffRoutes.has(nameOf(route));
 }
 
 /** Whether the id in its path is that of an exec, and not of a container. */

@@ -22,7 +22,7 @@ import { Query } from "../../query.ts";
 import type { Router } from "../../router.ts";
 import { splitVersion } from "../../version.ts";
 import { publishForContainer } from "../container-event.ts";
-import { isAboutExec, isForwarded } from "./routes.ts";
+import { isAboutExec, isForOneOff, isForwarded } from "./routes.ts";
 
 /** Well below the limit of a message, and above the size of any frame. */
 const maxDataBytes = 2 * 1024 * 1024;
@@ -94,6 +94,9 @@ async function run(
   }
   const { route, params } = found;
   const record = containerOfTask(modules, { route, term: params["id"] ?? "", taskId: head.taskId });
+  // No other task has this setting.
+  if (isForOneOff(route) && !record.spec.stdinOnce)
+    throw new EngineError("forbidden", `${method} ${rest} is not allowed from another node`);
   const json = head.json && Buffer.from(head.json);
   const call: Call = {
     version,

@@ -1,0 +1,60 @@
+import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
+import { stackLabel } from "../../swarm/mod.ts";
+import type { Call, Reply, Route } from "../call.ts";
+import type { ApiModules } from "../modules.ts";
+import { jsonLine, streamRoute } from "./contract-route.ts";
+import { unlessMissing } from "./remote-tasks/locate.ts";
+import { drained } from "./stream-pump.ts";
+
+export const weftLogsRoutes: readonly Route[] = [streamRoute("GET /weft/logs", { handle: stackLogs })];
+
+/** One request for all services, because over ssh each request is a login. */
+async function stackLogs({ query, gone }: Call, { swarm }: ApiModules): Promise<Reply> {
+  const control = swarm.control();
+  const stack = query.text("stack");
+  const all = (await control.services()).filter(({ spec }) => getOwn(spec?.annotations?.labels, stackLabel) === stack);
+  if (all.length === 0) throw new EngineError("not-found", `nothing found in stack: ${stack}`);
+  const names = new Map(all.map(({ id, spec }) => [id, spec?.annotations?.name ?? ""]));
+  const wanted = query
+    .text("services")
+    .split(",")
+    .filter((name) => name !== "");
+  const missing = wanted.find((name) => !names.values().some((other) => other === name));
+  if (missing !== undefined) throw new EngineError("not-found", `service ${missing} not found`);
+  const serviceIds = [...names].flatMap(([id, name]) => (wanted.length === 0 || wanted.includes(name) ? id : []));
+  const tail = query.integer("tail");
+  const options = {
+    stdout: true,
+    stderr: true,
+    follow: query.flag("follow"),
+    tail: tail !== undefined && tail >= 0 ? tail : undefined,
+    since: query.nanoTime("since"),
+  };
+  const slots = new Map<string, string>();
+  const slotOf = async (taskId: string) => {
+    const task = await unlessMissing(control.findTask(taskId));
+    const slot = task?.slot ? String(task.slot) : taskId.slice(0, 12);
+    slots.set(taskId, slot);
+    return slot;
+  };
+  return {
+    kind: "stream",
+    contentType: "application/json",
+    run: async (out) => {
+      try {
+        for await (const { serviceId, taskId, time, stream, data } of control.serviceLogs(
+          { serviceIds, taskIds: [] },
+          options,
+          gone,
+        )) {
+          const [service, slot] = [names.get(serviceId) ?? "", slots.get(taskId) ?? (await slotOf(taskId))];
+          const line = { service, slot, taskId, time, stream, text: Buffer.from(data).toString() };
+          if (!out.write(jsonLine("GET /weft/logs", line))) await drained(out);
+        }
+      } catch (error) {
+        if (!gone.aborted) throw error;
+      }
+    },
+  };
+}

@@ -1,0 +1,51 @@
+import type { Clock } from "../../base/clock.ts";
+import type { Log } from "../../base/log.ts";
+import type { ObjectStore } from "../../swarm/state/objects.ts";
+import { isOneOff } from "../../swarm/state/one-off.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { removeService } from "./service-writes.ts";
+
+export const oneOffLeaseMs = 30_000;
+
+interface OneOffExpiryOptions {
+  readonly objects: ObjectStore;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+/** Removes a one-off service whose client has stopped updating it. Under a new leader each lease begins again. */
+export function expireOneOffs({ objects, clock, log }: OneOffExpiryOptions): Disposable {
+  const stack = new DisposableStack();
+  const timers = new Map<string, Disposable>();
+  const expired = new Set<string>();
+  const round = async () => {
+    for (const id of expired) {
+      await objects.write((draft) => expired.has(id) && draft.get("service", id) && removeService(draft, id));
+      expired.delete(id);
+    }
+  };
+  const loop = stack.use(new ReconcileLoop(round, { name: "one-off services", clock, log }));
+  const renew = (id: string, service: Service | undefined) => {
+    timers.get(id)?.[Symbol.dispose]();
+    timers.delete(id);
+    expired.delete(id);
+    if (!isOneOff(service?.spec?.annotations)) return;
+    const timer = clock.after(oneOffLeaseMs, () => {
+      log.info("removing a one-off service whose client is gone", { service: id });
+      expired.add(id);
+      loop.trigger();
+    });
+    timers.set(id, timer);
+  };
+  stack.defer(() => {
+    for (const timer of timers.values()) timer[Symbol.dispose]();
+  });
+  stack.use(
+    objects.changes.listen((changes) => {
+      for (const change of changes) if (change.kind === "service") renew(change.id, change.after);
+    }),
+  );
+  for (const service of objects.list("service")) renew(service.id, service);
+  return stack;
+}

@@ -1,0 +1,59 @@
+// The images of `weft deploy`'s releases. A release is a config whose labels name its images. The leader derives a
+// resource for each image, and nodes remove only those that such a record calls expired.
+import * as z from "zod";
+import { getOwn } from "../../base/records.ts";
+import type { Config } from "../../wire/gen/swarm_objects_pb.ts";
+import { localImagesOf } from "../state/local-image.ts";
+import type { View } from "../state/objects.ts";
+import type { Resource, ResourceKind } from "./kind.ts";
+import { resourcesOf } from "./stored.ts";
+
+const [imagesLabel, builtLabel] = ["weft.release.images", "weft.release.built"];
+/** A node that is away while more images expire keeps the oldest of them. */
+const maxExpired = 200;
+
+const schema = z.object({
+  /** Whether a deployment has built it. Other images are only protected, and never expire. */
+  isBuilt: z.boolean(),
+  /** Set once no release and no service needs it. Later ones have higher numbers. */
+  expiry: z.number().optional(),
+});
+
+export type ReleaseImage = z.infer<typeof schema>;
+
+/** Named by the image's id. */
+export const releaseImageKind: ResourceKind<ReleaseImage> = { name: "release-image", noun: "image", schema };
+
+export function isRelease(config: Config | undefined): boolean {
+  return idsIn(config, imagesLabel).length > 0;
+}
+
+/** The ids of the images that managers keep and copy from each other. */
+export function keptImagesOf(view: View): ReadonlySet<string> {
+  const released = view.list("config").flatMap((config) => idsIn(config, imagesLabel));
+  return new Set([...view.list("service").flatMap(localImagesOf), ...released]);
+}
+
+/** The resources that should exist. Pure. */
+export function planReleaseImages(view: View): readonly Resource<ReleaseImage>[] {
+  const known = new Map(resourcesOf(view, releaseImageKind).map(({ name, value }) => [name, value]));
+  const idsOf = (label: string) => new Set(view.list("config").flatMap((config) => idsIn(config, label)));
+  const [released, built] = [idsOf(imagesLabel), idsOf(builtLabel)];
+  if (known.size + released.size === 0) return [];
+  const kept = keptImagesOf(view);
+  const next = Math.max(0, ...known.values().map(({ expiry = 0 }) => expiry)) + 1;
+  const all = [...released.union(known)].flatMap((name): readonly Resource<ReleaseImage>[] => {
+    const { isBuilt: wasBuilt = false, expiry = next } = known.get(name) ?? {};
+    const isBuilt = wasBuilt || built.has(name);
+    if (kept.has(name)) return [{ name, value: { isBuilt } }];
+    return isBuilt ? [{ name, value: { isBuilt, expiry } }] : [];
+  });
+  const { expired = [], current = [] } = Object.groupBy(all, ({ value }) => (value.expiry ? "expired" : "current"));
+  expired.sort((a, b) => (a.value.expiry ?? 0) - (b.value.expiry ?? 0) || (a.name < b.name ? -1 : 1));
+  return [...current, ...expired.slice(-maxExpired)];
+}
+
+function idsIn(config: Config | undefined, label: string): readonly string[] {
+  const text = getOwn(config?.spec?.annotations?.labels, label) ?? "";
+  return text.split(",").filter((id) => /^sha256:[0-9a-f]{64}$/.test(id));
+}
