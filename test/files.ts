@@ -137,7 +137,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "daemon/live-restore": ["engine"],
   "daemon/mounted-socket": ["kernel/socket-store"],
   "daemon/no-secrets-in-output": ["node", "manager", "swarm"],
-  deploy: ["cli", "node/images"],
+  deploy: ["cli", "node/images", "api/routes/remote-tasks"],
   doctor: ["cli"],
   "engine/builds": ["api/buildkit", "engine/dockerfile"],
   "engine/files": ["engine/volumes", "kernel/files"],

@@ -56,6 +56,8 @@ export interface ParsedArguments {
   readonly words: readonly string[];
   has(option: string): boolean;
   value(option: string): string | undefined;
+  /** The values of a repeated option, which may have commas themselves. */
+  values(option: string): readonly string[];
 }
 
 /** An invalid command line. Its usage is printed with it. */
@@ -165,6 +167,7 @@ function given(words: readonly string[], values: Readonly<Record<string, unknown
     words,
     has: (option) => getOwn(values, option) !== undefined,
     value: (option) => getOwn(values, option)?.toString(),
+    values: (option) => [getOwn(values, option) ?? []].flat().map(String),
   };
 }
 

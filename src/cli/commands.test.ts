@@ -48,7 +48,8 @@ for (const command of commands) {
       assert.deepEqual(parseArguments(command, ["--no-such", "x"]).words, ["--no-such", "x"]);
       return;
     }
-    refuses([...needed(command), "--no-such"], new RegExp(`^weft ${name}: unknown option "--no-such"$`));
+    const before = command.hasOptionsFirst === true ? needed(command).slice(0, takes.length - 1) : needed(command);
+    refuses([...before, "--no-such"], new RegExp(`^weft ${name}: unknown option "--no-such"$`));
     if (takes.at(-1)?.isRepeated !== true) {
       refuses([...takes.map(() => "word"), "more"], /: unexpected argument "more"$/);
     }

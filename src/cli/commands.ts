@@ -17,12 +17,15 @@ import { forwardCommand } from "./forward.ts";
 import { hostCommands } from "./host.ts";
 import { httpCommands } from "./http.ts";
 import { labCommands } from "./lab.ts";
+import { logsCommand } from "./logs.ts";
 import { peerCommands } from "./peer.ts";
 import { policyCommands } from "./policy.ts";
 import { psCommand } from "./ps.ts";
 import { rebalanceCommand } from "./rebalance.ts";
 import { registryCommands } from "./registry.ts";
+import { releaseCommands } from "./releases.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
+import { runCommand } from "./run.ts";
 import { scriptCommands } from "./scripts.ts";
 import { takeOverCommand } from "./take-over.ts";
 import { underlayCommands } from "./underlay.ts";
@@ -42,8 +45,11 @@ export const sections: readonly Section[] = [
     title: "Manage services",
     commands: [
       deployCommand,
+      ...releaseCommands,
       psCommand,
+      logsCommand,
       execCommand,
+      runCommand,
       drainCommand,
       rebalanceCommand,
       ...volumeCommands,

@@ -1,11 +1,9 @@
-import { once } from "node:events";
-import type { Socket } from "node:net";
-import { Writable } from "node:stream";
-import { anyTaskHeader, FrameDecoder } from "../api/contract/mod.ts";
+import { anyTaskHeader } from "../api/contract/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { shell, visible } from "../base/foreign-text.ts";
+import { shell } from "../base/foreign-text.ts";
 import type { Command } from "./command.ts";
 import { callDaemon, responseOf, responseTimeoutMs, sendToDaemon, upgradeAtDaemon } from "./daemon.ts";
+import { hasTerminal, openTerminal, relay, terminalOptions } from "./terminal.ts";
 import { callWeft } from "./weft-api.ts";
 
 export const execCommand: Command = {
@@ -18,16 +16,14 @@ Run it on a manager, or point DOCKER_HOST at one.`,
     { name: "COMMAND", about: "the command and its arguments (default: sh)", isOptional: true, isRepeated: true },
   ],
   hasOptionsFirst: true,
-  options: {
-    user: { short: "u", value: "USER", about: "run as this user, or USER:GROUP" },
-    workdir: { short: "w", value: "PATH", about: "run in this directory" },
-    tty: { short: "t", about: "always allocate a terminal", excludes: ["no-tty"] },
-    "no-tty": { short: "T", about: "never allocate a terminal" },
-    interactive: { short: "i", about: "ignored; accepted for compatibility with docker exec" },
-  },
+  options: terminalOptions,
   example: "weft exec shop_db psql -U postgres",
-  run: async ({ words: [name = "", ...command], has, value }, signal) => {
-    const Tty = has("tty") || (!has("no-tty") && process.stdin.isTTY === true && process.stdout.isTTY === true);
+  run: async (given, signal) => {
+    const {
+      words: [name = "", ...command],
+      value,
+    } = given;
+    const Tty = hasTerminal(given);
     const exec = {
       Cmd: command.length === 0 ? ["sh"] : command,
       User: value("user"),
@@ -74,48 +70,4 @@ async function createExec(name: string, json: object, signal: AbortSignal): Prom
   if (reasons.size > 0) throw new Error([...new Set(reasons.values())].join("; "));
   const advice = shell`docker service ps ${services[0] ?? name.split(".")[0] ?? ""}`;
   throw new EngineError("conflict", `${name} has no running task: see '${advice}'`);
-}
-
-/** Passes every key and each change of the window's size on. */
-function openTerminal(path: string, signal: AbortSignal): Disposable {
-  const { stdin, stdout } = process;
-  const resize = () => {
-    const request = { method: "POST", path: `${path}/resize?h=${stdout.rows}&w=${stdout.columns}` };
-    // The command may just have ended.
-    sendToDaemon(request, process.env, signal).then(
-      (reply) => reply.resume(),
-      () => {},
-    );
-  };
-  stdout.on("resize", resize);
-  if (stdin.isTTY) stdin.setRawMode(true);
-  return {
-    [Symbol.dispose]() {
-      stdout.off("resize", resize);
-      if (stdin.isTTY) stdin.setRawMode(false);
-    },
-  };
-}
-
-/** Copies input and output until the output ends. */
-async function relay(socket: Socket, { isRaw }: { readonly isRaw: boolean }, signal: AbortSignal): Promise<void> {
-  // A command may end without reading its input. A failed `write` would destroy the socket with the output still in it.
-  const input = new Writable({ write: socket._write.bind(socket) }).on("error", () => {});
-  // With a terminal, the daemon would take the end of the input for the end of the session.
-  process.stdin.pipe(input).once("finish", () => isRaw || socket.end());
-  const decoder = new FrameDecoder();
-  try {
-    for await (const chunk of socket as AsyncIterable<Buffer>) {
-      for (const { stream, payload } of isRaw ? [{ stream: 1, payload: chunk }] : decoder.push(chunk)) {
-        if (stream === 3) throw new EngineError("unavailable", visible(Buffer.from(payload).toString()));
-        const out = stream === 2 ? process.stderr : process.stdout;
-        if (!out.write(payload)) await once(out, "drain", { signal });
-      }
-    }
-  } catch (error) {
-    signal.throwIfAborted();
-    throw error;
-  } finally {
-    process.stdin.unpipe(input).pause();
-  }
 }

@@ -15,6 +15,8 @@ export interface Cluster {
   readonly outside: ReadonlySet<number>;
   /** @returns false if the command was refused. */
   apply(step: Step): Promise<boolean>;
+  /** Writes a row from a one-off container. @returns whether that was acknowledged. */
+  runOneOff(row: number, options: { readonly isAbandoned: boolean }): Promise<boolean>;
   /** Lets the swarm work until nothing changes any more, or for the given time. */
   settle(limitMs?: number): Promise<void>;
   /** The volumes of all hosts, under any name. */
@@ -99,7 +101,7 @@ export class History {
     const cluster = this.#cluster;
     const hadService = (await cluster.service()) !== undefined;
     const before = await cluster.copies();
-    const isDone = await cluster.apply(step);
+    const isDone = step.kind === "weft run" ? await this.#runOneOff(step) : await cluster.apply(step);
     this.#log.push(`${describeStep(step)}${isDone ? "" : " (refused)"}`);
     if (!isDone) return;
     this.#mayNeedOperator ||= ["restore", "leave", "start empty"].includes(step.kind);
@@ -122,6 +124,18 @@ export class History {
       this.#mayNeedOperator = true;
       this.#acceptLoss(loss, [empty]);
     }
+  }
+
+  /** A one-off container is held to the same promise as a task. */
+  async #runOneOff({ hurryMs }: Step): Promise<boolean> {
+    const row = ++this.#lastRow;
+    if (!(await this.#cluster.runOneOff(row, { isAbandoned: hurryMs !== undefined }))) return false;
+    const copy = (await this.#cluster.copies()).find(({ name, rows }) => name === volumeName && rows.includes(row));
+    const isValid = copy !== undefined && this.#choices.some((choice) => hasAll(copy, choice));
+    this.#assert(isValid, `the one-off container on host ${copy?.host} lacks acknowledged rows`);
+    this.#stored = [...this.#stored, row];
+    this.#choices = copy === undefined ? [] : [copy];
+    return true;
   }
 
   /** After a step that deletes files on purpose. If the current rows are gone, the service may run with `instead`. */

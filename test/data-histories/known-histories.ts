@@ -49,3 +49,18 @@ export const knownHistories: Readonly<Record<string, readonly Step[]>> = {
     on("restore", 2),
   ],
 };
+
+/** The commands for projects, beside a move, a rename and a node that is away. */
+export const projectHistory: readonly Step[] = [
+  { kind: "weft run" },
+  { kind: "weft deploy", service: "db" },
+  on("move", 2),
+  { kind: "weft deploy", service: "postgres" },
+  on("mount", 3),
+  { kind: "weft run" },
+  on("move", 1),
+  { kind: "weft rollback" },
+  on("move", 2),
+  on("cut off", 2),
+  { kind: "weft run" },
+];

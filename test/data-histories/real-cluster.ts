@@ -1,9 +1,12 @@
 // Three real hosts with SQLite, driven by `docker` and `weft` alone. With WEFTD_PROGRAM they can run another release.
+
 import { existsSync, readdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { DatabaseSync } from "node:sqlite";
 import { assertNever } from "../../src/base/errors.ts";
 import { formSwarm } from "../support/app-image.ts";
+import { openProject } from "../support/deploy.ts";
+import { weft } from "../support/doctor.ts";
 import { weftOn } from "../support/edge.ts";
 import { command, eventually, type Result, succeeds, type TestLab } from "../support/lab.ts";
 import type { Cluster, Copy } from "./history.ts";
@@ -12,6 +15,10 @@ import { hosts, type Step, volumeName } from "./steps.ts";
 const overlapFile = "two-writers";
 /** Holds a lock on the volume until two seconds after the signal to stop. */
 const program = `exec 9>/data/lock; /usr/bin/flock -n 9 || touch /data/${overlapFile}; trap 'sleep 2; exit' TERM; sleep 100000 & wait`;
+
+const insertion = (row: number) => `create table if not exists rows(n); insert into rows values(${row})`;
+/** A task may wait for its volume for ever. */
+const limit = ["--timeout", "30s"];
 
 export class RealCluster implements Cluster {
   readonly cutOff = new Set<number>();
@@ -67,8 +74,12 @@ export class RealCluster implements Cluster {
 
   async write(host: number, row: number): Promise<boolean> {
     const [container = ""] = await this.#containers(host);
-    const sql = `create table if not exists rows(n); insert into rows values(${row})`;
-    return (await this.#lab.docker(host, "exec", container, "sqlite3", "/data/db", sql)).code === 0;
+    return (await this.#lab.docker(host, "exec", container, "sqlite3", "/data/db", insertion(row))).code === 0;
+  }
+
+  async runOneOff(row: number): Promise<boolean> {
+    const name = (await this.#listed())[0].replace("shop_", "") || "db";
+    return (await this.#inProject(name, "run", ...limit, name, "sqlite3", "/data/db", insertion(row))).code === 0;
   }
 
   async hadTwoWriters(): Promise<boolean> {
@@ -90,6 +101,12 @@ export class RealCluster implements Cluster {
     switch (step.kind) {
       case "deploy":
         return this.#deploy(step.service);
+      case "weft deploy":
+        return this.#inProject(step.service, "deploy", ...limit, "--prune", step.service);
+      case "weft rollback":
+        return this.#inProject("db", "rollback", ...limit, "--prune");
+      case "weft run":
+        throw new TypeError("use runOneOff");
       case "mistype":
         return lab.docker(
           1,
@@ -157,6 +174,18 @@ export class RealCluster implements Cluster {
 
   /** `docker stack deploy` does not wait for the tasks of the service that it removes. */
   #deploy(name: string): Promise<Result> {
+    const input = this.#file(name);
+    const words = "stack deploy --detach --prune --resolve-image never -c - shop".split(" ");
+    return command(["docker", "-H", `unix://${this.#lab.host(1).socket}`, ...words], { input });
+  }
+
+  async #inProject(name: string, ...words: readonly string[]): Promise<Result> {
+    await using project = await openProject(this.#lab, "shop");
+    await project.write({ "compose.yaml": this.#file(name) });
+    return await project.run(...weft, ...words);
+  }
+
+  #file(name: string): string {
     const service = {
       image: "sqlite",
       command: ["sh", "-c", program],
@@ -164,9 +193,7 @@ export class RealCluster implements Cluster {
       volumes: ["data:/data"],
       deploy: { replicas: 1, labels: { "weft.volumes": "keep" }, restart_policy: { delay: "1s" } },
     };
-    const input = JSON.stringify({ services: { [name]: service }, volumes: { data: {} } });
-    const words = "stack deploy --detach --prune --resolve-image never -c - shop".split(" ");
-    return command(["docker", "-H", `unix://${this.#lab.host(1).socket}`, ...words], { input });
+    return JSON.stringify({ services: { [name]: service }, volumes: { data: {} } });
   }
 
   /** The rules are in the switch, so they outlast a host's reboot. */

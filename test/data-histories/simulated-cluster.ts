@@ -1,4 +1,5 @@
 // Three simulated hosts in virtual time.
+
 import assert from "node:assert/strict";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
@@ -7,13 +8,14 @@ import { assertNever, EngineError } from "../../src/base/errors.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { seededRandom } from "../../src/base/random.ts";
-import { createService, updateService } from "../../src/manager/control/service-writes.ts";
+import { createService, removeService, updateService } from "../../src/manager/control/service-writes.ts";
 import { ManualTestClock, newNode } from "../../src/manager/orchestrator/testing.ts";
 import { withImage, withReplicas } from "../../src/manager/orchestrator/testing-specs.ts";
 import { requestMove } from "../../src/manager/volume-moves/phases.ts";
 import { rebindVolume } from "../../src/manager/volumes/rebind.ts";
 import { ownCapabilities } from "../../src/swarm/capabilities.ts";
-import { type Draft, ObjectStore } from "../../src/swarm/state/objects.ts";
+import { type Draft, ObjectStore, type View } from "../../src/swarm/state/objects.ts";
+import { isOneOff, oneOffLabel } from "../../src/swarm/state/one-off.ts";
 import { slotCountOf } from "../../src/swarm/volumes/mounts.ts";
 import { ClusterSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
 import {
@@ -39,6 +41,7 @@ export class SimulatedCluster implements Cluster, Disposable {
   readonly #environment: Environment;
   readonly #nodes = new Map<number, SimulatedNode>();
   readonly #backups = new Map<number, Disk>();
+  readonly #releases: ServiceSpec[] = [];
   #running: SimulatedManager | undefined;
 
   private constructor(seed: number) {
@@ -69,6 +72,26 @@ export class SimulatedCluster implements Cluster, Disposable {
     }
   }
 
+  async runOneOff(row: number, { isAbandoned }: { readonly isAbandoned: boolean }): Promise<boolean> {
+    const { objects } = this.#manager;
+    const id = this.#newId();
+    const labels = { [oneOffLabel]: serviceIn(objects)?.spec?.annotations?.name ?? "db" };
+    const spec = serviceSpec(`run-${id}`, "db", labels);
+    await this.#write((draft) => createService(draft, { id, spec, local: () => undefined, now: this.#clock.wall() }));
+    let isWritten = false;
+    for (let turn = 0; turn < 100 && !isWritten; turn++) {
+      await this.settle(callMs);
+      const [task] = objects.tasksOf("service", id);
+      const host = hosts.find((one) => this.#node(one).nodeId === task?.nodeId && this.#node(one).isConnected);
+      const status = task?.status?.runtimeStatus;
+      if (task === undefined || host === undefined || status?.case !== "container") continue;
+      this.#node(host).attach(status.value.containerId);
+      isWritten = this.#node(host).running().includes(task.id) && (await this.write(host, row));
+    }
+    if (!isAbandoned) await this.#write((draft) => removeService(draft, id));
+    return isWritten;
+  }
+
   async settle(limitMs = settleMs): Promise<void> {
     const endMs = this.#clock.now() + limitMs;
     for (;;) {
@@ -86,7 +109,7 @@ export class SimulatedCluster implements Cluster, Disposable {
   }
 
   async writers(): Promise<readonly number[]> {
-    return hosts.filter((host) => this.#node(host).running().length > 0);
+    return hosts.filter((host) => this.#node(host).writers().length > 0);
   }
 
   async write(host: number, row: number): Promise<boolean> {
@@ -99,7 +122,7 @@ export class SimulatedCluster implements Cluster, Disposable {
 
   async service(): ReturnType<Cluster["service"]> {
     const { objects } = this.#manager;
-    const [service] = objects.list("service");
+    const service = serviceIn(objects);
     if (service === undefined) return undefined;
     const tasks = objects.tasksOf("service", service.id);
     const wanted = tasks.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
@@ -109,7 +132,7 @@ export class SimulatedCluster implements Cluster, Disposable {
   }
 
   #applyToService(draft: Draft, step: Exclude<Step, { host: number }>): void {
-    const [service] = draft.list("service");
+    const service = serviceIn(draft);
     const request = { local: () => undefined, now: this.#clock.wall() };
     const update = (change: (spec: ServiceSpec) => ServiceSpec) => {
       if (service?.spec === undefined) throw new EngineError("not-found", "no such service");
@@ -119,9 +142,11 @@ export class SimulatedCluster implements Cluster, Disposable {
       ] as const;
       updateService(draft, { ...request, id: service.id, version, rollback, spec: change(service.spec) });
     };
-    if (step.kind === "deploy") {
-      const spec = serviceSpec(step.service, `db:${this.#newId()}`);
-      if (service?.spec?.annotations?.name === step.service) update(() => spec);
+    if ("service" in step || step.kind === "weft rollback") {
+      const spec = "service" in step ? serviceSpec(step.service, `db:${this.#newId()}`) : this.#releases.at(-2);
+      if (spec === undefined) throw new EngineError("not-found", "there is no earlier release");
+      if (step.kind !== "deploy") this.#releases.push(spec);
+      if (service !== undefined && service.spec?.annotations?.name === spec.annotations?.name) update(() => spec);
       else {
         // As `docker stack deploy --prune`, which does not wait for the old tasks.
         if (service !== undefined) draft.delete("service", service.id);
@@ -241,10 +266,14 @@ export class SimulatedCluster implements Cluster, Disposable {
   }
 }
 
-function serviceSpec(name: string, image: string): ServiceSpec {
+function serviceIn(view: View) {
+  return view.list("service").find(({ spec }) => !isOneOff(spec?.annotations));
+}
+
+function serviceSpec(name: string, image: string, labels = {}): ServiceSpec {
   const mounts = [{ type: Mount_Type.VOLUME, source: volumeName, target: "/data" }];
   return create(ServiceSpecSchema, {
-    annotations: { name, labels: { "weft.volumes": "keep" } },
+    annotations: { name, labels: { "weft.volumes": "keep", ...labels } },
     mode: { case: "replicated", value: { replicas: 1n } },
     task: { runtime: { case: "container", value: { image, mounts } } },
   });

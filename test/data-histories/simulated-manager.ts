@@ -1,4 +1,5 @@
 // The real loops of a leader, on records in memory.
+
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../src/base/clock.ts";
 import type { Log } from "../../src/base/log.ts";
@@ -6,6 +7,7 @@ import type { Random } from "../../src/base/random.ts";
 import { AddressPointers } from "../../src/manager/allocator/addresses.ts";
 import { Allocator } from "../../src/manager/allocator/allocator.ts";
 import { PortPointers } from "../../src/manager/allocator/ports.ts";
+import { expireOneOffs } from "../../src/manager/control/one-off-expiry.ts";
 import { AssignmentStreams } from "../../src/manager/dispatcher/assignment-streams.ts";
 import { TaskStatuses } from "../../src/manager/dispatcher/task-statuses.ts";
 import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
@@ -58,6 +60,7 @@ export async function openManager(
     .start();
   loops.use(new Scheduler(common)).start();
   loops.use(new VolumeMover({ ...common, nodes: options })).start();
+  loops.use(expireOneOffs(common));
   const statuses = new TaskStatuses({ ...common, nodeId: "" }, new AbortController().signal);
   return { objects, tracker, streams, statuses, setState, close: () => loops.dispose() };
 }

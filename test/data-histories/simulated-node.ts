@@ -3,7 +3,7 @@ import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../src/base/errors.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
 import { Scope } from "../../src/base/scope.ts";
-import { oldCopyName, withoutFiles } from "../../src/engine/mod.ts";
+import { type EngineEvent, oldCopyName, withoutFiles } from "../../src/engine/mod.ts";
 import { FakeDisk } from "../../src/manager/volume-moves/fake-nodes.ts";
 import { syncVolumes } from "../../src/node/agent/volume-sync.ts";
 import { Dependencies } from "../../src/node/tasks/dependencies.ts";
@@ -116,6 +116,16 @@ export class SimulatedNode {
     );
   }
 
+  /** The running tasks, without those of one-off services. */
+  writers(): readonly string[] {
+    const oneOffs = [...this.#fake.containers.values()].flatMap(({ spec }) => (spec.stdinOnce ? spec.task?.id : []));
+    return this.running().filter((id) => !oneOffs.includes(id));
+  }
+
+  attach(id: string): void {
+    this.#fake.events.emit({ type: "container", action: "attach", id, attributes: {} } as EngineEvent);
+  }
+
   /** Reports and assignments of volumes are late, so that tasks overtake them. */
   connect(manager: SimulatedManager): void {
     const { nodeId, volumes } = this;
@@ -187,7 +197,7 @@ export class SimulatedNode {
         },
         start: (id, signal) => {
           if (!this.volumes.records.has(volumeName)) throw new EngineError("not-found", "no such volume");
-          this.hadTwoWriters ||= this.running().length > 0;
+          this.hadTwoWriters ||= this.writers().length > 0 && !containers.find(id).spec.stdinOnce;
           return containers.start(id, signal);
         },
         stop: async (id, options, signal) => {

@@ -6,13 +6,15 @@ export const volumeName = "shop_data";
 
 /** `mistype` sets an image that does not exist, and `remove` removes the service. */
 const ofService = ["mistype", "rollback", "scale to 0", "scale to 1", "remove", "start empty"] as const;
+/** `weft run` writes a row, and its client dies if the step is hurried. */
+const ofProject = ["weft run", "weft rollback"] as const;
 /** `mount` creates the volume if it is missing, as a backup agent does. `restore` replaces the host's disk. */
 const ofHosts = ["prune", "mount", "drain", "activate", "move", "use", "reboot", "back up", "back up volumes"] as const;
 const ofWorkers = ["cut off", "reconnect", "leave", "rejoin"] as const;
 
 export type Step = (
-  | { readonly kind: "deploy"; readonly service: "db" | "postgres" }
-  | { readonly kind: (typeof ofService)[number] }
+  | { readonly kind: "deploy" | "weft deploy"; readonly service: "db" | "postgres" }
+  | { readonly kind: (typeof ofService | typeof ofProject)[number] }
   | { readonly kind: (typeof ofHosts | typeof ofWorkers)[number] | "restore"; readonly host: number }
 ) & {
   /** The next step follows after this time, whether or not this one has had its full effect. */
@@ -22,13 +24,18 @@ export type Step = (
 const on = <Kind extends string>(kinds: readonly Kind[], numbers: readonly number[] = hosts) =>
   fc.record({ kind: fc.constantFrom(...kinds), host: fc.constantFrom(...numbers) });
 
-const deploy = fc.record({ kind: fc.constant("deploy"), service: fc.constantFrom("db", "postgres") });
+const deploy = fc.record({
+  kind: fc.constantFrom("deploy", "weft deploy"),
+  service: fc.constantFrom("db", "postgres"),
+});
+const project = fc.record({ kind: fc.constantFrom(...ofProject) });
 const hurried = fc
-  .tuple(fc.oneof(deploy, on(["move", "drain"])), fc.nat(50))
+  .tuple(fc.oneof(deploy, project, on(["move", "drain"])), fc.nat(50))
   .map(([step, tenths]) => ({ ...step, hurryMs: tenths * 100 }));
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 2, arbitrary: deploy },
+  { weight: 2, arbitrary: project },
   { weight: 2, arbitrary: hurried },
   { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom(...ofService) }) },
   { weight: 6, arbitrary: on(ofHosts) },

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { History } from "../data-histories/history.ts";
-import { deploy, knownHistories, on } from "../data-histories/known-histories.ts";
+import { deploy, knownHistories, on, projectHistory } from "../data-histories/known-histories.ts";
 import { SimulatedCluster } from "../data-histories/simulated-cluster.ts";
 import { histories, type Step } from "../data-histories/steps.ts";
 
@@ -15,6 +15,11 @@ async function play(steps: readonly Step[], seed: number): Promise<void> {
 }
 
 for (const [name, steps] of Object.entries(knownHistories)) test(name, () => play(steps, 1));
+
+test("one-off containers and rollbacks find the data", () => play(projectHistory, 1));
+
+test("a one-off container does not go back to a copy that was given up", () =>
+  play([deploy, on("move", 2), { kind: "scale to 0" }, { kind: "start empty" }, { kind: "weft run" }, deploy], 1));
 
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 30), Number(process.env["SEED"] ?? 1)];
 

@@ -63,7 +63,7 @@ export async function listAllServices(options: ComposeOptions, signal: AbortSign
   return stdout.trim().split(/\s+/);
 }
 
-function projectDirectory({ files: [first], environment }: ComposeOptions): string {
+export function projectDirectory({ files: [first], environment }: ComposeOptions): string {
   if (first !== undefined) return dirname(resolve(first));
   if (environment["COMPOSE_FILE"]) return ".";
   for (let directory = resolve("."); directory !== dirname(directory); directory = dirname(directory)) {
@@ -98,7 +98,7 @@ export async function buildImages(
   if (code !== 0) throw new EngineError("invalid", "the build failed; nothing was deployed");
 }
 
-async function compose(words: readonly string[], invocation: Invocation, signal: AbortSignal) {
+export async function compose(words: readonly string[], invocation: Invocation, signal: AbortSignal) {
   const child = spawn("docker", [...argumentsOf(invocation), ...words], {
     cwd: invocation.cwd,
     env: invocation.environment,

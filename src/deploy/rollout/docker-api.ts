@@ -33,7 +33,7 @@ export interface Task {
   readonly Status: {
     readonly State: string;
     readonly Err?: string;
-    readonly ContainerStatus?: { readonly ContainerID?: string };
+    readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
   };
   readonly JobIteration?: { readonly Index?: number };
 }
@@ -55,6 +55,7 @@ export interface Network {
 /** A secret or a config. */
 export interface StoredFile {
   readonly ID: string;
+  readonly CreatedAt?: string;
   readonly Spec: { readonly Name: string; readonly Labels?: Labels; readonly Data?: string };
 }
 

@@ -1,5 +1,6 @@
 import type { VolumeStatus } from "../../api/contract/mod.ts";
-import { type FileKind, mountsOf, stackLabel } from "../stack/model.ts";
+import { getOwn } from "../../base/records.ts";
+import { type FileKind, mountsOf, oneOffLabel, stackLabel } from "../stack/model.ts";
 import {
   type DockerApi,
   type Network,
@@ -39,12 +40,15 @@ export async function observeSwarm(api: DockerApi, stack: string): Promise<Swarm
 
 export async function observeStack(api: DockerApi, stack: string): Promise<StackState> {
   const filters = { label: [`${stackLabel}=${stack}`] };
-  const services = await api.call<readonly Service[]>("GET", withFilters("/services?status=true", filters));
+  const all = await api.call<readonly Service[]>("GET", withFilters("/services?status=true", filters));
   const [tasks, nodes] = await Promise.all([
     api.call<readonly Task[]>("GET", withFilters("/tasks", filters)),
     api.call<readonly Node[]>("GET", "/nodes"),
   ]);
-  return { services, tasks, nodes };
+  // The containers of `weft run` are no part of a plan.
+  const oneOffs = new Set(all.flatMap(({ ID, Spec }) => (getOwn(Spec.Labels, oneOffLabel) ? ID : [])));
+  const services = all.filter(({ ID }) => !oneOffs.has(ID));
+  return { services, tasks: tasks.filter(({ ServiceID }) => !oneOffs.has(ServiceID)), nodes };
 }
 
 export function findService({ services }: Pick<StackState, "services">, name: string): Service | undefined {

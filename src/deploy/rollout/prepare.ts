@@ -9,28 +9,47 @@ import { withImageVolumes } from "./image-volumes.ts";
 import { observeSwarm } from "./observe.ts";
 import { withPlacement } from "./placement.ts";
 import { planChanges } from "./plan.ts";
-import { resolveImages } from "./resolve-images.ts";
-import { type MountedData, planUnmounts } from "./unmounts.ts";
+import { checkImagesExist, type Images, resolveImages } from "./resolve-images.ts";
+import { checkSelection, selectServices } from "./selection.ts";
+import { type MountedData, planUnmounts, type Unmount } from "./unmounts.ts";
 
-export async function prepareDeployment(
-  api: DockerApi,
-  options: { readonly stack: Stack; readonly shouldPull: boolean; readonly shouldPrune: boolean },
-) {
+export interface PrepareOptions {
+  /** The whole project. */
+  readonly stack: Stack;
+  /** The services to deploy; undefined for all. */
+  readonly selected?: ReadonlySet<string> | undefined;
+  /** Set if the images are decided already. */
+  readonly images?: Images;
+  readonly shouldPull: boolean;
+  readonly shouldPrune: boolean;
+}
+
+export type PreparedDeployment = Awaited<ReturnType<typeof prepareDeployment>>;
+
+export async function prepareDeployment(api: DockerApi, options: PrepareOptions) {
+  const { selected } = options;
   const swarm = await observeSwarm(api, options.stack.name);
   const containers = await observeContainers(api, swarm);
-  const images = await resolveImages(api, { ...options, services: swarm.services, containers });
+  const { services } = swarm;
+  const images = await (options.images === undefined
+    ? resolveImages(api, { ...options, stack: selectServices(options.stack, selected), services, containers })
+    : checkImagesExist(api, new Map([...options.images].filter(([name]) => selected?.has(name) ?? true))));
   const observed = { swarm, containers, images };
   const imageNotes = [...images].flatMap(([name, { note: text }]) =>
     text === undefined ? [] : { owner: `service ${name}`, key: "image", text },
   );
   const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes] };
-  const stack = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
+  const whole = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
+  const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services })];
+  const stack = selectServices({ ...whole, refusals }, selected);
   const { shouldPrune } = options;
   const changes = planChanges({ stack, images, shouldPrune }, swarm);
-  const unmounts = planUnmounts({ stack, changes }, observed).map(async (unmount) => ({
-    ...unmount,
-    data: await Promise.all(unmount.data.map((one) => withSize(api, one))),
-  }));
+  const unmounts = planUnmounts({ stack, changes }, observed).map(
+    async (unmount): Promise<Unmount> => ({
+      ...unmount,
+      data: await Promise.all(unmount.data.map((one) => withSize(api, one))),
+    }),
+  );
   return { ...observed, stack, shouldPrune, changes, unmounts: await Promise.all(unmounts) };
 }
 

@@ -9,7 +9,7 @@ import { findService } from "./observe.ts";
 /** The exact image of each service, by the service's name in the compose file. */
 export type Images = ReadonlyMap<string, ResolvedImage>;
 
-interface ResolvedImage {
+export interface ResolvedImage {
   readonly reference: string;
   /** Set for an image of the manager, which the nodes fetch from there. */
   readonly platform?: { readonly Architecture: string; readonly OS: string } | undefined;
@@ -50,6 +50,29 @@ export async function resolveImages(api: DockerApi, options: ResolveOptions): Pr
     return [service.name, { ...image, volumes }] as const;
   };
   return new Map(await Promise.all(options.stack.services.map(resolve)));
+}
+
+/** The services with a `build` whose image the manager lacks, or all of them. */
+export async function servicesToBuild(
+  api: DockerApi,
+  { services }: Stack,
+  { isForced }: { readonly isForced: boolean },
+): Promise<readonly string[]> {
+  const names: string[] = [];
+  for (const { name, image } of services) {
+    if (image.source === "build" && (isForced || (await findLocal(api, image.name)) === undefined)) names.push(name);
+  }
+  return names;
+}
+
+/** @throws {EngineError} `not-found` if the manager lacks one, because it would take the present image of that name. */
+export async function checkImagesExist(api: DockerApi, images: Images): Promise<Images> {
+  for (const [service, { reference, platform }] of images) {
+    if (platform === undefined || (await findLocal(api, reference.replace(/.*@/, ""))) !== undefined) continue;
+    const text = `service ${service} needs the image ${reference}, which this manager lacks: deploy its sources instead`;
+    throw new EngineError("not-found", text);
+  }
+  return images;
 }
 
 async function chooseImage(api: DockerApi, service: StackService, options: ResolveOptions): Promise<ResolvedImage> {

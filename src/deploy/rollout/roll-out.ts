@@ -13,10 +13,16 @@ import { findService, observeSwarm } from "./observe.ts";
 import { withConstraints } from "./placement.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 import { putService } from "./put-service.ts";
+import { filesOf, releasesIn } from "./releases.ts";
 import { type Applied, planRollback, type Undo } from "./rollback.ts";
 
-type RollOutOptions = Deployment &
-  Omit<ConvergeOptions, "stack"> & { readonly changes: readonly Change[]; readonly containers: Containers };
+export interface RollOutOptions extends Deployment, Omit<ConvergeOptions, "stack"> {
+  readonly changes: readonly Change[];
+  readonly containers: Containers;
+  readonly shouldRollBack: boolean;
+  /** Called when all changes are made, even if unchanged services have failed. */
+  readonly onDeployed?: () => Promise<void>;
+}
 
 /**
  * If it is interrupted, the swarm stays as it is, and the next run goes on from there.
@@ -81,7 +87,9 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
   }
   if (result.kind === "failed") {
     const { failure, failed } = result;
-    const outcome = await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal);
+    const outcome = options.shouldRollBack
+      ? await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal)
+      : "nothing was rolled back; weft rollback returns to the last release";
     await removeUnusedFiles(api, stack.name);
     throw new EngineError("conflict", `the deployment failed at ${failure.name}; ${outcome}`);
   }
@@ -91,6 +99,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
       report(`${spec.Name}: warning: it stays tied to its node until the next deployment: ${refusal}`);
   }
   for (const name of orphans) await prune(name);
+  await options.onDeployed?.();
   await removeUnusedFiles(api, stack.name);
   if (result.unrelated.length > 0) {
     const names = result.unrelated.map(({ name }) => name).join(", ");
@@ -134,7 +143,7 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
   return left.length === 0 ? "it was rolled back" : `it was rolled back, except for ${left.join(", ")}`;
 }
 
-/** Those of the previous specs stay, so that `docker service rollback` works. */
+/** Those of the previous specs and of releases stay, so that `docker service rollback` and `weft rollback` work. */
 async function removeUnusedFiles(api: DockerApi, stack: string): Promise<void> {
   const { services, files } = await observeSwarm(api, stack);
   const containers = services.flatMap(({ Spec, PreviousSpec = Spec }) =>
@@ -146,11 +155,15 @@ async function removeUnusedFiles(api: DockerApi, stack: string): Promise<void> {
       ...Configs.map((one) => one.ConfigID),
     ]),
   );
+  const released = new Set(
+    releasesIn(files.config, stack).flatMap(({ content }) => (content ? filesOf(content).map(({ name }) => name) : [])),
+  );
   for (const kind of ["secret", "config"] as const) {
     for (const { ID, Spec } of files[kind]) {
       const isOurs = getOwn(Spec.Labels, stackLabel) === stack && getOwn(Spec.Labels, generatedLabel) !== undefined;
       // The manager refuses if another stack's service uses it.
-      if (isOurs && !used.has(ID)) await api.call("DELETE", `/${kind}s/${ID}`).catch(() => {});
+      if (isOurs && !used.has(ID) && !released.has(Spec.Name))
+        await api.call("DELETE", `/${kind}s/${ID}`).catch(() => {});
     }
   }
 }

@@ -9,6 +9,8 @@ export const stackLabel = "com.docker.stack.namespace";
 export const imageLabel = "com.docker.stack.image";
 export const localImageLabel = "weft.image";
 export const volumesLabel = "weft.volumes";
+/** Marks a service of `weft run`, and names the service that it stands for. */
+export const oneOffLabel = "weft.one-off";
 /** Marks the secrets and configs that a deployment may remove when no service uses them, and the volumes of images. */
 export const generatedLabel = "weft.deploy";
 
@@ -96,6 +98,8 @@ export interface StackService {
   /** The volumes that are on one node, by their names. Those with a template in the name are left out. */
   readonly localVolumes: readonly string[];
   readonly projectMounts: readonly ProjectMount[];
+  /** Whether the file clears the image's entry point. */
+  readonly hasNoEntrypoint: boolean;
   readonly image: { readonly name: string; readonly source: "build" | "manager" | "registry" | "any" };
   /** The services that must be ready before it is created or updated. */
   readonly dependencies: readonly string[];

@@ -146,6 +146,7 @@ function translateService(
         ? []
         : localVolumesOf(mounts, project).filter((one) => !one.includes("{{")),
     projectMounts,
+    hasNoEntrypoint: service.entrypoint?.length === 0,
     image,
     dependencies: dependencies.map(([other]) => other),
     strictDependencies: dependencies.flatMap(([other, { condition, required }]) =>

@@ -138,7 +138,7 @@ test("weft deploy beside docker compose", { timeout: 1_200_000 }, async (t) => {
         await inApp("cat", "/run/secrets/password", "/data/kept", "/state/kept", "/anonymous/kept"),
         "third",
       );
-      assert.equal((await lab.ok(1, "secret", "ls", "--format", "{{.Name}}")).match(/shop_password/g)?.length, 2);
+      assert.equal((await lab.ok(1, "secret", "ls", "--format", "{{.Name}}")).match(/shop_password/g)?.length, 3);
     });
 
     await t.test("it is an ordinary stack", async () => {

@@ -50,7 +50,7 @@ test("weft deploy with the habits of real projects", { timeout: 1_200_000 }, asy
           await project.exec("dns", `cat /etc/key; ip addr; curl -s ${longName}/passwd`),
           /^private.*10\.124\.0\.2\/.*root/s,
         );
-        assert.equal(await lab.ok(1, "config", "ls", "-q"), "");
+        assert.doesNotMatch(await lab.ok(1, "config", "ls", "--format={{.Name}}"), /key/);
         assert.match(await project.deploy(), /^Nothing changes\.$/m);
         await define({ renamed: dns });
         await project.deploy("--prune");

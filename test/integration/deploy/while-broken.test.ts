@@ -29,7 +29,7 @@ test("weft deploy while something else is broken", { timeout: 1_200_000 }, async
       await project.fails(/ on .* has been deploying shop since .*nothing was changed/);
       await project.exec("migrate", "touch /done");
       assert.match(await first, /shop_migrate: complete/);
-      assert.equal(await lab.ok(1, "config", "ls", "-q"), "");
+      assert.equal(await lab.ok(1, "config", "ls", "--format={{.Name}}"), "shop_weft-release-1");
     });
 
     await t.test(

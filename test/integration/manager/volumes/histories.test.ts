@@ -2,7 +2,7 @@
 import { test } from "node:test";
 import fc from "fast-check";
 import { History } from "../../../data-histories/history.ts";
-import { knownHistories } from "../../../data-histories/known-histories.ts";
+import { knownHistories, projectHistory } from "../../../data-histories/known-histories.ts";
 import { RealCluster } from "../../../data-histories/real-cluster.ts";
 import { histories, type Step } from "../../../data-histories/steps.ts";
 import { withLab } from "../../../support/lab.ts";
@@ -18,6 +18,10 @@ function play(steps: readonly Step[]): Promise<void> {
 
 test("SQLite keeps its rows through the known histories", { timeout: 1_800_000 }, () =>
   play(Object.values(knownHistories).flat()),
+);
+
+test("SQLite keeps its rows through one-off containers and rollbacks", { timeout: 1_800_000 }, () =>
+  play(projectHistory),
 );
 
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 1), Number(process.env["SEED"] ?? 1)];

@@ -1,0 +1,108 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { Stack } from "../stack/model.ts";
+import { stackOf, swarmOf } from "../testing.ts";
+import type { StoredFile } from "./docker-api.ts";
+import { planChanges } from "./plan.ts";
+import {
+  chooseRelease,
+  deployedLabel,
+  encodeRelease,
+  expiredReleases,
+  releaseContentOf,
+  releasesIn,
+  stackOfRelease,
+  withRollbackObjection,
+} from "./releases.ts";
+import { selectServices } from "./selection.ts";
+import { planUnmounts } from "./unmounts.ts";
+
+const platform = { Architecture: "amd64", OS: "linux" };
+const project = (version: string, more = {}) =>
+  stackOf({
+    services: { db: { image: `db:${version}`, ...more }, web: { build: {}, environment: { VERSION: version } } },
+    volumes: { data: { name: "shop_data" } },
+    secrets: { key: { name: "key", content: "hunter2" } },
+  });
+
+function record(whole: Stack, number: number, { earlier = [] as StoredFile[], only = "", isDeployed = true } = {}) {
+  const stack = selectServices(whole, only === "" ? undefined : new Set([only]));
+  const images = new Map(stack.services.map(({ name }) => [name, { reference: `${name}@${name}${number}`, platform }]));
+  const swarm = { ...swarmOf(whole), files: { secret: [], config: earlier } };
+  const origin = { by: "ann", commit: "1a2b3c4", note: "" };
+  const Spec = encodeRelease(releaseContentOf(whole, { stack, images, swarm }), { number, origin });
+  return { ID: String(number), Spec: { ...Spec, Labels: { ...Spec.Labels, [deployedLabel]: String(isDeployed) } } };
+}
+
+const history = (states: string) =>
+  releasesIn(
+    [...states].map((state, at) => record(project("1"), at + 1, { isDeployed: state === "+" })),
+    "shop",
+  );
+const restored = (config: StoredFile, swarm = swarmOf()) =>
+  stackOfRelease(chooseRelease(releasesIn([config], "shop"), Number(config.ID)).content, swarm);
+
+test("a stored release plans the same as its project", () => {
+  const plan = (stack: Stack) => planChanges({ stack, images: new Map(), shouldPrune: true }, swarmOf(project("2")));
+  assert.deepEqual(plan(restored(record(project("1"), 1))), plan(project("1")));
+  assert.deepEqual(plan(restored(record(project("2"), 1))), []);
+});
+
+test("a release of one service has the others of the release before, and names the built images", () => {
+  const partial = record(project("2"), 2, { earlier: [record(project("1"), 1)], only: "web" });
+  assert.deepEqual(
+    restored(partial).services.map(({ image }) => image.name),
+    ["db:1", "shop-web"],
+  );
+  const labels = new Map(Object.entries(partial.Spec.Labels));
+  assert.deepEqual([labels.get("weft.release.images"), labels.get("weft.release.built")], ["db1,web2", "web2"]);
+  assert.deepEqual(restored(record(project("2"), 1, { only: "web" })).inactive, ["shop_db"]);
+});
+
+test("five complete releases and the newest stay", () => {
+  const expired = (states: string) => expiredReleases(history(states)).map(({ number }) => number);
+  assert.deepEqual([expired("+++++-"), expired("++++++"), expired("+---"), expired("+-+")], [[], [1], [2, 3], [2]]);
+});
+
+test("a rollback goes to the last complete release before the newest", () => {
+  assert.deepEqual(
+    ["++", "++-", "+-+"].map((states) => chooseRelease(history(states), undefined).number),
+    [1, 2, 1],
+  );
+  assert.throws(() => chooseRelease(history("+"), undefined), /no earlier release/);
+  assert.throws(() => chooseRelease(history("+-"), 2), /no complete release 2; found 1/);
+});
+
+test("a damaged record keeps its number, and those of other stacks do not count", () => {
+  const { Spec } = record(project("1"), 3);
+  const configs = [{ ID: "3", Spec: { ...Spec, Data: "AAAA" } }];
+  assert.deepEqual(
+    releasesIn(configs, "shop").map(({ number, content }) => [number, content]),
+    [[3, undefined]],
+  );
+  assert.deepEqual(releasesIn(configs, "blog"), []);
+});
+
+test("a release has no secret's data, and is refused without the secret", () => {
+  const whole = project("1", { secrets: [{ source: "key" }] });
+  const stack = restored(record(whole, 1));
+  assert.doesNotMatch(JSON.stringify(stack), new RegExp(`hunter2|${btoa("hunter2")}`));
+  assert.deepEqual(
+    stack.refusals.map(({ key }) => key),
+    ["secrets"],
+  );
+  assert.deepEqual(restored(record(whole, 1), swarmOf(whole)).refusals, []);
+});
+
+test("a rollback to a release without a volume needs a confirmation", () => {
+  const swarm = swarmOf(project("2", { volumes: [{ type: "volume", source: "data", target: "/data" }] }));
+  const plan = { stack: restored(record(project("1"), 1)), images: new Map(), shouldPrune: false };
+  const unmounts = planUnmounts(
+    { ...plan, changes: planChanges(plan, swarm) },
+    { ...plan, swarm, containers: new Map() },
+  );
+  assert.deepEqual(
+    unmounts.map(withRollbackObjection).map(({ path, objection }) => [path, Boolean(objection)]),
+    [["/data", true]],
+  );
+});

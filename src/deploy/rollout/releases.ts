@@ -1,0 +1,176 @@
+// A release is a stack as it was translated, with its exact images. It lacks what depends on the swarm, such as adopted
+// volumes and nodes, so that a rollback is planned and checked like any deployment. Pure.
+import { gunzipSync, gzipSync } from "node:zlib";
+import * as z from "zod";
+import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
+import type { Finding } from "../compose/model.ts";
+import { type FileKind, type Stack, stackLabel, swarmName } from "../stack/model.ts";
+import type { StoredFile } from "./docker-api.ts";
+import { findService, type SwarmState } from "./observe.ts";
+import type { Images, ResolvedImage } from "./resolve-images.ts";
+import type { Unmount } from "./unmounts.ts";
+
+const keptReleases = 5;
+const numberLabel = "weft.release";
+/** Set when the rollout has succeeded. */
+export const deployedLabel = "weft.release.deployed";
+/** Managers read these two: the ids of the manager's images that the release needs, and of those that were built. */
+const [imagesLabel, builtLabel] = ["weft.release.images", "weft.release.built"];
+const maxRecordBytes = 64 * 1024 * 1024;
+
+export interface ReleaseContent {
+  readonly stack: Pick<Stack, "name" | "services" | "inactive" | "networks" | "externals">;
+  readonly images: readonly (readonly [service: string, ResolvedImage])[];
+}
+
+const originSchema = z.object({ by: z.string(), commit: z.string(), note: z.string() });
+export type Origin = z.infer<typeof originSchema>;
+
+const recordSchema = z.object({
+  version: z.literal(1),
+  origin: originSchema,
+  // The manager checks the specs when they are deployed.
+  content: z.custom<ReleaseContent>(
+    (value) =>
+      z.object({ stack: z.object({ services: z.array(z.unknown()) }), images: z.array(z.unknown()) }).safeParse(value)
+        .success,
+  ),
+});
+
+export interface Release {
+  readonly id: string;
+  readonly number: number;
+  readonly createdAt: string;
+  readonly isDeployed: boolean;
+  readonly origin: Origin;
+  /** Undefined if this version of Weft cannot read it. */
+  readonly content: ReleaseContent | undefined;
+}
+
+/** The oldest comes first. */
+export function releasesIn(configs: readonly StoredFile[], stack: string): readonly Release[] {
+  return configs
+    .flatMap(({ ID: id, CreatedAt: createdAt = "", Spec: { Labels, Data = "" } }) => {
+      const number = Number(getOwn(Labels, numberLabel));
+      if (getOwn(Labels, stackLabel) !== stack || !Number.isSafeInteger(number)) return [];
+      const { origin = { by: "", commit: "", note: "unreadable" }, content } = decodeRecord(Data) ?? {};
+      return { id, number, createdAt, isDeployed: getOwn(Labels, deployedLabel) === "true", origin, content };
+    })
+    .sort((a, b) => a.number - b.number);
+}
+
+function decodeRecord(data: string) {
+  try {
+    const text = gunzipSync(Buffer.from(data, "base64"), { maxOutputLength: maxRecordBytes }).toString();
+    return recordSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
+
+/** The spec of the config that stores a release. */
+export function encodeRelease(
+  content: ReleaseContent,
+  { number, origin }: Pick<Release, "number" | "origin">,
+): StoredFile["Spec"] {
+  const { name, services } = content.stack;
+  const local = content.images.filter(([, { platform }]) => platform !== undefined);
+  const built = local.filter(([service]) => services.find((one) => one.name === service)?.image.source === "build");
+  const idsOf = (images: typeof local) =>
+    [...new Set(images.map(([, { reference }]) => reference.replace(/.*@/, "")))].join();
+  return {
+    Name: swarmName(name, `weft-release-${number}`),
+    Labels: {
+      [stackLabel]: name,
+      [numberLabel]: String(number),
+      [imagesLabel]: idsOf(local),
+      [builtLabel]: idsOf(built),
+    },
+    Data: gzipSync(JSON.stringify({ version: 1, origin, content })).toString("base64"),
+  };
+}
+
+/**
+ * A release describes the whole project, so services that a deployment leaves out are taken from the release before.
+ * @param whole the translated project.
+ * @param plan has the services that are deployed now.
+ */
+export function releaseContentOf(
+  whole: Stack,
+  plan: { readonly stack: Stack; readonly images: Images; readonly swarm: SwarmState },
+): ReleaseContent {
+  const { stack, swarm } = plan;
+  const previous = releasesIn(swarm.files.config, stack.name).findLast(({ isDeployed }) => isDeployed)?.content;
+  const carried = (previous?.stack.services ?? []).filter(
+    ({ spec }) => stack.inactive.includes(spec.Name) && findService(swarm, spec.Name) !== undefined,
+  );
+  const services = [...whole.services.filter(({ spec }) => !stack.inactive.includes(spec.Name)), ...carried];
+  const images = new Map([...(previous?.images ?? []), ...plan.images]);
+  const earlier = carried.length > 0 ? previous?.stack : undefined;
+  const unique = <T>(all: readonly T[], keyOf: (one: T) => string) => [
+    ...new Map(all.map((one) => [keyOf(one), one])).values(),
+  ];
+  services.sort((a, b) => (a.name < b.name ? -1 : 1));
+  return {
+    stack: {
+      name: stack.name,
+      services,
+      inactive: stack.inactive.filter((name) => !carried.some(({ spec }) => spec.Name === name)),
+      networks: unique([...(earlier?.networks ?? []), ...stack.networks], ({ Name }) => Name),
+      externals: unique([...(earlier?.externals ?? []), ...stack.externals], ({ kind, name }) => `${kind} ${name}`),
+    },
+    images: services.flatMap(({ name }) => {
+      const { reference, platform, volumes } = images.get(name) ?? {};
+      return reference === undefined ? [] : [[name, { reference, platform, volumes }] as const];
+    }),
+  };
+}
+
+/** All but the last five that were deployed, and the newest, from which the numbers go on. */
+export function expiredReleases(releases: readonly Release[]): readonly Release[] {
+  const kept = releases.filter(({ isDeployed }) => isDeployed).slice(-keptReleases);
+  return releases.slice(0, -1).filter((release) => !kept.includes(release));
+}
+
+/**
+ * Without a number it is the last release that was deployed before the newest one.
+ * @throws {EngineError} if there is none.
+ */
+export function chooseRelease(
+  releases: readonly Release[],
+  number: number | undefined,
+): Release & { readonly content: ReleaseContent } {
+  const usable = releases.filter(({ isDeployed, content }) => isDeployed && content !== undefined);
+  const found = usable.findLast((one) => (number === undefined ? one !== releases.at(-1) : one.number === number));
+  if (found?.content !== undefined) return { ...found, content: found.content };
+  const missing = number === undefined ? "there is no earlier release" : `there is no complete release ${number}`;
+  const known =
+    usable.length === 0 ? "weft deploy records them" : `found ${usable.map((one) => one.number).join(", ")}`;
+  throw new EngineError("not-found", `cannot roll back: ${missing}; ${known}`);
+}
+
+export function filesOf({ stack }: ReleaseContent) {
+  return stack.services.flatMap(({ name: service, secrets, configs }) => {
+    const of = (kind: FileKind, all: typeof secrets) => all.map(({ name }) => ({ service, kind, name }));
+    return [...of("secret", secrets), ...of("config", configs)];
+  });
+}
+
+/** A release has no contents of secrets and configs, so the swarm must still have them. */
+export function stackOfRelease(content: ReleaseContent, { files }: Pick<SwarmState, "files">): Stack {
+  const refusals = filesOf(content).flatMap(({ service, kind, name }): Finding | readonly Finding[] => {
+    if (files[kind].some(({ Spec }) => Spec.Name === name)) return [];
+    return { owner: `service ${service}`, key: `${kind}s`, text: `${name} was removed: deploy the old files instead` };
+  });
+  return { ...content.stack, files: [], notes: [], refusals };
+}
+
+/** In a deployment the user has edited the mounts. In a rollback nobody has asked for other data. */
+export function withRollbackObjection(unmount: Unmount): Unmount {
+  if (unmount.data.every(({ kind }) => kind === "file")) return unmount;
+  return {
+    ...unmount,
+    objection: "that release does not mount it there. To keep it, deploy the old code with this mount",
+  };
+}

@@ -1,0 +1,45 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf, swarmOf } from "../testing.ts";
+import { planChanges } from "./plan.ts";
+import { checkSelection, findServices, selectServices } from "./selection.ts";
+
+const project = (version: string) =>
+  stackOf({
+    services: {
+      migrate: { image: `app:${version}`, networks: { back: {} } },
+      web: { image: `app:${version}`, depends_on: { migrate: { condition: "service_completed_successfully" } } },
+      other: { image: `app:${version}`, privileged: true, secrets: [{ source: "key" }] },
+    },
+    networks: { back: { name: "shop_back" } },
+    secrets: { key: { name: "key", external: true } },
+  });
+
+test("a service brings its dependencies, and an unknown name is refused", () => {
+  assert.deepEqual([...findServices(project("1"), { names: ["web"], hasDependencies: true })], ["web", "migrate"]);
+  assert.deepEqual([...findServices(project("1"), { names: ["web"], hasDependencies: false })], ["web"]);
+  assert.throws(() => findServices(project("1"), { names: ["wbe"], hasDependencies: true }), /no such service: wbe/);
+});
+
+test("the other services are not changed, pruned, awaited or checked", () => {
+  const stack = selectServices(project("2"), new Set(["web"]));
+  const changes = planChanges({ stack, images: new Map(), shouldPrune: true }, swarmOf(project("1")));
+  assert.deepEqual(changes, [{ action: "update", kind: "service", name: "shop_web", fields: ["Labels", "Image"] }]);
+  const [web] = stack.services;
+  assert.deepEqual([stack.refusals, stack.externals, web?.dependencies, web?.strictDependencies], [[], [], [], []]);
+  assert.equal(selectServices(project("2"), new Set(["other"])).refusals.length, 1);
+});
+
+test("a job stays a job without the service that waits for it", () => {
+  const { services, networks } = selectServices(project("1"), new Set(["migrate"]));
+  assert.deepEqual([Object.keys(services[0]?.spec.Mode ?? {}), networks.length], [["ReplicatedJob"], 1]);
+});
+
+test("a volume is not taken from a service that is left out", () => {
+  const [plain, db] = [{ image: "a" }, { image: "a", volumes: [{ type: "volume", source: "data", target: "/d" }] }];
+  const stack = (services: object) => stackOf({ services, volumes: { data: { name: "shop_data" } } });
+  const { services } = swarmOf(stack({ old: db }));
+  const refused = (...names: readonly string[]) =>
+    checkSelection(stack({ old: plain, next: db }), { selected: new Set(names), services }).map(({ key }) => key);
+  assert.deepEqual([refused("next"), refused("old"), refused("old", "next")], [["volume shop_data"], [], []]);
+});
