@@ -1,20 +1,22 @@
-// Backs up PostgreSQL and SQLite under writes, and checks each restored copy: consistent-backup.ts [COUNT] [MEGABYTES].
+// Backs up PostgreSQL and SQLite under writes, and checks each restored copy:
+// consistent-backup.ts [COUNT] [MEGABYTES] [DATABASE].
 import type { BackupContents } from "../src/api/mod.ts";
 import { messageOf } from "../src/base/errors.ts";
-import { startBusyDatabases } from "../test/support/busy-databases.ts";
+import { databaseNames, startBusyDatabases } from "../test/support/busy-databases.ts";
 import { weftOk } from "../test/support/edge.ts";
 import { withLab } from "../test/support/lab.ts";
 import { median } from "./figures.ts";
 import { timed } from "./measure.ts";
 
-const [count = 20, megabytes = 300] = process.argv.slice(2).map(Number);
-if (![count, megabytes].every((number) => Number.isInteger(number) && number > 0)) {
-  throw new RangeError("usage: consistent-backup.ts [COUNT] [MEGABYTES]");
+const [count = 20, megabytes = 300] = process.argv.slice(2, 4).map(Number);
+const names = databaseNames.filter((name) => name === (process.argv[4] ?? name));
+if (names.length === 0 || ![count, megabytes].every((number) => Number.isInteger(number) && number > 0)) {
+  throw new RangeError(`usage: consistent-backup.ts [COUNT] [MEGABYTES] [${databaseNames.join("|")}]`);
 }
 
 await withLab("wconsbench", 1, async (lab) => {
   const file = `${lab.lab.dataDirectory}/host1.weft`;
-  const databases = await startBusyDatabases(lab, megabytes);
+  const databases = await startBusyDatabases(lab, megabytes, names);
   console.log(
     "| database | MB | intact | median pause, s | longest pause, s | pause / backup |\n|---|---|---|---|---|---|",
   );

@@ -54,11 +54,19 @@ const sqlite: Scripts = {
     where (select sum(balance) from accounts) = (select count(*) from history)'`,
 };
 
-/** Resolves when both have commits. */
-export async function startBusyDatabases(lab: TestLab, megabytes: number): Promise<readonly BusyDatabase[]> {
+const databases = [postgres, sqlite];
+export const databaseNames: readonly string[] = databases.map(({ name }) => name);
+
+/** Resolves when each has commits. */
+export async function startBusyDatabases(
+  lab: TestLab,
+  megabytes: number,
+  names = databaseNames,
+): Promise<readonly BusyDatabase[]> {
   const archive = await imageArchive("weft-databases", "tools/databases-image");
   await lab.ok(1, "import", "-c", "ENV PGUSER=postgres", archive, "databases");
-  return await Promise.all([postgres, sqlite].map((scripts) => start(lab, scripts, megabytes)));
+  const chosen = databases.filter(({ name }) => names.includes(name));
+  return await Promise.all(chosen.map((scripts) => start(lab, scripts, megabytes)));
 }
 
 async function start(lab: TestLab, scripts: Scripts, megabytes: number): Promise<BusyDatabase> {
