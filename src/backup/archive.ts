@@ -4,6 +4,7 @@ import { extract, pack } from "tar-stream";
 import * as z from "zod";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { setOwn } from "../base/records.ts";
+import { countSpentBytes } from "../base/spent-buffers.ts";
 import { parseStored } from "../base/stored-json.ts";
 import { fixedChunks } from "./chunks.ts";
 import { type BackupContents, formatVersion, parseContents } from "./contents.ts";
@@ -12,7 +13,8 @@ import { type BackupContents, formatVersion, parseContents } from "./contents.ts
 // `<name>/00000001`, …, because its length is unknown at the start. The last entry is `contents.json`.
 const headName = "weft-backup.json";
 const contentsName = "contents.json";
-const partBytes = 4 << 20;
+/** Larger parts outlive the young generation, and then each few need a full garbage collection. Readers accept any size. */
+const partBytes = 512 << 10;
 /** The limit for the size of the two JSON documents. */
 const maxDocumentBytes = 256 << 20;
 const partPattern = /^(.+)\/(\d{8})$/;
@@ -44,6 +46,8 @@ export class ArchiveWriter {
       await this.#entry(`${name}/${String(part).padStart(8, "0")}`, chunk);
       bytes += chunk.length;
       part += 1;
+      // Each byte was in two buffers.
+      countSpentBytes(2 * chunk.length);
     }
     setOwn(this.#digests, name, hash.digest("hex"));
     return bytes;
@@ -135,6 +139,7 @@ class Entries {
       if (Number(number) !== part) throw damaged(`part ${part} of ${name} is missing`);
       for await (const chunk of entry) {
         hash.update(chunk);
+        countSpentBytes(chunk.length);
         yield chunk;
       }
       entry = await this.next();
