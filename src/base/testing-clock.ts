@@ -1,4 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { withSignal } from "./async.ts";
 import { type Clock, systemClock } from "./clock.ts";
 
 /** A clock for tests, whose `now` and `after` only move on demand. Its other methods are the system's. */
@@ -38,4 +39,24 @@ export function manualTimers() {
     now += ms;
   };
   return { clock, timers, advance, advanceInTurns, block };
+}
+
+/** Like `manualTimers`, but `sleep` and `timeout` only end on demand too. */
+export function virtualTime() {
+  const manual = manualTimers();
+  const { after } = manual.clock;
+  const clock: Clock = {
+    ...manual.clock,
+    async sleep(delayMs, signal) {
+      const { promise, resolve } = Promise.withResolvers<void>();
+      using _ = after(delayMs, resolve);
+      await withSignal(promise, signal);
+    },
+    timeout(delayMs) {
+      const late = new AbortController();
+      after(delayMs, () => late.abort(new DOMException("The operation was aborted due to timeout", "TimeoutError")));
+      return late.signal;
+    },
+  };
+  return { ...manual, clock };
 }

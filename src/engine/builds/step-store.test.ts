@@ -95,6 +95,20 @@ test("a cache that is too large loses the steps that were used longest ago, and 
   assert.equal(await store.cache(), undefined);
 });
 
+test("a build context is kept for two days after its last use", async () => {
+  const store = open("boot");
+  const contexts = join(place, "store", "contexts");
+  await store.use(async () => {
+    for (const hours of [47, 49]) {
+      const usedAt = new Date(Date.now() - hours * 3_600_000);
+      mkdirSync(join(contexts, `${hours}h`));
+      utimesSync(join(contexts, `${hours}h`), usedAt, usedAt);
+    }
+  });
+  await store[Symbol.asyncDispose]();
+  assert.deepEqual(readdirSync(contexts), ["47h"]);
+});
+
 test("the cache may grow until the disk is four fifths full", () => {
   assert.equal(allowedBytes({ bsize: 1, blocks: 1000, bavail: 200 }), Number.POSITIVE_INFINITY);
   assert.equal(allowedBytes({ bsize: 1, blocks: 1000, bavail: 199 }), 100);

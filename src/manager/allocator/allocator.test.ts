@@ -3,7 +3,6 @@ import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { parseCidr } from "../../base/ip.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
-import { quarantineMs } from "../../swarm/state/address-quarantine.ts";
 import { vnisOf } from "../../swarm/state/network-facts.ts";
 import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { type Network, NetworkSchema, NodeSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -149,7 +148,7 @@ describe("addresses", () => {
     await attach(objects, pointers, "t3", ["10.0.1.2"]);
     assert.deepEqual(await resting(), ["10.0.1.2", "10.0.1.4"]);
 
-    clock.moveTo(quarantineMs);
+    clock.moveTo(120_000);
     await objects.write((draft) => draft.delete("task", "t3"));
 
     assert.deepEqual(await resting(), ["10.0.1.2"]);
@@ -171,8 +170,9 @@ describe("addresses", () => {
     const pointers = new AddressPointers();
     assert.equal(await attach(objects, pointers, "t1"), "10.0.1.2/24");
     await objects.write((draft) => draft.delete("task", "t1"));
+    clock.moveTo(119_999);
     assert.equal(await attach(objects, new AddressPointers(), "early"), "10.0.1.4/24");
-    clock.moveTo(quarantineMs);
+    clock.moveTo(120_000);
     assert.equal(await attach(objects, pointers, "t2"), "10.0.1.5/24");
     assert.equal(await attach(objects, new AddressPointers(), "t3"), "10.0.1.2/24");
     assert.equal(await attach(objects, pointers, "t4", ["10.0.1.77"]), "10.0.1.77/24");

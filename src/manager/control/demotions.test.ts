@@ -2,23 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Hub } from "../../base/async.ts";
-import { systemClock } from "../../base/clock.ts";
+import { manualTimers } from "../../base/testing-clock.ts";
 import type { ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { type Node, NodeSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import { Demotions } from "./demotions.ts";
 
-test("a manager that is demoted keeps its rights for a while; one that was a worker before has none", () => {
+test("a manager that is demoted keeps its rights for 30 s; one that was a worker before has none", () => {
   const nodes = new Map<string, Node>();
   const changes = new Hub<readonly ObjectChange[]>();
-  const timers = new Set<() => void>();
-  const clock = {
-    ...systemClock,
-    after(_delayMs: number, run: () => void) {
-      timers.add(run);
-      return { [Symbol.dispose]: () => void timers.delete(run) };
-    },
-  };
+  const { clock, timers, advance } = manualTimers();
   const put = (id: string, role: NodeRole) => {
     const [before, after] = [nodes.get(id), create(NodeSchema, { id, role })];
     nodes.set(id, after);
@@ -36,8 +29,9 @@ test("a manager that is demoted keeps its rights for a while; one that was a wor
   assert.deepEqual(lost(), ["early"]);
   put("late", NodeRole.WORKER);
   put("late", NodeRole.WORKER);
+  advance(29_999);
   assert.deepEqual([lost(), timers.size, ended], [["early"], 1, 0]);
-  for (const run of timers) run();
+  advance(1);
   assert.deepEqual([lost(), ended], [["early", "late"], 1]);
   put("early", NodeRole.MANAGER);
   assert.deepEqual(lost(), ["late"]);

@@ -5,7 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";
 import { silentLog } from "../../base/log.ts";
 import { seededRandom } from "../../base/random.ts";
-import { manualTimers } from "../../base/testing-clock.ts";
+import { virtualTime } from "../../base/testing-clock.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
 import { ClusterSchema, NodeSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -22,11 +22,10 @@ const hourMs = 3_600_000;
  */
 async function setUp() {
   let asleepMs = 0;
-  const { clock: manual, advanceInTurns: advance } = manualTimers();
+  const { clock: manual, advanceInTurns: advance } = virtualTime();
   const clock: Clock = {
     ...manual,
     wall: () => new Date(Date.UTC(2030, 0, 1) + manual.now() + asleepMs),
-    sleep: (delayMs) => new Promise((resolve) => void manual.after(delayMs, resolve)),
   };
   const stored = { store: new MemoryStore(), seal: aesSeal(new Uint8Array(32)), clock };
   const objects = await ObjectStore.load(stored);

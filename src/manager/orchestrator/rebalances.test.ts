@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { EndpointSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema, NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { coolDownMs, progressTimeoutMs } from "./rebalances.ts";
+import { progressTimeoutMs } from "./rebalances.ts";
 import { ServiceWorld } from "./testing.ts";
 import { type ServiceOptions, withImage } from "./testing-specs.ts";
 
@@ -15,7 +15,7 @@ async function lopsided(options: ServiceOptions = {}) {
   const id = await world.createService("web", { replicas: 6, ...options });
   await world.run(1000);
   await world.setAvailability("n3", NodeSpec_Availability.ACTIVE);
-  await world.run(coolDownMs * 2);
+  await world.run(30_000 * 2);
   return { world, id };
 }
 
@@ -131,7 +131,7 @@ test("a service labelled so is balanced by itself half a minute after a node cam
   });
   await world.run(1000);
   await world.setAvailability("n3", NodeSpec_Availability.ACTIVE);
-  await world.run(coolDownMs - 1);
+  await world.run(29_999);
   assert.equal(spreadOf(world, id), "3 3 0");
   await world.run(1000);
   assert.equal(spreadOf(world, id), "2 2 2");

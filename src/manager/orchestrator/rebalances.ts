@@ -22,7 +22,7 @@ import { replacement } from "./shutdowns.ts";
 import { endOfDelayMs, hasEnded, isLost, isOpen, isRunning, isWanted, type Slot, slotsOf } from "./slots.ts";
 
 /** Pause after a node came, because it may leave again or others may follow. */
-export const coolDownMs = 30_000;
+const coolDownMs = 30_000;
 /** Balancing is given up if it makes no progress for this long. */
 export const progressTimeoutMs = 5 * 60_000;
 

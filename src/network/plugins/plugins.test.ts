@@ -7,6 +7,7 @@ import { afterEach, beforeEach, test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";
 import { silentLog } from "../../base/log.ts";
+import { manualTimers } from "../../base/testing-clock.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { findPlugin, type PluginDirectories } from "./discovery.ts";
 import { Outbox } from "./outbox.ts";
@@ -126,6 +127,15 @@ test("call() waits for a plugin that is coming, and says so when it does not com
   servers.splice(0).forEach((server) => void server.close());
   const refused = plugins.call("p", "NetworkDriver.Join", {}, "Err", signal, { retryForMs: 0 });
   await assert.rejects(refused, (error) => hasCode(error, "unavailable") && /start the plugin/.test(error.message));
+});
+
+test("call() retries a plugin that does not listen for 16 s", async () => {
+  writeFileSync(join(root, "etc", "p.spec"), `unix://${join(root, "missing.sock")}`);
+  const { clock: manual, block } = manualTimers();
+  const clock = { ...manual, sleep: async (delayMs: number) => block(delayMs) };
+  const call = new Plugins({ clock, log: silentLog, directories }).call("p", "NetworkDriver.Join", {}, "Err", signal);
+  await assert.rejects(call, /start the plugin/);
+  assert.equal(Math.round(clock.now() / 1000), 16);
 });
 
 test("Outbox keeps messages over a restart, in order, until the plugin is back", async () => {

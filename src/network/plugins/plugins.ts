@@ -7,7 +7,7 @@ import { type PluginResponse, PluginUnreachable, post } from "./transport.ts";
 
 type PluginKind = "NetworkDriver" | "IpamDriver" | "authz";
 
-/** compat: how long a plugin that does not listen yet is tried. */
+/** compat: a plugin that does not listen is retried until the next pause would end after this time, so for 16 s. */
 const connectForMs = 30_000;
 /** How long a plugin may take to answer. */
 const responseTimeoutMs = 60_000;
@@ -19,7 +19,7 @@ interface PluginsDeps {
 }
 
 interface CallOptions {
-  /** How long an unreachable plugin is tried; default 30 s, as in Docker. */
+  /** An unreachable plugin is tried for at most this long. */
   readonly retryForMs?: number;
 }
 

@@ -51,6 +51,18 @@ test("the use of a local image is remarked, and only a registry that was silent 
   assert.equal(await ensure(image), "using the node's local image: the registry did not answer in the last minute");
 });
 
+test("Docker Hub gets 2 s for an image that was made here, and a silent registry is skipped for a minute", async () => {
+  const { registry, ensure } = node();
+  registry.delayMs = 2000;
+  await ensure("app");
+  registry.delayMs = 2001;
+  await ensure("app");
+  assert.equal(registry.pulls.length, 1);
+  const registries = new UnreachableRegistries();
+  registries.note("app", 0);
+  assert.deepEqual([registries.isSilent("app", 59_999), registries.isSilent("app", 60_000)], [true, false]);
+});
+
 test("a task's credentials count in any spelling, and with a token for the registry", async () => {
   const { registry, ensure } = node();
   await ensure("registry.example/app", btoa('{"Username":"ann","Password":"secret","RegistryToken":"t"}'));

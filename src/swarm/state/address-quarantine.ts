@@ -7,7 +7,7 @@ import { prefix } from "./object-records.ts";
  * Hosts learn by gossip that an address is out of use. If its host has crashed or a message was lost, that takes the
  * failure detector's time and a bulk sync, which is less than a minute together.
  */
-export const quarantineMs = 120_000;
+const quarantineMs = 120_000;
 /** A write deletes at most this many old records, so that it stays small. */
 const maxDeletions = 1000;
 

@@ -32,7 +32,7 @@ const problemsOf = (some: Some) =>
 
 test("nothing is said of a swarm where all runs, or that has just been asked to run something", () => {
   assert.deepEqual(problemsOf({ tasks: [taskOf("a", 1), taskOf("b", 2)] }), []);
-  const starting = { CreatedAt: ago(5), Status: { State: "preparing" } };
+  const starting = { CreatedAt: ago(14), Status: { State: "preparing" } };
   assert.deepEqual(problemsOf({ tasks: [taskOf("a", 1, starting), taskOf("b", 2, starting)] }), []);
   assert.deepEqual(problemsOf({ services: [serviceOf("s1", "web", 0)] }), []);
 });
@@ -47,7 +47,7 @@ test("a command names a node by its id, because the node chose its name", () => 
 
 test("a task that waits says for what", () => {
   const waiting = taskOf("a", 1, {
-    CreatedAt: ago(60),
+    CreatedAt: ago(16),
     NodeID: "",
     Status: { State: "pending", Err: "no suitable node" },
   });
