@@ -172,6 +172,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "network/portmapping": ["network/firewall", "network/sandbox"],
   "network/services": ["network/ingress", "node/peers", "kernel/conntrack"],
   "network/services/no-dropped-requests": ["manager/orchestrator"],
+  "network/services/partition-between-workers": ["network/data-path", "doctor"],
+  "network/services/with-dockerd": ["network/data-path"],
   node: ["swarm", "manager/dispatcher"],
   "node/dockerd-joins": ["manager", "gossip", "network/drivers/overlay"],
   "node/local-images": ["engine/images"],

@@ -4,6 +4,7 @@ import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkInspector } from "../network/mod.ts";
 import type { NodeHandlers, Swarm } from "../swarm/mod.ts";
 import type { DoctorCalls } from "../wire/gen/node_doctor_pb.ts";
+import { readNodePaths } from "./host/blocked-paths.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
 import { httpRoutesCheck, readHttpRoutes } from "./host/http-routes.ts";
@@ -14,6 +15,7 @@ import { peerCheck } from "./host/peers.ts";
 import { probeHost } from "./host/probes.ts";
 import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
+import { tunnelPathCheck } from "./host/tunnel-paths.ts";
 import { isLost } from "./host/underlay.ts";
 import { readSwarmObjects, readWorkloads, type WorkloadSources, workloadCheck } from "./host/workloads.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
@@ -103,11 +105,13 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const isTrying = hostChecks.some((check) => check.isTrying && (only.length === 0 || only.includes(check.name)));
       const checksFiles = only.length === 0 || only.includes(missingFilesCheck.name);
       const checksPeers = only.length === 0 || only.includes(peerCheck.name);
-      const [first, tries, missingFiles, peers] = await Promise.all([
+      const checksPaths = only.length === 0 || only.includes(tunnelPathCheck.name);
+      const [first, tries, missingFiles, peers, nodePaths] = await Promise.all([
         readHost(sources, signal),
         isTrying ? probeHost(options, signal) : undefined,
         checksFiles ? options.missingFiles(AbortSignal.any([signal, clock.timeout(missingFilesTimeoutMs)])) : undefined,
         checksPeers ? options.edge.peers.list(signal) : undefined,
+        checksPaths ? readNodePaths(swarm, signal) : undefined,
       ]);
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
@@ -116,7 +120,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
         only.length === 0 || only.includes(workloadCheck.name) ? await readWorkloads(options) : undefined;
       const routes =
         only.length === 0 || only.includes(httpRoutesCheck.name) ? await readHttpRoutes(options, signal) : undefined;
-      const requested = { tries, missingFiles, peers, workloads, ...routes };
+      const requested = { tries, missingFiles, peers, nodePaths, workloads, ...routes };
       return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only));
     },
     examineProduction: async () => {

@@ -12,7 +12,7 @@ import type {
   RunningContainer,
 } from "../engine/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
-import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
+import { type FollowedServices, plainEndpoint, type ServiceState, withoutBlocked } from "../network/mod.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
@@ -263,7 +263,7 @@ function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Join
   return targets.flatMap((target): readonly ProxyServer[] => {
     const { port } = target;
     const service = joined.get(target.network)?.services.get(target.serviceId);
-    const living = (service?.backends ?? []).filter(({ isDraining }) => !isDraining);
+    const living = withoutBlocked((service?.backends ?? []).filter(({ isDraining }) => !isDraining));
     const serverOf = (id: string, address: string): ProxyServer => {
       // HAProxy sends these tasks the server's name in place of the host name that the client requested.
       return { name: options.hidesHost === true ? `${address}:${port}` : `${id}-${port}`, address, port };

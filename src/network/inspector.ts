@@ -37,6 +37,8 @@ export interface NetworkInspector {
         readonly hosts: readonly { readonly host: IpAddress; readonly address: IpAddress }[];
       }
     | undefined;
+  /** The data path addresses of the hosts that do not reply to this node's regular probes. */
+  blockedHosts(): readonly IpAddress[];
   tableUsage(): Promise<readonly TableUsage[]>;
   /** The host's servers for outside names. */
   outsideServers(): readonly NameServer[];
@@ -58,6 +60,7 @@ interface ExaminerDeps {
   readonly kernel: Kernel;
   readonly catalogue: Catalogue;
   readonly remotePeers: OverlayDriver["remotePeers"];
+  readonly blockedHosts: NetworkInspector["blockedHosts"];
   readonly netnsDirectory: string;
   readonly sandbox: (id: string) => Pick<Sandbox, "netnsPath"> | undefined;
   readonly clock: Clock;
@@ -105,6 +108,7 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
         }),
       };
     },
+    blockedHosts: deps.blockedHosts,
     tableUsage: () => readTableUsage(deps),
     outsideServers: hostNameServers,
     isResponding: async (server, signal) => {

@@ -43,6 +43,6 @@ export { endpointRequestSchema, networkSchema } from "./record-schemas.ts";
 export { EndpointSettingsError } from "./sandbox/check-endpoint.ts";
 export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettings } from "./service-settings.ts";
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
-export type { Backend as ServiceBackend, ServiceState } from "./services/service-table.ts";
+export { type Backend as ServiceBackend, type ServiceState, withoutBlocked } from "./services/service-table.ts";
 export type * from "./swarm.ts";
 export type { TableUsage } from "./table-usage.ts";

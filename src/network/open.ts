@@ -98,6 +98,7 @@ function hostObjects(options: NetworksOptions, { hasIpv6 }: Components): readonl
 async function close(components: Components): Promise<void> {
   components.recovery[Symbol.dispose]();
   await components.shared.stopReaping();
+  components.dataPath[Symbol.dispose]();
   await components.forwardRule[Symbol.asyncDispose]();
   await components.replyRouting[Symbol.asyncDispose]();
   await components.egressGateways[Symbol.asyncDispose]();

@@ -4,6 +4,7 @@ import { noMeter } from "../base/meter.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
 import { HostContainers } from "./containers.ts";
+import { DataPathMonitor, openEchoSocket } from "./data-path/mod.ts";
 import { openDnsServer, openNameTable } from "./dns/mod.ts";
 import { openPeerResolver } from "./dns/peer-resolver.ts";
 import { bridgeDriver } from "./drivers/bridge/bridge.ts";
@@ -104,10 +105,16 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
   const sourceGuard = new SourceGuard({ kernel, log, controlsNetwork: (id) => later().sandboxes.controlsNetwork(id) });
   const policy = newNetworkPolicy(options, catalogue, bridgeDefaults);
   const inherited = new InheritedState({ peerTable, clock });
+  const dataPath = new DataPathMonitor({
+    openEcho: (ns, listener) => openEchoSocket(kernel, ns, listener),
+    clock,
+    log,
+  });
   const overlay = openOverlayDriver({
     kernel,
     sourceGuard,
     policy,
+    onPeer: (network, endpointId, peer) => dataPath.setPeer(network, endpointId, peer),
     peers: peerTable,
     inherited,
     swarm,
@@ -146,6 +153,7 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
     sourceGuard,
     policy,
     inherited,
+    dataPath,
     overlay,
     remote,
     driver,
@@ -198,7 +206,7 @@ function wireServices(options: NetworksOptions, earlier: HostStage) {
   const { catalogue, hasIpv6, netnsDirectory, forwarding, policy, inherited, hostPorts, bridgesChanged } = earlier;
   const names = openNameTable();
   const settings = new SettingsTable(options);
-  const services = new ServiceTable(settings, (id) => catalogue.endpoint(id)?.request.task);
+  const services = new ServiceTable(settings, (id) => catalogue.endpoint(id)?.request.task, earlier.dataPath);
   const balancers = new Balancers({ kernel, services, peerTable, inherited, clock, log });
   const followers = new ServiceFollowers({ services, inherited });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
@@ -301,6 +309,7 @@ function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
     drainAcks,
     sandboxes,
     mesh,
+    dataPath: earlier.dataPath,
     tunnelGuard,
     ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
   });
@@ -385,6 +394,7 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     random,
     netnsDirectory,
     remotePeers: (networkId) => overlay.remotePeers(networkId),
+    blockedHosts: () => earlier.dataPath.blockedHosts(),
     sandbox: (id) => sandboxes.sandbox(id),
   });
   return { networks, containers, examiner };

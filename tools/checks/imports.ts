@@ -90,6 +90,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
       "egress",
       "ingress",
       "services",
+      "data-path",
       "local",
       "catalogue",
       "dns",

@@ -376,6 +376,35 @@ describe("diagnoseHost()", () => {
     }
   });
 
+  it("reports the hosts that the node's regular probes miss, unless its own pings have just reached them", () => {
+    const whats = (more: Partial<HostReadings>) =>
+      diagnoseHost([healthy, { ...healthy, blockedHosts: [address], ...more }]).findings.map(({ what }) => what);
+    assert.deepEqual(whats({}), []);
+    assert.match(whats({ tries: undefined }).join(), /^containers here do not reach those on host2 /);
+    assert.equal(whats(back(0)).length, 1);
+  });
+
+  it("reports each pair of other nodes once, grouped by the host that they share", () => {
+    const at = (last: number) => parseIp(`10.40.0.${last}`);
+    const paths = (last: number, ...blocked: readonly number[]) => ({
+      name: `n${last}`,
+      host: at(last),
+      blocked: blocked.map(at),
+    });
+    const whats = (nodePaths: HostReadings["nodePaths"], more = {}) =>
+      diagnoseHost([healthy, { ...healthy, nodePaths, swarm: { ...swarm, dataPath: at(1), ...more } }]).findings.map(
+        ({ what }) => what.replace(/ \(.*?\)|: VXLAN.*/g, ""),
+      );
+    assert.deepEqual(whats([paths(2), paths(3)]), []);
+    assert.deepEqual(whats([paths(2, 4), paths(3, 4), paths(4, 2, 3), paths(5, 6)]), [
+      "containers on n4 do not reach those on n2, n3",
+      "containers on n5 do not reach those on 10.40.0.6",
+    ]);
+    assert.deepEqual(whats([paths(2, 4)], { silent: [at(4)] }), [], "a host that is away");
+    assert.deepEqual(whats([{ ...paths(2, 1), host: address }]), [], "this host has just reached it");
+    assert.deepEqual(whats([paths(2, 1)]), ["containers on n2 do not reach those on 10.40.0.1"]);
+  });
+
   it("knows which dockerd encrypts on any port", () => {
     const found = (engine: string) => {
       const now = {

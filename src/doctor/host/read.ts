@@ -24,7 +24,7 @@ export interface ReadOptions {
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall" | "localIdsOfPredefined">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay" | "control">;
-  readonly examiner: Pick<NetworkInspector, "claims" | "tableUsage" | "outsideServers">;
+  readonly examiner: Pick<NetworkInspector, "claims" | "blockedHosts" | "tableUsage" | "outsideServers">;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
@@ -87,6 +87,7 @@ export async function readHost(
     counters,
     runtimes,
     programs: readPrograms(runtimes.find(({ name }) => name === "containerd")?.pid, options.crun()),
+    blockedHosts: options.examiner.blockedHosts(),
     tries: undefined,
     serviceVolumes: options.swarm.info().controlAvailable ? await options.swarm.control().volumes() : undefined,
     volumeRemarks: options.containers
@@ -140,6 +141,7 @@ async function readSwarm(
       : undefined,
     isLeaderless,
     nodes: nodes.map(nodeReadings),
+    dataPath: own,
     dataPort: dataPath()?.portHostOrder,
     silent: [...silentAddresses(gossip()?.members() ?? []), ...(problems?.lost ?? [])],
     gossip: problems,

@@ -63,6 +63,10 @@ export interface HostReadings {
   /** Missing in regular checks. */
   readonly pendingRoutes?: readonly PendingChange[] | undefined;
   readonly httpRoutes?: readonly RouteReport[];
+  /** The data path addresses of the hosts that do not reply to this node's regular probes. */
+  readonly blockedHosts?: readonly IpAddress[];
+  /** The same of other nodes. Only on managers, and missing in regular checks. */
+  readonly nodePaths?: readonly NodePaths[] | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
 }
@@ -88,6 +92,13 @@ export interface HostProbes {
   readonly tunnels: TriedTunnels | undefined;
   /** The name servers that did not answer. */
   readonly silentServers: readonly IpAddress[];
+}
+
+/** The results of one node's regular probes. Hosts are named by their data path addresses. */
+export interface NodePaths {
+  readonly name: string;
+  readonly host: IpAddress;
+  readonly blocked: readonly IpAddress[];
 }
 
 export interface TriedTunnels {
@@ -173,6 +184,8 @@ export interface SwarmReadings {
     /** The Docker version that the node's daemon has, or is compatible with. */
     readonly engine: string;
   }[];
+  /** This node's end of tunnels; undefined outside a swarm. */
+  readonly dataPath?: IpAddress | undefined;
   /** The UDP port of tunnels; undefined outside a swarm. */
   readonly dataPort: number | undefined;
   /** The addresses of nodes that gossip considers dead. */

@@ -1,6 +1,7 @@
 import type { IpAddress } from "../../base/ip.ts";
+import { groupPairs } from "./blocked-paths.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
-import type { HostReadings } from "./readings.ts";
+import type { HostReadings, TriedTunnels } from "./readings.ts";
 
 /** Checks that packets of tunnels reach each other host and come back, as containers' packets must. Pure. */
 export const tunnelPathCheck: HostCheck = {
@@ -12,54 +13,94 @@ export const tunnelPathCheck: HostCheck = {
     if (!networks.some(({ driver }) => driver === "overlay")) return "there is no overlay network here";
     return { untested: "they are tested on the network ingress, which is not on this host" };
   },
-  find: ([, { tries, swarm, underlay }]) => {
-    if (tries?.tunnels === undefined) return [];
-    const { mtuBytes, hosts } = tries.tunnels;
-    // Hosts that are known to be down are left out, because another finding reports them.
-    const down = new Set(swarm.nodes.filter(({ isDown }) => isDown).map(({ address }) => address));
-    // So are those to which no tunnel leads.
-    for (const { address, path } of underlay?.peers ?? []) if (path === "none") down.add(address);
-    const tried = hosts.filter(({ host }) => !down.has(host) && !swarm.silent.includes(host));
-    const behind = (isMeant: (largestBytes: number) => boolean) =>
-      tried.filter(({ largestBytes }) => isMeant(largestBytes)).map(({ host }) => host);
+  find: ([, now]) => {
     // Only with an answering manager is it known which hosts are down, so without one, silent hosts are not reported.
-    const isCurrent = !swarm.isLeaderless && swarm.aloneMs === 0;
-    const cut = isCurrent ? behind((bytes) => bytes === 0) : [];
-    const narrow = behind((bytes) => bytes > 0 && bytes < mtuBytes);
-    return [
-      ...(cut.length > 0 ? [blocked(cut, tried.length, swarm)] : []),
-      ...(narrow.length > 0 ? [tooLarge(narrow, mtuBytes, swarm)] : []),
-    ];
+    const isCurrent = !now.swarm.isLeaderless && now.swarm.aloneMs === 0;
+    return [...(isCurrent ? [...blockedHere(now), ...blockedElsewhere(now)] : []), ...tooLarge(now)];
   },
 };
 
-type Swarm = HostReadings["swarm"];
+/** Whether another finding reports the host: it is known to be down, or no tunnel leads to it. */
+function isReported(host: IpAddress, { swarm, underlay }: HostReadings): boolean {
+  return (
+    swarm.silent.includes(host) ||
+    swarm.nodes.some(({ address, isDown }) => isDown && address === host) ||
+    underlay?.peers.some(({ address, path }) => path === "none" && address === host) === true
+  );
+}
 
-function named(hosts: readonly IpAddress[], { nodes }: Swarm): string {
+function triedHosts(now: HostReadings): TriedTunnels["hosts"] {
+  return now.tries?.tunnels?.hosts.filter(({ host }) => !isReported(host, now)) ?? [];
+}
+
+function named(hosts: readonly IpAddress[], { swarm, nodePaths = [] }: HostReadings): string {
   return hosts
     .map((host) => {
-      const name = nodes.find(({ address }) => address === host)?.name;
-      return name === undefined ? host : `${name} (${host})`;
+      const node = nodePaths.find((one) => one.host === host) ?? swarm.nodes.find(({ address }) => address === host);
+      return node === undefined ? host : `${node.name} (${host})`;
     })
     .join(", ");
 }
 
-function blocked(hosts: readonly IpAddress[], tried: number, swarm: Swarm): Cause {
-  const isAlone = hosts.length === tried && tried > 1;
-  return cause("WEFT204", "error", {
-    what: `containers here do not reach those on ${named(hosts, swarm)}: VXLAN packets get lost`,
-    evidence: [
-      `nothing came back from ${hosts.length} of ${tried} hosts, on UDP ${swarm.dataPort}`,
-      ...(isAlone ? ["no host answers, so check this host's own firewall first"] : []),
-    ],
-    remedy: `allow UDP ${swarm.dataPort} between this host and ${hosts.join(", ")}, both ways, in cloud firewalls and security groups too; weft doctor A B, with a container on each host, shows in which direction they get lost`,
-  });
+const howToFindDirection = "weft doctor A B, with a container on each host, shows in which direction they get lost";
+
+/** The doctor's own pings are newer than the node's regular probes, which count for the hosts that it has not tried. */
+function blockedHere(now: HostReadings): readonly Cause[] {
+  const { swarm, blockedHosts = [] } = now;
+  const tried = triedHosts(now);
+  const untried = blockedHosts.filter((host) => !isReported(host, now) && !tried.some((one) => one.host === host));
+  const hosts = [...tried.filter(({ largestBytes }) => largestBytes === 0).map(({ host }) => host), ...untried];
+  if (hosts.length === 0) return [];
+  const count = tried.length + untried.length;
+  const isAlone = hosts.length === count && tried.length > 1;
+  const avoided = hosts.filter((host) => blockedHosts.includes(host));
+  return [
+    cause("WEFT204", "error", {
+      what: `containers here do not reach those on ${named(hosts, now)}: VXLAN packets get lost`,
+      evidence: [
+        `nothing came back from ${hosts.length} of ${count} hosts, on UDP ${swarm.dataPort}`,
+        ...(isAlone ? ["no host answers, so check this host's own firewall first"] : []),
+        ...(avoided.length > 0
+          ? [`this node leaves out tasks on ${avoided.join(", ")} while a service has others`]
+          : []),
+      ],
+      remedy: `allow UDP ${swarm.dataPort} between this host and ${hosts.join(", ")}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`,
+    }),
+  ];
 }
 
-function tooLarge(hosts: readonly IpAddress[], mtuBytes: number, swarm: Swarm): Cause {
-  return cause("WEFT208", "error", {
-    what: `packets of ${mtuBytes} bytes between containers here and those on ${named(hosts, swarm)} get lost, but smaller ones arrive`,
-    evidence: [`VXLAN adds 50 bytes, so the network between the hosts must carry ${mtuBytes + 50}`],
-    remedy: `raise the MTU between the hosts, or create the networks with a smaller one: docker network create --opt com.docker.network.driver.mtu=${mtuBytes - 100} …`,
-  });
+/** The pairs that other nodes report, except those with this host that it has checked itself. */
+function blockedElsewhere(now: HostReadings): readonly Cause[] {
+  const { swarm, underlay, blockedHosts = [], nodePaths = [] } = now;
+  const checkedHere = new Set([...triedHosts(now).map(({ host }) => host), ...blockedHosts]);
+  const pairs = nodePaths.flatMap(({ host, blocked }) =>
+    blocked
+      .filter((other) => (other === swarm.dataPath ? !checkedHere.has(host) : !isReported(other, now)))
+      .map((other) => [host, other] as const),
+  );
+  return groupPairs(pairs).map(({ host, others }) =>
+    cause("WEFT204", "error", {
+      what: `containers on ${named([host], now)} do not reach those on ${named(others, now)}: VXLAN packets get lost`,
+      evidence: [
+        "regular probes between these nodes get no reply; a node that finds this prefers a service's other tasks",
+      ],
+      remedy:
+        underlay === undefined
+          ? `allow UDP ${swarm.dataPort} between ${host} and ${others.join(", ")}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`
+          : `run weft doctor on ${named([host], now)}, which checks its WireGuard tunnels`,
+    }),
+  );
+}
+
+function tooLarge(now: HostReadings): readonly Cause[] {
+  const mtuBytes = now.tries?.tunnels?.mtuBytes ?? 0;
+  const hosts = triedHosts(now).flatMap(({ host, largestBytes: bytes }) => (bytes > 0 && bytes < mtuBytes ? host : []));
+  if (hosts.length === 0) return [];
+  return [
+    cause("WEFT208", "error", {
+      what: `packets of ${mtuBytes} bytes between containers here and those on ${named(hosts, now)} get lost, but smaller ones arrive`,
+      evidence: [`VXLAN adds 50 bytes, so the network between the hosts must carry ${mtuBytes + 50}`],
+      remedy: `raise the MTU between the hosts, or create the networks with a smaller one: docker network create --opt com.docker.network.driver.mtu=${mtuBytes - 100} …`,
+    }),
+  ];
 }

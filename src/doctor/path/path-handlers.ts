@@ -76,6 +76,11 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     return describeHost(this.#options, term);
   }
 
+  listBlockedHosts() {
+    const { dataPath, examiner } = this.#options;
+    return { dataPath: dataPath()?.address, hosts: examiner.blockedHosts() };
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all([...this.#ears.keys()].map((ticket) => this.#forget(ticket)));
   }

@@ -114,6 +114,8 @@ export interface NameRecord {
     readonly disabled: boolean;
     /** Whether the task's node does not answer, and the service has no other tasks. */
     readonly isLost?: boolean;
+    /** Whether this node's packets do not reach the task. */
+    readonly isBlocked?: boolean;
     readonly ports: readonly ServicePort[];
   };
 }

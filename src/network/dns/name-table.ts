@@ -141,8 +141,9 @@ class NetworkNames {
     this.delete(endpointId);
     this.#records.set(endpointId, record);
     const isLeaving = record.service?.disabled === true || record.service?.isLost === true;
-    for (const { name, addresses } of namesOf(record)) {
-      valueFor(this.#entries, name.toLowerCase(), () => new Entry()).add(endpointId, { addresses, isLeaving });
+    for (const { name, addresses, isBlocked = false } of namesOf(record)) {
+      const given = { addresses, isLeaving: isLeaving || isBlocked };
+      valueFor(this.#entries, name.toLowerCase(), () => new Entry()).add(endpointId, given);
     }
     for (const { address, name } of reverseNamesOf(record)) {
       valueFor(this.#reverse, address, () => new Map<string, string>()).set(endpointId, name);
@@ -184,9 +185,18 @@ class NetworkNames {
   }
 }
 
-/** All names that an endpoint gives (reference: network-data-plane 6). */
-function namesOf(record: NameRecord): { readonly name: string; readonly addresses: readonly IpAddress[] }[] {
-  const out: { name: string; addresses: readonly IpAddress[] }[] = [];
+interface EndpointName {
+  readonly name: string;
+  readonly addresses: readonly IpAddress[];
+  readonly isBlocked?: boolean;
+}
+
+/**
+ * All names that an endpoint gives (reference: network-data-plane 6). A blocked task stays in `tasks.NAME`, because a
+ * cluster's member that finds no others there would found a second cluster.
+ */
+function namesOf(record: NameRecord): readonly EndpointName[] {
+  const out: EndpointName[] = [];
   const { service } = record;
   const draining = service?.disabled === true;
   if (!draining) out.push(...record.names.map((name) => ({ name, addresses: record.addresses })));
@@ -195,7 +205,7 @@ function namesOf(record: NameRecord): { readonly name: string; readonly addresse
     // task is no backend.
     if (service?.virtualIp !== undefined) {
       if (service.isStarting !== true) out.push({ name, addresses: virtualIpsOf(record) });
-    } else if (!draining) out.push({ name, addresses: record.addresses });
+    } else if (!draining) out.push({ name, addresses: record.addresses, isBlocked: service?.isBlocked === true });
     if (!draining) out.push({ name: `tasks.${name}`, addresses: record.addresses });
   }
   return out;

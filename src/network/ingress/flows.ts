@@ -3,7 +3,7 @@ import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel, Netns } from "../../kernel/mod.ts";
 import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
-import { addressesOf, byReplySource, keepsFlows, resetConnections } from "../services/flush-flows.ts";
+import { addressesOf, byReplySource, keepingFlows, resetConnections } from "../services/flush-flows.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { MeshSandbox } from "./desired.ts";
@@ -47,7 +47,7 @@ export class MeshFlows implements Disposable {
 
   /** Ends UDP flows and unanswered connections to backends that are gone, so that they are balanced again. */
   changed({ serviceId, backends }: ServiceState): void {
-    const now = new Set(backends.filter(keepsFlows).flatMap(({ address, ipv6 }) => (ipv6 ? [address, ipv6] : address)));
+    const now = new Set(keepingFlows(backends).flatMap(({ address, ipv6 }) => (ipv6 ? [address, ipv6] : address)));
     const lost = this.#backends.get(serviceId)?.difference(now) ?? [];
     if (now.size === 0) this.#backends.delete(serviceId);
     else this.#backends.set(serviceId, now);

@@ -9,7 +9,7 @@ import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type NftEl
 import type { InheritedState } from "../inherited-state.ts";
 import type { PeerTable } from "../swarm.ts";
 import { type BalancedService, balance, balancerTable, overIpv6, servedVirtualIps } from "./balancer-table.ts";
-import { addressesOf, flushFlows, flushStaleFlows, keepsFlows, resetConnections } from "./flush-flows.ts";
+import { addressesOf, flushFlows, flushStaleFlows, keepingFlows, resetConnections } from "./flush-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface BalancersDeps {
@@ -336,7 +336,7 @@ function unitOf(sandboxId: string): string {
 /** The backends that answer, including stopping ones, with their virtual IP. */
 function reachableOf({ virtualIp, backends }: ServiceState): ReadonlyMap<IpAddress, IpAddress> {
   if (virtualIp === undefined) return new Map();
-  return new Map(backends.filter(keepsFlows).map(({ address }) => [address, virtualIp]));
+  return new Map(keepingFlows(backends).map(({ address }) => [address, virtualIp]));
 }
 
 function isSame(a: readonly NftElement[] | undefined, b: readonly NftElement[]): boolean {

@@ -25,7 +25,7 @@ interface KnownNetwork {
 interface Known {
   readonly record: RemoteName;
   /** The names that the table was given last. */
-  shown: "yes" | "lost" | "draining" | "no";
+  shown: "yes" | "blocked" | "lost" | "draining" | "no";
   /** The service's addresses and ports in these names, as JSON. */
   shownService?: string;
 }
@@ -131,9 +131,9 @@ export class Discovery {
     // Clients prefer IPv6, so tasks without such an address would get none of their connections.
     const ipv6 = backends.every((one) => one.isDraining || one.ipv6 !== undefined) ? virtualIpv6 : undefined;
     const service = JSON.stringify([virtualIp, ipv6, namedPorts]);
-    for (const { endpointId, isDraining, isUnreachable } of backends) {
+    for (const { endpointId, isDraining, isUnreachable, isBlocked } of backends) {
       const task = known?.get(endpointId);
-      const wanted = isDraining ? "draining" : isUnreachable ? "lost" : "yes";
+      const wanted = isDraining ? "draining" : isUnreachable ? "lost" : isBlocked ? "blocked" : "yes";
       if (task === undefined || (task.shown === wanted && task.shownService === service)) continue;
       task.shown = wanted;
       task.shownService = service;
@@ -171,7 +171,12 @@ function nameRecord(record: RemoteName, shown: Known["shown"], virtualIpv6?: IpA
   const names = [name, ...taskAliases];
   const addresses = record.ipv6 === undefined ? [record.address] : [record.address, record.ipv6.address];
   if (serviceName === "") return { names, addresses };
-  const state = { isStarting, disabled: shown === "draining", isLost: shown === "lost" };
+  const state = {
+    isStarting,
+    disabled: shown === "draining",
+    isLost: shown === "lost",
+    isBlocked: shown === "blocked",
+  };
   const service = { id: serviceId, names: [serviceName, ...serviceAliases], virtualIp, ...state, ports };
   return { names, addresses, service: virtualIpv6 === undefined ? service : { ...service, virtualIpv6 } };
 }

@@ -8,9 +8,13 @@ type FlowKernel = Pick<Kernel, "flushConntrack">;
 /** Up to this many backends, the kernel filters the connection table for each. For more it is read once. */
 const maxFilteredDumps = 4;
 
-/** Whether existing flows stay with a backend. One that does not answer keeps them only if no others are left. */
-export function keepsFlows({ isUnreachable, isDraining }: Backend): boolean {
-  return !(isUnreachable && isDraining);
+/**
+ * The backends of a service with which UDP flows and unanswered connections stay. One that does not answer, or is
+ * blocked, keeps them only if no others are left.
+ */
+export function keepingFlows(backends: readonly Backend[]): readonly Backend[] {
+  const isAnyReached = backends.some(({ isDraining, isBlocked }) => !isDraining && !isBlocked);
+  return backends.filter((one) => !(one.isUnreachable && one.isDraining) && !(one.isBlocked && isAnyReached));
 }
 
 /**

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { Hub } from "../../base/async.ts";
 import { type IpAddress, parseIp } from "../../base/ip.ts";
+import type { DataPathMonitor } from "../data-path/mod.ts";
 import { openNameTable } from "../dns/mod.ts";
 import type { RemoteName } from "../swarm.ts";
 import { balance } from "./balancer-table.ts";
 import { Discovery } from "./discovery.ts";
+import { keepingFlows } from "./flush-flows.ts";
 import { type ServiceState, ServiceTable } from "./service-table.ts";
 
 const vip = parseIp("10.0.1.2");
@@ -69,6 +72,53 @@ test("nodes that do not answer get nothing while others are left", () => {
   assert.deepEqual(taking(reported.at(-1)), [address(13)]);
   table.setUnreachable(new Set());
   assert.deepEqual(taking(reported.at(-1)), [address(11), address(12), address(13)]);
+});
+
+test("blocked tasks get no new connections while others are left, and stay in the list of tasks", () => {
+  const blocked = new Set<string>();
+  const changes: DataPathMonitor["changes"] = new Hub();
+  const setBlocked = (...endpointIds: readonly string[]) => {
+    const changed = [...blocked.symmetricDifference(new Set(endpointIds))];
+    blocked.clear();
+    for (const id of endpointIds) blocked.add(id);
+    changes.emit(changed.map((endpointId) => ({ networkId: "n", endpointId })));
+  };
+  const names = openNameTable();
+  const services = new ServiceTable(undefined, undefined, { changes, isBlocked: (_network, id) => blocked.has(id) });
+  const discovery = new Discovery({ names, services, balanced: async () => {} });
+  const view = names.view(() => [{ id: "n", name: "front", links: new Map() }]);
+  const network = { id: "n", hasNames: true };
+  let state = {} as ServiceState;
+  using _watch = services.watch("n", (latest) => {
+    state = latest;
+  });
+  const assertUsed = (...lasts: readonly number[]) => {
+    assert.deepEqual(balance({ ...state, virtualIp: vip }, []).slots.toSorted(), lasts.map(address));
+    assert.deepEqual(view.lookup("web", 4)?.toSorted(), lasts.map(address));
+  };
+  const keeping = () => keepingFlows(state.backends).map(({ endpointId }) => endpointId);
+  for (const last of [11, 12]) discovery.set(network, record(last, { virtualIp: undefined }));
+
+  setBlocked("e11");
+  assertUsed(12);
+  assert.deepEqual(keeping(), ["e12"]);
+  assert.deepEqual(view.lookup("tasks.web", 4)?.toSorted(), [address(11), address(12)]);
+  assert.deepEqual(view.lookup("web.11", 4), [address(11)]);
+  const preferring = state.backends.map((one) => (one.isBlocked ? { ...one, isPreferred: true as const } : one));
+  assert.deepEqual(balance({ ...state, virtualIp: vip, backends: preferring }, []).slots, [address(12)]);
+
+  setBlocked("e11", "e12");
+  assertUsed(11, 12);
+  assert.deepEqual(keeping(), ["e11", "e12"]);
+
+  setBlocked("e11");
+  discovery.set(network, record(12, { virtualIp: undefined, disabled: true }));
+  assertUsed(11);
+  assert.deepEqual(keeping(), ["e11", "e12"]);
+
+  discovery.set(network, record(12, { virtualIp: undefined }));
+  setBlocked();
+  assertUsed(11, 12);
 });
 
 test("names follow the tasks that get traffic, a virtual IP's once it is balanced", async () => {

@@ -3,6 +3,7 @@ import { valueFor } from "../../base/groups.ts";
 import type { Cidr, IpAddress } from "../../base/ip.ts";
 import { getOwn } from "../../base/records.ts";
 import { type Balancing, balancingOf, usualBalancing } from "../balancing.ts";
+import type { DataPathMonitor } from "../data-path/mod.ts";
 import type { ServicePort, TaskEndpoint } from "../model.ts";
 import type { ServiceSettings } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
@@ -19,6 +20,8 @@ export interface Backend {
   readonly isPreferred?: true;
   /** Whether the task's node does not answer. */
   readonly isUnreachable: boolean;
+  /** Set if packets between this node and the task's get lost. Other nodes may reach it. */
+  readonly isBlocked?: true;
   /** Whether the host that runs the task is a Weft node. */
   readonly isWeft: boolean;
   /** Whether the task expects a PROXY protocol header from the relays of IPv6 clients. */
@@ -29,10 +32,17 @@ export interface Backend {
   readonly near: readonly Cidr[];
 }
 
-/** The backends that get this node's new connections: the preferred ones among `usable`, or else all of them. */
+/** The backends among `usable` that are not blocked. If all are, all of them, because the path may work again. */
+export function withoutBlocked(usable: readonly Backend[]): readonly Backend[] {
+  const reached = usable.filter(({ isBlocked }) => !isBlocked);
+  return reached.length > 0 ? reached : usable;
+}
+
+/** The backends that get this node's new connections: the preferred ones that it reaches, or else all that it reaches. */
 export function nearestOf(usable: readonly Backend[]): readonly Backend[] {
-  const preferred = usable.filter(({ isPreferred }) => isPreferred);
-  return preferred.length > 0 ? preferred : usable;
+  const reached = withoutBlocked(usable);
+  const preferred = reached.filter(({ isPreferred }) => isPreferred);
+  return preferred.length > 0 ? preferred : reached;
 }
 
 /** For each label that this node has: the advertised addresses of the nodes with the same value. */
@@ -72,10 +82,22 @@ export class ServiceTable {
   readonly #moving = new Map<string, Pick<ServiceState, "networkId" | "serviceId">>();
 
   readonly #localTask: LocalTask;
+  readonly #dataPath: Pick<DataPathMonitor, "isBlocked"> | undefined;
   #near: NearNodes = new Map();
 
-  constructor(settings?: Pick<SettingsTable, "get" | "changes">, localTask: LocalTask = () => undefined) {
+  constructor(
+    settings?: Pick<SettingsTable, "get" | "changes">,
+    localTask: LocalTask = () => undefined,
+    dataPath?: Pick<DataPathMonitor, "isBlocked" | "changes">,
+  ) {
     this.#localTask = localTask;
+    this.#dataPath = dataPath;
+    dataPath?.changes.listen((endpoints) => {
+      for (const [networkId, some] of Map.groupBy(endpoints, ({ networkId }) => networkId)) {
+        const serviceIds = some.flatMap(({ endpointId }) => this.#serviceOf.get(`${networkId} ${endpointId}`) ?? []);
+        for (const id of new Set(serviceIds)) this.#emit(networkId, id);
+      }
+    });
     this.#settings = settings;
     settings?.changes.listen((serviceIds) => {
       for (const [networkId, services] of this.#networks) {
@@ -202,6 +224,7 @@ export class ServiceTable {
         isDraining: record.disabled || (sparesLost && isLost(record)),
         ...(this.#isPreferred(record) && { isPreferred: true }),
         isUnreachable: isLost(record),
+        ...(this.#dataPath?.isBlocked(networkId, endpointId) === true && { isBlocked: true }),
         isWeft: record.isWeft,
         ...(record.readsProxyHeader && { readsProxyHeader: true }),
         ingressPorts: record.ingressPorts,

@@ -6,6 +6,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
+import type { DataPathMonitor } from "../data-path/mod.ts";
 import type { OverlayDriver } from "../drivers/overlay/mod.ts";
 import type { TunnelGuard } from "../firewall/tunnel-guard.ts";
 import type { NodeMesh } from "../ingress/mod.ts";
@@ -28,6 +29,7 @@ interface SharedNetworksDeps {
   readonly peerTable: PeerTable;
   readonly sandboxes: Sandboxes;
   readonly mesh: NodeMesh;
+  readonly dataPath: Pick<DataPathMonitor, "open" | "close">;
   readonly policy: Pick<NetworkPolicy, "networkChanged">;
   readonly tunnelGuard: TunnelGuard;
   readonly ensureGatewayBridge: (signal: AbortSignal) => Promise<Network>;
@@ -239,16 +241,18 @@ export class SharedNetworks implements AsyncDisposable {
 
   async #open(network: Network, nodeAddress: SwarmNetwork["nodeAddress"], signal: AbortSignal): Promise<void> {
     if (nodeAddress === undefined) return;
-    const { sandboxes, mesh } = this.#deps;
+    const { sandboxes, mesh, dataPath } = this.#deps;
     const { netnsPath } = await sandboxes.openBalancer({ network, nodeAddress }, signal);
-    if (network.spec.ingress) await mesh.open(network, netnsPath, signal);
-    else await mesh.networksChanged(signal);
+    if (!network.spec.ingress) return mesh.networksChanged(signal);
+    await mesh.open(network, netnsPath, signal);
+    dataPath.open(network, { path: netnsPath });
   }
 
   async #forgetUnused(network: Network, signal: AbortSignal): Promise<void> {
     const { catalogue, sandboxes, overlay, discovery } = this.#deps;
     const endpoints = catalogue.endpointsOn(network.id);
     if (endpoints.some((endpoint) => !isBalancer(endpoint.sandboxId))) return;
+    this.#deps.dataPath.close(network.id);
     if (network.spec.ingress) await this.#deps.mesh.close(network, signal);
     for (const sandboxId of new Set(endpoints.map((endpoint) => endpoint.sandboxId))) {
       await sandboxes.close(sandboxId, signal);

@@ -40,6 +40,8 @@ export interface OverlayDeps {
   readonly peers: PeerTable;
   readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
   readonly policy?: OverlayPolicy;
+  /** Called when a remote endpoint comes or changes; with undefined when it goes, or its network does. */
+  readonly onPeer?: (network: Network, endpointId: string, peer: OverlayPeer | undefined) => void;
   readonly inherited: Pick<InheritedState, "whenSweepable">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
@@ -209,6 +211,7 @@ class Overlays implements OverlayDriver {
       security?.record(endpointId, usable?.vtep);
       this.#deps.policy?.setPeer(network, endpointId, usable);
       programmer.mark(changed);
+      this.#deps.onPeer?.(network, endpointId, usable);
     });
     const sweeping = new DisposableStack();
     const installed: Installed = {
@@ -283,6 +286,7 @@ class Overlays implements OverlayDriver {
       installed.sweeping.dispose();
       this.#deps.peers.leave(network.id);
       this.#deps.policy?.forgetPeers(network.id);
+      for (const { endpointId } of installed.peers.remote()) this.#deps.onPeer?.(network, endpointId, undefined);
     });
   }
 

@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { type Dockerd, plugIn, withDockerd } from "../../../support/dockerd.ts";
+import { onTheWire } from "../../../support/doctor.ts";
 import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
 
 const tools = fileURLToPath(new URL("../../../../.weft/tools", import.meta.url));
@@ -120,6 +121,21 @@ async function underUs(t: Test, lab: TestLab, dockerds: readonly Dockerd[]): Pro
     const seen = await whoAnswers(fromOutside(lab), `http://${manager}:${published}`, 1 + dockerds.length);
     const entry = await entryOf(ours);
     for (const dockerd of dockerds) assert.equal(await seenBy(dockerd, "web", seen), entry);
+  });
+
+  await t.test("a dockerd behind a blocked UDP 4789 is left out, and the other one is not", async () => {
+    const answering = async () => {
+      const ask = "for i in $(seq 24); do (curl -sf -m 1 http://web/cgi-bin/who || echo nobody) & done; wait";
+      return new Set((await ours("exec", "client", "sh", "-c", ask)).match(/^\w+/gm));
+    };
+    const address = await first.ok("info", "-f", "{{.Swarm.NodeAddr}}");
+    await onTheWire(lab, [`ip saddr ${address} udp dport 4789`], async () => {
+      await eventually("all other tasks answer, and no request fails", async () => {
+        const seen = await answering();
+        return !seen.has("nobody") && seen.size === dockerds.length;
+      });
+    });
+    await whoAnswers(fromContainer(ours, "client"), "http://web", 1 + dockerds.length);
   });
 
   await t.test("the lines of all come by docker service logs", async () => {
