@@ -3,7 +3,7 @@
 import { EngineError } from "../src/base/errors.ts";
 import type { ContainerRecord } from "../src/engine/mod.ts";
 import type { TaskEngine } from "../src/node/mod.ts";
-import { FakeVolumes } from "../src/node/tasks/fake-volumes.ts";
+import { FakeVolumes, noContents } from "../src/node/tasks/fake-volumes.ts";
 import { testDefaults } from "../src/node/tasks/testing.ts";
 import { joinRequest, openTestNode } from "../src/node/testing.ts";
 
@@ -50,6 +50,7 @@ function idleEngine(): TaskEngine {
     containers: containers as TaskEngine["containers"],
     images: images as TaskEngine["images"],
     volumes: new FakeVolumes(),
+    contents: noContents,
     filesDirectory: "/nonexistent",
     defaults: () => testDefaults,
   };

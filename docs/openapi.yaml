@@ -608,6 +608,102 @@ paths:
                   - sizeBytes
         default:
           $ref: "#/components/responses/Error"
+  /weft/deploy/content:
+    post:
+      operationId: postDeployContent
+      summary: Compare a folder with its volume. The file is JSON with `entries`, the paths `overwrite` and `mounted`, and `ownUid`
+      parameters:
+        - in: query
+          name: name
+          required: true
+          schema:
+            type: string
+            description: The volume.
+        - in: query
+          name: node
+          required: true
+          schema:
+            type: string
+            description: A node name or ID.
+      requestBody:
+        required: true
+        content:
+          application/octet-stream: {}
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  version:
+                    type: string
+                    description: It changes when the volume is updated, moved or restored.
+                  isEmpty:
+                    type: boolean
+                  image:
+                    type: string
+                    description: The image whose files the volume has got last, if any.
+                  refusedImage:
+                    type: string
+                    description: A later image that it has not got because of a conflict, if any.
+                  entries:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        path:
+                          type: string
+                          description: Empty for the folder itself. Parents come first.
+                        kind:
+                          type: string
+                          enum:
+                            - directory
+                            - file
+                            - link
+                        value:
+                          type: string
+                          description: The SHA-256 of a file, or the target of a link.
+                        mode:
+                          type: number
+                        uid:
+                          type: number
+                        gid:
+                          type: number
+                      required:
+                        - path
+                        - kind
+                        - value
+                        - mode
+                        - uid
+                        - gid
+                    description: The entries to send.
+                  changed:
+                    type: array
+                    items:
+                      type: string
+                  missing:
+                    type: array
+                    items:
+                      type: string
+                    description: Sent before, and not in the request.
+                  conflicts:
+                    type: array
+                    items:
+                      type: string
+                    description: Changed in the request, and by a container.
+                required:
+                  - version
+                  - isEmpty
+                  - image
+                  - refusedImage
+                  - entries
+                  - changed
+                  - missing
+                  - conflicts
+        default:
+          $ref: "#/components/responses/Error"
   /weft/doctor:
     get:
       operationId: getDoctor

@@ -110,6 +110,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun go on. Run the command again to finish");
     });
+  await deploy.checkFoldersArrived(api, deployment);
   const services = stack.services.map(({ spec }) => spec.Name);
   const http = await deploy.awaitRoutes(
     { services, before, httpStatus: () => httpStatus(signal), timeoutMs, clock: systemClock, report },

@@ -48,9 +48,10 @@ export async function openProject(given: ParsedArguments, named: readonly string
       const hasOthers = swarm.services.some(
         ({ Spec }) => !project.services.has(Spec.Name.slice(project.name.length + 1)),
       );
-      const stack = deploy.translateProject(project, {
-        readPath: deploy.readLocalPath,
-        knownVolumes: deploy.knownVolumesOf(swarm),
+      const stack = await deploy.translateForSwarm(api, {
+        project,
+        swarm,
+        overwrite: given.values("overwrite"),
         allServices: hasOthers ? await deploy.listAllServices(compose, signal) : [],
       });
       return { swarm, stack };

@@ -26,6 +26,11 @@ Services with data are rolled back only if they have failed.`,
     "no-deps": { about: "leave the dependencies as they are", requires: ["SERVICE"] },
     "no-rollback": { about: "leave a failed deployment as it is" },
     pull: { about: "update services whose tags point to newer images in the registry" },
+    overwrite: {
+      value: "PATH",
+      about: "make this part of a writable ./folder the same as on this computer",
+      isRepeated: true,
+    },
     prune: { about: "remove services that are not in the project" },
     ...planOptions,
   },
@@ -49,13 +54,21 @@ Services with data are rolled back only if they have failed.`,
     const built = part.services.filter(({ image }) => image.source === "build").map(({ name }) => name);
     if (built.length > 0 && !has("no-build")) await deploy.buildImages(built, project.compose, signal);
 
+    const folders = {
+      services: part.services,
+      swarm,
+      overwrite: given.values("overwrite"),
+      isDryRun: has("dry-run"),
+      report,
+    };
+    const whole = await deploy.sendFolders(api, stack, folders);
     const deployment = await deploy.prepareDeployment(api, {
-      stack,
+      stack: whole,
       selected,
       shouldPull: has("pull"),
       shouldPrune: has("prune"),
     });
-    await deployRelease({ api, given, whole: stack, deployment, origin, before }, signal);
+    await deployRelease({ api, given, whole, deployment, origin, before }, signal);
     return 0;
   },
 };

@@ -11,6 +11,7 @@ export function dockerApi(signal: AbortSignal): DockerApi {
       return JSON.parse((await buffer(reply)).toString() || "{}") as Response;
     },
     bytes: async (path) => await buffer(await send({ path, timeoutMs: responseTimeoutMs })),
+    upload: async (path, body) => await buffer(await send({ path, body })),
     async events(path) {
       const reply = await send({ path });
       return { [Symbol.asyncIterator]: () => jsonLines(reply), [Symbol.dispose]: () => void reply.destroy() };

@@ -96,15 +96,17 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
   const first = await select();
   await using locked = first.changesStack ? await lockStack(project.name, report, signal) : undefined;
   const api = locked ?? dockerApi(signal);
-  const { stack, swarm, selected, deployed } = locked === undefined ? first : await select();
-  const part = deploy.selectServices(stack, selected);
-  refuse(stack.name, [
+  const { stack: translated, swarm, selected, deployed } = locked === undefined ? first : await select();
+  const part = deploy.selectServices(translated, selected);
+  refuse(part.name, [
     ...part.refusals,
     ...deploy.checkStack(part, swarm),
     ...part.services.flatMap((one) => (one.name === service ? deploy.checkOneOff(one, swarm) : [])),
   ]);
   const built = await deploy.servicesToBuild(api, part, { isForced: has("build") });
   if (built.length > 0) await deploy.buildImages(built, project.compose, signal);
+  const folders = { services: part.services, swarm, overwrite: [], isDryRun: false, report };
+  const stack = await deploy.sendFolders(api, translated, folders);
   const deployment = await deploy.prepareDeployment(api, { stack, selected, shouldPull: false, shouldPrune: false });
   const openings = await checkPlan(api, deployment, given);
   if (selected.size > 1) {

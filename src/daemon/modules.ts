@@ -14,6 +14,7 @@ import {
   type HostVolumes,
   type Images,
   openVolumes,
+  VolumeContents,
   WrittenLayers,
 } from "../engine/mod.ts";
 import { type Flows, HostFlows, SwarmFlows } from "../flows/mod.ts";
@@ -102,7 +103,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   );
 
   // The node needs modules that are opened after it, and gets them by these.
-  const engine = Promise.withResolvers<TaskEngine>();
+  const engine = Promise.withResolvers<TaskEngine & { readonly contents: VolumeContents }>();
   const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge; readonly proxies: HttpProxy }>();
   const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, opened: opened.promise, networks: () => network.node };
@@ -174,6 +175,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     containers,
     images: withProxyImage(images),
     volumes,
+    contents: new VolumeContents({ volumes, images, execRoot }),
     filesDirectory: join(execRoot, "tasks"),
     defaults: () => containerDefaults(config()),
   });

@@ -3,17 +3,17 @@
  * laptops too. `compose/` reads the project, `stack/` translates it, and `rollout/` compares and applies the result.
  */
 export { buildImages, type ComposeOptions, listAllServices, readProject } from "./compose/command.ts";
-export { readLocalPath } from "./compose/local-paths.ts";
 export type { Finding } from "./compose/model.ts";
 export { readCommit, readProfiles } from "./compose/project-facts.ts";
 export { listAddresses } from "./rollout/addresses.ts";
 export { awaitRoutes } from "./rollout/await-routes.ts";
 export { type ChangedValue, withChangedValues } from "./rollout/changed-values.ts";
 export type { DockerApi } from "./rollout/docker-api.ts";
+export { checkFoldersArrived, sendFolders, translateForSwarm } from "./rollout/folders.ts";
 export { checkHandovers } from "./rollout/handovers.ts";
 export { lockStack } from "./rollout/lock.ts";
 export { checkAtManager } from "./rollout/manager-check.ts";
-export { knownVolumesOf, observeSwarm, type SwarmState } from "./rollout/observe.ts";
+export { observeSwarm, type SwarmState } from "./rollout/observe.ts";
 export { checkOneOff, selectForOneOff } from "./rollout/one-off.ts";
 export { type Change, checkStack } from "./rollout/plan.ts";
 export { type PreparedDeployment, type PrepareOptions, prepareDeployment } from "./rollout/prepare.ts";
@@ -32,4 +32,3 @@ export { awaitOneOff, awaitServices, createOneOff, hasEnded, holdOneOff } from "
 export { findServices, selectServices } from "./rollout/selection.ts";
 export type { Unmount } from "./rollout/unmounts.ts";
 export { isJob, type Stack, swarmName } from "./stack/model.ts";
-export { translateProject } from "./stack/translate.ts";

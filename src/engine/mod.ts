@@ -119,6 +119,7 @@ export { parseSignal } from "./signals.ts";
 export { locate } from "./user-paths/locate.ts";
 export { UserPath } from "./user-paths/user-path.ts";
 export { copyInRounds, watchForChanges } from "./volumes/changed-files.ts";
+export { VolumeContents } from "./volumes/contents.ts";
 export { volumePath } from "./volumes/directories.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
 export type { HostVolumes } from "./volumes/host-volumes.ts";

@@ -9,7 +9,7 @@ import type { Images, TaskContainers } from "../engine/mod.ts";
 import { NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../wire/gen/swarm_types_pb.ts";
 import { FakeEngine } from "./tasks/fake-engine.ts";
-import { FakeVolumes } from "./tasks/fake-volumes.ts";
+import { FakeVolumes, noContents } from "./tasks/fake-volumes.ts";
 import { eventually, initRequest, joinRequest, openTestNode, overlay, type TestNode } from "./testing.ts";
 
 const signal = new AbortController().signal;
@@ -81,6 +81,7 @@ function taskEngine() {
     containers: containers as TaskContainers,
     images: images as Images,
     volumes: new FakeVolumes(),
+    contents: noContents,
     filesDirectory,
     defaults,
   };

@@ -22,6 +22,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "volume-identity",
     "at-most-one",
     "one-off",
+    "mount-content",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

@@ -21,6 +21,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "volume-identity",
     "at-most-one",
     "one-off",
+    "mount-content",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

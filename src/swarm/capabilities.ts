@@ -23,6 +23,8 @@ const capabilities = [
   "at-most-one",
   /** Starts the task of a one-off service when its client has attached. As a manager, it knows such services. */
   "one-off",
+  /** Fills mounts with the label `weft.content`, and serves their images as a manager. */
+  "mount-content",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -3,7 +3,7 @@ import { newHexId } from "../../src/base/ids.ts";
 import type { Random } from "../../src/base/random.ts";
 import type { ContainerRecord, ContainerSpec, Images, TaskContainers } from "../../src/engine/mod.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../src/network/mod.ts";
-import { FakeVolumes } from "../../src/node/tasks/fake-volumes.ts";
+import { FakeVolumes, noContents } from "../../src/node/tasks/fake-volumes.ts";
 import type { TaskEngine } from "../../src/node/tasks/mod.ts";
 import { testDefaults } from "../../src/node/tasks/testing.ts";
 import type { Store } from "../../src/store/mod.ts";
@@ -76,7 +76,14 @@ export class SimulatedEngine {
     };
     const { filesDirectory } = daemon;
     const volumes = new FakeVolumes();
-    return { containers: containers as TaskContainers, images, volumes, filesDirectory, defaults: () => testDefaults };
+    return {
+      containers: containers as TaskContainers,
+      images,
+      volumes,
+      contents: noContents,
+      filesDirectory,
+      defaults: () => testDefaults,
+    };
   }
 
   /** Forgets those who waited in a weftd that has ended. */

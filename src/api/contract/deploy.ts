@@ -2,6 +2,16 @@ import * as z from "zod";
 import { deployPlanBody } from "./bodies.ts";
 import type { Operations } from "./schema.ts";
 
+const paths = z.array(z.string());
+const contentEntry = z.object({
+  path: z.string().describe("Empty for the folder itself. Parents come first."),
+  kind: z.enum(["directory", "file", "link"]),
+  value: z.string().describe("The SHA-256 of a file, or the target of a link."),
+  mode: z.number(),
+  uid: z.number(),
+  gid: z.number(),
+});
+
 export const deployOperations = {
   "POST /weft/deploy/check": {
     summary: "Check changes of services without making them",
@@ -47,5 +57,21 @@ export const deployOperations = {
       node: z.string().describe("A node name or ID."),
     }),
     response: z.object({ sizeBytes: z.number().describe("On disk.") }),
+  },
+  "POST /weft/deploy/content": {
+    summary:
+      "Compare a folder with its volume. The file is JSON with `entries`, the paths `overwrite` and `mounted`, and `ownUid`",
+    upload: true,
+    query: z.object({ name: z.string().describe("The volume."), node: z.string().describe("A node name or ID.") }),
+    response: z.object({
+      version: z.string().describe("It changes when the volume is updated, moved or restored."),
+      isEmpty: z.boolean(),
+      image: z.string().describe("The image whose files the volume has got last, if any."),
+      refusedImage: z.string().describe("A later image that it has not got because of a conflict, if any."),
+      entries: z.array(contentEntry).describe("The entries to send."),
+      changed: paths,
+      missing: paths.describe("Sent before, and not in the request."),
+      conflicts: paths.describe("Changed in the request, and by a container."),
+    }),
   },
 } satisfies Operations;

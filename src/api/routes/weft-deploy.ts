@@ -1,14 +1,15 @@
+import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../base/errors.ts";
 import { parseRegistryAuth } from "../../engine/mod.ts";
 import { hasCapability } from "../../swarm/mod.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
-import type { Call, Route } from "../call.ts";
+import type { Call, Reply, Route } from "../call.ts";
 import { deployPlanBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { parseServiceSpec } from "../parse/service.ts";
-import { jsonRoute } from "./contract-route.ts";
+import { jsonRoute, streamRoute } from "./contract-route.ts";
 
 const measureMs = 20_000;
 
@@ -19,6 +20,7 @@ export const weftDeployRoutes: readonly Route[] = [
   jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
   jsonRoute("GET /weft/deploy/capabilities", listCapabilities),
   jsonRoute("GET /weft/deploy/volume", measureVolume),
+  streamRoute("POST /weft/deploy/content", { handle: compareContent }),
 ];
 
 async function checkPlan(call: Call, { swarm }: ApiModules) {
@@ -57,4 +59,20 @@ async function measureVolume({ query, gone }: Call, { swarm }: ApiModules) {
   const client = swarm.nodeClient(VolumeCalls, (await swarm.findNode(query.text("node"))).id);
   const { bytes } = await client.measureVolume({ name: query.text("name") }, gone, { timeoutMs: measureMs });
   return { sizeBytes: bytes };
+}
+
+/** Both directions list all files of a folder, so they are passed on without being parsed. */
+async function compareContent({ query, body, gone }: Call, { swarm }: ApiModules): Promise<Reply> {
+  const client = swarm.nodeClient(VolumeCalls, (await swarm.findNode(query.text("node"))).id);
+  async function* requests() {
+    yield { name: query.text("name") };
+    for await (const data of body) yield { data };
+  }
+  const responses = client.compareContent(requests(), gone)[Symbol.asyncIterator]();
+  // A failure comes before any data, and becomes the status.
+  const first = await responses.next();
+  async function* chunks() {
+    for (let next = first; !next.done; next = await responses.next()) yield next.value.data;
+  }
+  return { kind: "stream", contentType: "application/json", run: (out) => pipeline(chunks(), out, { end: false }) };
 }

@@ -7,7 +7,7 @@ import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
-import { FullDisk, type HostVolumes, type Images, VolumeTransfers } from "../../engine/mod.ts";
+import { FullDisk, type HostVolumes, type Images, type VolumeContents, VolumeTransfers } from "../../engine/mod.ts";
 import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, type HttpProxy, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
@@ -36,7 +36,7 @@ export function openNode(
     readonly images: Images;
     readonly volumes: HostVolumes;
     readonly networks: () => NodeNetworks;
-    readonly engine: Promise<TaskEngine>;
+    readonly engine: Promise<TaskEngine & { readonly contents: VolumeContents }>;
     readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge; readonly proxies: HttpProxy }>;
     readonly routes: ReceivedRoutes;
     readonly policy: () => HostPolicy;
@@ -94,7 +94,7 @@ export function openNode(
         ),
         provide(
           VolumeCalls,
-          later.engine.then(({ containers }) => volumeHandlers(transfers, { containers, prepareTask })),
+          later.engine.then((engine) => volumeHandlers(transfers, { ...engine, prepareTask })),
         ),
       ],
       hostname: hostname(),

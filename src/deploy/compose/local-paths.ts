@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync, statSync } from "node:fs";
+import { readdirSync, readFileSync, type Stats, statSync } from "node:fs";
 import { join } from "node:path";
 import { messageOf } from "../../base/errors.ts";
 
@@ -21,38 +21,50 @@ export type LocalPath =
   | { readonly kind: "empty" }
   | { readonly kind: "file"; readonly file: LocalFile }
   | { readonly kind: "directory"; readonly files: readonly LocalFile[] }
+  /** Configs cannot hold it, because of its size or its links. */
+  | { readonly kind: "large"; readonly isDirectory: boolean }
   | { readonly kind: "unusable"; readonly reason: string };
 
-/** Reads a file or a directory of this computer, within the limits. */
+/** Reads a file or a directory of this computer, if it is within the limits. */
 export function readLocalPath(path: string): LocalPath {
   try {
     const stats = statSync(path, { throwIfNoEntry: false });
     if (stats === undefined) return { kind: "empty" };
-    if (!stats.isDirectory()) return { kind: "file", file: readFile(path, "") };
-    const files: LocalFile[] = [];
-    collect(path, { prefix: "", files });
-    return files.length === 0 ? { kind: "empty" } : { kind: "directory", files };
+    if (stats.isDirectory()) {
+      const files: LocalFile[] = [];
+      if (!collect(path, { prefix: "", files })) return { kind: "large", isDirectory: true };
+      return files.length === 0 ? { kind: "empty" } : { kind: "directory", files };
+    }
+    if (!stats.isFile()) return { kind: "unusable", reason: "it is not a regular file" };
+    const file = readFile(path, "");
+    return file === undefined ? { kind: "large", isDirectory: false } : { kind: "file", file };
   } catch (error) {
     return { kind: "unusable", reason: messageOf(error) };
   }
 }
 
-/** Links inside the directory are not followed, because a mount would not show their targets outside it either. */
-function collect(directory: string, { prefix, files }: { readonly prefix: string; readonly files: LocalFile[] }): void {
-  for (const entry of readdirSync(directory, { withFileTypes: true }).sort((a, b) => (a.name < b.name ? -1 : 1))) {
-    const [path, name] = [join(directory, entry.name), `${prefix}${entry.name}`];
-    if (entry.isSymbolicLink()) throw new Error(`${name} is a symbolic link`);
-    if (entry.isDirectory()) collect(path, { prefix: `${name}/`, files });
-    else if (files.push(readFile(path, name)) > maxFiles) throw new Error(`it has more than ${maxFiles} files`);
-  }
+/** Windows has no owners and modes of this kind, and Docker Desktop mounts its files with all permissions. */
+export function attributesOf({ mode, uid, gid }: Pick<Stats, "mode" | "uid" | "gid">, platform = process.platform) {
+  return platform === "win32" ? { mode: 0o777, uid: 0, gid: 0 } : { mode: mode & 0o7777, uid, gid };
 }
 
-function readFile(path: string, name: string): LocalFile {
+/** @returns false as soon as configs cannot hold the directory. */
+function collect(
+  directory: string,
+  { prefix, files }: { readonly prefix: string; readonly files: LocalFile[] },
+): boolean {
+  const entries = readdirSync(directory, { withFileTypes: true }).sort((a, b) => (a.name < b.name ? -1 : 1));
+  return entries.every((entry) => {
+    const [path, name] = [join(directory, entry.name), `${prefix}${entry.name}`];
+    if (entry.isDirectory()) return collect(path, { prefix: `${name}/`, files });
+    const file = entry.isFile() ? readFile(path, name) : undefined;
+    return file !== undefined && files.push(file) <= maxFiles;
+  });
+}
+
+function readFile(path: string, name: string): LocalFile | undefined {
   const stats = statSync(path);
-  if (!stats.isFile()) throw new Error(`${name || "it"} is not a regular file`);
-  if (stats.size > maxFileBytes) throw new Error(`${name || "it"} has 500 KiB or more`);
-  const data = readFileSync(path);
-  // Windows has no execute bit, and Docker Desktop mounts all files with it.
-  const isExecutable = process.platform === "win32" || (stats.mode & 0o100) !== 0;
-  return { name, data, isExecutable, isPrivate: (stats.mode & 0o004) === 0 };
+  if (stats.size > maxFileBytes) return undefined;
+  const { mode } = attributesOf(stats);
+  return { name, data: readFileSync(path), isExecutable: (mode & 0o100) !== 0, isPrivate: (mode & 0o004) === 0 };
 }

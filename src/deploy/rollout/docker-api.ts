@@ -6,6 +6,8 @@ import type { Labels, Port, ServiceSpec, TaskTemplate } from "../stack/model.ts"
 export interface DockerApi {
   call<Response>(method: "GET" | "POST" | "DELETE", path: string, body?: object): Promise<Response>;
   bytes(path: string): Promise<Buffer>;
+  /** Sends a POST with a body of any size, and without a time limit. */
+  upload(path: string, body: NodeJS.ReadableStream): Promise<Buffer>;
   /** Resolves when the daemon has begun to send events. The stream has an element for each. */
   events(path: string): Promise<AsyncIterable<unknown> & Disposable>;
 }

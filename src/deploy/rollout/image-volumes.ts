@@ -13,6 +13,7 @@ import {
   type StackService,
   stackLabel,
   volumesLabel,
+  withMounts,
 } from "../stack/model.ts";
 import { anonymousVolumeName } from "../stack/mounts.ts";
 import { type Containers, slotOf } from "./containers.ts";
@@ -163,9 +164,4 @@ function withVolumes(spec: ServiceSpec, volumes: readonly Mount[]): ServiceSpec 
     UpdateConfig: { ...spec.UpdateConfig, Order: "stop-first" },
     RollbackConfig: { ...spec.RollbackConfig, Order: "stop-first" },
   };
-}
-
-function withMounts(spec: ServiceSpec, Mounts: readonly Mount[]): ServiceSpec {
-  const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Mounts };
-  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }

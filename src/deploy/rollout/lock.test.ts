@@ -24,6 +24,7 @@ test("an expired lock is taken over, and its former holder neither changes nor u
   const api: DockerApi = {
     call: async <Response>(method: string, path: string, body?: object) =>
       respond(`${method} ${path}`, body) as Response,
+    upload: () => assert.fail(),
     bytes: async () => assert.fail(),
     events: async () => Object.assign(new PassThrough(), { [Symbol.dispose]() {} }),
   };

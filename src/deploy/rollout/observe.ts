@@ -1,6 +1,7 @@
 import type { VolumeStatus } from "../../api/contract/mod.ts";
 import { getOwn } from "../../base/records.ts";
 import { type FileKind, mountsOf, oneOffLabel, stackLabel } from "../stack/model.ts";
+import { contentSuffix } from "../stack/project-paths.ts";
 import {
   type DockerApi,
   type Network,
@@ -58,7 +59,11 @@ export function findService({ services }: Pick<StackState, "services">, name: st
 /** The manager's list has the volumes of removed services, but not those of global ones. */
 export function knownVolumesOf({ services, volumes }: SwarmState): ReadonlySet<string> {
   const mounted = services.flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate).flatMap(({ Source }) => Source ?? []));
-  return new Set([...mounted, ...volumes.map(({ name }) => name)]);
+  // After a rollback a folder may have both kinds of volume. The mounted one counts.
+  const former = volumes
+    .map(({ name }) => name)
+    .filter((name) => !mounted.some((one) => `${one}${contentSuffix}` === name));
+  return new Set([...mounted, ...former]);
 }
 
 export function hostnameOf({ nodes }: StackState, nodeId: string): string {

@@ -5,7 +5,7 @@ import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
-import { type FileKind, type Stack, stackLabel, swarmName } from "../stack/model.ts";
+import { contentImageOf, type FileKind, mountsOf, type Stack, stackLabel, swarmName } from "../stack/model.ts";
 import type { StoredFile } from "./docker-api.ts";
 import { findService, type SwarmState } from "./observe.ts";
 import type { Images, ResolvedImage } from "./resolve-images.ts";
@@ -77,8 +77,11 @@ export function encodeRelease(
   const { name, services } = content.stack;
   const local = content.images.filter(([, { platform }]) => platform !== undefined);
   const built = local.filter(([service]) => services.find((one) => one.name === service)?.image.source === "build");
+  const folders = services
+    .flatMap(({ spec }) => mountsOf(spec.TaskTemplate))
+    .flatMap((one) => contentImageOf(one) ?? []);
   const idsOf = (images: typeof local) =>
-    [...new Set(images.map(([, { reference }]) => reference.replace(/.*@/, "")))].join();
+    [...new Set([...images.map(([, { reference }]) => reference.replace(/.*@/, "")), ...folders])].join();
   return {
     Name: swarmName(name, `weft-release-${number}`),
     Labels: {

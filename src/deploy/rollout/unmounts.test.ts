@@ -121,6 +121,23 @@ test("a checkout that has only the placeholder of a deployed folder is refused",
   assert.equal(planAfter(having(".gitkeep"), having(".keep")).lost, "");
 });
 
+test("a folder that was sent stays its volume, whatever this computer has", () => {
+  const sent = { service: bind(), local: folder("a") };
+  for (const local of [{ kind: "empty" }, folder(".gitkeep"), { kind: "unusable", reason: "" }] as const)
+    assert.partialDeepStrictEqual(planAfter(sent, { ...sent, local }), { sources: ["shop_.data-content"], lost: "" });
+  const readOnly = { service: bind({ read_only: true }), local: folder("a") };
+  const large = { ...readOnly, local: { kind: "large", isDirectory: true } } as const;
+  for (const next of [readOnly, large]) assert.match(planAfter(sent, next).lost, /would replace it/);
+  for (const [one, other] of [
+    [readOnly, sent],
+    [readOnly, large],
+    [large, readOnly],
+    [large, sent],
+  ] as const)
+    assert.equal(planAfter(one, other).lost, "");
+  assert.match(planAfter(large, { ...readOnly, local: folder(".gitkeep") }).lost, /is missing or empty/);
+});
+
 test("a removed service does not return without its adopted volume, unless it has had another since", () => {
   assert.match(planAfter({ image, known: [anonymous] }).lost, /had it before it was removed/);
   assert.equal(planAfter({ image, known: [anonymous, "shop_db_.data_1"] }).lost, "");

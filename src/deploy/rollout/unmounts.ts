@@ -1,6 +1,7 @@
 // Finds the data that a plan takes away from a path. Pure.
 import {
   cleanPath,
+  contentImageOf,
   holdsData,
   isWithin,
   type Mount,
@@ -10,7 +11,8 @@ import {
   type Stack,
   type StackService,
 } from "../stack/model.ts";
-import { anonymousVolumeName, placeholderPattern } from "../stack/mounts.ts";
+import { anonymousVolumeName } from "../stack/mounts.ts";
+import { placeholderPattern } from "../stack/project-paths.ts";
 import {
   anonymousNamePattern,
   isImageVolume,
@@ -124,6 +126,8 @@ function objectionTo(mount: Mount, { deployed, next }: Comparison): string | und
   if (next === undefined) return undefined;
   const local = next.projectMounts.find(({ target }) => target === path);
   if (local !== undefined) {
+    if (contentImageOf(mount) !== undefined && mount.VolumeOptions?.Subpath?.includes("/"))
+      return `${local.relative} was a part of a folder that is no longer writable. To keep it, mount that folder again`;
     if (local.volume !== mount.Source) return undefined;
     return `this computer has files at ${local.relative}, which would replace it. To keep it, move them away`;
   }
@@ -150,10 +154,12 @@ function dataOf(
 /** The files that an earlier deployment has sent for a mount, and that this computer lacks. */
 function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmount, "service">[] {
   if (next === undefined) return [];
-  return next.projectMounts.flatMap(({ relative, target: path }) => {
-    if (mountAt(deployed.TaskTemplate, path) !== undefined) return [];
+  return next.projectMounts.flatMap(({ relative, target: path, folder }) => {
+    const old = mountAt(deployed.TaskTemplate, path);
+    const isImage = contentImageOf(old) !== undefined && !old?.Source;
+    if ((old !== undefined && !isImage) || folder !== undefined) return [];
     const sent = [...next.secrets, ...next.configs].map(({ target }) => target.Name);
-    const data = filesWithin(deployed, path)
+    const lost = filesWithin(deployed, path)
       .filter(({ File }) => !sent.includes(File.Name) && !placeholderPattern.test(File.Name))
       .map(({ ConfigID, File }) => {
         const content = swarm.files.config.find(({ ID }) => ID === ConfigID)?.Spec.Data;
@@ -168,6 +174,7 @@ function missingFiles({ deployed, next, swarm }: Comparison): readonly Omit<Unmo
       hasFiles && mountAt(next.spec.TaskTemplate, path) === undefined
         ? undefined
         : `${relative} is missing or empty on this computer, and would become an empty directory. Restore it`;
+    const data = isImage && objection !== undefined ? [{ kind: "file", name: path } as const] : lost;
     return data.length === 0 ? [] : { path, data, objection };
   });
 }

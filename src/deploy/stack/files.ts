@@ -41,6 +41,8 @@ function dataOf({ file, environment, content }: ComposeFile, { project, readPath
   }
   const found = readPath(file);
   if (found.kind === "unusable") return `cannot read ${file}: ${found.reason}`;
+  if (found.kind === "large" && !found.isDirectory)
+    return `${file} has 500 KiB or more: mount it under volumes instead`;
   if (found.kind !== "file") return `there is no file ${file}`;
   return found.file.data.length === 0 ? `${file} is empty, and a swarm stores no empty data` : found.file.data;
 }

@@ -1,6 +1,8 @@
 // A stack in the shapes of Docker's API. Objects name each other by name; `rollout/` puts in the ids.
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
+import { contentLabel } from "../../base/content-manifest.ts";
+import { getOwn } from "../../base/records.ts";
 import type { LocalPath } from "../compose/local-paths.ts";
 import type { Finding, Project } from "../compose/model.ts";
 
@@ -87,6 +89,21 @@ export interface ProjectMount {
   readonly target: string;
   /** The name that it has if it is a volume. */
   readonly volume: string;
+  /** Whether it is a volume that began empty, and this computer now has files there. */
+  readonly isUnsent?: boolean;
+  readonly folder?: Folder;
+}
+
+/** A directory or large file that is sent as an image. */
+export interface Folder {
+  /** Its path on this computer. */
+  readonly source: string;
+  readonly relative: string;
+  /** Undefined if all its mounts are read-only. */
+  readonly volume: string | undefined;
+  readonly hasLocalFiles: boolean;
+  /** The part that this mount shows; empty for all of it. */
+  readonly subpath: string;
 }
 
 export interface StackService {
@@ -170,6 +187,16 @@ export function swarmName(stack: string, service: string): string {
 
 export function mountsOf(template: TaskTemplate | undefined): readonly Mount[] {
   return template?.ContainerSpec.Mounts ?? [];
+}
+
+export function withMounts(spec: ServiceSpec, Mounts: readonly Mount[]): ServiceSpec {
+  const ContainerSpec = { ...spec.TaskTemplate.ContainerSpec, Mounts };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
+}
+
+/** The id of the image with the mount's files, if it has one. */
+export function contentImageOf(mount: Mount | undefined): string | undefined {
+  return getOwn(mount?.VolumeOptions?.Labels, contentLabel);
 }
 
 export function cleanPath(path: string): string {

@@ -1,4 +1,6 @@
 import { posix } from "node:path";
+import { contentLabel, contentName, contentUserLabel } from "../../base/content-manifest.ts";
+import { shell } from "../../base/foreign-text.ts";
 import { parseGoSize } from "../../base/go-values.ts";
 import type { LocalFile } from "../compose/local-paths.ts";
 import type { ComposeMount, ComposeService, ComposeVolume } from "../compose/model.ts";
@@ -12,6 +14,7 @@ import {
   swarmName,
   type Translation,
 } from "./model.ts";
+import { contentSuffix, projectPathOf, slug, volumeNameOf } from "./project-paths.ts";
 
 export interface Storage {
   readonly mounts: Mount[];
@@ -19,9 +22,6 @@ export interface Storage {
   readonly configs: FileReference[];
   readonly projectMounts: ProjectMount[];
 }
-
-/** Files that only make git keep a directory. */
-export const placeholderPattern = /(?:^|\/)\.(?:gitkeep|keep|gitignore)$/;
 
 /** Compose keeps an anonymous volume when it replaces the container. A swarm only does that for a named one. */
 export function anonymousVolumeName(
@@ -53,15 +53,11 @@ export function translateMounts(
       const anonymous = { name: anonymousVolumeName(swarmName(project.name, name), { path: target, isGlobal }) };
       storage.mounts.push(volumeMount(mount, project.volumes.get(source ?? "") ?? anonymous, translation));
     } else if (relative !== undefined) {
-      const projectMount = { relative, target: cleanPath(target), volume: `${project.name}_${slug(relative)}` };
-      storage.projectMounts.push(projectMount);
-      const local = translateLocalPath(mount, projectMount, translation);
-      if (typeof local === "string") translation.refuse("volumes", `${relative} ${local}`);
-      else {
-        storage.mounts.push(...(local.mounts ?? []));
-        storage.secrets.push(...(local.secrets ?? []));
-        storage.configs.push(...(local.configs ?? []));
-      }
+      const local = translateLocalPath(mount, { service: name, relative }, translation);
+      storage.mounts.push(...(local.mounts ?? []));
+      storage.secrets.push(...(local.secrets ?? []));
+      storage.configs.push(...(local.configs ?? []));
+      storage.projectMounts.push(...(local.projectMounts ?? []));
     } else {
       const BindOptions = { Propagation: bind?.propagation, CreateMountpoint: bind?.create_host_path };
       storage.mounts.push({ Type: "bind", Source: source, Target: target, ReadOnly, BindOptions });
@@ -88,66 +84,60 @@ function volumeMount(mount: ComposeMount, volume: ComposeVolume, { project }: Tr
   return { Type: "volume", Source: name, Target: mount.target ?? "", ReadOnly: mount.read_only, VolumeOptions };
 }
 
-/**
- * Nodes do not have the project's folder. So its files become configs, and a directory for data becomes a volume.
- * @returns why that is not possible, if so.
- */
 function translateLocalPath(
   mount: ComposeMount,
-  { relative, volume: name }: ProjectMount,
+  { service, relative }: { readonly service: string; readonly relative: string },
   translation: Translation,
-): Partial<Storage> | string {
-  const { project, readPath, knownVolumes, note } = translation;
+): Partial<Storage> {
+  const { project, note, refuse } = translation;
   const { source = "", target = "", read_only: isReadOnly = false } = mount;
-  const found = readPath(source);
-  const isWritten = isWrittenByAny(source, translation);
-  const isKnown = knownVolumes.has(name);
-  const hasOnlyPlaceholders =
-    found.kind === "directory" && found.files.every((file) => placeholderPattern.test(file.name));
-  const isEmpty = found.kind === "empty" || (hasOnlyPlaceholders && (isWritten || isKnown));
-  if (isKnown && isWritten && !isEmpty && found.kind !== "file") {
-    note("volumes", `${relative} stays the volume ${name}; the files that this computer has there are not sent`);
-    return { mounts: [volumeMount(mount, { name }, translation)] };
-  }
-  if (found.kind === "unusable") {
-    return `cannot be sent to the nodes, because ${found.reason}: copy it into the image, or use a named volume`;
-  }
-  if (isEmpty) {
-    const nested = project.localPaths.keys().find((other) => isBelow(other, source) || isBelow(source, other));
-    if (nested !== undefined) return `overlaps with ${project.localPaths.get(nested)}: use a named volume with subpath`;
-    if (!isWritten && !isKnown) return "does not exist or has no files: create it, or remove the mount";
-    note("volumes", `${relative} has no files, so it is the volume ${name} on the task's node`);
-    return { mounts: [volumeMount(mount, { name }, translation)] };
-  }
-  if (found.kind === "directory" && isWritten) {
-    return "is a directory that nodes do not have: add :ro to send its files, or for data use a named volume or a host's absolute path";
-  }
-  const files = found.kind === "file" ? [found.file] : found.files;
-  if (!isReadOnly) note("volumes", `${relative} is sent to the nodes as a read-only copy; add :ro to confirm that`);
-  const send = (file: LocalFile) => mountedFile(file, target, translation);
-  return {
-    secrets: files.filter((file) => file.isPrivate).map(send),
-    configs: files.filter((file) => !file.isPrivate).map(send),
+  const path = projectPathOf(source, translation);
+  const plain = volumeNameOf(source, translation);
+  const withContent = `${plain}${contentSuffix}`;
+  const projectMount = {
+    relative,
+    target: cleanPath(target),
+    volume: translation.knownVolumes.has(withContent) ? withContent : plain,
   };
-}
-
-function isBelow(path: string, directory: string): boolean {
-  return path.startsWith(directory) && /^[\\/]/.test(path.slice(directory.length));
-}
-
-function isWrittenByAny(source: string, { project }: Translation): boolean {
-  return project.services
-    .values()
-    .some(({ volumes = [] }) => volumes.some((one) => one.source === source && one.read_only !== true));
-}
-
-/** Turns a path into a part of a volume's name. Different paths give different names. */
-function slug(path: string): string {
-  const escaped = posix
-    .normalize(path)
-    .replace(/^\/|\/$/g, "")
-    .replace(/[^a-zA-Z0-9./]/g, (letter) => `-${letter.charCodeAt(0).toString(16)}-`);
-  return `.${escaped.replaceAll("/", "_")}`;
+  switch (path.kind) {
+    case "refused":
+      refuse("volumes", `${relative} ${path.reason}`);
+      return {};
+    case "files": {
+      if (!isReadOnly) note("volumes", `${relative} is sent to the nodes as a read-only copy; add :ro to confirm that`);
+      const send = (file: LocalFile) => mountedFile(file, target, translation);
+      return {
+        secrets: path.files.filter((file) => file.isPrivate).map(send),
+        configs: path.files.filter((file) => !file.isPrivate).map(send),
+        projectMounts: [projectMount],
+      };
+    }
+    case "volume": {
+      const { volume: name, hasLocalFiles: isUnsent } = path;
+      const text = isUnsent
+        ? `${relative} began empty, and stays the volume ${name}; to replace that with this computer's files, add ${shell`--overwrite ${relative}`}`
+        : `${relative} has no files to send, so it is the volume ${name} on the task's node`;
+      note("volumes", text);
+      return { mounts: [volumeMount(mount, { name }, translation)], projectMounts: [{ ...projectMount, isUnsent }] };
+    }
+    case "content": {
+      const { kind: _, ...rest } = path;
+      const folder = { ...rest, relative: project.localPaths.get(path.source) ?? relative };
+      const { volume: name } = folder;
+      if (name !== undefined && !translation.knownVolumes.has(name))
+        note(
+          "volumes",
+          `${relative} is sent to the volume ${name}, which ties the task to its node; add :ro if no container writes to it`,
+        );
+      // `rollout/` puts in the image.
+      const labels = { [contentLabel]: "", [contentUserLabel]: service };
+      const volume = { nocopy: true, subpath: posix.join(contentName, path.subpath) };
+      return {
+        mounts: [volumeMount({ ...mount, volume }, { name, labels }, translation)],
+        projectMounts: [{ ...projectMount, volume: name ?? projectMount.volume, folder }],
+      };
+    }
+  }
 }
 
 /** Parses `PATH[:OPTION,...]`. */

@@ -69,7 +69,6 @@ test("paths of the project become configs or a volume, and paths of a host tie t
     mounting(bind("./conf", { read_only: true })).configs.map(({ target }) => target.Name),
     ["/in/sub/b.conf"],
   );
-  assert.match(mounting(bind("./conf")).refused, /add :ro/);
   assert.match(mounting(bind("./none", { read_only: true })).refused, /does not exist/);
   assert.match(mounting(bind("./data"), bind("./data/sub")).refused, /overlaps/);
   assert.equal(mounting(bind("./data")).spec.Labels["weft.volumes"], "keep");
@@ -77,6 +76,27 @@ test("paths of the project become configs or a volume, and paths of a host tie t
     [mounting(bind("/srv")).isBoundToHost, mounting(bind("/etc/localtime")).isBoundToHost],
     [true, false],
   );
+});
+
+test("a writable folder fills a volume, and a large read-only one is an image that ties the task to no node", () => {
+  const paths = {
+    "/project/app": { kind: "directory", files: [file("a", "a")] },
+    "/project/app/static": { kind: "large", isDirectory: true },
+  } as const;
+  const mounting = (...volumes: readonly object[]) => web({ volumes }, {}, paths);
+  const sourcesOf = ({ spec }: ReturnType<typeof web>) =>
+    spec.TaskTemplate.ContainerSpec.Mounts?.map(({ Source, VolumeOptions }) => `${Source} ${VolumeOptions?.Subpath}`);
+  const [outer, inner] = [bind("./app"), bind("./app/static", { read_only: true, target: "/static" })];
+  assert.deepEqual(sourcesOf(mounting(outer, inner)), [
+    "shop_.app-content content",
+    "shop_.app-content content/static",
+  ]);
+  assert.equal(mounting(outer).spec.Labels["weft.volumes"], "keep");
+  assert.deepEqual(sourcesOf(mounting(inner)), ["undefined content"]);
+  assert.equal(mounting(inner).spec.Labels["weft.volumes"], undefined);
+  assert.partialDeepStrictEqual(mounting(inner).spec.UpdateConfig, { Order: "start-first" });
+  assert.match(mounting({ ...outer, read_only: true }, { ...inner, read_only: false }).refused, /overlaps/);
+  assert.match(web({ volumes: [outer], scale: 2 }, {}, paths).refused, /with :ro everywhere/);
 });
 
 test("different paths of the project give different volumes", () => {

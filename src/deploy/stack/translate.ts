@@ -3,6 +3,7 @@ import type { ComposeService, Finding, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
 import { translateFiles } from "./files.ts";
 import {
+  contentImageOf,
   imageLabel,
   isJob,
   type Labels,
@@ -178,9 +179,11 @@ function volumeLabels(
   if (names.length === 0 || isFree) return {};
   const shared = names.find((name) => !name.includes(".Task.Slot"));
   if (shared !== undefined && replicasOf(service) > 1) {
+    const isFolder = mounts.some((mount) => mount.Source === shared && contentImageOf(mount) !== undefined);
+    const remedy = isFolder ? "mount its folder with :ro everywhere" : "put {{.Task.Slot}} into the volume's name";
     refuse(
       "volumes",
-      `replicas on several nodes cannot share ${shared}: put {{.Task.Slot}} into the volume's name, or set the label ${volumesLabel}=ignore`,
+      `replicas on several nodes cannot share ${shared}: ${remedy}, or set the label ${volumesLabel}=ignore`,
     );
   }
   return { [volumesLabel]: "keep" };
@@ -192,6 +195,6 @@ function localVolumesOf(mounts: readonly Mount[], project: Project): readonly st
       driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
   );
   return mounts
-    .flatMap((mount) => (mount.Type === "volume" ? (mount.Source ?? "") : []))
+    .flatMap((mount) => (mount.Type === "volume" ? (mount.Source ?? []) : []))
     .filter((name) => !remote.some((volume) => volume.name === name));
 }

@@ -1,7 +1,7 @@
 // The process that works on a container's files. It is started for one task, with the container's root as its own, and
 // a crash leaves nothing mounted. Archives use descriptors 0 and 1, replies 3; 4 is a running container's namespace.
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { readSync } from "node:fs";
+import { readFileSync, readSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { getSystemErrorMessage } from "node:util";
 import { EngineError, type ErrorCode, messageOf } from "../../base/errors.ts";
@@ -10,6 +10,7 @@ import { dieWithParent, mountAt, mountFlags } from "../../kernel/files/mod.ts";
 import { readAccountsIn, readTextFile } from "../runtime-spec/rootfs.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
 import { findChanges } from "./changes.ts";
+import { compareContent, needsImage, updateContent } from "./content.ts";
 import { enterDirectory, lstatSync, realpathSync } from "./disk.ts";
 import { fillFrom } from "./fill.ts";
 import type { FileChange, FilesReply, FilesRequest, FilesTask, MountCall } from "./model.ts";
@@ -17,7 +18,7 @@ import { pack, packContents } from "./pack.ts";
 import { absolutePath, baseName, follow, statPath } from "./stat.ts";
 import { mountSubpath } from "./subpath.ts";
 import { unpack, writeAll } from "./unpack.ts";
-import { enterImage, enterLayers, enterRootfs, enterView } from "./view.ts";
+import { enterImage, enterLayers, enterRootfs, enterView, enterVolume } from "./view.ts";
 
 const output = 1;
 const replies = 3;
@@ -68,12 +69,21 @@ function perform(task: FilesTask, scratch: string): void {
     case "accounts":
       writeAll(output, Buffer.from(JSON.stringify(readAccountsIn(namespace))));
       return;
+    case "content":
+      writeAll(output, Buffer.from(JSON.stringify(workOnContent(task, scratch))));
+      return;
     case "fill": {
       const volume = enterImage(task.rootfs, scratch, task.volumePath);
       fillFrom(task.destination, volume);
       return;
     }
   }
+}
+
+function workOnContent({ volumePath, work }: Extract<FilesTask, { kind: "content" }>, scratch: string): unknown {
+  enterVolume(volumePath, scratch, work.kind === "update" ? work.layers : []);
+  if (work.kind === "compare") return compareContent(JSON.parse(readFileSync(0, "utf8")));
+  return work.kind === "update" ? updateContent(work.use, { hasImage: work.layers.length > 0 }) : needsImage(work.use);
 }
 
 function archive(path: string): void {

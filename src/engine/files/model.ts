@@ -46,6 +46,16 @@ export interface MountCall {
   readonly propagation: number;
 }
 
+/** The image with content that one user of a volume has. */
+export interface ContentUse {
+  readonly image: string;
+  readonly user: string;
+}
+
+export type ContentOutcome =
+  | { readonly kind: "done" | "needs-image" }
+  | { readonly kind: "conflict"; readonly path: string };
+
 export type FilesTask =
   | { readonly kind: "stat"; readonly view: View; readonly path: string }
   | { readonly kind: "archive"; readonly view: View; readonly path: string }
@@ -67,6 +77,15 @@ export type FilesTask =
   /** Writes a running container's `Accounts` as JSON. It gets the container's root in place of its namespace. */
   | { readonly kind: "accounts" }
   | { readonly kind: "changes"; readonly rootfs: readonly SnapshotMount[] }
+  /** Works on a volume with content, and writes the result as JSON. */
+  | {
+      readonly kind: "content";
+      readonly volumePath: string;
+      readonly work:
+        | { readonly kind: "compare" }
+        | { readonly kind: "needs-image"; readonly use: ContentUse }
+        | { readonly kind: "update"; readonly use: ContentUse; readonly layers: readonly string[] };
+    }
   | {
       readonly kind: "fill";
       readonly rootfs: readonly SnapshotMount[];

@@ -73,6 +73,17 @@ export function enterLayers(rootfs: readonly SnapshotMount[], scratch: string): 
   enterRoot(scratch);
 }
 
+/** Makes a root with `/volume`, which is `directory` of the host, and `/image`, which has the layers. */
+export function enterVolume(directory: string, scratch: string, layers: readonly string[]): void {
+  ownMountNamespace();
+  mountAt("tmpfs", scratch, { type: "tmpfs", flags: mountFlags.nosuid | mountFlags.nodev, data: "mode=700,size=64k" });
+  for (const name of ["volume", "image"]) mkdirSync(join(scratch, name));
+  mountAt(directory, join(scratch, "volume"), { flags: mountFlags.bind });
+  mountAt("none", join(scratch, "volume"), { flags: remountBind | mountFlags.nodev | mountFlags.nosuid });
+  mountLayers(layers, join(scratch, "image"));
+  enterRoot(scratch);
+}
+
 /**
  * Makes an image's files the root, read-only.
  * @returns a descriptor of `directory` on the host.

@@ -122,6 +122,17 @@ export async function syncFileSystem(path: string): Promise<void> {
   }
 }
 
+/** The same for a process that has nothing else to do. Blocks. */
+export function syncFileSystemNow(path: string): void {
+  const step = `sync the file system of ${path}`;
+  const fd = openFile(step, path, openFlags.readOnly);
+  try {
+    checked(step, call("syncfs", fd));
+  } finally {
+    closeFd(fd);
+  }
+}
+
 /** Takes disk space for the first bytes of a file. Waits on a thread of the pool. */
 export function allocateFile(fd: number, sizeBytes: number): Promise<void> {
   return new Promise((resolve, reject) => {

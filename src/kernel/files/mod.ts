@@ -16,5 +16,5 @@ export {
   setXattr,
   unmountAt,
 } from "../ffi/filesystem.ts";
-export { allocateFile, resizePipe, syncFileSystem } from "../ffi/libc.ts";
+export { allocateFile, resizePipe, syncFileSystem, syncFileSystemNow } from "../ffi/libc.ts";
 export { isOpaque, markOpaque, overlayOptions, wholeCopyOptions } from "./overlay.ts";

@@ -3,7 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { Images } from "../../engine/mod.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 import { keptImagesOf } from "../../swarm/resources/release-images.ts";
-import { localImageOfTask, localImagesOf } from "../../swarm/state/local-image.ts";
+import { localImagesOf, localImagesOfTask } from "../../swarm/state/local-image.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { isUndecided, movesOf } from "../../swarm/volumes/moves.ts";
 import type { ServiceImages } from "../../wire/gen/images_pb.ts";
@@ -44,6 +44,7 @@ export function mayRead(
 ): boolean {
   if (role === "manager" && services.some((service) => localImagesOf(service).includes(imageId))) return true;
   return tasks.some(
-    (task) => task.nodeId === nodeId && task.desiredState < TaskState.SHUTDOWN && localImageOfTask(task) === imageId,
+    (task) =>
+      task.nodeId === nodeId && task.desiredState < TaskState.SHUTDOWN && localImagesOfTask(task).includes(imageId),
   );
 }

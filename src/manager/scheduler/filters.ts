@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { hasCapability } from "../../swarm/capabilities.ts";
+import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
 import { hasFullDisk } from "../../swarm/state/full-disk.ts";
@@ -66,6 +67,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   egress,
   localImage,
   oneOff,
+  content,
   networkPolicy,
 ];
 
@@ -225,6 +227,14 @@ function oneOff(task: Task): Filter | undefined {
   return {
     fits: ({ node }) => hasCapability(node, "one-off"),
     explain: (n) => `weft run is not supported on ${counted(n)} with dockerd or an earlier Weft`,
+  };
+}
+
+function content(task: Task): Filter | undefined {
+  if (contentMountsOf(task.spec).length === 0) return undefined;
+  return {
+    fits: ({ node }) => hasCapability(node, "mount-content"),
+    explain: (n) => `folders of weft deploy are not supported on ${counted(n)} with dockerd or an earlier Weft`,
   };
 }
 

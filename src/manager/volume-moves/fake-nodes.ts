@@ -48,6 +48,7 @@ export class FakeDisk {
   #handlers(): NodeHandlers<typeof VolumeCalls> {
     const { volumes, staged } = this;
     return {
+      compareContent: (requests) => requests,
       measureVolume: () => ({}),
       inspectVolume: () => ({ users: this.runningTaskIds().map((taskId) => ({ taskId })) }),
       scanVolume: () => ({ hasChanges: true }),

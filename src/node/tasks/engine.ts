@@ -1,4 +1,5 @@
 import type { ContainerDefaults, HostVolumes, Images, TaskContainers } from "../../engine/mod.ts";
+import type { TaskContents } from "./task-contents.ts";
 
 /** The parts of the engine that tasks need. */
 export interface TaskEngine {
@@ -8,6 +9,7 @@ export interface TaskEngine {
     HostVolumes,
     "list" | "changes" | "identify" | "adopt" | "hasFiles" | "keep" | "isKept" | "rename"
   >;
+  readonly contents: TaskContents;
   /** The directory for tasks' secrets and configs, which are only in memory. */
   readonly filesDirectory: string;
   /** The defaults from the daemon's options, which can change. */

@@ -9,7 +9,7 @@ import type {
   MountPoint,
   TaskContainers,
 } from "../../engine/mod.ts";
-import { FakeVolumes } from "./fake-volumes.ts";
+import { FakeVolumes, noContents } from "./fake-volumes.ts";
 import type { TaskFiles } from "./task-files.ts";
 import type { RunnerEngine } from "./task-runner.ts";
 import { testDefaults } from "./testing.ts";
@@ -41,6 +41,7 @@ export class FakeEngine {
     return {
       defaults: () => testDefaults,
       volumes: this.volumes,
+      contents: noContents,
       files: {
         ensure: () => [],
         remove: () => this.calls.push("files.remove"),

@@ -81,3 +81,6 @@ export class FakeVolumes implements Volumes {
     this.put({ ...rest, ...to });
   }
 }
+
+/** For tasks that mount no content. */
+export const noContents: TaskEngine["contents"] = { needsImage: async () => false, update: async () => undefined };

@@ -43,9 +43,9 @@ export function openServiceTasks(
   const records = new TaskRecords(options);
   let opened: Promise<RunnerEngine> | undefined;
   const open = async (): Promise<RunnerEngine> => {
-    const { containers, images, volumes, filesDirectory, defaults } = await options.engine();
+    const { containers, images, volumes, contents, filesDirectory, defaults } = await options.engine();
     await adoptContainers(containers, await records.tasks());
-    return { containers, images, volumes, defaults, files: new TaskFiles(filesDirectory) };
+    return { containers, images, volumes, contents, defaults, files: new TaskFiles(filesDirectory) };
   };
   return new ServiceTasks({
     ...options,

@@ -1,7 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create, equals } from "@bufbuild/protobuf";
+import { contentLabel, contentUserLabel } from "../../base/content-manifest.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { MountSpec } from "../../engine/mod.ts";
+import { contentOf } from "../../swarm/state/content-mounts.ts";
 import {
   type Mount,
   Mount_BindOptions_Propagation,
@@ -89,6 +91,11 @@ function volumeMount(mount: Mount): MountSpec {
   if (foreign !== undefined && !equals(Mount_BindOptionsSchema, foreign, create(Mount_BindOptionsSchema))) {
     throw invalid('invalid mount config for type "volume": field BindOptions must not be specified');
   }
+  const image = contentOf(mount)?.image;
+  if (image !== undefined && source === "")
+    return { ...bare, type: "image", source: image, target, readonly: true, subpath: options?.subpath ?? "" };
+  // These two belong to the mount. On the volume they would soon be outdated.
+  const { [contentLabel]: _image, [contentUserLabel]: _user, ...labels } = options?.labels ?? {};
   const driver = options?.driverConfig;
   return {
     ...bare,
@@ -99,7 +106,7 @@ function volumeMount(mount: Mount): MountSpec {
     createSource: true,
     mode: "z",
     noCopy: options?.nocopy ?? false,
-    ...(options === undefined ? {} : { labels: options.labels }),
+    ...(options === undefined ? {} : { labels }),
     ...(options === undefined || options.subpath === "" ? {} : { subpath: options.subpath }),
     // Without a name it is the driver `local`. Stacks mount NFS by its options.
     ...(driver === undefined ? {} : { driver: driver.name, driverOptions: driver.options }),

@@ -34,6 +34,7 @@ import { ensureTaskImage } from "./prepare-task.ts";
 import { untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
 import type { StartLimiter } from "./start-limiter.ts";
 import { taskContainer } from "./task-container.ts";
+import { fetchContents, type TaskContents, updateContents } from "./task-contents.ts";
 import type { TaskFiles } from "./task-files.ts";
 import { taskFiles } from "./task-payloads.ts";
 import type { StoredTask } from "./task-records.ts";
@@ -49,6 +50,7 @@ export interface RunnerEngine {
   readonly containers: ContainerLifecycle;
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
   readonly volumes: Pick<HostVolumes, "adopt" | "identify" | "hasFiles">;
+  readonly contents: TaskContents;
   readonly files: TaskFiles;
   readonly defaults: () => ContainerDefaults;
 }
@@ -107,7 +109,7 @@ export class TaskRunner {
   #assignment: "stored" | "current" | "withdrawn";
   readonly #changed = new Condition();
   #isUnhealthy = false;
-  #imageRemark: string | undefined;
+  readonly #remarks: string[] = [];
   #isGraceless = false;
 
   /** @param known `isNewHere`: this node has no record of the task, whatever state its manager reports. */
@@ -270,7 +272,9 @@ export class TaskRunner {
     // An earlier task's anonymous volume would be deleted with that task, even while this one waits for its image.
     for (const { type, source } of host.mounts) if (type === "volume") await engine.volumes.adopt(source);
     const ready = Promise.all([ensureNetworks(task, signal), ensureTaskImage(this.#context, task, signal)]);
-    [, this.#imageRemark] = await withSignal(ready, signal);
+    const [, imageRemark] = await withSignal(ready, signal);
+    if (imageRemark !== undefined) this.#remarks.push(imageRemark);
+    await fetchContents(this.#context, task, signal);
     const files = await this.#ensureFiles(engine, signal);
     if (existing !== undefined) return existing;
     const { name, spec } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files });
@@ -311,6 +315,7 @@ export class TaskRunner {
       await this.#context.ensureNetworks(this.#task, signal);
       await this.#ensureFiles(engine, signal);
       await this.#claimVolumes(engine, signal);
+      this.#remarks.push(...(await updateContents(this.#context, this.#task, signal)));
       await this.#context.starts.run("start", () => startContainer(containers, containerId, signal), signal);
       crashPoint("task.started");
     }
@@ -331,7 +336,7 @@ export class TaskRunner {
           ...statusOfContainer(running),
           ...this.#portsOf(running),
           // `docker service ps` shows this text.
-          err: [this.#imageRemark ?? [], volumeWarnings(running.mounts)].flat().join("; "),
+          err: [...this.#remarks, ...volumeWarnings(running.mounts)].join("; "),
         });
         crashPoint("task.running");
       } else this.reportAgain();

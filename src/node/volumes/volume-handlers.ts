@@ -6,6 +6,7 @@ import {
   type RsyncConnection,
   type TaskContainers,
   UserPath,
+  type VolumeContents,
   type VolumeTransfers,
 } from "../../engine/mod.ts";
 import type { NodeHandlers } from "../../swarm/calls/channel.ts";
@@ -14,19 +15,27 @@ import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 
 const empty = () => ({});
 
-/** This node's side of volume moves. */
+/** This node's side of volume moves, and of deployments that compare a folder. */
 export function volumeHandlers(
   transfers: VolumeTransfers,
   {
     containers,
+    contents,
     prepareTask,
   }: {
     readonly containers: Pick<TaskContainers, "list">;
+    readonly contents: Pick<VolumeContents, "compare">;
     readonly prepareTask: (task: Task, signal: AbortSignal) => Promise<void>;
   },
 ): NodeHandlers<typeof VolumeCalls> {
   return {
     measureVolume: (request, signal) => transfers.measure(request, signal),
+    async *compareContent(requests, signal) {
+      const iterator = requests[Symbol.asyncIterator]();
+      const first = await iterator.next();
+      if (first.done) throw new EngineError("invalid", "the call names no volume");
+      for await (const data of contents.compare(first.value.name, dataOf(iterator), signal)) yield { data };
+    },
     async inspectVolume({ name }, signal) {
       const { labels, holders } = await transfers.inspect(name, signal);
       const users = containers.list().filter(({ id }) => holders.includes(id));
@@ -68,19 +77,20 @@ async function* connect(
   const iterator = requests[Symbol.asyncIterator]();
   const first = await iterator.next();
   if (first.done || first.value.start === undefined) throw new EngineError("invalid", "the call names no volume");
-  async function* input(): AsyncGenerator<Uint8Array> {
-    for (let next = await iterator.next(); !next.done; next = await iterator.next()) {
-      countSpentBytes(next.value.data.length);
-      yield next.value.data;
-    }
-  }
   const output = new PassThrough().on("error", () => {}); // the loop below throws it
-  run(first.value.start, { input: input(), output }).then(
+  run(first.value.start, { input: dataOf(iterator), output }).then(
     () => output.end(),
     (error: Error) => output.destroy(error),
   );
   for await (const data of output) {
     countSpentBytes(data.length);
     yield { data };
+  }
+}
+
+async function* dataOf(requests: AsyncIterator<{ readonly data: Uint8Array }>): AsyncGenerator<Uint8Array> {
+  for (let next = await requests.next(); !next.done; next = await requests.next()) {
+    countSpentBytes(next.value.data.length);
+    yield next.value.data;
   }
 }

@@ -3,6 +3,7 @@ import { getOwn } from "../../base/records.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Annotations } from "../../wire/gen/swarm_types_pb.ts";
+import { contentMountsOf } from "./content-mounts.ts";
 
 export const localImageLabel = { name: "weft.image", value: "local" } as const;
 
@@ -24,7 +25,16 @@ export function currentLocalImageOf({ spec }: Service): string | undefined {
   return localImageOf(spec?.annotations, spec?.task);
 }
 
+/** The ids of all images that the task gets from a manager: its own, and those with the content of its mounts. */
+export function localImagesOfTask({ serviceAnnotations, spec }: Task): readonly string[] {
+  return imagesOf(serviceAnnotations, spec);
+}
+
+function imagesOf(annotations: Annotations | undefined, spec: TaskSpec | undefined): readonly string[] {
+  return [localImageOf(annotations, spec) ?? [], contentMountsOf(spec).map(({ image }) => image)].flat();
+}
+
 /** The ids of the images that managers keep for a service: those of its current and its previous spec. */
 export function localImagesOf({ spec, previousSpec }: Service): readonly string[] {
-  return [spec, previousSpec].flatMap((one) => localImageOf(one?.annotations, one?.task) ?? []);
+  return [spec, previousSpec].flatMap((one) => imagesOf(one?.annotations, one?.task));
 }

@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_volumes.proto.
  */
 export const file_node_volumes: GenFile = /*@__PURE__*/
-  fileDesc("ChJub2RlX3ZvbHVtZXMucHJvdG8SCXdlZnQubm9kZSIuCg1Wb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCSI0CgpWb2x1bWVTaXplEg0KBWJ5dGVzGAEgASgBEhcKD2J1c3lfZmlsZV9ieXRlcxgCIAEoASLJAQoNVm9sdW1lRGV0YWlscxI0CgZsYWJlbHMYASADKAsyJC53ZWZ0Lm5vZGUuVm9sdW1lRGV0YWlscy5MYWJlbHNFbnRyeRIsCgV1c2VycxgCIAMoCzIdLndlZnQubm9kZS5Wb2x1bWVEZXRhaWxzLlVzZXIaJQoEVXNlchIMCgRuYW1lGAEgASgJEg8KB3Rhc2tfaWQYAiABKAkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASJbChFTY2FuVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB21vdmVfaWQYAiABKAkSFgoOaXNfaW5jcmVtZW50YWwYAyABKAgSDwoHaXNfbGl2ZRgEIAEoCCIpChJTY2FuVm9sdW1lUmVzcG9uc2USEwoLaGFzX2NoYW5nZXMYASABKAgiiwEKCVJzeW5jRGF0YRIpCgVzdGFydBgBIAEoCzIaLndlZnQubm9kZS5Sc3luY0RhdGEuU3RhcnQSDAoEZGF0YRgCIAEoDBpFCgVTdGFydBIMCgRuYW1lGAEgASgJEg8KB21vdmVfaWQYAiABKAkSDAoEcGFzcxgDIAEoCRIPCgdpc19saXZlGAQgASgIIlwKElByZXBhcmVNb3ZlUmVxdWVzdBINCgVuYW1lcxgBIAMoCRIPCgdtb3ZlX2lkGAIgASgJEg0KBWJ5dGVzGAMgASgBEhcKD2J1c3lfZmlsZV9ieXRlcxgEIAEoASI8ChJQcmVwYXJlVGFza1JlcXVlc3QSJgoEdGFzaxgBIAEoCzIYLmRvY2tlci5zd2FybWtpdC52MS5UYXNrIhoKCUhvc3RQYXRocxINCgVwYXRocxgBIAMoCSKhAQoUSW5zdGFsbFZvbHVtZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdtb3ZlX2lkGAIgASgJEjsKBmxhYmVscxgDIAMoCzIrLndlZnQubm9kZS5JbnN0YWxsVm9sdW1lUmVxdWVzdC5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjUKDkVuZE1vdmVSZXF1ZXN0Eg8KB21vdmVfaWQYASABKAkSEgoKbG9zdF9uYW1lcxgCIAMoCTKBBwoLVm9sdW1lQ2FsbHMSRgoNTWVhc3VyZVZvbHVtZRIYLndlZnQubm9kZS5Wb2x1bWVSZXF1ZXN0GhUud2VmdC5ub2RlLlZvbHVtZVNpemUiBIC1GAESSQoNSW5zcGVjdFZvbHVtZRIYLndlZnQubm9kZS5Wb2x1bWVSZXF1ZXN0Ghgud2VmdC5ub2RlLlZvbHVtZURldGFpbHMiBIC1GAESTwoKU2NhblZvbHVtZRIcLndlZnQubm9kZS5TY2FuVm9sdW1lUmVxdWVzdBodLndlZnQubm9kZS5TY2FuVm9sdW1lUmVzcG9uc2UiBIC1GAESQgoKU2VuZFZvbHVtZRIULndlZnQubm9kZS5Sc3luY0RhdGEaFC53ZWZ0Lm5vZGUuUnN5bmNEYXRhIgSAtRgBKAEwARJICg5TZXRWb2x1bWVBc2lkZRIYLndlZnQubm9kZS5Wb2x1bWVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkoKC1ByZXBhcmVNb3ZlEh0ud2VmdC5ub2RlLlByZXBhcmVNb3ZlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJKCgtQcmVwYXJlVGFzaxIdLndlZnQubm9kZS5QcmVwYXJlVGFza1JlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESRQoNUmVjZWl2ZVZvbHVtZRIULndlZnQubm9kZS5Sc3luY0RhdGEaFC53ZWZ0Lm5vZGUuUnN5bmNEYXRhIgSAtRgBKAEwARJOCg1JbnN0YWxsVm9sdW1lEh8ud2VmdC5ub2RlLkluc3RhbGxWb2x1bWVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkkKD1VuaW5zdGFsbFZvbHVtZRIYLndlZnQubm9kZS5Wb2x1bWVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkIKDkZpbmRFbXB0eVBhdGhzEhQud2VmdC5ub2RlLkhvc3RQYXRocxoULndlZnQubm9kZS5Ib3N0UGF0aHMiBIC1GAESQgoHRW5kTW92ZRIZLndlZnQubm9kZS5FbmRNb3ZlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYAWIGcHJvdG8z", [file_callers, file_google_protobuf_empty, file_swarm_objects]);
+  fileDesc("ChJub2RlX3ZvbHVtZXMucHJvdG8SCXdlZnQubm9kZSIuCg1Wb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCSIpCgtDb250ZW50RGF0YRIMCgRuYW1lGAEgASgJEgwKBGRhdGEYAiABKAwiNAoKVm9sdW1lU2l6ZRINCgVieXRlcxgBIAEoARIXCg9idXN5X2ZpbGVfYnl0ZXMYAiABKAEiyQEKDVZvbHVtZURldGFpbHMSNAoGbGFiZWxzGAEgAygLMiQud2VmdC5ub2RlLlZvbHVtZURldGFpbHMuTGFiZWxzRW50cnkSLAoFdXNlcnMYAiADKAsyHS53ZWZ0Lm5vZGUuVm9sdW1lRGV0YWlscy5Vc2VyGiUKBFVzZXISDAoEbmFtZRgBIAEoCRIPCgd0YXNrX2lkGAIgASgJGi0KC0xhYmVsc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEiWwoRU2NhblZvbHVtZVJlcXVlc3QSDAoEbmFtZRgBIAEoCRIPCgdtb3ZlX2lkGAIgASgJEhYKDmlzX2luY3JlbWVudGFsGAMgASgIEg8KB2lzX2xpdmUYBCABKAgiKQoSU2NhblZvbHVtZVJlc3BvbnNlEhMKC2hhc19jaGFuZ2VzGAEgASgIIosBCglSc3luY0RhdGESKQoFc3RhcnQYASABKAsyGi53ZWZ0Lm5vZGUuUnN5bmNEYXRhLlN0YXJ0EgwKBGRhdGEYAiABKAwaRQoFU3RhcnQSDAoEbmFtZRgBIAEoCRIPCgdtb3ZlX2lkGAIgASgJEgwKBHBhc3MYAyABKAkSDwoHaXNfbGl2ZRgEIAEoCCJcChJQcmVwYXJlTW92ZVJlcXVlc3QSDQoFbmFtZXMYASADKAkSDwoHbW92ZV9pZBgCIAEoCRINCgVieXRlcxgDIAEoARIXCg9idXN5X2ZpbGVfYnl0ZXMYBCABKAEiPAoSUHJlcGFyZVRhc2tSZXF1ZXN0EiYKBHRhc2sYASABKAsyGC5kb2NrZXIuc3dhcm1raXQudjEuVGFzayIaCglIb3N0UGF0aHMSDQoFcGF0aHMYASADKAkioQEKFEluc3RhbGxWb2x1bWVSZXF1ZXN0EgwKBG5hbWUYASABKAkSDwoHbW92ZV9pZBgCIAEoCRI7CgZsYWJlbHMYAyADKAsyKy53ZWZ0Lm5vZGUuSW5zdGFsbFZvbHVtZVJlcXVlc3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASI1Cg5FbmRNb3ZlUmVxdWVzdBIPCgdtb3ZlX2lkGAEgASgJEhIKCmxvc3RfbmFtZXMYAiADKAkyzQcKC1ZvbHVtZUNhbGxzEkYKDU1lYXN1cmVWb2x1bWUSGC53ZWZ0Lm5vZGUuVm9sdW1lUmVxdWVzdBoVLndlZnQubm9kZS5Wb2x1bWVTaXplIgSAtRgBEkoKDkNvbXBhcmVDb250ZW50EhYud2VmdC5ub2RlLkNvbnRlbnREYXRhGhYud2VmdC5ub2RlLkNvbnRlbnREYXRhIgSAtRgBKAEwARJJCg1JbnNwZWN0Vm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaGC53ZWZ0Lm5vZGUuVm9sdW1lRGV0YWlscyIEgLUYARJPCgpTY2FuVm9sdW1lEhwud2VmdC5ub2RlLlNjYW5Wb2x1bWVSZXF1ZXN0Gh0ud2VmdC5ub2RlLlNjYW5Wb2x1bWVSZXNwb25zZSIEgLUYARJCCgpTZW5kVm9sdW1lEhQud2VmdC5ub2RlLlJzeW5jRGF0YRoULndlZnQubm9kZS5Sc3luY0RhdGEiBIC1GAEoATABEkgKDlNldFZvbHVtZUFzaWRlEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESSgoLUHJlcGFyZU1vdmUSHS53ZWZ0Lm5vZGUuUHJlcGFyZU1vdmVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkoKC1ByZXBhcmVUYXNrEh0ud2VmdC5ub2RlLlByZXBhcmVUYXNrUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJFCg1SZWNlaXZlVm9sdW1lEhQud2VmdC5ub2RlLlJzeW5jRGF0YRoULndlZnQubm9kZS5Sc3luY0RhdGEiBIC1GAEoATABEk4KDUluc3RhbGxWb2x1bWUSHy53ZWZ0Lm5vZGUuSW5zdGFsbFZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESSQoPVW5pbnN0YWxsVm9sdW1lEhgud2VmdC5ub2RlLlZvbHVtZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESQgoORmluZEVtcHR5UGF0aHMSFC53ZWZ0Lm5vZGUuSG9zdFBhdGhzGhQud2VmdC5ub2RlLkhvc3RQYXRocyIEgLUYARJCCgdFbmRNb3ZlEhkud2VmdC5ub2RlLkVuZE1vdmVSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBYgZwcm90bzM", [file_callers, file_google_protobuf_empty, file_swarm_objects]);
 
 /**
  * @generated from message weft.node.VolumeRequest
@@ -44,6 +44,30 @@ export const VolumeRequestSchema: GenMessage<VolumeRequest> = /*@__PURE__*/
   messageDesc(file_node_volumes, 0);
 
 /**
+ * @generated from message weft.node.ContentData
+ */
+export type ContentData = Message<"weft.node.ContentData"> & {
+  /**
+   * The volume. Only in the first request, which has no data.
+   *
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: bytes data = 2;
+   */
+  data: Uint8Array;
+};
+
+/**
+ * Describes the message weft.node.ContentData.
+ * Use `create(ContentDataSchema)` to create a new message.
+ */
+export const ContentDataSchema: GenMessage<ContentData> = /*@__PURE__*/
+  messageDesc(file_node_volumes, 1);
+
+/**
  * @generated from message weft.node.VolumeSize
  */
 export type VolumeSize = Message<"weft.node.VolumeSize"> & {
@@ -67,7 +91,7 @@ export type VolumeSize = Message<"weft.node.VolumeSize"> & {
  * Use `create(VolumeSizeSchema)` to create a new message.
  */
 export const VolumeSizeSchema: GenMessage<VolumeSize> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 1);
+  messageDesc(file_node_volumes, 2);
 
 /**
  * @generated from message weft.node.VolumeDetails
@@ -89,7 +113,7 @@ export type VolumeDetails = Message<"weft.node.VolumeDetails"> & {
  * Use `create(VolumeDetailsSchema)` to create a new message.
  */
 export const VolumeDetailsSchema: GenMessage<VolumeDetails> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 2);
+  messageDesc(file_node_volumes, 3);
 
 /**
  * A container that has the volume mounted.
@@ -113,7 +137,7 @@ export type VolumeDetails_User = Message<"weft.node.VolumeDetails.User"> & {
  * Use `create(VolumeDetails_UserSchema)` to create a new message.
  */
 export const VolumeDetails_UserSchema: GenMessage<VolumeDetails_User> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 2, 0);
+  messageDesc(file_node_volumes, 3, 0);
 
 /**
  * @generated from message weft.node.ScanVolumeRequest
@@ -149,7 +173,7 @@ export type ScanVolumeRequest = Message<"weft.node.ScanVolumeRequest"> & {
  * Use `create(ScanVolumeRequestSchema)` to create a new message.
  */
 export const ScanVolumeRequestSchema: GenMessage<ScanVolumeRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 3);
+  messageDesc(file_node_volumes, 4);
 
 /**
  * @generated from message weft.node.ScanVolumeResponse
@@ -166,7 +190,7 @@ export type ScanVolumeResponse = Message<"weft.node.ScanVolumeResponse"> & {
  * Use `create(ScanVolumeResponseSchema)` to create a new message.
  */
 export const ScanVolumeResponseSchema: GenMessage<ScanVolumeResponse> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 4);
+  messageDesc(file_node_volumes, 5);
 
 /**
  * The leader passes each node's responses to the other node as requests.
@@ -192,7 +216,7 @@ export type RsyncData = Message<"weft.node.RsyncData"> & {
  * Use `create(RsyncDataSchema)` to create a new message.
  */
 export const RsyncDataSchema: GenMessage<RsyncData> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 5);
+  messageDesc(file_node_volumes, 6);
 
 /**
  * @generated from message weft.node.RsyncData.Start
@@ -226,7 +250,7 @@ export type RsyncData_Start = Message<"weft.node.RsyncData.Start"> & {
  * Use `create(RsyncData_StartSchema)` to create a new message.
  */
 export const RsyncData_StartSchema: GenMessage<RsyncData_Start> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 5, 0);
+  messageDesc(file_node_volumes, 6, 0);
 
 /**
  * @generated from message weft.node.PrepareMoveRequest
@@ -258,7 +282,7 @@ export type PrepareMoveRequest = Message<"weft.node.PrepareMoveRequest"> & {
  * Use `create(PrepareMoveRequestSchema)` to create a new message.
  */
 export const PrepareMoveRequestSchema: GenMessage<PrepareMoveRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 6);
+  messageDesc(file_node_volumes, 7);
 
 /**
  * @generated from message weft.node.PrepareTaskRequest
@@ -275,7 +299,7 @@ export type PrepareTaskRequest = Message<"weft.node.PrepareTaskRequest"> & {
  * Use `create(PrepareTaskRequestSchema)` to create a new message.
  */
 export const PrepareTaskRequestSchema: GenMessage<PrepareTaskRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 7);
+  messageDesc(file_node_volumes, 8);
 
 /**
  * @generated from message weft.node.HostPaths
@@ -292,7 +316,7 @@ export type HostPaths = Message<"weft.node.HostPaths"> & {
  * Use `create(HostPathsSchema)` to create a new message.
  */
 export const HostPathsSchema: GenMessage<HostPaths> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 8);
+  messageDesc(file_node_volumes, 9);
 
 /**
  * @generated from message weft.node.InstallVolumeRequest
@@ -319,7 +343,7 @@ export type InstallVolumeRequest = Message<"weft.node.InstallVolumeRequest"> & {
  * Use `create(InstallVolumeRequestSchema)` to create a new message.
  */
 export const InstallVolumeRequestSchema: GenMessage<InstallVolumeRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 9);
+  messageDesc(file_node_volumes, 10);
 
 /**
  * @generated from message weft.node.EndMoveRequest
@@ -343,7 +367,7 @@ export type EndMoveRequest = Message<"weft.node.EndMoveRequest"> & {
  * Use `create(EndMoveRequestSchema)` to create a new message.
  */
 export const EndMoveRequestSchema: GenMessage<EndMoveRequest> = /*@__PURE__*/
-  messageDesc(file_node_volumes, 10);
+  messageDesc(file_node_volumes, 11);
 
 /**
  * @generated from service weft.node.VolumeCalls
@@ -356,6 +380,16 @@ export const VolumeCalls: GenService<{
     methodKind: "unary";
     input: typeof VolumeRequestSchema;
     output: typeof VolumeSizeSchema;
+  },
+  /**
+   * Compares a client's files with a volume. The data is JSON: see base/content-manifest.ts.
+   *
+   * @generated from rpc weft.node.VolumeCalls.CompareContent
+   */
+  compareContent: {
+    methodKind: "bidi_streaming";
+    input: typeof ContentDataSchema;
+    output: typeof ContentDataSchema;
   },
   /**
    * On the source. InspectVolume fails if the volume cannot be moved.

@@ -170,6 +170,9 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         break;
       }
       await call("GET /weft/deploy/volume", { query: { name: "data", node: "host1" } });
+      const entries = [{ path: "", kind: "directory", value: "", mode: 0o755, uid: 0, gid: 0 }];
+      const upload = Readable.from(JSON.stringify({ entries, overwrite: [], mounted: [], ownUid: 0 }));
+      await call("POST /weft/deploy/content", { upload, query: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/use", { body: { name: "data", node: "host1" } });
       await call("POST /weft/volumes/move", { body: { name: "data", node: "host1" } });
       await lab.ok(1, "node", "update", "--availability", "pause", "host1");

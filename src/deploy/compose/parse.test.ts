@@ -1,0 +1,17 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { parseProbe, parseProject, withHostPathsCreated } from "./parse.ts";
+
+const withBinds = (name: string, ...binds: readonly object[]) =>
+  JSON.stringify({ services: { [name]: { volumes: binds.map((bind) => ({ type: "bind", source: "/a", bind })) } } });
+
+test("a host path is created with Compose 2 and with Compose 5, which omit opposite values", () => {
+  assert.equal(parseProbe(withBinds("probe", { create_host_path: true })).omitsTrue, false);
+  assert.equal(parseProbe(withBinds("probe", {})).omitsTrue, true);
+  const output = withBinds("web", {}, { create_host_path: false });
+  const { services } = withHostPathsCreated(parseProject({ resolved: output, unresolved: output }));
+  assert.deepEqual(
+    services.get("web")?.volumes?.map(({ bind }) => bind?.create_host_path),
+    [true, false],
+  );
+});

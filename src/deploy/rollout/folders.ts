@@ -1,0 +1,215 @@
+// Brings the project's folders to the manager as images, from which nodes fill their volumes.
+import type { ResponseOf } from "../../api/contract/mod.ts";
+import { type ContentManifest, contentLabel, withMounted } from "../../base/content-manifest.ts";
+import { EngineError, hasCode } from "../../base/errors.ts";
+import { type LocalEntry, packContent, readLocalContent } from "../compose/local-content.ts";
+import { readLocalPath } from "../compose/local-paths.ts";
+import type { Finding, Project } from "../compose/model.ts";
+import {
+  cleanPath,
+  contentImageOf,
+  type Folder,
+  mountAt,
+  mountsOf,
+  type Stack,
+  type StackService,
+  withMounts,
+} from "../stack/model.ts";
+import { translateProject } from "../stack/translate.ts";
+import { type DockerApi, orRefusal, withFilters } from "./docker-api.ts";
+import { compareCopies, nodesUsing, noFiles } from "./folder-copies.ts";
+import { digestOf, type FolderPlan, pathsIn, planFolder } from "./folder-plan.ts";
+import { findService, knownVolumesOf, observeSwarm, type SwarmState } from "./observe.ts";
+import type { Change } from "./plan.ts";
+
+interface FolderOptions {
+  readonly swarm: SwarmState;
+  /** The paths of `--overwrite`, relative to the project. */
+  readonly overwrite: readonly string[];
+}
+
+/** Translates the project. A volume that began empty gives way to this computer's files if it is still empty. */
+export async function translateForSwarm(
+  api: DockerApi,
+  {
+    project,
+    swarm,
+    overwrite,
+    allServices,
+  }: FolderOptions & { readonly project: Project; readonly allServices: readonly string[] },
+): Promise<Stack> {
+  const known = knownVolumesOf(swarm);
+  const translate = (knownVolumes: ReadonlySet<string>) =>
+    translateProject(project, { readPath: readLocalPath, knownVolumes, allServices });
+  const stack = translate(known);
+  const replaced = new Set<string>();
+  for (const { relative, volume, isUnsent } of stack.services.flatMap(({ projectMounts }) => projectMounts)) {
+    if (isUnsent !== true) continue;
+    const isEmpty = async () => {
+      // Without a task, it may be empty because it waits for a restore.
+      if (nodesUsing(volume, swarm).length === 0) return false;
+      const { found, error } = await compareCopies(api, { volume, listing: noFiles, swarm });
+      return error === undefined && found.length > 0 && found.every((copy) => copy.isEmpty);
+    };
+    if (pathsIn({ relative }, overwrite).includes("") || (await isEmpty())) replaced.add(volume);
+  }
+  return replaced.size === 0 ? stack : translate(known.difference(replaced));
+}
+
+interface SendOptions extends FolderOptions {
+  /** The services that are deployed. */
+  readonly services: readonly StackService[];
+  /** If set, nothing is sent, and new images have placeholders. */
+  readonly isDryRun: boolean;
+  readonly report: (line: string) => void;
+}
+
+/** Gives each mount with content its image. If a folder is refused, none is sent. */
+export async function sendFolders(api: DockerApi, stack: Stack, options: SendOptions): Promise<Stack> {
+  const { services, overwrite, swarm } = options;
+  const all = services.flatMap(({ projectMounts }) => projectMounts.flatMap(({ folder }) => folder ?? []));
+  const groups = [...Map.groupBy(all, ({ source }) => source).values()];
+  const refusals: Finding[] = overwrite
+    .filter((path) => all.every((folder) => folder.volume === undefined || pathsIn(folder, [path]).length === 0))
+    .map((path) => ({ owner: "--overwrite", key: path, text: "it is not in a folder that is sent to a volume" }));
+  if (all.length > 0 && !(await isSupported(api))) {
+    const text = "all managers must run this release to send writable folders, large folders and large files";
+    refusals.push({ owner: `folder ${all[0]?.relative}`, key: "volumes", text });
+  }
+  const planned = [];
+  for (const group of refusals.length === 0 ? groups : []) planned.push(await observeFolder(api, group, options));
+  const findingOf = ({ relative }: Folder, text: string) => ({ owner: `folder ${relative}`, key: "files", text });
+  refusals.push(
+    ...planned.flatMap(({ folder, plan }) => (plan.kind === "refuse" ? findingOf(folder, plan.reason) : [])),
+  );
+  if (refusals.length > 0) return { ...stack, refusals: [...stack.refusals, ...refusals] };
+  const images = new Map<string, { readonly id: string; readonly isKept: boolean }>();
+  for (const { folder, plan, entries, current } of planned) {
+    const id = plan.kind === "send" ? await ensureImage(api, { ...options, ...plan, folder, entries }) : current;
+    images.set(folder.source, { id, isKept: plan.kind === "keep" });
+  }
+  return {
+    ...stack,
+    services: stack.services.map((service) => withImages(service, { images, swarm })),
+    notes: [
+      ...stack.notes,
+      ...planned.flatMap(({ folder, plan }) => plan.notes.map((text) => findingOf(folder, text))),
+    ],
+  };
+}
+
+async function isSupported(api: DockerApi): Promise<boolean> {
+  try {
+    const response = await api.call<ResponseOf<"GET /weft/deploy/capabilities">>("GET", "/weft/deploy/capabilities");
+    return response.capabilities.includes("mount-content");
+  } catch (error) {
+    if (hasCode(error, "unsupported")) return false;
+    throw error;
+  }
+}
+
+/** @param mounts those of one folder. */
+async function observeFolder(api: DockerApi, mounts: readonly Folder[], { swarm, ...options }: FolderOptions) {
+  const [folder] = mounts as readonly [Folder];
+  const { volume } = folder;
+  const local = folder.hasLocalFiles ? await readLocalContent(folder.source) : { entries: [], errors: [] };
+  const overwrite = volume === undefined ? [] : pathsIn(folder, options.overwrite);
+  const [entries, mounted] = [local.entries.map(({ entry }) => entry), mounts.map(({ subpath }) => subpath)];
+  const listing = { entries, overwrite, mounted, ownUid: process.getuid?.() ?? 0 };
+  const copies =
+    volume === undefined ? { found: [], error: undefined } : await compareCopies(api, { volume, listing, swarm });
+  const [deployed] = swarm.services
+    .flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate))
+    .flatMap((mount) => (volume !== undefined && mount.Source === volume ? (contentImageOf(mount) ?? []) : []));
+  const situation = { entries: withMounted(entries, mounted), errors: local.errors, overwrite, copies };
+  const plan = planFolder(folder, { ...situation, isDeployed: deployed !== undefined });
+  return { folder, plan, entries: local.entries, current: copies.found[0]?.image || (deployed ?? "") };
+}
+
+type Upload = Extract<FolderPlan, { kind: "send" }> & {
+  readonly folder: Folder;
+  readonly entries: readonly LocalEntry[];
+};
+
+async function ensureImage(api: DockerApi, options: Upload & SendOptions): Promise<string> {
+  const { folder, entries, manifest, applied, isDryRun, report } = options;
+  if (applied !== undefined && !((await orRefusal(api.call("GET", `/images/${applied}/json`))) instanceof EngineError))
+    return applied;
+  const label = `${contentLabel}=${digestOf(manifest)}`;
+  const found = await api.call<readonly { readonly Id: string }[]>(
+    "GET",
+    withFilters("/images/json", { label: [label] }),
+  );
+  if (found[0] !== undefined) return found[0].Id;
+  if (isDryRun) return `the files of ${folder.relative}`;
+  const megabytes = entries.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) / 1e6;
+  report(`${folder.relative}: sending ${megabytes.toFixed(1)} MB`);
+  return await importImage(api, { entries, manifest, label });
+}
+
+async function importImage(
+  api: DockerApi,
+  {
+    entries,
+    manifest,
+    label,
+  }: { readonly entries: readonly LocalEntry[]; readonly manifest: ContentManifest; readonly label: string },
+): Promise<string> {
+  const query = new URLSearchParams({ fromSrc: "-", changes: `LABEL ${label}`, message: "Files sent by weft deploy" });
+  const archive = packContent(entries, manifest);
+  let failure: unknown;
+  archive.on("error", (error) => (failure ??= error));
+  const response = await api.upload(`/images/create?${query}`, archive).catch((error: unknown) => {
+    throw failure instanceof EngineError ? failure : error;
+  });
+  const { status = "", error = "" } = JSON.parse(response.toString().trim().split("\n").at(-1) ?? "{}");
+  if (!/^sha256:[0-9a-f]{64}$/.test(status)) throw new EngineError("unavailable", `cannot send a folder: ${error}`);
+  return status;
+}
+
+function withImages(
+  service: StackService,
+  {
+    images,
+    swarm,
+  }: {
+    readonly images: ReadonlyMap<string, { readonly id: string; readonly isKept: boolean }>;
+    readonly swarm: SwarmState;
+  },
+): StackService {
+  const deployed = findService(swarm, service.spec.Name)?.Spec.TaskTemplate;
+  const mounts = mountsOf(service.spec.TaskTemplate).map((mount) => {
+    const path = cleanPath(mount.Target);
+    const image = images.get(service.projectMounts.find(({ target }) => target === path)?.folder?.source ?? "");
+    if (image === undefined) return mount;
+    const old = mountAt(deployed, path);
+    const id = (image.isKept && old?.Source === mount.Source && contentImageOf(old)) || image.id;
+    const Labels = { ...mount.VolumeOptions?.Labels, [contentLabel]: id };
+    return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
+  });
+  return { ...service, spec: withMounts(service.spec, mounts) };
+}
+
+/**
+ * A container may change a file after the plan was made, for example while it stops.
+ * @throws {EngineError} `conflict` if a volume has therefore not got its files.
+ */
+export async function checkFoldersArrived(
+  api: DockerApi,
+  { stack, changes }: { readonly stack: Stack; readonly changes: readonly Change[] },
+): Promise<void> {
+  const updated = stack.services.filter(({ spec }) => changes.some(({ name }) => name === spec.Name));
+  const mounts = updated.flatMap(({ spec }) => mountsOf(spec.TaskTemplate));
+  const images = new Map(
+    mounts.flatMap((one) => (one.Source && contentImageOf(one) ? [[one.Source, contentImageOf(one)]] : [])),
+  );
+  if (images.size === 0) return;
+  const swarm = await observeSwarm(api, stack.name);
+  for (const [volume, image] of images) {
+    const { found } = await compareCopies(api, { volume, listing: noFiles, swarm });
+    if (found.some(({ refusedImage }) => refusedImage === image)) {
+      const text = `the services run, but the volume ${volume} keeps its files, because a container has changed one that would be replaced. weft deploy --dry-run shows which`;
+      throw new EngineError("conflict", text);
+    }
+  }
+}

@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import { type ContentEntry, isAtOrBelow, parentOf } from "../../base/content-manifest.ts";
+import { carryOver, planContent } from "./content-plan.ts";
+
+/** Paths with their contents. `/` is a directory, and `>` begins a link. */
+type Tree = Readonly<Record<string, string | Partial<ContentEntry>>>;
+
+function entriesOf(tree: Tree): readonly ContentEntry[] {
+  return Object.entries({ "": "/", ...tree }).map(([path, given]) => {
+    const { value = "", ...rest } = typeof given === "string" ? { value: given } : given;
+    const kind = value === "/" ? "directory" : value.startsWith(">") ? "link" : "file";
+    return { path, kind, value: kind === "directory" ? "" : value, mode: 0o644, uid: 1000, gid: 1000, ...rest };
+  });
+}
+
+/** Applies the plan to a model of a disk, which refuses what a real one would. */
+function merge(base: Tree, next: Tree, now: Tree, overwrite: readonly string[] = []) {
+  const files = new Map(entriesOf(now).map((entry) => [entry.path, entry]));
+  const hasChildren = (path: string) => files.keys().some((other) => other !== "" && parentOf(other) === path);
+  const disk = { entryAt: (path: string) => files.get(path), valueAt: (path: string) => files.get(path)?.value ?? "" };
+  const versions = { base: entriesOf(base), next: entriesOf(next), overwrite };
+  const { steps, conflicts } = planContent(versions, { ...disk, hasChildren });
+  for (const step of conflicts.length > 0 ? [] : steps) {
+    if ("entry" in step) {
+      const { path, kind } = step.entry;
+      assert.ok(path === "" || files.get(parentOf(path))?.kind === "directory", path);
+      assert.equal((files.get(path)?.kind ?? kind) === "directory", kind === "directory", path);
+      files.set(path, step.kind === "put" ? step.entry : { ...step.entry, value: disk.valueAt(path) });
+    } else if (step.kind === "remove" || !hasChildren(step.path)) {
+      for (const path of [...files.keys()]) if (isAtOrBelow(path, step.path)) files.delete(path);
+    }
+  }
+  return { files, conflicts };
+}
+
+function assertTree(files: ReadonlyMap<string, ContentEntry>, tree: Tree): void {
+  assert.deepEqual(files, new Map(entriesOf(tree).map((entry) => [entry.path, entry])));
+}
+
+const leaf = fc.constantFrom("one", "two", ">a", undefined);
+const tree = fc.tuple(leaf, fc.oneof(leaf, fc.tuple(leaf, leaf))).map(([a, b]): Tree => {
+  const all = Array.isArray(b) ? { a, b: "/", "b/x": b[0], "b/y": b[1] } : { a, b };
+  return Object.fromEntries(Object.entries(all).flatMap(([path, value]) => (value ? [[path, value]] : [])));
+});
+
+test("without a conflict every edit arrives, and all that a container has changed stays", () => {
+  fc.assert(
+    fc.property(tree, tree, tree, (base, next, now) => {
+      const { files, conflicts } = merge(base, next, now);
+      if (conflicts.length > 0) return;
+      const [before, wanted, written] = [base, next, now].map((one) => new Map(Object.entries(one)));
+      for (const path of ["a", "b", "b/x", "b/y"]) {
+        const found = files.get(path)?.kind === "directory" ? "/" : files.get(path)?.value;
+        if (written?.get(path) !== before?.get(path)) assert.equal(found, written?.get(path), path);
+        if (wanted?.has(path) && wanted.get(path) !== before?.get(path)) assert.equal(found, wanted.get(path), path);
+      }
+    }),
+    { numRuns: 2000, seed: 1 },
+  );
+});
+
+test("overwriting the folder gives exactly the client's files", () => {
+  fc.assert(
+    fc.property(tree, tree, tree, (base, next, now) => assertTree(merge(base, next, now, [""]).files, next)),
+    { numRuns: 300, seed: 1 },
+  );
+});
+
+test("only a path that both sides have changed is a conflict", () => {
+  const base = { a: "1", b: "1", d: "/" };
+  assertTree(merge(base, { ...base, a: "2" }, { a: "1", d: "/", n: "3" }).files, { a: "2", d: "/", n: "3" });
+  assert.deepEqual(merge(base, { ...base, a: "2" }, { ...base, a: "2" }).conflicts, []);
+  assert.deepEqual(merge(base, { ...base, a: "2", n: "2" }, { ...base, a: "3", n: "3" }).conflicts, ["a", "n"]);
+  assert.deepEqual(merge(base, { ...base, "d/n": "2" }, { ...base, d: ">/etc" }).conflicts, ["d"]);
+  assert.deepEqual(merge(base, { ...base, d: ">a" }, { ...base, "d/n": "3" }).conflicts, ["d"]);
+  assertTree(merge(base, { ...base, a: "2" }, { ...base, a: "3", b: "3" }, ["a"]).files, { ...base, a: "2", b: "3" });
+});
+
+test("a rollback removes the files that were added, unless a container has written to them", () => {
+  const added = { d: "/", "d/a": "1", e: "/", "e/b": "1" };
+  assertTree(merge(added, {}, { ...added, "e/b": "2" }).files, { e: "/", "e/b": "2" });
+});
+
+test("a new mode arrives, and an owner that a container has set stays", () => {
+  const { files } = merge({ a: "1" }, { a: { value: "2", mode: 0o755, uid: 5 } }, { a: { value: "1", uid: 999 } });
+  assertTree(files, { a: { value: "2", mode: 0o755, uid: 999 } });
+  assertTree(merge({ a: "1" }, { a: { value: "1", uid: 5 } }, { a: "2" }).files, { a: { value: "2", uid: 5 } });
+});
+
+test("files that a checkout lacks stay, and its user changes no owner", () => {
+  const base = entriesOf({ a: "1", d: "/", "d/b": "1" });
+  const entries = entriesOf({ a: "1", n: "1" }).map((entry) => ({ ...entry, uid: 1001 }));
+  const { changed, missing, entries: next } = carryOver(base, { entries, overwrite: [], mounted: [], ownUid: 1001 });
+  assert.deepEqual({ changed, missing }, { changed: ["n"], missing: ["d"] });
+  assert.deepEqual(next, entriesOf({ a: "1", n: "1", d: "/", "d/b": "1" }));
+  assert.equal(carryOver(base, { entries, overwrite: ["d"], mounted: [], ownUid: 1001 }).entries.length, 3);
+  assert.deepEqual(carryOver(base, { entries, overwrite: [], mounted: [], ownUid: 0 }).changed, ["", "a", "n"]);
+  assert.deepEqual(carryOver(base, { entries: [], overwrite: [], mounted: [], ownUid: 0 }).entries, base);
+});

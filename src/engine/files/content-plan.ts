@@ -1,0 +1,139 @@
+// Merges a client's files into a volume, from three versions: those sent before, those sent now, and those on disk. Pure.
+import {
+  type ContentEntry,
+  type ContentListing,
+  isAtOrBelow,
+  parentOf,
+  pathsTo,
+  withMounted,
+} from "../../base/content-manifest.ts";
+
+export interface DiskEntry extends Pick<ContentEntry, "mode" | "uid" | "gid"> {
+  readonly kind: ContentEntry["kind"] | "other";
+}
+
+export interface Disk {
+  /** It is only called for paths whose parent is a directory. */
+  entryAt(path: string): DiskEntry | undefined;
+  valueAt(path: string): string;
+  hasChildren(path: string): boolean;
+}
+
+export type ContentStep =
+  | { readonly kind: "put" | "set-attributes"; readonly entry: ContentEntry }
+  | { readonly kind: "remove" | "remove-if-empty"; readonly path: string };
+
+interface Versions {
+  readonly base: readonly ContentEntry[];
+  readonly next: readonly ContentEntry[];
+  readonly overwrite: readonly string[];
+}
+
+/** The entries to send. Those that the client lacks stay, because its checkout may be incomplete. */
+export function carryOver(base: readonly ContentEntry[], { entries, overwrite, ownUid, mounted }: ContentListing) {
+  const [before, local] = [byPath(base), byPath(entries)];
+  const next = new Map<string, ContentEntry>();
+  for (const entry of entries) {
+    const { path, uid } = entry;
+    const parent = local.get(parentOf(path))?.uid === ownUid ? next.get(parentOf(path)) : undefined;
+    const owner = uid === ownUid && !isWithinAny(path, overwrite) ? (before.get(path) ?? parent ?? entry) : entry;
+    next.set(path, { ...entry, uid: owner.uid, gid: owner.gid });
+  }
+  const missing: string[] = [];
+  for (const entry of base) {
+    const { path } = entry;
+    const hasParent = path === "" || next.get(parentOf(path))?.kind === "directory";
+    if (next.has(path) || !hasParent || isWithinAny(path, overwrite)) continue;
+    next.set(path, entry);
+    if (local.has(parentOf(path)) && !mounted.some((one) => isAtOrBelow(one, path))) missing.push(path);
+  }
+  const all = withMounted([...next.values()], mounted);
+  const changed = all.filter((entry) => !isSame(entry, before.get(entry.path)));
+  return { entries: all, changed: changed.map(({ path }) => path), missing };
+}
+
+/** With a conflict, none of the steps may be applied: the files of a database only make sense together. */
+export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
+  const [before, wanted] = [byPath(base), byPath(next)];
+  const found = withoutLinkedParents(disk);
+  const holds = (entry: ContentEntry) =>
+    found(entry.path)?.kind === entry.kind && (entry.kind === "directory" || disk.valueAt(entry.path) === entry.value);
+  const steps: ContentStep[] = overwrite.filter(found).map((path) => ({ kind: "remove", path }));
+  const conflicts = new Set<string>();
+  const made = new Set<string>();
+  const isThere = (path: string) => made.has(path) || found(path)?.kind === "directory";
+  for (const sent of next) {
+    const { path } = sent;
+    const [old, isForced] = [before.get(path), isWithinAny(path, overwrite)];
+    if (!isForced && isSame(sent, old)) continue;
+    const now = found(path);
+    const entry = withAttributes(sent, { old, now, isForced });
+    if (!isForced && (hasSameData(sent, old) || holds(sent))) {
+      if (now?.kind === sent.kind && !hasSameAttributes(entry, now)) steps.push({ kind: "set-attributes", entry });
+      continue;
+    }
+    const isUntouched = old === undefined ? now === undefined : holds(old);
+    const blocker = pathsTo(path)
+      .slice(0, -1)
+      .find((one) => !isThere(one));
+    if (blocker !== undefined) conflicts.add(blocker);
+    else if (!isForced && (!isUntouched || (now?.kind === "directory" && disk.hasChildren(path)))) conflicts.add(path);
+    else {
+      if (!isForced && now !== undefined && now.kind !== sent.kind) steps.push({ kind: "remove", path });
+      steps.push({ kind: "put", entry });
+      if (sent.kind === "directory") made.add(path);
+    }
+  }
+  for (const old of base.toReversed()) {
+    if (wanted.has(old.path) || isWithinAny(old.path, overwrite) || !holds(old)) continue;
+    steps.push({ kind: old.kind === "directory" ? "remove-if-empty" : "remove", path: old.path });
+  }
+  return { steps, conflicts: [...conflicts] };
+}
+
+/** An owner or mode that a container has set stays, unless the client has changed it too and overwrites the path. */
+function withAttributes(
+  sent: ContentEntry,
+  {
+    old,
+    now,
+    isForced,
+  }: { readonly old: ContentEntry | undefined; readonly now: DiskEntry | undefined; readonly isForced: boolean },
+): ContentEntry {
+  if (now?.kind !== sent.kind) return sent;
+  const pick = (field: "mode" | "uid" | "gid") =>
+    (isForced ? sent[field] !== old?.[field] : now[field] === old?.[field]) ? sent[field] : now[field];
+  return { ...sent, mode: pick("mode"), uid: pick("uid"), gid: pick("gid") };
+}
+
+/** A container may have replaced a directory with a link. Nothing behind it counts. */
+function withoutLinkedParents(disk: Disk): (path: string) => DiskEntry | undefined {
+  const known = new Map<string, DiskEntry | undefined>();
+  const find = (path: string): DiskEntry | undefined => {
+    if (!known.has(path))
+      known.set(path, path === "" || find(parentOf(path))?.kind === "directory" ? disk.entryAt(path) : undefined);
+    return known.get(path);
+  };
+  return find;
+}
+
+function isWithinAny(path: string, roots: readonly string[]): boolean {
+  return roots.some((root) => isAtOrBelow(path, root));
+}
+
+function isSame(one: ContentEntry, other: ContentEntry | undefined): boolean {
+  return other !== undefined && hasSameData(one, other) && hasSameAttributes(one, other);
+}
+
+function hasSameData(one: ContentEntry, other: ContentEntry | undefined): boolean {
+  return one.kind === other?.kind && one.value === other.value;
+}
+
+/** Links have no mode of their own. */
+function hasSameAttributes(one: ContentEntry, other: DiskEntry): boolean {
+  return (one.kind === "link" || one.mode === other.mode) && one.uid === other.uid && one.gid === other.gid;
+}
+
+function byPath(entries: readonly ContentEntry[]): ReadonlyMap<string, ContentEntry> {
+  return new Map(entries.map((entry) => [entry.path, entry]));
+}

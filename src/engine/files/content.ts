@@ -1,0 +1,215 @@
+// The helper's work on a volume with content. Its root has only `/volume` and `/image`, so no link leads to the host.
+//
+//   /volume/content      the files, which tasks mount
+//   /volume/state.json   what was sent. It is in the volume, so that moves and backups take it along
+//   /volume/staged       an update. With `ready.json` it is complete on disk, and is finished before any task starts
+import { createHash } from "node:crypto";
+import * as fs from "node:fs";
+import {
+  type ContentComparison,
+  type ContentEntry,
+  type ContentListing,
+  type ContentManifest,
+  contentName,
+  manifestName,
+} from "../../base/content-manifest.ts";
+import { EngineError } from "../../base/errors.ts";
+import { syncFileSystemNow } from "../../kernel/files/mod.ts";
+import { checkFreeSpace } from "../free-space.ts";
+import { type ContentStep, carryOver, type Disk, planContent } from "./content-plan.ts";
+import type { ContentOutcome, ContentUse } from "./model.ts";
+
+interface State {
+  readonly image: string;
+  readonly refusedImage: string;
+  /** The image with which each user has last started. */
+  readonly users: readonly (readonly [user: string, image: string])[];
+  readonly entries: readonly ContentEntry[];
+}
+
+const statePath = "/volume/state.json";
+const staged = "/volume/staged";
+const readyPath = `${staged}/ready.json`;
+
+export function compareContent(listing: ContentListing): ContentComparison {
+  checkPaths(listing);
+  const { image, refusedImage, entries: base } = readState();
+  const carried = carryOver(base, listing);
+  const { conflicts } = planContent({ base, next: carried.entries, overwrite: listing.overwrite }, disk);
+  return { ...carried, conflicts, image, refusedImage, version: versionOf(), isEmpty: !hasChildren("/volume") };
+}
+
+export function needsImage({ image, user }: ContentUse): boolean {
+  const state = readState();
+  return state.image !== image && new Map(state.users).get(user) !== image;
+}
+
+/** Brings the volume to the image, unless its user has started with that before. It can be repeated after a crash. */
+export function updateContent(use: ContentUse, { hasImage }: { readonly hasImage: boolean }): ContentOutcome {
+  finishUpdate();
+  const { image, user } = use;
+  const state = readState();
+  if (new Map(state.users).get(user) === image) return { kind: "done" };
+  const users = [...new Map(state.users).set(user, image)];
+  if (state.image === image) {
+    writeState({ ...state, users });
+    return { kind: "done" };
+  }
+  if (!hasImage) return { kind: "needs-image" };
+  const manifest = readJson<ContentManifest>(`/image/${manifestName}`);
+  checkPaths(manifest);
+  const base = new Map(state.entries.map((entry) => [entry.path, entry]));
+  const entries = manifest.entries.flatMap((entry) =>
+    entry.kind !== "file" || fs.existsSync(pathIn("/image", entry.path)) ? entry : (base.get(entry.path) ?? []),
+  );
+  const overwrite = manifest.versions.includes(versionOf()) ? manifest.overwrite : [];
+  const { steps, conflicts } = planContent({ base: state.entries, next: entries, overwrite }, disk);
+  const [conflict] = conflicts;
+  if (conflict !== undefined) {
+    writeState({ ...state, users, refusedImage: image });
+    return { kind: "conflict", path: conflict };
+  }
+  try {
+    stage(steps, { image, refusedImage: "", users, entries });
+  } finally {
+    finishUpdate();
+  }
+  return { kind: "done" };
+}
+
+function stage(steps: readonly ContentStep[], state: State): void {
+  fs.mkdirSync(staged, { mode: 0o700 });
+  for (const [index, step] of steps.entries()) {
+    if (step.kind === "put") create(`${staged}/${index}`, step.entry);
+  }
+  fs.writeFileSync(`${staged}/steps.json`, JSON.stringify(steps));
+  fs.writeFileSync(`${staged}/state.json`, JSON.stringify(state), { mode: 0o600 });
+  syncFileSystemNow("/volume");
+  fs.renameSync(`${staged}/state.json`, readyPath);
+  syncFileSystemNow("/volume");
+}
+
+function create(path: string, entry: ContentEntry): void {
+  if (entry.kind === "directory") fs.mkdirSync(path);
+  else if (entry.kind === "link") fs.symlinkSync(entry.value, path);
+  else {
+    const source = pathIn("/image", entry.path);
+    const stats = fs.lstatSync(source);
+    if (!stats.isFile()) throw new EngineError("invalid", `${source} is not a file, although its manifest says so`);
+    checkFreeSpace("/volume", stats.size);
+    fs.copyFileSync(source, path, fs.constants.COPYFILE_FICLONE);
+    fs.utimesSync(path, stats.atime, stats.mtime);
+  }
+  setAttributes(path, entry);
+}
+
+/** Applies a complete update, and deletes an incomplete one. */
+function finishUpdate(): void {
+  if (fs.existsSync(readyPath)) {
+    for (const [index, step] of readJson<readonly ContentStep[]>(`${staged}/steps.json`).entries()) {
+      try {
+        applyStep(step, `${staged}/${index}`);
+      } catch (error) {
+        // The step was done before a crash, or a container of another service has just written there.
+        const { code = "" } = error as NodeJS.ErrnoException;
+        if (!["ENOENT", "ENOTEMPTY", "ENOTDIR", "EISDIR", "EEXIST"].includes(code)) throw error;
+      }
+    }
+    syncFileSystemNow("/volume");
+    fs.renameSync(readyPath, statePath);
+    syncFileSystemNow("/volume");
+  }
+  fs.rmSync(staged, { recursive: true, force: true });
+}
+
+/** @param slot has the new file until it is put, and a removed one afterwards. So no step has an effect twice. */
+function applyStep(step: ContentStep, slot: string): void {
+  const path = pathIn("/volume", "entry" in step ? step.entry.path : step.path);
+  if (step.kind === "put") fs.renameSync(slot, path);
+  else if (step.kind === "set-attributes") setAttributes(path, step.entry);
+  else if (step.kind === "remove-if-empty") fs.rmdirSync(path);
+  else if (fs.lstatSync(slot, { throwIfNoEntry: false }) === undefined) fs.renameSync(path, slot);
+}
+
+function setAttributes(path: string, { kind, mode, uid, gid }: ContentEntry): void {
+  fs.lchownSync(path, uid, gid);
+  if (kind !== "link") fs.chmodSync(path, mode);
+}
+
+const disk: Disk = {
+  entryAt(path) {
+    const stats = fs.lstatSync(pathIn("/volume", path), { throwIfNoEntry: false });
+    if (stats === undefined) return undefined;
+    const kind = stats.isDirectory()
+      ? "directory"
+      : stats.isFile()
+        ? "file"
+        : stats.isSymbolicLink()
+          ? "link"
+          : "other";
+    return { kind, mode: stats.mode & 0o7777, uid: stats.uid, gid: stats.gid };
+  },
+  valueAt(name) {
+    const path = pathIn("/volume", name);
+    return fs.lstatSync(path).isSymbolicLink() ? fs.readlinkSync(path) : hashOf(path);
+  },
+  hasChildren: (path) => hasChildren(pathIn("/volume", path)),
+};
+
+const chunk = Buffer.allocUnsafe(1 << 20);
+
+function hashOf(path: string): string {
+  const hash = createHash("sha256");
+  const fd = openFile(path);
+  try {
+    for (let count = fs.readSync(fd, chunk); count > 0; count = fs.readSync(fd, chunk))
+      hash.update(chunk.subarray(0, count));
+  } finally {
+    fs.closeSync(fd);
+  }
+  return hash.digest("hex");
+}
+
+/** A container may have put a pipe there, which would block. */
+function openFile(path: string): number {
+  return fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
+}
+
+function hasChildren(path: string): boolean {
+  using directory = fs.opendirSync(path);
+  return directory.readSync() !== null;
+}
+
+function readState(): State {
+  return fs.existsSync(statePath) ? readJson(statePath) : { image: "", refusedImage: "", users: [], entries: [] };
+}
+
+function writeState(state: State): void {
+  fs.writeFileSync(`${statePath}.new`, JSON.stringify(state), { mode: 0o600, flush: true });
+  fs.renameSync(`${statePath}.new`, statePath);
+}
+
+function versionOf(): string {
+  const stats = fs.lstatSync(statePath, { bigint: true, throwIfNoEntry: false });
+  return stats === undefined ? "none" : `${stats.ino}-${stats.ctimeNs}`;
+}
+
+function readJson<Value>(path: string): Value {
+  const fd = openFile(path);
+  try {
+    return JSON.parse(fs.readFileSync(fd, "utf8")) as Value;
+  } finally {
+    fs.closeSync(fd);
+  }
+}
+
+function checkPaths({ entries, overwrite }: Pick<ContentManifest, "entries" | "overwrite">): void {
+  for (const path of [...entries.map((entry) => entry.path), ...overwrite]) {
+    if (path !== "" && path.split("/").some((part) => ["", ".", ".."].includes(part)))
+      throw new EngineError("invalid", `${JSON.stringify(path)} is not a path inside the content`);
+  }
+}
+
+function pathIn(root: "/volume" | "/image", path: string): string {
+  return path === "" ? `${root}/${contentName}` : `${root}/${contentName}/${path}`;
+}
