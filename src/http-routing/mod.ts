@@ -28,6 +28,7 @@ export { checkProvider } from "./orders/lego.ts";
 export { type OrdersOptions, runOrders } from "./orders/orders.ts";
 export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
 export { type Owner, ownerOf, type RequestedGuards, type RoutingState, readAccess } from "./protection/access.ts";
+export { preloadAccess } from "./protection/access-cache.ts";
 export { guardKinds } from "./protection/guards.ts";
 export { ignoredRouters, misspeltSignIns } from "./protection/ineffective-labels.ts";
 export { describeRouteOpening, findOpenings, type Opening } from "./protection/openings.ts";

@@ -1,3 +1,4 @@
+import { valueFor } from "../base/groups.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import type { Peer, Peers } from "./labels/callees.ts";
 import type { ServiceFacts } from "./labels/target.ts";
@@ -21,10 +22,15 @@ function hostLink(name: string): string {
   return `host ${name.toLowerCase()}`;
 }
 
+/** Services never change in place. */
+const links = new WeakMap<Service, readonly string[]>();
+
 /** The names by which middlewares of other services find the service. Cheap. */
 function linksOf(service: Service): readonly string[] {
-  const hosts = [nameOf(service), ...attachmentsOf(service).flatMap(({ aliases }) => aliases)];
-  return [...new Set([...hosts.map(hostLink), ...traefikLinks(service.spec?.annotations?.labels ?? {}).provided])];
+  return valueFor(links, service, () => {
+    const hosts = [nameOf(service), ...attachmentsOf(service).flatMap(({ aliases }) => aliases)];
+    return [...new Set([...hosts.map(hostLink), ...traefikLinks(service.spec?.annotations?.labels ?? {}).provided])];
+  });
 }
 
 /** The names of a service that has changed in a way that matters to middlewares which call it. Cheap. */

@@ -13,12 +13,14 @@ export function swarmFacts(
 ): SwarmFacts {
   const names = new Map<TraefikView | undefined, SharedNames>();
   let index: ReturnType<typeof indexServices> | undefined;
+  let secretsByName: ReadonlyMap<string | undefined, Secret> | undefined;
   let sets: readonly ProxySet[] | undefined;
   let routed: ReadonlyMap<string, readonly string[]> | undefined;
   return {
     networkOf,
     secretOf: (name) => {
-      const found = secrets().find(({ spec }) => spec?.annotations?.name === name);
+      secretsByName ??= new Map(secrets().map((one) => [one.spec?.annotations?.name, one]));
+      const found = secretsByName.get(name);
       return found && { id: found.id, labels: found.spec?.annotations?.labels ?? {} };
     },
     traefikNames: (view) => {

@@ -2,11 +2,13 @@ import { Hub } from "../base/async.ts";
 import { EngineError } from "../base/errors.ts";
 import { isolate } from "../base/isolate.ts";
 import type { Secret } from "../base/secret.ts";
+import { preloadAccess } from "../http-routing/mod.ts";
 import { KeyRing, type Seal } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
 import type { Member } from "../swarm/membership.ts";
 import { decodeKeyBundle } from "../swarm/state/key-bundle.ts";
+import { routingObjectsIn, routingState } from "../swarm/state/route-openings.ts";
 import { swarmChangeOf } from "../swarm/state/swarm-changes.ts";
 import { SwarmKeys } from "../swarm/state/swarm-keys.ts";
 import type { SwarmChange } from "../swarm/swarm.ts";
@@ -32,6 +34,7 @@ export class LocalManager {
   #managing: RunningManager | undefined;
   /** Passes on changes of the swarm while the manager runs. */
   #changeListener: Disposable | undefined;
+  #preloading: AbortController | undefined;
 
   /** @param handlers the functions that other managers may call while this one leads. */
   constructor(options: HostOptions, store: ManagerStore | "locked" | undefined, handlers: () => LeaderHandlers) {
@@ -111,6 +114,9 @@ export class LocalManager {
         });
       }
     });
+    this.#preloading = new AbortController();
+    // After an error, the first change of a service reads the rest and reports it.
+    preloadAccess(routingState(routingObjectsIn(own.objects)), this.#preloading.signal).catch(() => {});
     return this.#managing.manager;
   }
 
@@ -120,6 +126,7 @@ export class LocalManager {
     this.#managing = undefined;
     this.#changeListener?.[Symbol.dispose]();
     this.#changeListener = undefined;
+    this.#preloading?.abort();
     return managing;
   }
 }

@@ -1,3 +1,4 @@
+import { valueFor } from "../../base/groups.ts";
 import { isStandardEntryPoint } from "./entry-points.ts";
 import { LabelError, truths } from "./values.ts";
 
@@ -15,6 +16,8 @@ export interface Router {
 interface Names {
   readonly labels: Labels;
   readonly defined: ReadonlySet<string>;
+  /** The definitions that have been looked up, each with a text that is the same for equal ones. */
+  readonly definitions: Map<string, { readonly labels: Definition; readonly text: string }>;
   /** The routers for HTTP, such as `http.routers.web`, each with a text that is the same for equal routers. */
   readonly routers: ReadonlyMap<string, string>;
   /** Routers by the service that they name although these labels do not define it. */
@@ -25,6 +28,7 @@ interface Names {
   readonly entryPoints: readonly string[];
 }
 
+type Definition = readonly (readonly [string, string])[];
 type LabelRecord = Readonly<{ [label: string]: string }>;
 
 /**
@@ -66,7 +70,7 @@ function readNames(labels: Labels): Names {
     const [, router, protocol] = /^((http|tcp)\.routers\.[^.]+)\.entrypoints$/.exec(name) ?? [];
     return protocol === "http" || labels.has(`${router}.tls.passthrough`) ? namesFrom(value) : [];
   });
-  return { labels, defined, routers: routersIn(labels), callers, borrowed, entryPoints };
+  return { labels, defined, definitions: new Map(), routers: routersIn(labels), callers, borrowed, entryPoints };
 }
 
 function routersIn(labels: Labels): Names["routers"] {
@@ -102,11 +106,18 @@ export function serviceFrom(labels: Labels, label: string): string | undefined {
  * The meaning of one service's Traefik labels for other services. When a service's `provided` changes, every service
  * with one of these names in `consumed` has to be read again. Pure.
  */
-export function traefikLinks(record: LabelRecord): {
+export function traefikLinks(record: LabelRecord): Links {
+  return valueFor(links, record, () => linksOf(namesIn(record)));
+}
+
+interface Links {
   readonly provided: readonly string[];
   readonly consumed: readonly string[];
-} {
-  const { defined, routers, callers, borrowed, entryPoints } = namesIn(record);
+}
+
+const links = new WeakMap<LabelRecord, Links>();
+
+function linksOf({ defined, routers, callers, borrowed, entryPoints }: Names): Links {
   const calls = [...callers.keys()];
   const called = [...defined].filter((name) => name.includes(".services."));
   return {
@@ -130,6 +141,7 @@ export class SharedNames {
   readonly #defining = new Map<string, Names[]>();
   readonly #calling = new Map<string, Names[]>();
   readonly #routers = new Map<string, Set<string>>();
+  readonly #definitions = new Map<string, Definition>();
   readonly entryPoints = new Set<string>();
 
   /** @param records the labels of all services. Those that Traefik leaves out do not count. */
@@ -183,11 +195,18 @@ export class SharedNames {
    * The labels below a name such as `http.middlewares.auth`. There are none if several services define it differently,
    * as in Traefik.
    */
-  definitionOf(name: string): readonly (readonly [string, string])[] {
-    const found = (this.#defining.get(name) ?? []).map((names) =>
-      [...names.labels].filter(([label]) => label.startsWith(`${name}.`)).sort(([a], [b]) => (a < b ? -1 : 1)),
-    );
-    return new Set(found.map((one) => JSON.stringify(one))).size === 1 ? (found[0] ?? []) : [];
+  definitionOf(name: string): Definition {
+    return valueFor(this.#definitions, name, () => {
+      const [first, ...others] = (this.#defining.get(name) ?? []).map(({ labels, definitions }) =>
+        valueFor(definitions, name, () => {
+          const below = [...labels]
+            .filter(([label]) => label.startsWith(`${name}.`))
+            .sort(([a], [b]) => (a < b ? -1 : 1));
+          return { labels: below, text: JSON.stringify(below) };
+        }),
+      );
+      return first !== undefined && others.every(({ text }) => text === first.text) ? first.labels : [];
+    });
   }
 
   /** The labels, with those of middlewares that other services define. */

@@ -62,6 +62,11 @@ export class TraefikView {
     return applied;
   }
 
+  /** Does the work that `namesOf` needs for one service in advance. */
+  preload(service: Labelled): void {
+    traefikLinks(this.apply(service).labels);
+  }
+
   /** The names in the labels of all services, in Traefik's files, and in the labels that its own service had. */
   namesOf(services: readonly Labelled[]): SharedNames {
     const records = services.map((service) => this.apply(service).labels);

@@ -1,11 +1,9 @@
 // Reads who may use the routes of each service.
-import { valueFor } from "../../base/groups.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { stackOf } from "../labels/target.ts";
 import type { ForwardAuth } from "../middlewares.ts";
 import { type Entry, hasTasks } from "../model.ts";
-import { namesSecrets, type ReadService, readService, type SwarmFacts } from "../service.ts";
-import { namesConsumed, namesProvided } from "../service-links.ts";
+import { type ReadService, readService, type SwarmFacts } from "../service.ts";
 import { servingOf } from "../serving.ts";
 import { entriesOf } from "../table.ts";
 import { type Guard, guardsOf, requestedGuards } from "./guards.ts";
@@ -59,34 +57,6 @@ export interface ServiceAccess {
 
 export function ownerOf({ spec }: Service): Owner {
   return { name: spec?.annotations?.name ?? "", stack: stackOf(spec?.annotations?.labels ?? {}) };
-}
-
-/** Services never change in place. A result holds as long as the same services provide the names that it consumed. */
-const results = new WeakMap<Service, { access: ServiceAccess; providers: ReadonlyMap<string, readonly symbol[]> }>();
-/** Results refer to a provider by its symbol, so that they keep no earlier versions of it in memory. */
-const provided = new WeakMap<Service, { readonly version: symbol; readonly names: readonly string[] }>();
-
-/** The access to all services, by their names. Reads only those labels again that a change can affect. */
-export function readAllAccess(state: RoutingState): ReadonlyMap<string, ServiceAccess> {
-  const index = new Map<string, symbol[]>();
-  for (const service of state.services) {
-    const own = valueFor(provided, service, () => ({ version: Symbol(), names: namesProvided(undefined, service) }));
-    for (const name of own.names) valueFor(index, name, () => []).push(own.version);
-  }
-  const isCurrent = ([name, former]: readonly [string, readonly symbol[]]) => {
-    const present = index.get(name) ?? [];
-    return present.length === former.length && present.every((version, at) => version === former[at]);
-  };
-  const accessOf = (service: Service) => {
-    const known = results.get(service);
-    if (known !== undefined && !namesSecrets(service) && known.providers.entries().every(isCurrent))
-      return known.access;
-    const consumed = new Set(namesConsumed(service, { ignoresNetworks: true }));
-    const access = readAccess(service, state, consumed);
-    results.set(service, { access, providers: new Map([...consumed].map((name) => [name, index.get(name) ?? []])) });
-    return access;
-  };
-  return new Map(state.services.map((service) => [ownerOf(service).name, accessOf(service)]));
 }
 
 /** @param consumed gets the names that were looked up in other services. */

@@ -6,11 +6,11 @@ import {
   type RequestedGuards,
   type RouteAccess,
   type RoutingState,
-  readAllAccess,
   type ServiceAccess,
 } from "./access.ts";
+import { readAllAccess } from "./access-cache.ts";
 import { type Guard, lostGuards } from "./guards.ts";
-import { isSameService, type Rerouting, reroutings } from "./rerouting.ts";
+import { isSameService, type Rerouting, reroutingsOf } from "./rerouting.ts";
 
 /** A route that has lost protection, or whose requests another stack has taken. */
 export interface Opening {
@@ -36,20 +36,13 @@ interface StateChange {
 /** Pure. */
 export function findOpenings(change: StateChange): readonly Opening[] {
   const [before, after] = [readAllAccess(change.before), readAllAccess(change.after)];
-  const routesIn = (all: typeof before) =>
-    Map.groupBy(
-      [...all.values()].flatMap(({ routes }) => routes),
-      ({ cluster }) => cluster,
-    );
-  const present = routesIn(after);
-  const ofRequests = [...routesIn(before)].flatMap(([cluster, former]) =>
-    [...reroutings(former, present.get(cluster) ?? [])]
-      .filter((one) => !isSignInPage(one, after))
-      .flatMap((one) => openedByRerouting(one) ?? []),
-  );
-  const ofServices = [...after].flatMap(([name, next]) => {
+  const ofRequests = reroutingsOf(before, after)
+    .filter((one) => !isSignInPage(one, after))
+    .flatMap((one) => openedByRerouting(one) ?? []);
+  const changed = [...after].filter(([name, next]) => before.get(name) !== next);
+  const ofServices = changed.flatMap(([name, next]) => {
     const old = before.get(name);
-    if (old === next || ofRequests.some(({ owner }) => owner.name === name)) return [];
+    if (ofRequests.some(({ owner }) => owner.name === name)) return [];
     if (old !== undefined) return openedInService(old, next);
     const owner = ownerOf(next.service);
     return openedInLabels({ owner, requested: change.formerly(owner) ?? [], routes: [] }, next);

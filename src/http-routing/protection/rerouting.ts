@@ -5,7 +5,7 @@ import { literalEnds } from "../labels/pattern.ts";
 import { anyHost, type Condition, isForPlain, namesCovering, routesOf } from "../model.ts";
 import { rankOf } from "../route-order.ts";
 import { byAge } from "../table.ts";
-import type { RouteAccess } from "./access.ts";
+import type { RouteAccess, ServiceAccess } from "./access.ts";
 
 /** A route that may match a request. */
 export interface Candidate {
@@ -31,8 +31,35 @@ interface Sample {
   readonly isTls: boolean;
 }
 
-/** Compares the routes of one set of proxies. Pure. */
-export function* reroutings(before: readonly RouteAccess[], after: readonly RouteAccess[]): Iterable<Rerouting> {
+type AllAccess = ReadonlyMap<string, ServiceAccess>;
+
+/** Compares the services, which are given by their names. Pure. */
+export function reroutingsOf(before: AllAccess, after: AllAccess): readonly Rerouting[] {
+  const changedHosts = [...routesOnlyIn(before, after), ...routesOnlyIn(after, before)].flatMap(
+    ({ entry }) => entry.hosts,
+  );
+  const affected = new Set(changedHosts.flatMap(namesCovering));
+  const affectsAll = changedHosts.some((host) => host.startsWith(anyHost));
+  const routesIn = (all: AllAccess) => {
+    const byCluster = new Map<string, RouteAccess[]>();
+    for (const { routes } of all.values()) {
+      for (const route of routes) {
+        const isAffected = affectsAll || route.entry.hosts.some((host) => affected.has(host));
+        if (isAffected) valueFor(byCluster, route.cluster, () => []).push(route);
+      }
+    }
+    return byCluster;
+  };
+  const present = routesIn(after);
+  return [...routesIn(before)].flatMap(([cluster, former]) => [...reroutings(former, present.get(cluster) ?? [])]);
+}
+
+function routesOnlyIn(one: AllAccess, other: AllAccess): readonly RouteAccess[] {
+  return [...one].filter(([name, access]) => other.get(name) !== access).flatMap(([, { routes }]) => routes);
+}
+
+/** Compares the routes of one set of proxies. */
+function* reroutings(before: readonly RouteAccess[], after: readonly RouteAccess[]): Iterable<Rerouting> {
   const keysOf = (routes: readonly RouteAccess[]) => new Set(routes.map(({ key }) => key));
   const changedKeys = keysOf(before).symmetricDifference(keysOf(after));
   const all = [...before, ...after];

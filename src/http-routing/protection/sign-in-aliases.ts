@@ -1,16 +1,21 @@
 // Several stacks may have a service with the same alias. None of them may inherit the sign-in of another's routes.
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { type Owner, ownerOf, type RoutingState, readAllAccess, type ServiceAccess } from "./access.ts";
+import { type Owner, ownerOf, type RoutingState, type ServiceAccess } from "./access.ts";
+import { readAllAccess } from "./access-cache.ts";
 
 /**
  * The services that call one of these for their sign-in by an alias, with the alias bound to its present stack. Leaves
  * out those in which it is bound already. Pure.
  */
 export function withBoundAliases(state: RoutingState, callees: readonly Owner[]): readonly Service[] {
-  return [...readAllAccess(state).values()].flatMap((access) => {
+  const isCallee = ({ name }: Owner) => callees.some((one) => one.name === name);
+  const callers = [...readAllAccess(state).values()].filter(({ routes }) =>
+    routes.some(({ signIns }) => signIns.some(isCallee)),
+  );
+  return callers.flatMap((access) => {
     const { service } = access;
     const added = aliasedSignIns(access)
-      .filter(({ name }) => callees.some((one) => one.name === name))
+      .filter(isCallee)
       .filter(({ calledAs }) => !Object.hasOwn(service.weftAliasStacks, calledAs))
       .map(({ calledAs, stack }) => [calledAs, stack] as const);
     if (added.length === 0) return [];

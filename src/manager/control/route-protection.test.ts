@@ -1,19 +1,20 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
-import { create } from "@bufbuild/protobuf";
+import { clone, create } from "@bufbuild/protobuf";
 import { seededRandom } from "../../base/random.ts";
 import {
   defaultSettings,
   defaultTraefik,
   describeRouteOpening,
+  findOpenings,
   proxyService,
   readService,
   routeTable,
   withRules,
 } from "../../http-routing/mod.ts";
-import { routeImpact, routingObjectsIn, routingState } from "../../swarm/state/route-openings.ts";
+import { routeImpact, routingObjectsIn, routingState, servicesAt } from "../../swarm/state/route-openings.ts";
 import { swarmChangeOf } from "../../swarm/state/swarm-changes.ts";
-import { NetworkSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NetworkSchema, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { objects, openServices, services, specOf, versionOf } from "./testing-services.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -63,7 +64,20 @@ async function change(name: string, to: Labels | "rollback" | "remove"): Promise
   else await services.updateService(name, versionOf(before), spec, { rollback, registryAuthFrom: "spec" });
   const { openings } = routeImpact(routingObjectsIn(objects), [{ before, after: stored(name) }]);
   assert.equal(inEvents.join(), [...new Set(openings.map(({ route }) => route))].join());
+  assert.deepEqual(openings, uncachedOpenings(before, stored(name)));
   return openings.map(describeRouteOpening).join("\n");
+}
+
+/** Nothing is known of copies, so all their labels are read and all their routes are compared. */
+function uncachedOpenings(before: Service | undefined, after: Service | undefined) {
+  const stateAt = (side: "before" | "after") => {
+    const all = servicesAt(side, { services: objects.list("service"), edits: [{ before, after }] });
+    return routingState(
+      routingObjectsIn(objects),
+      all.map((one) => clone(ServiceSchema, one)),
+    );
+  };
+  return findOpenings({ before: stateAt("before"), after: stateAt("after"), formerly: () => undefined });
 }
 
 const requests = ["a.example", "b.example"].flatMap((host) =>

@@ -1,0 +1,77 @@
+// The time for which one change of labels holds a manager's main thread: node bench/route-changes.ts [SERVICES].
+import { create } from "@bufbuild/protobuf";
+import { defaultSettings, defaultTraefik, preloadAccess, proxyService, withRules } from "../src/http-routing/mod.ts";
+import { routeImpact, routingState } from "../src/swarm/state/route-openings.ts";
+import { ServiceSchema } from "../src/wire/gen/swarm_objects_pb.ts";
+import { quantile } from "./figures.ts";
+
+const count = Number(process.argv[2] ?? "1000");
+const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
+
+/** A third each has a password, a sign-in, and Traefik's labels with a middleware that all of them define. */
+function serviceOf(index: number, version: number) {
+  const [name, host] = [`app${index}`, `app${index}-${version}.example.com`];
+  const own = [
+    { "com.docker.lb.hosts": host, "weft.http.users": users },
+    { "com.docker.lb.hosts": host, "weft.http.auth": "http://auth/" },
+    {
+      [`traefik.http.routers.${name}.rule`]: `Host(\`${host}\`)`,
+      [`traefik.http.routers.${name}.middlewares`]: "password",
+      "traefik.http.middlewares.password.basicauth.users": users,
+    },
+  ][index % 3];
+  return withLabels(name, { "weft.port.http": "80", ...own });
+}
+
+function withLabels(name: string, labels: Record<string, string>) {
+  return create(ServiceSchema, {
+    id: name,
+    spec: { annotations: { name, labels }, task: { networks: [{ target: "front" }] } },
+  });
+}
+
+const spec = withRules(proxyService({ ...defaultSettings, readsTraefik: true }), { traefik: defaultTraefik });
+const others = [create(ServiceSchema, { id: "proxies", spec }), withLabels("auth", { "weft.port.http": "80" })];
+let services = [...Array.from({ length: count }, (_, index) => serviceOf(index, 0)), ...others];
+const swarm = {
+  services: () => services,
+  secrets: () => [],
+  networkOf: (name: string) => ({ name, driver: "overlay" }),
+};
+
+/** The thread's own time, which other programs on the machine do not change. */
+function busyMs(): number {
+  const { user, system } = process.threadCpuUsage();
+  return (user + system) / 1000;
+}
+
+const turns: number[] = [];
+let turnStartMs = busyMs();
+let nextTurn = setImmediate(function measureTurn() {
+  turns.push(busyMs() - turnStartMs);
+  turnStartMs = busyMs();
+  nextTurn = setImmediate(measureTurn);
+});
+await preloadAccess(routingState(swarm), new AbortController().signal);
+clearImmediate(nextTurn);
+
+const times: number[] = [];
+for (let index = 0; index < 60; index++) {
+  const edit = { before: services[index], after: serviceOf(index, 1) };
+  const startedMs = busyMs();
+  routeImpact(swarm, [edit]);
+  times.push(busyMs() - startedMs);
+  services = services.with(index, edit.after);
+}
+const [first = 0, ...later] = times;
+const figures = {
+  "longest turn at the start": Math.max(...turns),
+  "first change": first,
+  median: quantile(later, 0.5),
+  longest: Math.max(...later),
+};
+console.log(
+  Object.entries(figures)
+    .map(([name, ms]) => `${name} ${ms.toFixed(1)} ms`)
+    .join(", "),
+);
