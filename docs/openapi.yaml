@@ -892,6 +892,13 @@ paths:
     get:
       operationId: getHttp
       summary: List the HTTP routes and proxies
+      parameters:
+        - in: query
+          name: wait
+          required: false
+          schema:
+            description: Names of services, with commas. Responds when the proxies reach their tasks, or after 5 seconds.
+            type: string
       responses:
         "200":
           description: One JSON value
@@ -899,6 +906,19 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/HttpStatus"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/http/traffic:
+    get:
+      operationId: getHttpTraffic
+      summary: Count the requests of each HTTP route
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/HttpTraffic"
         default:
           $ref: "#/components/responses/Error"
   /weft/http/enable:
@@ -3293,6 +3313,9 @@ components:
         route:
           type: string
           description: The route, such as `shop.example.com/api`.
+        url:
+          description: The address for a browser; empty if the route has no single host name. Releases up to 0.3.0 do not send it.
+          type: string
         service:
           type: string
         running:
@@ -3346,6 +3369,65 @@ components:
         - service
         - effect
         - reason
+    HttpTraffic:
+      type: object
+      properties:
+        routes:
+          type: array
+          items:
+            $ref: "#/components/schemas/RouteTraffic"
+        missingNodes:
+          type: array
+          items:
+            type: string
+          description: The nodes with a proxy whose requests are not included.
+      required:
+        - routes
+        - missingNodes
+    RouteTraffic:
+      type: object
+      properties:
+        service:
+          type: string
+          description: Empty for requests that match no route.
+        route:
+          type: string
+        otherRoutes:
+          type: array
+          items:
+            type: string
+          description: Routes with the same tasks and options, whose requests are included.
+        responses:
+          type: object
+          properties:
+            1xx:
+              type: number
+            2xx:
+              type: number
+            3xx:
+              type: number
+            4xx:
+              type: number
+            5xx:
+              type: number
+            other:
+              type: number
+          required:
+            - 1xx
+            - 2xx
+            - 3xx
+            - 4xx
+            - 5xx
+            - other
+          description: Finished requests by status, since each node's weftd has started.
+        latencyMs:
+          description: The mean time until tasks began to respond, over their recent requests.
+          type: number
+      required:
+        - service
+        - route
+        - otherRoutes
+        - responses
     HttpEnabled:
       type: object
       properties:

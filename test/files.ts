@@ -29,6 +29,7 @@ export const slowUnitFiles: readonly string[] = [
   "src/api/connection-limits.test.ts",
   "src/cluster-store/cluster-store.test.ts",
   "src/http-routing/haproxy/tasks.test.ts",
+  "src/http-routing/haproxy/traffic.test.ts",
   "src/network/dns/floods.test.ts",
   "src/network/portmapping/relay.test.ts",
   "src/node/expired-certificates.test.ts",

@@ -43,7 +43,7 @@ export function report(line: string): void {
 
 /** This fails on dockerd, which has neither the events nor the labels that a deployment needs. */
 export function httpStatus(signal: AbortSignal): Promise<HttpStatus> {
-  return callWeft("GET /weft/http", {}, signal);
+  return callWeft("GET /weft/http", { query: {} }, signal);
 }
 
 /** @returns the routes that the plan opens. @throws {Error} with all that keeps it from being deployed. */

@@ -79,7 +79,7 @@ async function release(signal: AbortSignal): Promise<void> {
 async function stoppedRoutes(): Promise<string> {
   try {
     const environment = { DOCKER_HOST: `unix://${hostPaths.socket}` };
-    return formatStoppedRoutes(await callWeft("GET /weft/http", { environment }, AbortSignal.timeout(5000)));
+    return formatStoppedRoutes(await callWeft("GET /weft/http", { query: {}, environment }, AbortSignal.timeout(5000)));
   } catch {
     // Only managers know the routes.
     return "";

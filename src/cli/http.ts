@@ -143,7 +143,7 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
     options: { json: { about: "print JSON" } },
     example: "weft http status",
     run: async ({ has }, signal) => {
-      const status = await callWeft("GET /weft/http", {}, signal);
+      const status = await callWeft("GET /weft/http", { query: {} }, signal);
       print(formatStatus(status), status, has("json"));
       return 0;
     },

@@ -48,6 +48,7 @@ export interface OpenedModules extends AsyncDisposable {
   readonly swarm: OpenSwarm;
   /** Used instead of a swarm if `--cluster-store` is set. */
   readonly clusterStore: ClusterStore | undefined;
+  readonly proxies: HttpProxy;
   /** The nodes as gossip sees them. */
   readonly members: () => readonly GossipMember[];
   readonly backups: Backups;
@@ -246,6 +247,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     edge,
     flows,
     policy,
+    proxies,
     members: () => swarm.gossip()?.members() ?? [],
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };

@@ -50,6 +50,7 @@ export { ReceivedRoutes } from "./received-routes.ts";
 export { type RouteRefusal, type RouteReport, refusedRoutes, reportRoutes } from "./report.ts";
 export { httpsOnlyHosts, type RouteEffect, routeEffects } from "./route-changes.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
+export { countsOf, type RouteTraffic, statusClasses, sumTraffic } from "./route-traffic.ts";
 export { isRouted, readService, type SwarmFacts } from "./service.ts";
 export { affectsRoutes } from "./service-links.ts";
 export { swarmFacts } from "./swarm-facts.ts";

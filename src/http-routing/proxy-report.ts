@@ -2,7 +2,7 @@
 import * as z from "zod";
 import { serverStates } from "./haproxy/server-states.ts";
 import type { Target } from "./middlewares.ts";
-import { type Entry, type FaultCode, hasTasks } from "./model.ts";
+import { type Entry, type FaultCode, hasTasks, type RoutedService } from "./model.ts";
 
 /** A target has the state of its best task. It is `unused` if other routes get all of its requests. */
 export const targetStates = [...serverStates, "no-task", "unused"] as const;
@@ -51,9 +51,19 @@ export function observedFault(route: ObservedRoute, seen: Observations): RouteFa
   return { code: "some-proxies", reason: `on ${failing.map(({ node }) => node).join(", ")}: ${first.fault.reason}` };
 }
 
+/** Whether waiting for the service's tasks would change nothing at this proxy. Pure. */
+export function isReached({ id, cluster = "", entries }: RoutedService, report: ProxyReport): boolean {
+  if (cluster !== report.cluster) return true;
+  const seen = { listeners: new Map(), nameOf: String };
+  const fault = faultAt(report, { route: { serviceId: id, cluster, entries }, seen });
+  return fault === undefined || fault.code === "shadowed" || fault.code === "refused";
+}
+
+type TaskFacts = Pick<Observations, "listeners" | "nameOf">;
+
 function faultAt(
   report: ProxyReport,
-  { route: { serviceId, entries }, seen }: { readonly route: ObservedRoute; readonly seen: Observations },
+  { route: { serviceId, entries }, seen }: { readonly route: ObservedRoute; readonly seen: TaskFacts },
 ): RouteFault | undefined {
   const refusal = report.refusals.find((one) => one.serviceId === serviceId);
   if (refusal !== undefined) return { code: "refused", reason: `HAProxy refuses its options: ${refusal.reason}` };
@@ -72,7 +82,7 @@ function faultAt(
 
 function targetFault(
   { serviceId, port }: Omit<Target, "network">,
-  { report, seen }: { readonly report: ProxyReport; readonly seen: Observations },
+  { report, seen }: { readonly report: ProxyReport; readonly seen: TaskFacts },
 ): RouteFault | undefined {
   const state = report.targets.find((one) => one.serviceId === serviceId && one.port === port)?.state ?? "unchecked";
   switch (state) {

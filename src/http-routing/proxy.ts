@@ -3,6 +3,7 @@ import { messageOf } from "../base/errors.ts";
 import { InsideDirectory, openOfProcess, type RunningContainer } from "../engine/mod.ts";
 import type { ProxyReport } from "./proxy-report.ts";
 import { directory } from "./proxy-service.ts";
+import { type RouteTraffic, TrafficTotals } from "./route-traffic.ts";
 import { type HttpProxyOptions, RunningProxy } from "./running-proxy.ts";
 
 /**
@@ -10,12 +11,16 @@ import { type HttpProxyOptions, RunningProxy } from "./running-proxy.ts";
  */
 const lookedAt: ReadonlySet<string> = new Set(["start", "die", "update"]);
 
+/** The counts of a HAProxy that is slower than this are added by the next reading. */
+const trafficTimeoutMs = 1000;
+
 /** The proxies of this node, one for each set of proxies. The swarm runs their containers. */
 export class HttpProxy implements AsyncDisposable {
   readonly #options: HttpProxyOptions;
   readonly #stack = new DisposableStack();
   /** The running proxies, by container and process, because a container that was started again begins from nothing. */
   readonly #running = new Map<string, RunningProxy>();
+  readonly #totals = new TrafficTotals();
   readonly #ending = new Set<Promise<void>>();
 
   constructor(options: HttpProxyOptions) {
@@ -46,6 +51,18 @@ export class HttpProxy implements AsyncDisposable {
     return results.flatMap((one) => (one.status === "fulfilled" ? (one.value ?? []) : []));
   }
 
+  /** Resolves when all proxies reach the tasks of these services, or cannot tell any more. */
+  async untilReached(serviceIds: readonly string[], signal: AbortSignal): Promise<void> {
+    await Promise.allSettled([...this.#running.values()].map((proxy) => proxy.untilReached(serviceIds, signal)));
+  }
+
+  /** The requests since weftd has started, for the routes that are served now. */
+  async traffic(): Promise<readonly RouteTraffic[]> {
+    const { clock } = this.#options;
+    await Promise.all([...this.#running.values()].map(({ traffic }) => traffic.read(clock.timeout(trafficTimeoutMs))));
+    return this.#totals.list();
+  }
+
   #reconcile(): void {
     const found = new Set<string>();
     for (const { id, spec, state } of this.#options.containers.list()) {
@@ -58,7 +75,11 @@ export class HttpProxy implements AsyncDisposable {
         if (folder === undefined) continue;
         const { labels, task } = spec;
         const container = { id, pid: state.pid, labels, serviceId: task.serviceId, folder };
-        this.#running.set(key, new RunningProxy(this.#options, container));
+        const proxy = new RunningProxy(this.#options, container, this.#totals);
+        // The proxy that this one replaces stops as soon as this one serves. The call never rejects.
+        for (const other of this.#running.values())
+          if (other.cluster === proxy.cluster) void other.traffic.followUntilExit();
+        this.#running.set(key, proxy);
       } catch (error) {
         this.#options.log.error("cannot lead a proxy", { container: id, error: messageOf(error) });
       }

@@ -1,6 +1,7 @@
 import { shell } from "../base/foreign-text.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { covers } from "./certificates.ts";
+import { defaultSettings, type ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
 import { type FaultCode, hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
 import { type Failure, retryTime } from "./orders/schedule.ts";
@@ -15,6 +16,8 @@ export interface RouteReport {
   readonly service: string;
   /** The certificate for HTTPS, such as `automatic, 71 days`, or why there is none. */
   readonly certificate: string;
+  /** The address for a browser, such as `https://shop.example.com/api`; empty if the route has no single host name. */
+  readonly url: string;
   /** Whether the certificate has expired, or its last order has failed. */
   readonly hasCertificateFault: boolean;
   /** The number of proxies that have reported. */
@@ -73,6 +76,7 @@ export function reportRoutes(services: readonly Service[], sources: ReportSource
       route,
       service: read.service.name,
       certificate: "-",
+      url: "",
       hasCertificateFault: false,
       checkedBy: 0,
       protection: "",
@@ -94,6 +98,8 @@ function validRoutes(
   const hasDefault = proxies?.defaultCertificate === "self-signed";
   const blocked = refusal === undefined ? [] : refusedRoutes(access.service, service, refusal);
   const leading = new Map(redirects.map(({ host, path, to }) => [`${host}${path}`, to]));
+  const entriesAt = (route: string, host: string) =>
+    shownEntries(service).filter(({ hosts, path }) => `${host}${path}` === route && hosts.includes(host));
   const faultOf = (route: string, host: string): RouteFault | undefined => {
     if (cluster !== "" && proxies === undefined) {
       return {
@@ -102,9 +108,7 @@ function validRoutes(
       };
     }
     if (leading.has(route)) return undefined;
-    const entries = shownEntries(service).filter(
-      ({ hosts, path }) => `${host}${path}` === route && hosts.includes(host),
-    );
+    const entries = entriesAt(route, host);
     if (!hasDefault && !entries.some(isForPlain) && !certificates.known.some((one) => covers(one, host))) {
       return { code: "no-certificate", reason: withoutCertificate };
     }
@@ -119,10 +123,13 @@ function validRoutes(
   ];
   return [...new Map(named.map(({ host, path }) => [`${host}${path}`, host]))].map(([route, host]) => {
     const fault = faultOf(route, host);
+    const needsTls = entriesAt(route, host).some((entry) => !isForPlain(entry) || entry.options.passesTls === true);
+    const isHttps = needsTls || certificates.known.some((one) => covers(one, host));
     return {
       route,
       service: service.name,
       certificate: certificateOf(host, certificates) ?? (hasDefault ? "self-signed" : "-"),
+      url: urlOf(route, { host, isHttps, settings: proxies ?? defaultSettings }),
       hasCertificateFault: hasCertificateFault(host, certificates),
       checkedBy: seen.reports.filter((one) => one.cluster === cluster).length,
       protection: describeProtection(access, route),
@@ -131,6 +138,15 @@ function validRoutes(
       faultCode: fault?.code ?? "",
     };
   });
+}
+
+function urlOf(
+  route: string,
+  { host, isHttps, settings }: { readonly host: string; readonly isHttps: boolean; readonly settings: ProxySettings },
+): string {
+  if (host.startsWith("*")) return "";
+  const [scheme, port, usual] = isHttps ? ["https", settings.httpsPort, 443] : ["http", settings.httpPort, 80];
+  return `${scheme}://${host}${port === usual ? "" : `:${port}`}${route.slice(host.length)}`;
 }
 
 function hasCertificateFault(host: string, { known, failures, nowMs }: CertificateFacts): boolean {

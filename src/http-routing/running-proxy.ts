@@ -4,6 +4,7 @@ import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
+import { Wakeup } from "../base/wakeup.ts";
 import type {
   ContainerList,
   ContainerNetworking,
@@ -17,9 +18,11 @@ import { Haproxy } from "./haproxy/haproxy.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
-import { type ProxyReport, targetStates } from "./proxy-report.ts";
+import type { TrafficReader } from "./haproxy/traffic-reader.ts";
+import { isReached, type ProxyReport, targetStates } from "./proxy-report.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
+import type { TrafficTotals } from "./route-traffic.ts";
 import { type Backend, type RouteTable, routeTable } from "./table.ts";
 
 /** The container of a running proxy. */
@@ -65,7 +68,7 @@ export class RunningProxy implements AsyncDisposable {
   #table: RouteTable | undefined;
   #isServing = false;
 
-  constructor(options: HttpProxyOptions, container: ProxyContainer) {
+  constructor(options: HttpProxyOptions, container: ProxyContainer, totals: TrafficTotals) {
     this.#options = options;
     this.#container = container;
     const { clock, log } = options;
@@ -79,6 +82,7 @@ export class RunningProxy implements AsyncDisposable {
       innerSocket,
       callSocket,
       clock,
+      totals,
       restart: () => process.kill(container.pid, "SIGHUP"),
       onLost: () => {
         log.warn("HAProxy has ended by itself and is started again", { container: container.id });
@@ -120,9 +124,30 @@ export class RunningProxy implements AsyncDisposable {
     this.#closed.abort(new Error("the proxy has ended"));
     await this.#joining.stop();
     await this.#serving.stop();
+    this.traffic[Symbol.dispose]();
     this.#container.folder[Symbol.dispose]();
     for (const { followed } of this.#joined.values()) followed[Symbol.dispose]();
     this.#joined.clear();
+  }
+
+  get traffic(): TrafficReader {
+    return this.#haproxy.traffic;
+  }
+
+  get cluster(): string {
+    return this.#settings.cluster;
+  }
+
+  /** Resolves when the proxy reaches the tasks and the sign-in of each of these services that it serves. */
+  async untilReached(serviceIds: readonly string[], signal: AbortSignal): Promise<void> {
+    const changed = new Wakeup();
+    using _listening = this.#haproxy.checkEvents.listen(() => changed.notify());
+    for (;;) {
+      const report = await this.report(signal);
+      const services = serviceIds.flatMap((id) => this.#options.routes.get(id) ?? []);
+      if (report !== undefined && services.every((service) => isReached(service, report))) return;
+      await changed.wait(signal);
+    }
   }
 
   /** Called when a manager has sent this node a change. */

@@ -1,4 +1,5 @@
 import { createHash } from "node:crypto";
+import { enterGroup } from "../base/groups.ts";
 import { overlaps, parseCidr, tryParseCidr } from "../base/ip.ts";
 import type { ClientSources } from "../network/mod.ts";
 import { automaticNames } from "./automatic-names.ts";
@@ -62,6 +63,8 @@ export interface RouteTable {
   readonly passed: ReadonlyMap<string, Backend>;
   /** The backends of all these routes, by key. */
   readonly backends: ReadonlyMap<string, Backend>;
+  /** The routes of each backend as users know them, such as `shop.example.com/api`, by its key. */
+  readonly routeNames: ReadonlyMap<string, ReadonlySet<string>>;
   /** The services whose tasks these backends have. */
   readonly serviceIds: ReadonlySet<string>;
   /** The targets of redirects, by scheme, host and path. */
@@ -120,6 +123,7 @@ export function routeTable(
     guarded: new Set(ended.flatMap(({ entry }) => (isProtected(entry.middlewares) ? entry.hosts : []))),
     passed: new Map([...passed].map(([route, backend]) => [route.slice(0, -1), backend])),
     backends: backends.all,
+    routeNames: backends.routeNames,
     serviceIds: new Set([...backends.all.values()].flatMap(({ targets }) => targets.map(({ serviceId }) => serviceId))),
     redirects: redirectTable(
       services.flatMap(({ redirects = [] }) => redirects),
@@ -144,6 +148,7 @@ function isClosed({ middlewares }: Entry): boolean {
 /** Collects the backends of routes. Equal ones become one. */
 class Backends {
   readonly all = new Map<string, Backend>();
+  readonly routeNames = new Map<string, Set<string>>();
   readonly #sources: () => ClientSources;
 
   constructor(sources: () => ClientSources) {
@@ -155,13 +160,23 @@ class Backends {
     const ordered = orderRoutes(members, { isTls });
     const all = [...ordered.routes].map(([route, { sharing }]) => [route, backendOf(sharing, this.#sources)] as const);
     const whole = new Set(all.flatMap(([route, { key }]) => (/^[^/]*\/$/.test(route) ? key : [])));
+    const routes = new Map(
+      all.map(([route, one]) => [route, this.#add(whole.has(one.key) ? one : withOwnCookie(one))]),
+    );
+    for (const [route, { key }] of routes) {
+      const { hosts = [], path } = ordered.routes.get(route)?.sharing[0].entry ?? {};
+      const host = route.slice(0, route.indexOf("/"));
+      // A name also has the routes of its wildcards.
+      if (hosts.includes(host)) enterGroup(this.routeNames, key, `${host}${path}`);
+    }
     return {
-      routes: new Map(all.map(([route, one]) => [route, this.#add(whole.has(one.key) ? one : withOwnCookie(one))])),
+      routes,
       ranks: [...ordered.routes].map(([route, { rank }]) => [`${scheme}:${route}`, rank] as const),
       conditional: ordered.conditional.map(({ rank, sharing }): ConditionalRoute => {
         const { hosts, path, isPartial, conditions = [] } = sharing[0].entry;
         const made = withOwnCookie(backendOf(sharing, this.#sources));
         const backend = this.#add({ ...made, key: `${made.key}-if`, isConditional: true });
+        for (const host of hosts) enterGroup(this.routeNames, backend.key, `${host}${path}`);
         const ranges = conditions.flatMap(({ subject, values }) => (subject === "client" ? values : []));
         const sources = sourcesFor(ranges, this.#sources);
         return { hosts, path, ...(isPartial && { isPartial }), conditions, isTls, rank, backend, sources };

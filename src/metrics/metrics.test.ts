@@ -56,6 +56,7 @@ const worker: MetricSources = {
     },
     networks: { list: () => [], predefined: () => [] },
   },
+  proxies: { traffic: async () => [] },
   members: () => [],
   doctor: {
     glance: async () => ({

@@ -3,6 +3,7 @@ import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { Meter } from "../base/meter.ts";
 import { DockerMetrics } from "./docker.ts";
+import { HttpRouteMetrics } from "./http-routes.ts";
 import { type MetricsAddress, serveText } from "./server.ts";
 import type { MetricSources } from "./sources.ts";
 import { SwarmSampler } from "./swarm-view.ts";
@@ -36,15 +37,18 @@ export function openMetrics({ log }: { readonly log: Log }): Metrics {
   for (const name of unwanted) registry.removeSingleMetric(name);
   const docker = new DockerMetrics(registry);
   const own = new WeftMetrics(registry);
+  const http = new HttpRouteMetrics(registry);
   const sampler = new SwarmSampler(Date.now());
   const traffic = new TrafficSampler();
   let running: Promise<string> | undefined;
   const check = async (sources: MetricSources) => {
-    const [swarm, counts, glance] = await Promise.all([
+    const [swarm, counts, glance, routes] = await Promise.all([
       sampler.sample(sources.swarm),
       readTraffic(sources),
       sources.doctor.glance(new AbortController().signal),
+      sources.proxies.traffic(),
     ]);
+    http.sample(routes);
     docker.sample(sources, swarm);
     await own.sample({ sources, swarm, traffic: traffic.take(counts), glance });
     return await registry.metrics();

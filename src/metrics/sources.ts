@@ -1,6 +1,7 @@
 import type { Doctor } from "../doctor/mod.ts";
 import type { ContainerList } from "../engine/mod.ts";
 import type { GossipMember } from "../gossip/mod.ts";
+import type { HttpProxy } from "../http-routing/mod.ts";
 import type { Networks, SwarmNetworks } from "../network/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 
@@ -26,6 +27,7 @@ export interface MetricSources {
   readonly swarm: Pick<Swarm, "info" | "nodes" | "control" | "certificatesEnd"> & {
     readonly networks: Pick<SwarmNetworks, "list" | "predefined">;
   };
+  readonly proxies: Pick<HttpProxy, "traffic">;
   readonly members: () => readonly GossipMember[];
   readonly doctor: Pick<Doctor, "glance">;
 }

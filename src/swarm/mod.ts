@@ -23,6 +23,7 @@ export {
   readRoutingObjects,
   routingFacts,
 } from "./http-proxies/plan.ts";
+export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts";
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
 export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";

@@ -4,6 +4,12 @@ import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const routeReport = namedObject("RouteReport", {
   route: z.string().describe("The route, such as `shop.example.com/api`."),
+  url: z
+    .string()
+    .optional()
+    .describe(
+      "The address for a browser; empty if the route has no single host name. Releases up to 0.3.0 do not send it.",
+    ),
   service: z.string(),
   running: z.number(),
   wanted: z.number(),
@@ -51,6 +57,30 @@ const httpStatus = namedObject("HttpStatus", {
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;
 
+const routeTraffic = namedObject("RouteTraffic", {
+  service: z.string().describe("Empty for requests that match no route."),
+  route: z.string(),
+  otherRoutes: z.array(z.string()).describe("Routes with the same tasks and options, whose requests are included."),
+  responses: z
+    .object({
+      "1xx": z.number(),
+      "2xx": z.number(),
+      "3xx": z.number(),
+      "4xx": z.number(),
+      "5xx": z.number(),
+      other: z.number(),
+    })
+    .describe("Finished requests by status, since each node's weftd has started."),
+  latencyMs: z.number().optional().describe("The mean time until tasks began to respond, over their recent requests."),
+});
+export type RouteTraffic = JsonOf<typeof routeTraffic>;
+
+const httpTraffic = namedObject("HttpTraffic", {
+  routes: z.array(routeTraffic),
+  missingNodes: z.array(z.string()).describe("The nodes with a proxy whose requests are not included."),
+});
+export type HttpTraffic = JsonOf<typeof httpTraffic>;
+
 const httpEnabled = namedObject("HttpEnabled", {
   httpPort: z.number(),
   withTraefik: z.array(z.string()).describe("Services that have Traefik labels, while reading them is disabled."),
@@ -71,7 +101,17 @@ const routeOpening = namedObject("RouteOpening", {
 export type RouteOpening = JsonOf<typeof routeOpening>;
 
 export const httpOperations = {
-  "GET /weft/http": { summary: "List the HTTP routes and proxies", response: httpStatus },
+  "GET /weft/http": {
+    summary: "List the HTTP routes and proxies",
+    query: z.object({
+      wait: z
+        .string()
+        .optional()
+        .describe("Names of services, with commas. Responds when the proxies reach their tasks, or after 5 seconds."),
+    }),
+    response: httpStatus,
+  },
+  "GET /weft/http/traffic": { summary: "Count the requests of each HTTP route", response: httpTraffic },
   "POST /weft/http/enable": {
     summary: "Enable HTTP routing, or change its settings",
     body: httpClusterBody.extend(httpSettingsBody.shape),

@@ -9,6 +9,7 @@ import {
   refusedRoutes,
 } from "../../http-routing/mod.ts";
 import {
+  awaitRouteTasks,
   disableProxies,
   enableProxies,
   findService,
@@ -18,6 +19,7 @@ import {
   planProxies,
   proxySettingsOf,
   readRouteStatus,
+  readRouteTraffic,
   readRoutingObjects,
   routingFacts,
   type ServiceRecords,
@@ -37,6 +39,7 @@ import { previewOpenings } from "./route-protection.ts";
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
 export const weftHttpRoutes: readonly Route[] = [
   jsonRoute("GET /weft/http", status),
+  jsonRoute("GET /weft/http/traffic", traffic),
   jsonRoute("POST /weft/http/enable", enable),
   jsonRoute("POST /weft/http/preview", preview),
   jsonRoute("POST /weft/http/openings", previewOpenings),
@@ -108,6 +111,8 @@ async function disable(call: Call, { swarm }: ApiModules) {
 }
 
 async function status(call: Call, { swarm, networks, clock }: ApiModules) {
+  const awaited = call.query.text("wait");
+  if (awaited !== "") await awaitRouteTasks({ swarm, clock }, awaited.split(","), call.gone);
   const control = swarm.control();
   const services = await control.services();
   const sets = services.filter(isProxyService).map((service) => ({ service, settings: proxySettingsOf(service) }));
@@ -136,6 +141,17 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
       fault: problemOf(node),
     })),
     pending: pendingChanges(objects),
+  };
+}
+
+async function traffic(call: Call, modules: ApiModules) {
+  const { routes, missingNodes } = await readRouteTraffic(modules, call.gone);
+  return {
+    routes: routes.map(({ latency: { totalMs, samples }, ...counted }) => ({
+      ...counted,
+      ...(samples > 0 && { latencyMs: totalMs / samples }),
+    })),
+    missingNodes,
   };
 }
 

@@ -85,6 +85,16 @@ export function openNode(
         provide(FlowCalls, flowHandlers(later.hostFlows)),
         provide(HttpCalls, {
           reportProxies: async (_request, until) => ({ proxies: await (await later.opened).proxies.reports(until) }),
+          awaitTasks: async ({ serviceIds }, until) => {
+            await (await later.opened).proxies.untilReached(serviceIds, until);
+            return {};
+          },
+          reportTraffic: async () => ({
+            routes: (await (await later.opened).proxies.traffic()).map((one) => ({
+              ...one,
+              otherRoutes: [...one.otherRoutes],
+            })),
+          }),
         }),
         provide(PolicyCalls, policyHandlers(later.policy)),
         provide(TaskCalls, options.apiModules.then(taskHandlers)),

@@ -471,5 +471,5 @@ function pendingRoute(effect: "opens" | "closes"): Partial<HostReadings> {
 
 function httpRoute(found: Partial<RouteReport>): Partial<HostReadings> {
   const texts = { route: "a.example/", service: "a", certificate: "-", protection: "", leadsTo: "", fault: "dead" };
-  return { httpRoutes: [{ ...texts, checkedBy: 1, hasCertificateFault: false, faultCode: "", ...found }] };
+  return { httpRoutes: [{ ...texts, url: "", checkedBy: 1, hasCertificateFault: false, faultCode: "", ...found }] };
 }

@@ -5,6 +5,9 @@ import type { Backend } from "../table.ts";
 export const chainPrefix = "chain-";
 export const protectedPrefix = `${chainPrefix}protected-`;
 
+/** The backend for requests that match no route. */
+export const unroutedBackend = "unrouted";
+
 /** HAProxy's name for a backend with lines of its own. */
 export function ownName({ key, chain }: Pick<Backend, "key" | "chain">): string {
   if (chain === undefined) return `own-${key}`;

@@ -1,11 +1,13 @@
 import type { Backend, ConditionalRoute } from "../table.ts";
-import { chainPrefix, protectedPrefix } from "./backend-names.ts";
+import { connectionLogLines, requestLogLines } from "./access-log.ts";
+import { chainPrefix, protectedPrefix, unroutedBackend } from "./backend-names.ts";
 import { bufferLines } from "./buffers.ts";
 import { calleeLines, callsFrontend, resolversSection } from "./calls.ts";
+import { checkEventLines, checkEventsSection } from "./check-events.ts";
 import { clientRules, relayedClientRule } from "./client-rules.ts";
 import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
-import { clientSample, forwardedRules, hasTlsRoutes, isHttps, trustedAcl } from "./forwarded.ts";
+import { forwardedRules, hasTlsRoutes, isHttps, trustedAcl } from "./forwarded.ts";
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -13,6 +15,7 @@ import { firstCheckMs, type ProxyServer, retries, serverOptions } from "./server
 import type { ProxySettings } from "./settings.ts";
 import { hasLoosePath, isPlainSpelling, otherReadingRule, spellingRules } from "./spellings.ts";
 import { firstDescriptor } from "./supervisor.ts";
+import { unavailable } from "./unavailable-page.ts";
 import { maxConnections } from "./waiting.ts";
 
 /** The names of the files in the proxy's directory. */
@@ -116,13 +119,15 @@ export function configText(
 ): string {
   const slots = Array.from({ length: layout.slots }, (_, index) => slotName(index));
   const section = (name: string, lines: readonly string[]) =>
-    [`backend ${name}`, ...[...lines, ...serversOf(name)].map((line) => `  ${line}`)].join("\n");
+    [`backend ${name}`, ...[...checkEventLines, ...lines, ...serversOf(name)].map((line) => `  ${line}`)].join("\n");
   const own = [...layout.own].map(([name, backend]) => ({ name, backend, ...chainRules(backend) }));
   return [
     head(layout, generation),
     ...(passesTls(layout) ? [passingFrontend(layout)] : []),
     frontend(layout),
     connectionTable,
+    checkEventsSection,
+    `backend ${unroutedBackend}\n  http-request return status 503 ${unavailable.none}`,
     ...slots.map((name) => section(name, [])),
     ...(hasCallees(layout) ? [callsFrontend(layout.callSocket)] : []),
     ...([...layout.own.values()].some(({ callee }) => callee?.outside !== undefined) ? [resolversSection] : []),
@@ -147,7 +152,7 @@ function ownSocket({ innerSocket }: Layout, generation: string): string {
 }
 
 function head(layout: Layout, generation: string): string {
-  const { directory, own, settings } = layout;
+  const { directory, own } = layout;
   const countsFailures = [...own.values()].some(({ options }) => options.outage !== undefined);
   return `global
   description ${generation}
@@ -164,7 +169,8 @@ function head(layout: Layout, generation: string): string {
   gid 65534
 defaults
   mode http
-  option dontlognull${settings.log === "errors" ? "\n  option dontlog-normal" : ""}
+  option dontlognull
+  http-error status 503 ${unavailable.noTask}
   option idle-close-on-response
   option redispatch 1
   retries ${retries}
@@ -177,12 +183,6 @@ defaults
   timeout server 600s
   timeout tunnel 1h
   balance roundrobin`;
-}
-
-/** The log format: one line of JSON for each request or connection. */
-function logFormat(directory: string, fields: readonly string[]): string {
-  const service = `"service":"%[var(txn.to),map(${directory}/${files.names})]"`;
-  return `log-format '{${[...fields, service, '"task":"%si"', '"end":"%ts"'].join(",")}}'`;
 }
 
 /** Matches paths that may have another form, such as `//app`, `/x/../app` and `/%61pp`, and an authority's requests. */
@@ -215,8 +215,7 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   ${relayedClientRule}
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(connectionLimits)}
-  log stdout format raw local0 info
-  ${logFormat(directory, ['"client":"%ci"', '"host":"%{+E}[var(txn.host)]"', '"ms":%Tt'])}
+  ${connectionLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   tcp-request inspect-delay 10s
   tcp-request content set-var(txn.host) req.ssl_sni,lower,rtrim(.) if { req.ssl_hello_type gt 0 }
 ${findPassed("tcp-request content", "txn.to", directory)}  tcp-request content lua.await_task if { var(txn.to) -m found } { var(txn.to),nbsrv eq 0 } !{ stopping }
@@ -230,7 +229,7 @@ backend ${terminated}
 /**
  * The frontend for all requests. Most requests have a route to which nothing else applies, and a task is ready: they
  * pass after one lookup in a map. The rules after `allow` are for all others. A process that is about to stop finishes
- * its connections, and counts no servers.
+ * its connections, and counts no servers. A request without a task gets its 503 from the backend, which counts it.
  *
  * Paths are compared in one form. Otherwise `/x/../app` would reach another service than the one that owns `/app`. The
  * tasks get the paths as they were sent.
@@ -241,11 +240,6 @@ function frontend(layout: Layout): string {
   const secure = passesTls(layout) ? `fd@${firstDescriptor + 2} accept-proxy` : `fd@${firstDescriptor + 1}`;
   const otherNames =
     settings.defaultCertificate === "self-signed" ? `crt ${directory}/${files.defaultCertificate}` : "strict-sni";
-  const host = '"host":"%{+E}[capture.req.hdr(0),field(1,:),lower,rtrim(.)]"';
-  // A request that cannot be parsed passes no rule, so only the connection's address is known then.
-  const client =
-    settings.trusted.length === 0 ? '"client":"%ci"' : `"client":"%[${clientSample(settings)}]","peer":"%ci"`;
-  const fields = [client, '"method":"%HM"', host, '"path":"%{+E}HP"', '"status":%ST', '"ms":%Ta'];
   const toHttps = `http-request redirect code 308 location https://%[var(txn.host)]${portOf(httpsPort, 443)}%[pathq] if !${hasTlsRoutes}`;
   const secureMap = `map(${directory}/${files.secure}) -m found`;
   const quick = (file: string) => `base,concat(/),map_beg(${directory}/${file})`;
@@ -258,9 +252,7 @@ function frontend(layout: Layout): string {
   ${relayedClientRule}
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(layout.crowdLimits)}
-  capture request header host len 253
-  log stdout format raw local0 info
-  ${logFormat(directory, fields)}
+  ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   http-request disable-l7-retry unless { method GET HEAD OPTIONS }
   ${forwardedRules(settings).join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
@@ -282,10 +274,9 @@ ${indented(schemeRules(layout))}${hasProtected(layout) ? indented([...spellingRu
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
 ${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  http-request set-var(txn.idle) int(1) unless { var(txn.to),nbsrv gt 0 } || { stopping } || { var(txn.to) -m beg ${chainPrefix} }
-  http-request return status 503 hdr x-weft-route none if ${idle} !{ var(txn.to) -m found }
-  http-request lua.await_task if ${idle} { fe_conn le ${maxConnections} }
-  http-request return status 503 hdr x-weft-route no-task hdr retry-after 2 if ${idle} { var(txn.to),nbsrv eq 0 }
-  use_backend %[var(txn.to)]`;
+  http-request lua.await_task if ${idle} { var(txn.to) -m found } { fe_conn le ${maxConnections} }
+  use_backend %[var(txn.to)]
+  default_backend ${unroutedBackend}`;
 }
 
 /** A trusted proxy that has ended TLS gets the routes for HTTPS in place of the redirect, which would be a loop. */

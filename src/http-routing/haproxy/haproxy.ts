@@ -2,9 +2,11 @@ import { getCACertificates } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
+import { TrafficTotals } from "../route-traffic.ts";
 import type { Backend, RouteTable } from "../table.ts";
-import { runCommand } from "./admin.ts";
+import { type AdminSocket, runCommand } from "./admin.ts";
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
+import { CheckEvents } from "./check-events.ts";
 import { adminSocket, configText, files, hasProtected, passesTls, serverLine } from "./config.ts";
 import { type ConnectionLimits, connectionLimits } from "./connection-limits.ts";
 import { newDefaultCertificate } from "./default-certificate.ts";
@@ -16,6 +18,7 @@ import { scriptText } from "./script.ts";
 import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands } from "./server.ts";
 import { parseServerStates, type ServerState, serverStatesCommand } from "./server-states.ts";
 import type { ProxySettings } from "./settings.ts";
+import { countedRoutes, TrafficReader } from "./traffic-reader.ts";
 
 export interface HaproxyOptions {
   /** The directory with the proxy's files. The caller closes it. */
@@ -34,6 +37,8 @@ export interface HaproxyOptions {
   /** Called when HAProxy ended by itself. The container's first process starts it again with the same files. */
   readonly onLost: () => void;
   readonly clock: Clock;
+  /** Gets the counts of requests. */
+  readonly totals?: TrafficTotals;
   /** Tests can set lower ones. */
   readonly crowdLimits?: ConnectionLimits;
 }
@@ -64,6 +69,8 @@ const linesPerCommand = 100;
  * files, while open connections go on.
  */
 export class Haproxy {
+  readonly traffic: TrafficReader;
+  readonly checkEvents = new CheckEvents();
   readonly #options: HaproxyOptions;
   readonly #folder: InsideDirectory;
   readonly #processes: Processes;
@@ -80,6 +87,7 @@ export class Haproxy {
   constructor(options: HaproxyOptions) {
     this.#options = options;
     this.#folder = options.folder;
+    this.traffic = new TrafficReader(options.totals ?? new TrafficTotals(), options.clock);
     this.#draining = new DrainingServers(options.clock, (command, signal) => this.#request(command, signal));
     this.#processes = new Processes(this.#folder, () => {
       this.forget();
@@ -100,6 +108,7 @@ export class Haproxy {
     if (isThere && certificateList(served) === this.#certificates) await this.#change(served, slots, signal);
     else await this.#start(served, slots, signal);
     if (!this.#isLost) this.#slots = slots;
+    this.checkEvents.served(this.#adminSocket());
   }
 
   /** Forgets what HAProxy had, because it runs no more or does not do what it was sent. The next call starts it. */
@@ -131,7 +140,11 @@ export class Haproxy {
   }
 
   #request(command: string, signal: AbortSignal): Promise<string> {
-    return runCommand({ folder: this.#folder, socket: adminSocket(String(this.#generation)) }, command, signal);
+    return runCommand(this.#adminSocket(), command, signal);
+  }
+
+  #adminSocket(): AdminSocket {
+    return { folder: this.#folder, socket: adminSocket(String(this.#generation)) };
   }
 
   async #start(served: Served, slots: BackendSlots, signal: AbortSignal): Promise<void> {
@@ -139,6 +152,7 @@ export class Haproxy {
     if (settings.defaultCertificate === "self-signed" && !this.#folder.names().includes(files.defaultCertificate)) {
       this.#folder.write(files.defaultCertificate, await newDefaultCertificate(clock.wall()));
     }
+    await this.traffic.followUntilExit();
     // The running HAProxy may have been started by another weftd.
     this.#generation = Math.max(this.#generation + 1, clock.wall().getTime());
     this.#writeCertificates(served.certificates);
@@ -162,6 +176,7 @@ export class Haproxy {
       for (const id of error.certificates.keys()) this.#folder.remove(`${id}.pem`);
       throw error;
     }
+    this.traffic.started(this.#adminSocket(), countedRoutes(served, slots));
     this.#processes.watch(signal);
     await this.#untilAlone(signal);
     this.#maps = maps;
@@ -261,6 +276,7 @@ export class Haproxy {
     const wanted = new Map(
       [...served.table.backends.values()].map((backend) => [slots.names.get(backend.key) as string, backend]),
     );
+    await this.traffic.assign(countedRoutes(served, slots), signal);
     for (const [slot, backend] of wanted) await this.#addServers(slot, backend, served.tasksOf(backend), signal);
     await this.#changeMaps(mapsOf(served, served.certificates, slots), slots, signal);
     for (const [slot, servers] of [...this.#servers]) {
@@ -337,7 +353,7 @@ export class Haproxy {
   }
 }
 
-async function isAnswering(at: Parameters<typeof runCommand>[0], signal: AbortSignal): Promise<boolean> {
+async function isAnswering(at: AdminSocket, signal: AbortSignal): Promise<boolean> {
   try {
     return (await runCommand(at, "show info", signal)) !== "";
   } catch {

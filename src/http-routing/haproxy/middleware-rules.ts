@@ -8,6 +8,7 @@ import { escaped } from "./conditions.ts";
 import { isHttps } from "./forwarded.ts";
 import { userList, userListName } from "./passwords.ts";
 import { aclLines, replaced, verbatim, word } from "./quote.ts";
+import { unavailable } from "./unavailable-page.ts";
 import { maxConnections } from "./waiting.ts";
 
 /** The lines of one middleware. */
@@ -59,7 +60,7 @@ export function chainRules(backend: Backend): {
         answer(end, 418, "{ always_true }")
       : [
           `http-request lua.await_task if ${isIdle} { fe_conn(http) le ${maxConnections} }`,
-          ...answer(end, 503, isIdle, "hdr x-weft-route no-task hdr retry-after 2"),
+          ...answer(end, 503, isIdle, unavailable.noTask),
         ];
   return {
     lines: [...request, ...last, ...response.reverse().flat()],
@@ -71,7 +72,7 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
   const { id, number } = step;
   switch (middleware.kind) {
     case "closed":
-      return { request: answer(step, 503, "{ always_true }", "hdr x-weft-route closed") };
+      return { request: answer(step, 503, "{ always_true }", unavailable.closed) };
     case "tls-1.3":
       // The handshake is for a name, whose routes may differ.
       return { request: answer(step, 403, "{ ssl_fc } !{ ssl_fc_protocol -m str TLSv1.3 }") };

@@ -10,6 +10,7 @@ import { systemClock } from "../../base/clock.ts";
 import { programPath } from "../../base/installation.ts";
 import { freePort } from "../../base/testing-port.ts";
 import { InsideDirectory } from "../../engine/mod.ts";
+import { TrafficTotals } from "../route-traffic.ts";
 import { files } from "./config.ts";
 import type { ConnectionLimits } from "./connection-limits.ts";
 import { Haproxy } from "./haproxy.ts";
@@ -22,6 +23,9 @@ export interface TestProxy extends AsyncDisposable {
   readonly directory: string;
   readonly port: number;
   readonly securePort: number;
+  readonly totals: TrafficTotals;
+  /** Returns the proxy's standard output so far. */
+  log(): string;
   /** Takes over the running HAProxy, like a weftd that has just started. */
   open(settings?: Partial<ProxySettings>, connectionLimits?: ConnectionLimits): Haproxy;
   /** How often HAProxy has ended by itself. */
@@ -38,9 +42,12 @@ export async function startTestProxy(): Promise<TestProxy> {
   const sockets = [...[port, securePort].map((one) => ({ host: "127.0.0.1", port: one })), { name: innerSocket }];
   const config = `${directory}/${files.config}`;
   const child = spawn(process.execPath, supervisorArguments(programPath("haproxy-supervisor"), { config, sockets }), {
-    stdio: ["ignore", "inherit", "inherit"],
+    stdio: ["ignore", "pipe", "inherit"],
   });
-  const ended = new Promise<number | null>((resolve) => child.once("exit", resolve));
+  let log = "";
+  child.stdout.setEncoding("utf8").on("data", (text: string) => (log += text));
+  const totals = new TrafficTotals();
+  const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
   let lost = 0;
   const root = openSync("/", "r");
   const folder = new InsideDirectory(root, directory);
@@ -51,6 +58,8 @@ export async function startTestProxy(): Promise<TestProxy> {
     directory,
     port,
     securePort,
+    totals,
+    log: () => log,
     open: (settings = {}, connectionLimits) =>
       new Haproxy({
         folder,
@@ -59,6 +68,7 @@ export async function startTestProxy(): Promise<TestProxy> {
         innerSocket,
         callSocket,
         clock: systemClock,
+        totals,
         settings: { ...defaultSettings, ...settings },
         ...(connectionLimits !== undefined && { crowdLimits: connectionLimits }),
         restart: () => child.kill("SIGHUP"),

@@ -134,7 +134,8 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
     await t.test("HTTP routing", async () => {
       await call("POST /weft/http/preview", { body: { readsTraefik: true } });
       await call("POST /weft/http/enable", { body: {} });
-      await call("GET /weft/http", {});
+      await call("GET /weft/http", { query: {} });
+      await call("GET /weft/http/traffic", {});
       await call("POST /weft/http/openings", { body: { removed: ["web"] } });
       await call("POST /weft/http/disable", { body: {} });
     });

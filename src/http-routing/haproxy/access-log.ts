@@ -1,0 +1,66 @@
+// The proxy's log: one line of JSON for each request or connection. Scripts read it, so new fields go to the end.
+import { clientSample } from "./forwarded.ts";
+import type { ProxySettings } from "./settings.ts";
+
+/** HAProxy cuts longer lines. It keeps 1,024 bytes of a path, and JSON may need six for each. */
+const maxLineBytes = 12_000;
+const [maxAgentBytes, maxUserBytes] = [200, 100];
+
+/** A field with text from a client. HAProxy's `json` also escapes slashes, which people and scripts search for. */
+function textField(name: string, sample: string): string {
+  return `"${name}":"%[${sample},json(utf8s),regsub(./,/,g)]"`;
+}
+
+/**
+ * HAProxy writes "Proxy … stopped" to a frontend's log as a warning, and a log can only leave out the lower levels. So
+ * all lines for requests get the level `err`.
+ * @param rule how the frontend's rules begin.
+ * @param names the path of the map with the services' names.
+ */
+function logLines(
+  { log }: ProxySettings,
+  { rule, names, first, last }: Record<"rule" | "names", string> & Record<"first" | "last", readonly string[]>,
+): readonly string[] {
+  const fields = [
+    ...first,
+    `"service":"%[var(txn.to),map(${names})]"`,
+    '"task":"%si"',
+    '"end":"%ts"',
+    '"time":"%[date,utime(%Y-%m-%dT%H:%M:%SZ)]"',
+    '"bytes":%B',
+    ...last,
+  ];
+  return [
+    `log stdout len ${maxLineBytes} format raw local0 err`,
+    `log-format '{${fields.join(",")}}'`,
+    "option log-separate-errors",
+    log === "errors" ? "option dontlog-normal" : `${rule} set-log-level err`,
+  ];
+}
+
+/** The lines of the frontend for HTTP. They must come before its other rules for requests. Pure. */
+export function requestLogLines(settings: ProxySettings, names: string): readonly string[] {
+  // A request that cannot be parsed passes no rule, so only the connection's address is known then.
+  const client =
+    settings.trusted.length === 0 ? '"client":"%ci"' : `"client":"%[${clientSample(settings)}]","peer":"%ci"`;
+  const first = [
+    client,
+    '"method":"%HM"',
+    textField("host", "capture.req.hdr(0),field(1,:),lower,rtrim(.)"),
+    textField("path", "capture.req.uri,field(1,?)"),
+    '"status":%ST',
+    '"ms":%Ta',
+  ];
+  const last = [textField("user", `var(txn.user),bytes(0,${maxUserBytes})`), textField("agent", "capture.req.hdr(1)")];
+  return [
+    "capture request header host len 253",
+    `capture request header user-agent len ${maxAgentBytes}`,
+    ...logLines(settings, { rule: "http-request", names, first, last }),
+  ];
+}
+
+/** The same for the frontend that passes TLS connections on. Pure. */
+export function connectionLogLines(settings: ProxySettings, names: string): readonly string[] {
+  const first = ['"client":"%ci"', textField("host", "var(txn.host)"), '"ms":%Tt'];
+  return logLines(settings, { rule: "tcp-request content", names, first, last: [] });
+}

@@ -1,0 +1,74 @@
+// Calls to all nodes on which a proxy runs.
+import type { Clock } from "../../base/clock.ts";
+import { getOwn } from "../../base/records.ts";
+import { countsOf, type RouteTraffic, sumTraffic } from "../../http-routing/mod.ts";
+import { HttpCalls, type HttpTraffic_Route } from "../../wire/gen/node_http_pb.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import type { Swarm } from "../swarm.ts";
+import { isProxyService } from "./enable.ts";
+
+interface Sources {
+  readonly swarm: Pick<Swarm, "control" | "nodes" | "nodeClient">;
+  readonly clock: Clock;
+}
+
+const trafficTimeoutMs = 2000;
+/** The ports of a task may change without an event, so the caller reads the status again after this time. */
+const maxWaitMs = 5000;
+
+async function proxyNodes({ swarm }: Sources): Promise<readonly Node[]> {
+  const control = swarm.control();
+  const sets = new Set((await control.services()).filter(isProxyService).map(({ id }) => id));
+  const running = (await control.tasks()).filter(
+    ({ serviceId, status }) => sets.has(serviceId) && status?.state === TaskState.RUNNING,
+  );
+  const ids = new Set(running.map(({ nodeId }) => nodeId));
+  return (await swarm.nodes()).filter(({ id, status }) => ids.has(id) && status?.state === NodeStatus_State.READY);
+}
+
+/** Resolves when all proxies reach the tasks of the services with these names, or after a few seconds. */
+export async function awaitRouteTasks(sources: Sources, names: readonly string[], signal: AbortSignal): Promise<void> {
+  const { swarm, clock } = sources;
+  const services = (await swarm.control().services()).filter(({ spec }) =>
+    names.includes(spec?.annotations?.name ?? ""),
+  );
+  const request = { serviceIds: services.map(({ id }) => id) };
+  const deadline = AbortSignal.any([signal, clock.timeout(maxWaitMs)]);
+  const nodes = await proxyNodes(sources);
+  await Promise.allSettled(nodes.map(async ({ id }) => swarm.nodeClient(HttpCalls, id).awaitTasks(request, deadline)));
+}
+
+interface SwarmTraffic {
+  readonly routes: readonly RouteTraffic[];
+  /** The names of the nodes with a proxy that are slow, or run an earlier release. */
+  readonly missingNodes: readonly string[];
+}
+
+/** The sum of all nodes' counters. */
+export async function readRouteTraffic(sources: Sources, signal: AbortSignal): Promise<SwarmTraffic> {
+  const { swarm, clock } = sources;
+  const nodes = await proxyNodes(sources);
+  const deadline = AbortSignal.any([signal, clock.timeout(trafficTimeoutMs)]);
+  const results = await Promise.allSettled(
+    nodes.map(async ({ id }) => swarm.nodeClient(HttpCalls, id).reportTraffic({}, deadline)),
+  );
+  return {
+    routes: sumTraffic(results.flatMap((one) => (one.status === "fulfilled" ? one.value.routes.map(trafficOf) : []))),
+    missingNodes: nodes.flatMap(({ id, description }, index) =>
+      results[index]?.status === "fulfilled" ? [] : description?.hostname || id,
+    ),
+  };
+}
+
+/** One node's invalid number must not spoil the sum. */
+function trafficOf({ service, route, otherRoutes, responses, latency }: HttpTraffic_Route): RouteTraffic {
+  const valid = (count = 0) => (Number.isSafeInteger(count) && count > 0 ? count : 0);
+  return {
+    service,
+    route,
+    otherRoutes,
+    responses: countsOf((status) => valid(getOwn(responses, status))),
+    latency: { totalMs: valid(latency?.totalMs), samples: valid(latency?.samples) },
+  };
+}
