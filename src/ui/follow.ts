@@ -37,6 +37,8 @@ const hostMs = 10_000;
 const doctorMs = 30_000;
 const tunnelsMs = 10_000;
 const policyMs = 10_000;
+const routesMs = 10_000;
+const requestsMs = 5000;
 const addressesMs = 2000;
 const retryMs = 1000;
 /** If more objects than this have changed, the whole list is read again, which is cheaper. */
@@ -178,12 +180,18 @@ async function sendTraffic(daemon: Daemon, report: (message: Message) => void, s
   await Promise.all([sendRates().catch(ignoreUnsupported), sendFlows().catch(ignoreUnsupported)]);
 }
 
-/** Sends the doctor's findings, and the state of policy, tunnels, floating addresses and peers. */
+/** Sends the doctor's findings, and the state of routes, policy, tunnels, floating addresses and peers. */
 async function sendReports(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
   const { get } = weftClient(daemon, signal);
   const every = (everyMs: number, read: () => Promise<Message>) =>
     refetch(async () => report(await read()), everyMs, signal);
   await Promise.all([
+    every(routesMs, async () => ({ kind: "routes", status: await get("GET /weft/http", { query: {} }) })),
+    every(requestsMs, async () => ({
+      kind: "requests",
+      traffic: await get("GET /weft/http/traffic", {}),
+      atMs: performance.now(),
+    })),
     every(policyMs, async () => ({ kind: "policy", policy: await get("GET /weft/policy", { query: {} }) })),
     every(addressesMs, async () => ({ kind: "addresses", addresses: await get("GET /weft/addresses", {}) })),
     every(tunnelsMs, async () => ({ kind: "peers", peers: await get("GET /weft/peers", {}) })),

@@ -1,4 +1,14 @@
-import type { AddressStatus, Finding, Flow, NodeTraffic, NodeTunnels, PeerStatus, PolicyList } from "../api/mod.ts";
+import type {
+  AddressStatus,
+  Finding,
+  Flow,
+  HttpStatus,
+  HttpTraffic,
+  NodeTraffic,
+  NodeTunnels,
+  PeerStatus,
+  PolicyList,
+} from "../api/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../problems/mod.ts";
 
 /** The lists of objects that the page knows. The server reads them from Docker's API. */
@@ -121,6 +131,9 @@ export type Message =
   | { readonly kind: "refusals"; readonly flows: readonly Flow[] }
   /** The result of `weft policy ls`. It is sent again and again. */
   | { readonly kind: "policy"; readonly policy: PolicyList }
+  /** The result of `weft http status`, and the counters of the routes. They are sent again and again. */
+  | { readonly kind: "routes"; readonly status: HttpStatus }
+  | { readonly kind: "requests"; readonly traffic: HttpTraffic; readonly atMs: number }
   /** All findings of `weft doctor` on the host that is asked. They are sent again and again. */
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
   /** The WireGuard tunnels of all nodes; empty if the swarm has none. They are sent again and again. */

@@ -1,6 +1,7 @@
 import type { VNode } from "preact";
 import { Empty } from "./components.tsx";
 import { Container, Containers } from "./containers.tsx";
+import { Routes } from "./http-routes.tsx";
 import type { Link } from "./live.ts";
 import { Network, Networks } from "./networks.tsx";
 import { Node, Nodes } from "./nodes.tsx";
@@ -23,6 +24,7 @@ export interface View {
 const names: Readonly<Record<Page, string>> = {
   overview: "Overview",
   services: "Services",
+  routes: "Routes",
   nodes: "Nodes",
   networks: "Networks",
   traffic: "Traffic",
@@ -97,6 +99,7 @@ function Content({
     all.find((one) => one.name === name) ?? all.find(({ id }) => id === name);
   if (page === "overview") return <Overview index={index} problems={problems} />;
   if (page === "traffic") return <Picture index={index} name={name} nowMs={nowMs} />;
+  if (page === "routes") return <Routes index={index} />;
   if (page === "policy") return <Policy index={index} nowMs={nowMs} />;
   if (name === "") {
     const List = { services: Services, nodes: Nodes, networks: Networks, containers: Containers }[page];

@@ -9,8 +9,6 @@ export interface Row {
 const rowHeight = 10;
 /** The widths of lines in pixels. A line without traffic is the thinnest. */
 const [thinnest, thickest] = [1.5, 6];
-/** The range of the lines' hues, which leaves red to refusals and amber to warnings. */
-const [green, violet] = [140, 290];
 
 interface Drawn {
   readonly line: Line;
@@ -31,7 +29,7 @@ export function FlowLine({ line, from, to, hue, part }: Drawn) {
       data-from={line.from.key}
       data-to={line.to.key}
       style={{
-        "--hue": green + ((hue ?? 0) / 360) * (violet - green),
+        "--hue": hue ?? 0,
         "--width": `${(thinnest + (thickest - thinnest) * Math.sqrt(part)).toFixed(1)}px`,
       }}
     />

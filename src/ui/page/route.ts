@@ -5,7 +5,16 @@ export interface Route {
   readonly name: string;
 }
 
-export const pages = ["overview", "services", "nodes", "networks", "traffic", "policy", "containers"] as const;
+export const pages = [
+  "overview",
+  "services",
+  "routes",
+  "nodes",
+  "networks",
+  "traffic",
+  "policy",
+  "containers",
+] as const;
 export type Page = (typeof pages)[number];
 
 export function parseRoute(hash: string): Route {

@@ -1,4 +1,4 @@
-import type { AddressStatus, Finding, NodeTunnels, PeerStatus, PolicyList } from "../../api/mod.ts";
+import type { AddressStatus, Finding, HttpStatus, NodeTunnels, PeerStatus, PolicyList } from "../../api/mod.ts";
 import { groupTasks, type PlacedTask, type TasksByService } from "../../problems/mod.ts";
 import type {
   ContainerView,
@@ -11,6 +11,7 @@ import type {
   ServiceView,
   TaskView,
 } from "../model.ts";
+import { type Requests, withReading } from "./requests.ts";
 import { noTraffic, type Traffic } from "./traffic.ts";
 
 type Tables = { readonly [K in Kind]: ReadonlyMap<string, Lists[K]> };
@@ -27,6 +28,8 @@ export interface PageState extends Tables {
   readonly addresses: readonly AddressStatus[];
   readonly peers: readonly PeerStatus[];
   readonly policy: PolicyList | undefined;
+  readonly routes: HttpStatus | undefined;
+  readonly requests: Requests | undefined;
 }
 
 export const emptyState: PageState = {
@@ -38,6 +41,8 @@ export const emptyState: PageState = {
   addresses: [],
   peers: [],
   policy: undefined,
+  routes: undefined,
+  requests: undefined,
   nodes: new Map(),
   services: new Map(),
   tasks: new Map(),
@@ -64,6 +69,10 @@ export function applyMessage(world: PageState, message: Message): PageState {
       return { ...world, tunnels: message.nodes };
     case "policy":
       return { ...world, policy: message.policy };
+    case "routes":
+      return { ...world, routes: message.status };
+    case "requests":
+      return { ...world, requests: withReading(world.requests, message) };
     case "quiet":
     case "refusals":
     case "traffic":
@@ -129,7 +138,8 @@ export function indexOf(world: PageState): Index {
   };
 }
 
-const hueCount = 12;
+/** From green to violet. Red is for failures, and amber for warnings. */
+const [firstHue, hueStep, hueCount] = [125, 25, 8];
 
 /**
  * Chooses a colour by the name, or the next one if an older object has it. So objects keep their colours when new ones
@@ -146,7 +156,7 @@ function huesOf(
       let hue = [...name].reduce((hash, letter) => (hash * 31 + (letter.codePointAt(0) ?? 0)) % 65_521, 7) % hueCount;
       while (taken.has(hue)) hue = (hue + 1) % hueCount;
       taken.add(hue);
-      return [id, (hue * 360) / hueCount + 10] as const;
+      return [id, firstHue + hue * hueStep] as const;
     });
 }
 
