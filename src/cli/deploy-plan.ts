@@ -42,8 +42,8 @@ export function report(line: string): void {
 }
 
 /** This fails on dockerd, which has neither the events nor the labels that a deployment needs. */
-export function httpStatus(signal: AbortSignal): Promise<HttpStatus> {
-  return callWeft("GET /weft/http", { query: {} }, signal);
+export function httpStatus(signal: AbortSignal, awaited: readonly string[] = []): Promise<HttpStatus> {
+  return callWeft("GET /weft/http", { query: { wait: awaited.join() } }, signal);
 }
 
 /** @returns the routes that the plan opens. @throws {Error} with all that keeps it from being deployed. */
@@ -104,19 +104,20 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   });
   const timeoutMs = timeoutMsOf(given);
   const shouldRollBack = !given.has("no-rollback");
+  const routes = {
+    before,
+    httpStatus: (awaited: readonly string[]) => httpStatus(signal, awaited),
+    clock: systemClock,
+  };
   await deploy
-    .rollOut({ ...deployment, api, timeoutMs, report, shouldRollBack, onDeployed }, signal)
+    .rollOut({ ...deployment, api, timeoutMs, report, shouldRollBack, routes, onDeployed }, signal)
     .catch((error: unknown) => {
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun go on. Run the command again to finish");
     });
   await deploy.checkFoldersArrived(api, deployment);
   const services = stack.services.map(({ spec }) => spec.Name);
-  const http = await deploy.awaitRoutes(
-    { services, before, httpStatus: () => httpStatus(signal), timeoutMs, clock: systemClock, report },
-    signal,
-  );
-  const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), http);
+  const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));
   const isWhole = services.length === whole.services.length;
   const outcome = isWhole ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
   process.stdout.write(`${outcome}.\n${table(addresses.map((row) => row.map(visible)))}`);

@@ -6,7 +6,6 @@ export { buildImages, type ComposeOptions, listAllServices, readProject } from "
 export type { Finding } from "./compose/model.ts";
 export { readCommit, readProfiles } from "./compose/project-facts.ts";
 export { listAddresses } from "./rollout/addresses.ts";
-export { awaitRoutes } from "./rollout/await-routes.ts";
 export { type ChangedValue, withChangedValues } from "./rollout/changed-values.ts";
 export type { DockerApi } from "./rollout/docker-api.ts";
 export { checkFoldersArrived, sendFolders, translateForSwarm } from "./rollout/folders.ts";

@@ -12,10 +12,10 @@ export function listAddresses(
     .flatMap(({ Spec: { Name: name }, Endpoint }) => {
       const routes = http.routes
         .filter(({ service }) => service === name)
-        .map(({ route, certificate, fault }) => {
+        .map(({ route, url, certificate, fault }) => {
           const problem = fault || (http.isEnabled ? "" : "run 'weft http enable'");
           return problem === ""
-            ? `${/ days?\b/.test(certificate) ? "https" : "http"}://${route}`
+            ? url || `${/ days?\b/.test(certificate) ? "https" : "http"}://${route}`
             : `${route} is not served: ${problem}`;
         });
       const ports = (Endpoint?.Ports ?? []).map(({ PublishedPort, TargetPort, Protocol, PublishMode }) => {

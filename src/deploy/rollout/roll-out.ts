@@ -3,6 +3,7 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { generatedLabel, isJob, type ServiceSpec, stackLabel, swarmName } from "../stack/model.ts";
 import { withDynamicRange } from "../stack/networks.ts";
+import { awaitRoutes, type RouteSources } from "./await-routes.ts";
 import type { Containers } from "./containers.ts";
 import { type ConvergeOptions, converge, type Step } from "./converge.ts";
 import { describeFailure } from "./describe-failure.ts";
@@ -14,12 +15,14 @@ import { withConstraints } from "./placement.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 import { putService } from "./put-service.ts";
 import { filesOf, releasesIn } from "./releases.ts";
-import { type Applied, planRollback, type Undo } from "./rollback.ts";
+import { type Applied, failedByRoutes, planRollback, type Undo } from "./rollback.ts";
 
 export interface RollOutOptions extends Deployment, Omit<ConvergeOptions, "stack"> {
   readonly changes: readonly Change[];
   readonly containers: Containers;
   readonly shouldRollBack: boolean;
+  /** Without this, HTTP routes are not checked. */
+  readonly routes?: RouteSources;
   /** Called when all changes are made, even if unchanged services have failed. */
   readonly onDeployed?: () => Promise<void>;
 }
@@ -85,26 +88,38 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
   for (const problem of result.kind === "failed" ? [result.failure] : result.unrelated) {
     for (const line of await describeFailure(api, problem)) report(line);
   }
-  if (result.kind === "failed") {
-    const { failure, failed } = result;
+  const undo = async (failed: ReadonlySet<string>) => {
     const outcome = options.shouldRollBack
       ? await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal)
       : "nothing was rolled back; weft rollback returns to the last release";
     await removeUnusedFiles(api, stack.name);
-    throw new EngineError("conflict", `the deployment failed at ${failure.name}; ${outcome}`);
-  }
+    return outcome;
+  };
+  if (result.kind === "failed")
+    throw new EngineError("conflict", `the deployment failed at ${result.failure.name}; ${await undo(result.failed)}`);
   for (const spec of unconstrained) {
     const refusal = await putService(spec, context, signal);
     if (refusal !== undefined)
       report(`${spec.Name}: warning: it stays tied to its node until the next deployment: ${refusal}`);
   }
   for (const name of orphans) await prune(name);
+  const { routes } = options;
+  const { faults, regressed } =
+    routes === undefined || result.unrelated.length > 0
+      ? { faults: "", regressed: [] }
+      : await awaitRoutes({ ...options, ...routes, services: steps.map(({ name }) => name) }, signal);
+  if (regressed.length > 0) {
+    const outcome = await undo(failedByRoutes(applied, regressed));
+    throw new EngineError("conflict", `the deployment failed at these routes; ${outcome}:${faults}`);
+  }
   await options.onDeployed?.();
   await removeUnusedFiles(api, stack.name);
   if (result.unrelated.length > 0) {
     const names = result.unrelated.map(({ name }) => name).join(", ");
     throw new EngineError("conflict", `all changes are deployed, but these unchanged services have failed: ${names}`);
   }
+  if (faults !== "")
+    throw new EngineError("conflict", `all changes are deployed, but these routes are not served:${faults}`);
 }
 
 /** @returns a sentence about the result. */

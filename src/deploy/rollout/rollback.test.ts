@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stackOf } from "../testing.ts";
-import { type Applied, planRollback } from "./rollback.ts";
+import { type Applied, failedByRoutes, planRollback } from "./rollback.ts";
 
 const [db, web, job] = stackOf({
   services: {
@@ -56,4 +56,21 @@ test("a restore names only its own successors, and a dependency is undone if it 
   assert.deepEqual(planRollback([{ name: "old", before: db, after: undefined }], outcome), [
     { kind: "restore", name: "old", spec: db, after: ["old2"] },
   ]);
+});
+
+test("a broken route undoes the labels of a service with data, but not its image", () => {
+  const before = db ?? assert.fail();
+  const { TaskTemplate: template } = before;
+  const relabelled = { ...before, Labels: { "com.docker.lb.port": "81" } };
+  const upgraded = {
+    ...before,
+    TaskTemplate: { ...template, ContainerSpec: { ...template.ContainerSpec, Image: "b" } },
+  };
+  const failedWith = (after: Applied["after"], regressed = "db") => [
+    ...failedByRoutes([{ name: "db", before, after }], [regressed]),
+  ];
+  assert.deepEqual(failedWith(relabelled), ["db"]);
+  assert.deepEqual(failedWith(relabelled, "web"), []);
+  assert.deepEqual(failedWith(upgraded), []);
+  assert.deepEqual(failedWith(undefined), []);
 });

@@ -1,5 +1,6 @@
 // Decides what a failed deployment undoes. Pure.
 import { holdsData, isJob, mountsOf, type ServiceSpec } from "../stack/model.ts";
+import { hasSameTasks } from "./differences.ts";
 import type { Handover } from "./handovers.ts";
 
 /** A change of one service. A spec is undefined where the service does not exist. */
@@ -49,4 +50,13 @@ export function planRollback(
     if (isSound) for (const other of prerequisites.get(name) ?? []) needed.set(other, name);
     return { kind: "leave", name, reason };
   });
+}
+
+/** A service whose route broke counts as failed only if it kept its tasks, because new ones may have converted data. */
+export function failedByRoutes(applied: readonly Applied[], regressed: readonly string[]): ReadonlySet<string> {
+  const failed = applied.filter(
+    ({ name, before, after }) =>
+      regressed.includes(name) && before && after && hasSameTasks(before.TaskTemplate, after.TaskTemplate),
+  );
+  return new Set(failed.map(({ name }) => name));
 }
