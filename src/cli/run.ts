@@ -51,9 +51,10 @@ Dependencies that are not deployed yet are deployed first. weft run returns the 
     );
     if (!deploy.hasEnded(task)) {
       const path = `/containers/${name}.1.${task.ID}`;
+      using terminal = hasTerminal(given) ? openTerminal(path, signal) : undefined;
+      await terminal?.resize();
       const socket = await upgradeAtDaemon(`${path}/attach?stream=1&stdin=1&stdout=1&stderr=1`, process.env, signal);
       using _socket = { [Symbol.dispose]: () => void socket.destroy() };
-      using terminal = hasTerminal(given) ? openTerminal(path, signal) : undefined;
       const output = relay(socket, { isRaw: terminal !== undefined }, signal);
       // A container that cannot start has no output that would end.
       const started = deploy.awaitOneOff(
@@ -62,7 +63,6 @@ Dependencies that are not deployed yet are deployed first. weft run returns the 
         signal,
       );
       task = await Promise.race([started, output.then(() => started)]);
-      terminal?.resize();
       if (!deploy.hasEnded(task) || task.Status.State === "complete" || task.Status.ContainerStatus?.ExitCode)
         await output;
       task = await deploy.awaitOneOff(id, { ...progress, timeoutMs: exitTimeoutMs, until: () => false }, signal);

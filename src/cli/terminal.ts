@@ -21,23 +21,24 @@ export function hasTerminal({ has }: ParsedArguments): boolean {
 }
 
 /** Passes every key and each change of the window's size on. */
-export function openTerminal(path: string, signal: AbortSignal): Disposable & { resize(): void } {
+export function openTerminal(path: string, signal: AbortSignal): Disposable & { resize(): Promise<void> } {
   const { stdin, stdout } = process;
-  const resize = () => {
+  const resize = async () => {
     if (!stdout.isTTY) return;
     const request = { method: "POST", path: `${path}/resize?h=${stdout.rows}&w=${stdout.columns}` };
-    // The command may just have ended.
-    sendToDaemon(request, process.env, signal).then(
+    // The command may just have ended. A container that has not started refuses too, but starts with this size.
+    await sendToDaemon(request, process.env, signal).then(
       (reply) => reply.resume(),
       () => {},
     );
   };
-  stdout.on("resize", resize);
+  const onResize = () => void resize(); // never rejects
+  stdout.on("resize", onResize);
   if (stdin.isTTY) stdin.setRawMode(true);
   return {
     resize,
     [Symbol.dispose]() {
-      stdout.off("resize", resize);
+      stdout.off("resize", onResize);
       if (stdin.isTTY) stdin.setRawMode(false);
     },
   };

@@ -69,7 +69,7 @@ test("the second day of a project", { timeout: 1_800_000 }, async (t) => {
     });
 
     await t.test("weft run has a terminal, the policy of its service, and reports a wrong command", async () => {
-      const inside = `stty rows 30 cols 100; ${weft.join(" ")} run web sh -c 'until stty size | grep 30; do sleep 0.1; done; exit 3'`;
+      const inside = `stty rows 30 cols 100; ${weft.join(" ")} run web sh -c 'stty size; exit 3'`;
       const terminal = await project.run("sh", "-c", 'script -qec "$0" /dev/null; echo status $?', inside);
       assert.match(terminal.stdout, /30 100\r.*status 3/s);
       assert.equal((await project.run(...weft, "run", "tool", "curl", "-sm", "5", "db")).code, 7);
