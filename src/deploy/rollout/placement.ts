@@ -26,7 +26,8 @@ export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
     if (service.isBoundToHost) {
       const deployed = findService(swarm, service.spec.Name);
       const pin = deployed && hostOf(deployed, swarm);
-      const constraints = pin === undefined ? constraintsFor(group, swarm) : [`${pinPrefix}${pin}`];
+      const former = volumeNode === undefined ? service.formerConstraints : undefined;
+      const constraints = pin === undefined ? (former ?? constraintsFor(group, swarm)) : [`${pinPrefix}${pin}`];
       return { ...service, spec: withConstraints(service.spec, constraints) };
     }
     // One volume that all members have brings them together by itself.

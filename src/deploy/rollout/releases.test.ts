@@ -3,6 +3,7 @@ import { test } from "node:test";
 import type { Stack } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
 import type { StoredFile } from "./docker-api.ts";
+import { withPlacement } from "./placement.ts";
 import { planChanges } from "./plan.ts";
 import {
   chooseRelease,
@@ -105,4 +106,13 @@ test("a rollback to a release without a volume needs a confirmation", () => {
     unmounts.map(withRollbackObjection).map(({ path, objection }) => [path, Boolean(objection)]),
     [["/data", true]],
   );
+});
+
+test("a removed service returns to the node of its host path, whichever manager is asked", () => {
+  const whole = project("1", { volumes: [{ type: "bind", source: "/srv", target: "/srv" }] });
+  const swarm = swarmOf();
+  const content = releaseContentOf(whole, { stack: withPlacement(whole, swarm), images: new Map(), swarm });
+  const other = { ...swarm, manager: { id: "other", address: "" } };
+  const [db] = withPlacement(stackOfRelease(content, other), other).services;
+  assert.deepEqual(db?.spec.TaskTemplate.Placement?.Constraints, ["node.id==manager"]);
 });

@@ -108,7 +108,13 @@ export function releaseContentOf(
   const carried = (previous?.stack.services ?? []).filter(
     ({ spec }) => stack.inactive.includes(spec.Name) && findService(swarm, spec.Name) !== undefined,
   );
-  const services = [...whole.services.filter(({ spec }) => !stack.inactive.includes(spec.Name)), ...carried];
+  const deployed = whole.services.flatMap((service) => {
+    const planned = stack.services.find(({ name }) => name === service.name);
+    if (planned === undefined) return [];
+    const formerConstraints = service.isBoundToHost ? planned.spec.TaskTemplate.Placement?.Constraints : undefined;
+    return { ...service, formerConstraints };
+  });
+  const services = [...deployed, ...carried];
   const images = new Map([...(previous?.images ?? []), ...plan.images]);
   const earlier = carried.length > 0 ? previous?.stack : undefined;
   const unique = <T>(all: readonly T[], keyOf: (one: T) => string) => [

@@ -126,6 +126,8 @@ export interface StackService {
   readonly restartsWith: readonly string[];
   /** Constraints for this deployment only, so that its new volumes are created beside those of other services. */
   readonly firstConstraints?: readonly string[];
+  /** In a release: the constraints that tied it to its host paths. They count if it has been removed since. */
+  readonly formerConstraints?: readonly string[] | undefined;
   /** Whether it mounts paths of a host and names no node, so that it must stay where it first ran. */
   readonly isBoundToHost: boolean;
 }
