@@ -174,20 +174,21 @@ export class RealCluster implements Cluster {
 
   /** `docker stack deploy` does not wait for the tasks of the service that it removes. */
   #deploy(name: string): Promise<Result> {
-    const input = this.#file(name);
+    const input = this.#file(name, "sqlite");
     const words = "stack deploy --detach --prune --resolve-image never -c - shop".split(" ");
     return command(["docker", "-H", `unix://${this.#lab.host(1).socket}`, ...words], { input });
   }
 
   async #inProject(name: string, ...words: readonly string[]): Promise<Result> {
     await using project = await openProject(this.#lab, "shop");
-    await project.write({ "compose.yaml": this.#file(name) });
+    // With the same name, a later `docker stack deploy` would keep the image's id but drop the label for local images.
+    await project.write({ "compose.yaml": this.#file(name, "sqlite:latest") });
     return await project.run(...weft, ...words);
   }
 
-  #file(name: string): string {
+  #file(name: string, image: string): string {
     const service = {
-      image: "sqlite",
+      image,
       command: ["sh", "-c", program],
       environment: { DEPLOY: ++this.#deploys },
       volumes: ["data:/data"],
