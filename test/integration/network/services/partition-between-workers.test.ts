@@ -7,6 +7,7 @@ import { weftdIn } from "../../../../src/base/weftd-process.ts";
 import { found, must, onTheWire, reported } from "../../../support/doctor.ts";
 import { createService, labels, weft } from "../../../support/http-routing.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
+import { tunnelsOf, underlay, untilPath } from "../../../support/underlay.ts";
 
 /** Answers with the node's name. `held` notes the request, and answers when the file `/w/go` exists. */
 const page = `mkdir -p /w/cgi-bin; hostname >/w/index.html; touch /w/held; cat >/w/cgi-bin/held <<'END'
@@ -69,19 +70,37 @@ async function setUp(lab: TestLab): Promise<void> {
   await eventually("both tasks have the name", async () => (await addressCount(lab, "turns")) === 2);
 }
 
+/** A fault of this length would be enough for a verdict. */
+const longerThanVerdictMs = 6000;
+
+async function verdicts(lab: TestLab): Promise<readonly string[]> {
+  const logs = await Promise.all(lab.hosts.map(({ logFile }) => readFile(logFile, "utf8")));
+  return logs.join("").match(/overlay packets to these hosts get lost|cannot probe other hosts/g) ?? [];
+}
+
+async function withTunnels(lab: TestLab): Promise<void> {
+  await must(underlay(lab, 1, "enable"));
+  await untilPath(lab, [2, 3], /^direct/);
+  await eventually("all use the tunnels", async () => {
+    const tunnels = await Promise.all([1, 2, 3].map((host) => tunnelsOf(lab, host)));
+    return tunnels.every((one) => one?.isClosed);
+  });
+  await onTheWire(lab, ["udp dport 4789"], async () => {
+    await eventuallyBy(lab, "host1,host3");
+    const before = await verdicts(lab);
+    await sleep(longerThanVerdictMs);
+    assert.deepEqual(await verdicts(lab), before);
+  });
+}
+
 async function withoutFalseVerdicts(lab: TestLab): Promise<void> {
-  const verdicts = async () => {
-    const logs = await Promise.all(lab.hosts.map(({ logFile }) => readFile(logFile, "utf8")));
-    return logs.join("").match(/overlay packets to these hosts get lost|cannot probe other hosts/g) ?? [];
-  };
-  const before = await verdicts();
+  const before = await verdicts(lab);
   const pid = weftdIn(lab.host(3).pidFile) ?? assert.fail("weftd does not run");
   process.kill(pid, "SIGSTOP");
-  // The stall lasts longer than a verdict takes.
-  await sleep(6000).finally(() => process.kill(pid, "SIGCONT"));
+  await sleep(longerThanVerdictMs).finally(() => process.kill(pid, "SIGCONT"));
   await restart(lab, 3);
   await eventuallyBy(lab, "host1,host3");
-  assert.deepEqual(await verdicts(), before);
+  assert.deepEqual(await verdicts(lab), before);
 }
 
 async function withBlockedPort(t: TestContext, lab: TestLab): Promise<void> {
@@ -125,5 +144,6 @@ test("a task that only this node cannot reach gets none of its connections", { t
       await setWay(lab, [2, 3], "open");
       sub.diagnostic(`all tasks again after ${await eventuallyBy(lab, "host1,host3")} s`);
     });
+    await t.test("probes take the tunnels, which need no UDP 4789 between the hosts", () => withTunnels(lab));
   });
 });
