@@ -21,6 +21,8 @@ interface Host {
   device: PeerState[];
   /** How often a peer was taken off the device. */
   removals: number;
+  /** Whether the device has no socket. Probes have their own. */
+  isDown: boolean;
 }
 
 /** Three public hosts with virtual time. The first is a relay. */
@@ -53,7 +55,7 @@ class World {
     this.hosts = members.map((own, at) => {
       const around = { directory, own, endpoints: own.endpoints.slice(0, 1), joinAddresses: [] };
       const machine = new UnderlayMachine({ privateKey: keys[at] ?? assert.fail(), run: random.bytes(8) }, around, 0);
-      return { member: own, machine, device: [], removals: 0 };
+      return { member: own, machine, device: [], removals: 0, isDown: false };
     });
   }
 
@@ -78,11 +80,12 @@ class World {
       const before = host.device.find(({ key }) => key === wanted.key);
       const other = this.hosts.find(({ member }) => member.key === wanted.key) ?? assert.fail();
       const endpoint = wanted.endpoint ?? before?.endpoint;
-      const isReached = endpoint !== undefined && this.#wayOf(host, endpoint, 148)?.to === other;
+      const isReached =
+        !host.isDown && !other.isDown && endpoint !== undefined && this.#wayOf(host, endpoint, 148)?.to === other;
       const lastMs = before?.handshakeMs ?? 0;
       const isDue = lastMs === 0 || (wallMs - lastMs > 120_000 && this.now % 5000 === 2500);
       const handshakeMs = isReached && isDue ? wallMs : lastMs;
-      return { ...wanted, endpoint, handshakeMs, sentBytes: this.now * 10 };
+      return { ...wanted, endpoint, handshakeMs, sentBytes: host.isDown ? 0 : this.now * 10 };
     });
     for (const datagram of datagrams) this.#send(host, datagram);
   }
@@ -137,6 +140,21 @@ test("a host that has slept for ten minutes is back within five seconds, with ne
     world.hosts.map(({ removals }) => removals),
     [1, 1, 2],
   );
+});
+
+test("a device that sends nothing is found within 15 s on its own host alone, and no path to it is reported", () => {
+  const world = new World();
+  world.host(2).isDown = true;
+  const found = new Set<string>();
+  while (world.now < 15_000) {
+    for (const { machine, member } of world.hosts) if (machine.isDeviceDown(world.now)) found.add(member.name);
+    world.run(stepMs);
+  }
+  assert.deepEqual([...found], ["host2"]);
+  assert.deepEqual([world.path(1, 2), world.path(2, 3), world.path(1, 3)], ["none null", "none null", "direct 1390"]);
+  Object.assign(world.host(2), { isDown: false, device: [] });
+  world.run(3000);
+  assert.deepEqual([world.path(1, 2), world.path(2, 3)], ["direct 1390", "direct 1390"]);
 });
 
 test("the device keeps its endpoints while a peer answers no probe", () => {

@@ -158,6 +158,12 @@ export class UnderlayMachine {
     this.peers.find(({ member }) => member.nodeId === nodeId)?.paths.receivedFrom(endpoint, now);
   }
 
+  /** Whether the last tick has found that the device sends nothing, not even handshakes. */
+  isDeviceDown(now: Instant): boolean {
+    const { peers } = this;
+    return peers.some(({ session }) => session.isOverdue(now)) && peers.every(({ found }) => !found?.sentBytes);
+  }
+
   /** Whether ticks must come soon. Otherwise two a second are enough. */
   isEager(now: Instant): boolean {
     return this.peers.some(({ paths, session }) => paths.isEager(now) || session.isEager(now));

@@ -231,6 +231,10 @@ export class Tunnels implements AsyncDisposable {
     const machine = this.#running?.machine;
     const { datagrams = [], peers = [] } =
       machine?.tick(found.peers, { now: clock.now(), wallMs: clock.wall().getTime() }) ?? {};
+    if (machine?.isDeviceDown(clock.now()) === true) {
+      await this.#options.kernel.reconcile(units.device, [], signal);
+      throw new Error(`${underlayDevice} sends nothing, and is made anew`);
+    }
     const { privateKey } = this.#start;
     const hasChanged = await device.ensure(found, { privateKey, port: this.#setting.directory.port, peers });
     await this.#apply(signal);

@@ -1,4 +1,5 @@
 import type { Socket } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import { equals, type MessageInitShape } from "@bufbuild/protobuf";
 import { createClient } from "@connectrpc/connect";
 import { KeyedMutex, withSignal } from "../../base/async.ts";
@@ -58,6 +59,8 @@ export class NodeUnderlay implements AsyncDisposable {
   readonly #following: ReconcileLoop;
   readonly #offering: ReconcileLoop;
   #open: { readonly tunnels: Tunnels; record: UnderlayRecord; directory: Directory } | undefined;
+  /** Whether a removal has begun and failed. It is finished first, because the tunnels do not work any more. */
+  #isRemoving = false;
   /** The latest directory from a session, until it is followed. */
   #pendingDirectory: UnderlayDirectory | undefined;
   /** The offer that a manager has accepted last. */
@@ -150,6 +153,7 @@ export class NodeUnderlay implements AsyncDisposable {
 
   /** Called when the node or its host may have other addresses, or the node another role. */
   refresh(): void {
+    if (this.#pendingDirectory !== undefined) this.#following.trigger();
     if (this.#open === undefined) return;
     this.#open.tunnels.set(this.#settingOf(this.#open.directory));
     this.#offering.trigger();
@@ -202,6 +206,7 @@ export class NodeUnderlay implements AsyncDisposable {
     await this.#changing.run("", async () => {
       const [advertised, member] = [this.#pendingDirectory, this.#owner.member()];
       if (advertised === undefined || member === undefined || this.#closed.aborted) return;
+      if (this.#isRemoving) await this.#remove();
       if (this.#open === undefined) {
         const joinAddresses = member.role === "manager" ? [] : member.managers.map(({ address }) => address);
         const record = {
@@ -221,17 +226,23 @@ export class NodeUnderlay implements AsyncDisposable {
   async #take(advertised: UnderlayDirectory): Promise<void> {
     const [open, directory] = [this.#open, decodeDirectory(advertised)];
     if (directory === undefined) return await this.#remove();
-    if (open === undefined || equals(UnderlayDirectorySchema, advertised, open.record.directory)) return;
-    open.directory = directory;
-    open.tunnels.set(this.#settingOf(directory));
+    if (open === undefined) return;
+    // After a failed save, the directory in use is not the record's.
+    if (!isDeepStrictEqual(directory, open.directory)) {
+      open.directory = directory;
+      open.tunnels.set(this.#settingOf(directory));
+    }
+    if (equals(UnderlayDirectorySchema, advertised, open.record.directory)) return;
     const record = { ...open.record, directory: advertised };
     await this.#records.save(record);
     open.record = record;
   }
 
   async #remove(): Promise<void> {
+    this.#isRemoving = true;
     await this.#open?.tunnels.remove(this.#closed);
     await this.#records.remove();
+    this.#isRemoving = false;
     this.#open = undefined;
     this.#accepted = "";
     this.#joiner = undefined;
@@ -294,10 +305,12 @@ export class NodeUnderlay implements AsyncDisposable {
   /** Sends a manager this node's key and addresses, if they have changed. */
   async #offer(): Promise<void> {
     const node = this.#owner.node();
-    if (node === undefined || this.#open?.tunnels.fault !== "") return;
+    if (node === undefined || this.#isRemoving || this.#open?.tunnels.fault !== "") return;
     const offer = this.#offerOf(node);
     const text = JSON.stringify(offer);
-    if (text === this.#accepted && this.#own() !== undefined) return;
+    // The managers may have an earlier key, after a restore or a late call.
+    const isListed = this.#own()?.key === Buffer.from(offer.publicKey ?? []).toString("hex");
+    if (text === this.#accepted && isListed) return;
     const { signal } = node;
     try {
       const transport = await node.agent.registered(signal);
