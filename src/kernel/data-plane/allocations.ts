@@ -204,7 +204,7 @@ export const nftTables = {
     entered: { hook: "prerouting", priority: afterOthers, purpose: "Marks a connection with its entry node" },
     input: { hook: "input", priority: mangle, purpose: "Closes other ports on `ingress`" },
     hidden: { type: "nat", hook: "input", priority: srcnat, purpose: "Hides UDP and SCTP clients behind their entry node, in a user namespace" },
-    admitted: { hook: "input", priority: afterOthers, purpose: "Remembers UDP and SCTP clients" },
+    admitted: { hook: "input", priority: afterOthers, purpose: "Remembers UDP and SCTP clients, and IPv6 clients behind a smaller MTU" },
     answer: { hook: "output", priority: raw + 2, purpose: "Sends UDP replies from the request's destination address" },
     output: { hook: "output", priority: filter, purpose: "Rejects the task's own connections on `ingress`" },
     back: { type: "route", hook: "output", priority: afterOthers, purpose: "Routes replies to the entry node" },

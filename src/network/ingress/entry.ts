@@ -1,3 +1,4 @@
+import { messageOf } from "../../base/errors.ts";
 import type { Cidr } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel } from "../../kernel/mod.ts";
@@ -12,6 +13,13 @@ export interface EntryDeps {
   readonly forwardIpv6: (signal: AbortSignal) => Promise<boolean>;
   /** Called when `hasIpv6` has changed, for firewalls that admit interfaces by name. */
   readonly linksChanged: (signal: AbortSignal) => Promise<void>;
+}
+
+/** A failure that concerns only the IPv6 clients of a port. IPv4 must not depend on them. */
+export class Ipv6Error extends Error {
+  constructor(cause: unknown) {
+    super(`IPv6 clients cannot enter the routing mesh: ${messageOf(cause)}`, { cause });
+  }
 }
 
 const unit = "mesh/sandbox";
@@ -38,7 +46,13 @@ export class MeshEntry {
   async open(near: readonly Cidr[], signal: AbortSignal): Promise<void> {
     this.#near = near;
     const links = this.#deps.kernel.links({ path: this.#sandbox.path });
-    if (links.some(({ name }) => name === ipv6Uplink.sandbox.link)) await this.useIpv6(inherited, signal);
+    if (links.some(({ name }) => name === ipv6Uplink.sandbox.link)) {
+      await this.useIpv6(inherited, signal).catch((error: unknown) => {
+        if (!(error instanceof Ipv6Error)) throw error;
+        // The ports that need it try again.
+        this.#deps.log.warn("cannot keep IPv6 clients in the routing mesh", { error });
+      });
+    }
     await this.#apply(signal);
   }
 
@@ -47,7 +61,10 @@ export class MeshEntry {
     return this.#apply(signal);
   }
 
-  /** Resolves to whether IPv6 clients can enter. A failure is only logged, because IPv4 must not depend on it. */
+  /**
+   * Resolves to whether this host lets IPv6 clients enter.
+   * @throws {Ipv6Error} after restoring the objects for IPv4 alone.
+   */
   async useIpv6(user: string, signal: AbortSignal): Promise<boolean> {
     if (this.hasIpv6) {
       this.#ipv6Users.add(user);
@@ -62,17 +79,22 @@ export class MeshEntry {
     } catch (error) {
       this.#ipv6Users.delete(user);
       signal.throwIfAborted();
-      this.#deps.log.warn("cannot lead IPv6 clients into the routing mesh", { error });
       await this.#apply(signal);
-      return false;
+      throw new Ipv6Error(error);
     }
   }
 
   /** Removes the part for IPv6 with its last user. Idempotent. */
   async releaseIpv6(user: string, signal: AbortSignal): Promise<void> {
     if (!this.#ipv6Users.delete(user) || this.hasIpv6) return;
-    await this.#apply(signal);
-    await this.#endIpv6(signal);
+    try {
+      await this.#apply(signal);
+      await this.#endIpv6(signal);
+    } catch (error) {
+      // The user stays, so that its next attempt continues.
+      this.#ipv6Users.add(user);
+      throw error;
+    }
   }
 
   /** Called when every port of this process has said whether it uses IPv6. */

@@ -10,6 +10,7 @@ import type { Backend } from "../services/service-table.ts";
 export const meshPrefix = parseCidr("fd77:6566:7400::/48");
 const ingressSubnet = parseCidr("fd77:6566:7400::/64");
 const returnSubnet = parseCidr("fd77:6566:7400:2::/64");
+const fragmentingSubnet = parseCidr("fd77:6566:7400:3::/64");
 
 /** The IPv6 address of the task or node that has this IPv4 address on the ingress network. */
 export function meshIpv6(ipv4: IpAddress): Cidr {
@@ -19,6 +20,11 @@ export function meshIpv6(ipv4: IpAddress): Cidr {
 /** The address by which a task routes answers to a node. IPv6 refuses a route to the address of its own gateway. */
 export function returnIpv6(ipv4: IpAddress): IpAddress {
   return nthAddress(returnSubnet, ipToBigInt(ipv4));
+}
+
+/** Like `returnIpv6`, for datagrams that must be fragmented. */
+export function fragmentingIpv6(ipv4: IpAddress): IpAddress {
+  return nthAddress(fragmentingSubnet, ipToBigInt(ipv4));
 }
 
 /** The IPv6 address of an endpoint on the ingress network; undefined unless it is a task that requests IPv6 clients. */

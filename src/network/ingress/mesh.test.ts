@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Clock, systemClock } from "../../base/clock.ts";
+import { EngineError } from "../../base/errors.ts";
 import { type IpAddress, parseCidr, parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { manualTimers } from "../../base/testing-clock.ts";
@@ -210,6 +211,7 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
       return families.map((family) => ({ hostAddress: family === 4 ? "0.0.0.0" : "::" }));
     },
     release: (holder: string) => void taken.delete(holder),
+    refuseOthers() {},
   } as unknown as HostPorts;
   const synced: (() => void)[] = [];
   const peerTable = {
@@ -339,6 +341,25 @@ test("IPv4 works on a host that does not forward IPv6, or whose kernel refuses t
     assert.equal(kernel.elements("host", host, "learntMesh").length, 1);
     assert.deepEqual(kernel.elements("host", host6, "learntMesh"), []);
   }
+});
+
+test("IPv6 clients are led in soon after the kernel or another program has stopped refusing", async (t) => {
+  const refusals = new Map<string, number>();
+  const { services, mesh, sync, hostPorts, advanceInTurns } = await open(openFakeKernel(), refusals);
+  const reserve = hostPorts.reserve.bind(hostPorts);
+  const inUse = t.mock.method(hostPorts, "reserve", (request: ReserveRequest) => {
+    if (request.families.includes(6)) throw new EngineError("conflict", "address already in use");
+    return reserve(request);
+  });
+  const state = () => [mesh.published()[0]?.ipv6, mesh.refused()];
+  sync();
+  services.set("n", "a", direct);
+  await advanceInTurns(10_000);
+  assert.deepEqual(state(), ["node", []]);
+  inUse.mock.restore();
+  refusals.set("mesh/sandbox", 1);
+  await advanceInTurns(3000);
+  assert.deepEqual(state(), ["direct", []]);
 });
 
 test("while an update changes the ports, each leads to the tasks that have it", async () => {

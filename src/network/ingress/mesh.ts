@@ -12,7 +12,7 @@ import type { HostPorts, ReserveRequest } from "../portmapping/host-ports.ts";
 import type { ServiceState, ServiceTable } from "../services/service-table.ts";
 import type { PeerTable } from "../swarm.ts";
 import { balancePort, ipv6Coverage, type MeshPort, type MeshSandbox, portKey } from "./desired.ts";
-import { type EntryDeps, MeshEntry } from "./entry.ts";
+import { type EntryDeps, Ipv6Error, MeshEntry } from "./entry.ts";
 import { MeshFlows } from "./flows.ts";
 import { PortOwners } from "./port-owners.ts";
 import { connectToProxy } from "./proxy-relay.ts";
@@ -141,7 +141,7 @@ export class RoutingMesh implements AsyncDisposable {
   refused(): readonly { readonly port: MeshPort; readonly service: ServiceState; readonly reason: string }[] {
     return [...(this.#opened?.loop.refused ?? [])].flatMap(([key, error]) => {
       const owner = this.#opened?.owners.ownerOf(key);
-      return owner === undefined ? [] : [{ ...owner, reason: messageOf(error) }];
+      return owner === undefined || error instanceof Ipv6Error ? [] : [{ ...owner, reason: messageOf(error) }];
     });
   }
 
@@ -256,8 +256,18 @@ export class RoutingMesh implements AsyncDisposable {
     const holder = `mesh ${key}`;
     const { sandbox, entry } = opened;
     const takers = ipv6Coverage(port, service);
-    const bindings = this.#reserve(port, { holder, before: before?.bindings, wantsIpv6: takers !== "none" });
-    const hasIpv6 = takers !== "none" && bindings.some(isIpv6) && (await entry.useIpv6(key, signal));
+    let { bindings, ipv6Error } = this.#reserve(port, {
+      holder,
+      before: before?.bindings,
+      wantsIpv6: takers !== "none",
+    });
+    let hasIpv6 = false;
+    try {
+      hasIpv6 = takers !== "none" && bindings.some(isIpv6) && (await entry.useIpv6(key, signal));
+    } catch (error) {
+      if (!(error instanceof Ipv6Error)) throw error;
+      ipv6Error = error;
+    }
     const ipv6 = takers === "none" ? "unasked" : !hasIpv6 ? "node" : takers === "some" ? "tasks" : "direct";
     const { objects, slots } = balancePort(port, service, {
       sandbox,
@@ -277,9 +287,13 @@ export class RoutingMesh implements AsyncDisposable {
     }
     hostPorts.refuseOthers(holder);
     const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
-    if (port.protocol !== "udp") return;
-    if (isLedAnew) opened.flows.cutEarlier(port.publishedPort, { hasIpv6: ipv6 === "direct" });
-    if (slots.length > 0 && (isLedAnew || before.slots.length === 0)) opened.flows.cutUntranslated(port.publishedPort);
+    if (port.protocol === "udp") {
+      if (isLedAnew) opened.flows.cutEarlier(port.publishedPort, { hasIpv6: ipv6 === "direct" });
+      if (slots.length > 0 && (isLedAnew || before.slots.length === 0))
+        opened.flows.cutUntranslated(port.publishedPort);
+    }
+    // The port is published without direct IPv6 until the loop's next attempt.
+    if (ipv6Error !== undefined) throw ipv6Error;
   }
 
   /** Reserves the port on the host. Without relays it has IPv6 only while tasks request that, and if it is free. */
@@ -290,23 +304,24 @@ export class RoutingMesh implements AsyncDisposable {
       readonly before: readonly PortBinding[] | undefined;
       readonly wantsIpv6: boolean;
     },
-  ): readonly PortBinding[] {
-    const { hostPorts, relays, log } = this.#deps;
+  ): { readonly bindings: readonly PortBinding[]; readonly ipv6Error?: Ipv6Error | undefined } {
+    const { hostPorts, relays } = this.#deps;
     const { holder, before, wantsIpv6 } = options;
     const reserve = (...families: IpFamily[]) => hostPorts.reserve({ ...reservation(port, holder), families });
-    if (relays) return before ?? reserve(4, 6);
-    if (before?.some(isIpv6) === wantsIpv6) return before;
+    if (relays) return { bindings: before ?? reserve(4, 6) };
+    if (before?.some(isIpv6) === wantsIpv6) return { bindings: before };
+    let ipv6Error: Ipv6Error | undefined;
     if (wantsIpv6) {
       try {
-        return reserve(4, 6);
+        return { bindings: reserve(4, 6) };
       } catch (error) {
         if (!(error instanceof EngineError)) throw error;
-        log.warn("cannot publish a service's port for IPv6 clients", { port: portKey(port), reason: error.message });
+        ipv6Error = new Ipv6Error(error);
       }
     }
     const bindings = reserve(4);
     if (before !== undefined) hostPorts.release(holder, bindings);
-    return bindings;
+    return { bindings, ipv6Error };
   }
 }
 

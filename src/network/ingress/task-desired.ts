@@ -16,6 +16,7 @@ import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
+import { fragmentingReturn, pathMtuRules } from "./task-path-mtu.ts";
 import { markedRoutes, repliesByAddress, repliesByMark } from "./task-replies.ts";
 import { migrationRule, zoneRules } from "./task-zones.ts";
 
@@ -95,6 +96,7 @@ function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracki
   const { ip, address: type } = nftKeywords(family);
   const refusal = family === 6 && `oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
   const replies = writesHeaders ? repliesByAddress(address, open) : repliesByMark(family);
+  const pathMtu = family === 6 && writesHeaders ? pathMtuRules : undefined;
   const body = nftLines([
     `map redirects { type inet_proto . inet_service : ${type} . inet_service; }`,
     "set unchanged { type inet_proto . inet_service; }",
@@ -102,6 +104,7 @@ function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracki
     `map learntReturns { type mark : ${type}; }`,
     ...(hasZones ? zoneRules(family, link, tracking) : []),
     ...replies.declarations,
+    ...(pathMtu?.declarations ?? []),
     baseChain(nftTables.meshTask, "entered", [
       `iifname "${link}" ct direction original ct mark 0 ct mark set ether saddr map @learntEntries`,
       replies.toEntry,
@@ -116,8 +119,8 @@ function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracki
       `${ip} daddr ${address} meta l4proto . th dport @unchanged accept`,
       "meta l4proto { tcp, udp, sctp } drop",
     ]),
-    baseChain(nftTables.meshTask, "admitted", [hasZones && migrationRule, replies.remember]),
-    baseChain(nftTables.meshTask, "back", [replies.remember, replies.toEntry]),
+    baseChain(nftTables.meshTask, "admitted", [hasZones && migrationRule, replies.remember, pathMtu?.note ?? false]),
+    baseChain(nftTables.meshTask, "back", [replies.remember, replies.toEntry, pathMtu?.reroute ?? false]),
     baseChain(nftTables.meshTask, "output", [
       refusal,
       `oifname "${link}" ct state new meta l4proto { tcp, udp, sctp } drop`,
@@ -159,5 +162,6 @@ export function entryObjects(
   };
   if (ipv6 === undefined) return returnRoute(entry, entry);
   const overIpv6 = returnRoute(returnIpv6(entry), meshIpv6(entry).address);
-  return [...returnRoute(entry, entry), ...overIpv6, meshNeighbour(ns, link, entry)];
+  const fragmenting = writesHeaders ? fragmentingReturn({ path, link }, { entry, mark, table: localTable }) : [];
+  return [...returnRoute(entry, entry), ...overIpv6, ...fragmenting, meshNeighbour(ns, link, entry)];
 }

@@ -4,6 +4,7 @@ import { after, before, describe, test } from "node:test";
 import { parseCidr } from "../../../../src/base/ip.ts";
 import { eventually } from "../../../support/lab.ts";
 import { inOwnMachine, shell, udpCall, udpServer } from "../../../support/network-world.ts";
+import { openUdp, receive } from "./datagram-clients.ts";
 import { advertise, bigBytes, callsIn, dial, runBoth, serve } from "./mesh-clients.ts";
 import { type Host, MeshWorld, overlay, port, type ServiceShape, type Task } from "./mesh-world.ts";
 
@@ -96,6 +97,46 @@ function ipv6(): void {
     using _server = udpServer(world.kernel, task.ns, 53, 6);
     assert.equal(await udpCall(world.kernel, world.outside, { ip: entry.ipv6, port: 8056 }), world.outsideIpv6);
     await world.close(task);
+  });
+
+  test("keep their address on a node that could not let them in at first", async () => {
+    const entry = world.host(2);
+    entry.sh("ip link add weft-mesh6 type bridge");
+    const task = await runBoth(world, world.host(1), six);
+    assert.equal((await call6(entry)).client, entryOf(entry));
+    entry.sh("ip link delete weft-mesh6");
+    await eventually("the node tries again", async () => (await call6(entry)).client === world.outsideIpv6);
+    await world.close(task);
+  });
+
+  test("behind a smaller MTU get large datagrams, once a router has refused the first", async () => {
+    const router = `ip -n outside${world.serial}`;
+    const forward = (on: 0 | 1) =>
+      shell(`nsenter --net=${world.outside.path} sysctl net.ipv6.conf.all.forwarding=${on}`);
+    shell(`ip netns add behind; ${router} link add small mtu 1400 type veth peer name eth0 netns behind mtu 1400
+      ${router} addr add 2001:db8:fe::1/64 dev small nodad; ${router} link set small up
+      ip -n behind link set eth0 up; ip -n behind route add default via 2001:db8:fe::1 dev eth0 onlink`);
+    forward(1);
+    for (const host of world.hosts) host.sh(`ip route add 2001:db8:fe::/64 via ${world.outsideIpv6}`);
+    const large = "x".repeat(1380);
+    let clients = 1;
+    for (const masquerade of [false, true]) {
+      const task = await runBoth(world, world.host(1), { ...six, masquerade });
+      await using server = await openUdp(world, task.ns, { family: 6, port: 53 });
+      server.on("message", (_, { address, port }) => server.send(large, port, address));
+      for (const host of [world.host(2), world.host(1)]) {
+        shell(
+          `ip -n behind addr flush scope global; ip -n behind addr add 2001:db8:fe::${++clients}/64 dev eth0 nodad`,
+        );
+        await using client = await openUdp(world, { path: "/run/netns/behind" }, { family: 6 });
+        const repeating = setInterval(() => client.send("hello", 8056, host.ipv6), 100);
+        const response = await receive(client).finally(() => clearInterval(repeating));
+        assert.deepEqual(response, { text: large, from: host.ipv6 });
+      }
+      await world.close(task);
+    }
+    forward(0);
+    shell(`${router} link del small; ip netns del behind`);
   });
 
   test("stay with one task if the service wants that, and with one that drains until they are done", async () => {
