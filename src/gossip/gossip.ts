@@ -22,20 +22,30 @@ export interface GossipOptions {
   readonly onCutOff?: (addresses: readonly IpAddress[]) => void;
 }
 
-export interface TableEvent {
-  readonly kind: "put" | "delete";
+export interface EntryName {
   readonly table: string;
   readonly networkId: string;
   readonly key: string;
+}
+
+export interface TableEvent extends EntryName {
+  readonly kind: "put" | "delete";
   readonly value: Uint8Array;
   /** Gossip name of the node that owns the entry. */
   readonly owner: string;
   /**
-   * Set if the entry was deleted because its owner does not answer. It returns with the owner, or is deleted
-   * again without this mark when it is gone for good.
+   * Set if the owner has not withdrawn the entry, but does not answer or has restarted under another name. The entry
+   * may return. `verify` finds out whether it has ended.
    */
   readonly isLost?: boolean;
 }
+
+/** The response of the node at an address about its host's entries. */
+export type Verification = { readonly address: IpAddress } & (
+  | { readonly kind: "ended"; readonly entries: readonly EntryName[] }
+  /** dockerd or an earlier release has sent its entries of these networks, and does not say whether that is all. */
+  | { readonly kind: "repeated"; readonly networkIds: readonly string[] }
+);
 
 export interface GossipMember {
   readonly name: string;
@@ -53,11 +63,8 @@ export interface Gossip extends AsyncDisposable {
   /** Synchronises with each `host:port` until one answers; continues in the background if none does. */
   join(addresses: readonly string[]): Promise<void>;
   setKeys(keys: readonly GossipKey[]): void;
-  /**
-   * Joins a network and exchanges its entries with some nodes on it. Resolves with the names of those that answered.
-   * Their own entries are complete then, whereas those of other nodes may still be arriving.
-   */
-  joinNetwork(networkId: string): Promise<readonly string[]>;
+  /** Joins a network and exchanges its entries with some nodes on it. Those of other nodes may still be arriving. */
+  joinNetwork(networkId: string): Promise<void>;
   leaveNetwork(networkId: string): void;
   /**
    * Writes an entry. If its value changes, other engines see its end and a new beginning. Writing the same value again
@@ -73,6 +80,11 @@ export interface Gossip extends AsyncDisposable {
   entries(table: string, networkId: string): readonly TableEvent[];
   /** Reports every change of a table by other nodes, starting with existing entries. */
   watch(table: string, networkId: string, listener: (event: TableEvent) => void): Disposable;
+  /** Declares that this node has written all entries that its host has. Until then it calls none of them ended. */
+  markComplete(): void;
+  /** Asks the node at an address about entries that its host once had. The request or its response may get lost. */
+  verify(address: IpAddress, entries: readonly EntryName[]): void;
+  watchVerifications(listener: (verification: Verification) => void): Disposable;
   members(): readonly GossipMember[];
   problems(): GossipProblems;
   /** The nodes on a network, including this one, as for `Peers` in network inspect. */

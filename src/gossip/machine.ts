@@ -23,8 +23,11 @@ const dbBudgetBytes = udpBudgetBytes - 100;
  */
 const introduceMs = 10_000;
 
-/** The metadata of a member that knows Weft's extensions of NetworkDB. dockerd has none, and passes on that of others. */
-const extensionsMeta = Buffer.from("weft1");
+/**
+ * The words in a member's metadata, which name the extensions of NetworkDB that it knows. Earlier releases expect
+ * `deliveries` to come first. dockerd has no metadata, and passes on that of others.
+ */
+const extensions = { deliveries: "weft1", verification: "verify" } as const;
 
 interface NodeConfig {
   readonly name: string;
@@ -60,11 +63,12 @@ export type NodeInput =
   | { readonly kind: "join"; readonly endpoints: readonly Endpoint[] }
   | { readonly kind: "join-network" | "leave-network"; readonly networkId: string }
   | EntryInput
+  | Extract<DbInput, { kind: "complete" | "verify" }>
   | { readonly kind: "leave" };
 
 export type NodeOutput =
   | Extract<SwimOutput, { kind: "packet" | "stream-ping" | "push-pull" | "note" }>
-  | Extract<DbOutput, { kind: "user-stream" | "change" | "synced" }>
+  | Extract<DbOutput, { kind: "user-stream" | "change" | "synced" | "verified" }>
   /** The response to the `stream` input of this step. */
   | { readonly kind: "stream-reply"; readonly message: StreamMessage };
 
@@ -76,7 +80,7 @@ export function createNode(config: NodeConfig, now: Instant): GossipNode {
       name,
       advertise,
       delegateVersions,
-      meta: extensionsMeta,
+      meta: Buffer.from(Object.values(extensions).join(" ")),
       startedMs,
       isNameNew: true,
       random,
@@ -142,6 +146,8 @@ export function step(node: GossipNode, input: NodeInput, now: Instant): NodeOutp
     case "put":
     case "amend":
     case "remove":
+    case "complete":
+    case "verify":
       toDb(turn, input);
       break;
     case "leave":
@@ -203,9 +209,10 @@ function toSwim(turn: Turn, input: SwimInput): void {
         break;
       case "member-joined": {
         const { name, address, portHostOrder, meta } = output.member;
-        // Later releases can name further extensions after ours.
-        const hasExtensions = extensionsMeta.equals(meta.subarray(0, extensionsMeta.length));
-        toDb(turn, { kind: output.kind, name, address, portHostOrder, hasExtensions });
+        const words = Buffer.from(meta).toString().split(" ");
+        const hasExtensions = words.includes(extensions.deliveries);
+        const verifies = words.includes(extensions.verification);
+        toDb(turn, { kind: output.kind, name, address, portHostOrder, hasExtensions, verifies });
         break;
       }
       case "member-gone":
@@ -241,6 +248,7 @@ function toDb(turn: Turn, input: DbInput): void {
       case "user-stream":
       case "change":
       case "synced":
+      case "verified":
       case "note":
         turn.out.push(output);
         break;

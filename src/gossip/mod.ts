@@ -5,5 +5,6 @@
 export type * from "./gossip.ts";
 export { type GossipDeps, gossipPort, type OpenGossipOptions, openGossip } from "./open.ts";
 export type { GossipProblems } from "./problems.ts";
+export { resyncTimeoutMs } from "./resync-timeout.ts";
 export { openSerf, type Serf, type SerfOptions } from "./serf/open.ts";
 export type { DelegateVersions } from "./swim/model.ts";

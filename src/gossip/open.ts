@@ -5,7 +5,7 @@ import { DecodeError, EngineError, messageOf } from "../base/errors.ts";
 import { type IpAddress, isUnspecified, parseIp, tryParseIp } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
-import type { Gossip, GossipKey, GossipMember, GossipOptions, TableEvent } from "./gossip.ts";
+import type { EntryName, Gossip, GossipKey, GossipMember, GossipOptions, TableEvent, Verification } from "./gossip.ts";
 import { type Keyring, keyringOf } from "./keyring.ts";
 import * as machine from "./machine.ts";
 import { entriesOf, isJoined, peersOf } from "./networkdb/model.ts";
@@ -81,7 +81,8 @@ class GossipEngine implements Gossip {
   readonly #log: Log;
   readonly #node: machine.GossipNode;
   readonly #changes = new Hub<TableEvent>();
-  readonly #syncs = new Map<string, ((answered: readonly string[]) => void)[]>();
+  readonly #verifications = new Hub<Verification>();
+  readonly #syncs = new Map<string, (() => void)[]>();
   readonly #problems: ProblemLog;
   readonly #onCutOff: NonNullable<GossipOptions["onCutOff"]>;
   #keyring: Keyring;
@@ -143,9 +144,9 @@ class GossipEngine implements Gossip {
     this.#keyring = keyringOf(keys);
   }
 
-  async joinNetwork(networkId: string): Promise<readonly string[]> {
+  async joinNetwork(networkId: string): Promise<void> {
     this.#assertOpen();
-    const { promise, resolve } = Promise.withResolvers<readonly string[]>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     const waiting = this.#syncs.get(networkId) ?? [];
     this.#syncs.set(networkId, [...waiting, resolve]);
     try {
@@ -155,7 +156,7 @@ class GossipEngine implements Gossip {
       else this.#syncs.delete(networkId);
       throw error;
     }
-    return await promise;
+    await promise;
   }
 
   leaveNetwork(networkId: string): void {
@@ -187,6 +188,18 @@ class GossipEngine implements Gossip {
     });
     for (const event of known) listener(event);
     return listening;
+  }
+
+  markComplete(): void {
+    this.#run({ kind: "complete" });
+  }
+
+  verify(address: IpAddress, entries: readonly EntryName[]): void {
+    this.#run({ kind: "verify", address, entries });
+  }
+
+  watchVerifications(listener: (verification: Verification) => void): Disposable {
+    return this.#verifications.listen(listener);
   }
 
   members(): readonly GossipMember[] {
@@ -225,7 +238,7 @@ class GossipEngine implements Gossip {
     this.#closing.abort();
     this.#timer?.[Symbol.dispose]();
     this.#joinRound?.done();
-    for (const waiting of this.#syncs.values()) for (const done of waiting) done([]);
+    for (const waiting of this.#syncs.values()) for (const done of waiting) done();
     this.#syncs.clear();
     await this.#transport?.[Symbol.asyncDispose]();
   }
@@ -290,10 +303,13 @@ class GossipEngine implements Gossip {
       case "change":
         this.#changes.emit(output.event);
         return;
+      case "verified":
+        this.#verifications.emit(output.verification);
+        return;
       case "synced": {
         const waiting = this.#syncs.get(output.networkId) ?? [];
         this.#syncs.delete(output.networkId);
-        for (const done of waiting) done(output.answered);
+        for (const done of waiting) done();
         return;
       }
       case "note":

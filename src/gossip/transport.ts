@@ -12,7 +12,7 @@ import { type Endpoint, formatEndpoint } from "./swim/model.ts";
 import type { StreamDecoder } from "./swim/stream.ts";
 
 /** Limits of reference: network-data-plane 5.1. */
-const conversationTimeoutMs = 10_000;
+export const conversationTimeoutMs = 10_000;
 const receiveBufferBytes = 2 << 20;
 /** While this process is stalled, others' probes wait in this queue. If it is full, the host seems to be gone. */
 const backlog = 4096;

@@ -1,12 +1,7 @@
 import { Hub } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
+import { resyncTimeoutMs } from "../gossip/mod.ts";
 import type { PeerTable } from "./swarm.ts";
-
-/**
- * How long unclaimed entries stay after a sync that may lack nodes. Nodes that lost their manager at the same time are
- * back within it: the longest pause before an agent tries again, plus that of a late sync.
- */
-export const absentNodesGraceMs = 15_000;
 
 interface InheritedStateDeps {
   readonly peerTable: Pick<PeerTable, "whenSynced" | "knowsAbsentNodes">;
@@ -66,7 +61,7 @@ export class InheritedState {
     const stack = new DisposableStack();
     const onReplaceable = () => {
       if (peerTable.knowsAbsentNodes === true) listener();
-      else stack.use(clock.after(absentNodesGraceMs, listener));
+      else stack.use(clock.after(resyncTimeoutMs, listener));
     };
     stack.use(this.whenReplaceable(networkId, onReplaceable));
     return stack;

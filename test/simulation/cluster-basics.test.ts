@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { resyncTimeoutMs } from "../../src/gossip/mod.ts";
 import { ClusterWorld, scenario } from "./cluster-world.ts";
 
 scenario("containers of four hosts find each other, and leave no trace", { hosts: 4, seeds: [1, 2] }, async (world) => {
@@ -73,7 +74,7 @@ scenario("machines lose power and come back without their containers", { hosts: 
   world.host(4).powerOff();
   world.host(5).powerOff();
   // Both are gone long enough for the others to stop mentioning them.
-  await world.agree(60_000);
+  await world.agree(resyncTimeoutMs + 20_000);
   await world.finish(world.host(4).start());
   await world.finish(world.host(5).start());
   await world.finish(world.run("again", { on: 5, networks: ["cloth"] }));

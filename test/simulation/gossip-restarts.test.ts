@@ -1,10 +1,11 @@
 // Daemons restart at nearly the same time, as when all hosts upgrade their package. Their containers keep running, so
-// no host may lose the route to one, or reset a connection.
+// no host may lose the route to one, or reset a connection. RESTARTS=1000 runs that many with long delays.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { type Cidr, parseCidr, parseIp, parseMac } from "../../src/base/ip.ts";
 import { silentLog } from "../../src/base/log.ts";
+import { resyncTimeoutMs } from "../../src/gossip/mod.ts";
 import { type NodePeerTable, openPeerTable } from "../../src/node/peers/peer-table.ts";
 import type { RemoteRecord } from "../../src/node/peers/remote-records.ts";
 import { key, World } from "./gossip-world.ts";
@@ -15,21 +16,33 @@ const networks = ["1", "2", "3"];
 /** The records of so many containers do not fit into one packet. */
 const containersPerNetwork = 8;
 
+/** Release 0.3.0 does not say which entries have ended. Like dockerd, 0.1.0 makes all nodes gossip too. */
+const releases = { current: {}, "0.3.0": { meta: "weft1" }, "0.1.0": { isGossipOnly: true } } as const;
+type Release = keyof typeof releases;
+
 class Daemon {
   readonly address: string;
+  /** The networks that the running process has joined: those on which the host had containers at its start. */
+  joined = new Set<string>();
   /** The endpoints of other hosts that the running process has a route to, and a name for. */
   readonly routes = new Set<string>();
   readonly names = new Set<string>();
+  /** The endpoints whose owner network policy knows. */
+  readonly identities = new Set<string>();
+  /** The endpoints whose name or owner was taken away, by any process. */
+  readonly hidden = new Set<string>();
   /** The endpoints whose route was removed or whose connections were reset, by any process. */
   readonly givenUp = new Set<string>();
   /** The endpoints of this host. */
   readonly #containers = new Map<string, { readonly networkId: string; readonly address: Cidr }>();
   readonly #world: World;
+  readonly #release: Release;
   #snapshot: RemoteRecord[] | undefined;
   #running: { process: WeftProcess; table: NodePeerTable; gossip: SimulatedGossip } | undefined;
 
-  constructor(world: World, number: number) {
+  constructor(world: World, number: number, release: Release) {
     this.#world = world;
+    this.#release = release;
     this.address = `192.0.2.${number}`;
     for (const networkId of networks) {
       for (let i = 1; i <= containersPerNetwork; i++) {
@@ -43,10 +56,14 @@ class Daemon {
     return [...this.#containers.keys()];
   }
 
+  endpointsOn(networkIds: ReadonlySet<string>): string[] {
+    return [...this.#containers].flatMap(([id, { networkId }]) => (networkIds.has(networkId) ? [id] : []));
+  }
+
   start(seeds: readonly Daemon[]): void {
     const world = this.#world;
     const process = new WeftProcess(world, world.random);
-    const gossip = new SimulatedGossip(world, this.address, [key(1)]);
+    const gossip = new SimulatedGossip(world, this.address, [key(1)], releases[this.#release]);
     let isJoined = false;
     const table = openPeerTable({
       gossip: () => (isJoined ? gossip : undefined),
@@ -63,7 +80,9 @@ class Daemon {
     this.#running = { process, table, gossip };
     this.routes.clear();
     this.names.clear();
-    for (const networkId of networks) this.#recover(table, networkId);
+    this.identities.clear();
+    this.joined = new Set(this.#containers.values().map(({ networkId }) => networkId));
+    for (const networkId of this.joined) this.#recover(table, networkId);
     void gossip.join(seeds.filter((seed) => seed !== this).map(({ address }) => address));
     process.clock.after(world.random.below(1000), () => {
       isJoined = true;
@@ -89,18 +108,31 @@ class Daemon {
     return id;
   }
 
+  /** Ends containers while the daemon is stopped. @returns the ids of their endpoints. */
+  loseContainers(count: number): string[] {
+    const ids = this.endpoints.slice(0, count);
+    for (const id of ids) this.#containers.delete(id);
+    return ids;
+  }
+
   #recover(table: NodePeerTable, networkId: string): void {
     void table.join(networkId);
     table.watchPeers(networkId, (id, peer) => {
       if (peer !== undefined) this.routes.add(id);
       else if (this.routes.delete(id)) this.givenUp.add(id);
+      if (peer?.owner !== undefined) this.identities.add(id);
+      else if (this.identities.delete(id)) this.hidden.add(id);
     });
-    table.watchNames(networkId, (id, name) => (name === undefined ? this.names.delete(id) : this.names.add(id)));
+    table.watchNames(networkId, (id, name) => {
+      if (name !== undefined) this.names.add(id);
+      else if (this.names.delete(id)) this.hidden.add(id);
+    });
     table.watchAbandoned?.(networkId, (name) => this.givenUp.add(name.endpointId));
     for (const [id, { address, networkId: of }] of this.#containers) {
       if (of !== networkId) continue;
       const mac = parseMac("02:42:0a:00:00:01");
-      table.publishPeer(networkId, { endpointId: id, address, mac, vtep: parseIp(this.address), isWeft: true });
+      const owner = { kind: "service", id: "web", hasRules: false } as const;
+      table.publishPeer(networkId, { endpointId: id, address, mac, vtep: parseIp(this.address), isWeft: true, owner });
       table.publishName(networkId, {
         endpointId: id,
         name: id,
@@ -127,33 +159,48 @@ async function runFor(world: World, ms: number): Promise<void> {
   world.runFor(end - world.now);
 }
 
-async function startCluster(world: World, hosts: number): Promise<Daemon[]> {
-  const daemons = Array.from({ length: hosts }, (_, i) => new Daemon(world, i + 1));
+function endpointsBeside(daemon: Daemon, daemons: readonly Daemon[]): Set<string> {
+  return new Set(daemons.flatMap((other) => (other === daemon ? [] : other.endpointsOn(daemon.joined))));
+}
+
+async function startCluster(world: World, swarm: readonly Release[]): Promise<Daemon[]> {
+  const daemons = swarm.map((release, i) => new Daemon(world, i + 1, release));
   for (const daemon of daemons) daemon.start(daemons);
-  await runFor(world, 15_000);
+  const isKnown = (daemon: Daemon) =>
+    daemon.names.size + daemon.routes.size === 2 * endpointsBeside(daemon, daemons).size;
+  do await runFor(world, 15_000);
+  while (world.now < 300_000 && !daemons.every(isKnown));
   assertAllKnown(daemons);
   return daemons;
 }
 
 function assertAllKnown(daemons: readonly Daemon[]): void {
   for (const daemon of daemons) {
-    const others = new Set(daemons.flatMap((other) => (other === daemon ? [] : other.endpoints)));
-    assert.deepEqual([daemon.routes, daemon.names], [others, others], daemon.address);
+    const others = endpointsBeside(daemon, daemons);
+    assert.deepEqual([daemon.routes, daemon.names, daemon.identities], [others, others, others], daemon.address);
   }
 }
 
+/** Restarts all daemons within three seconds. */
+function restartAll(world: World, daemons: readonly Daemon[]): void {
+  for (const daemon of daemons) {
+    const stopsMs = world.random.below(2000);
+    world.after(stopsMs, () => daemon.stop());
+    world.after(stopsMs + world.random.below(1000), () => daemon.start(daemons));
+  }
+}
+
+const current = (hosts: number) => Array.from({ length: hosts }, (): Release => "current");
+const mixed: readonly Release[] = ["current", "0.3.0", "current", "0.3.0", "current"];
 const chosen = process.env["SEED"];
-for (const seed of chosen === undefined ? [1, 2, 3, 4] : [Number(chosen)]) {
-  for (const hosts of [2, 5]) {
-    test(`${hosts} busy daemons that restart together give up no container (SEED=${seed})`, async () => {
+
+for (const seed of chosen === undefined ? [1, 2] : [Number(chosen)]) {
+  for (const swarm of [current(2), current(5), mixed, ["current", "0.1.0", "current"] as const]) {
+    test(`busy daemons that restart together give up no container: ${swarm.join(", ")} (SEED=${seed})`, async () => {
       const world = new World({ seed, maxLatencyMs: 100 });
-      const daemons = await startCluster(world, hosts);
+      const daemons = await startCluster(world, swarm);
       for (let round = 0; round < 5; round++) {
-        for (const daemon of daemons) {
-          const stopsMs = world.random.below(2000);
-          world.after(stopsMs, () => daemon.stop());
-          world.after(stopsMs + world.random.below(1000), () => daemon.start(daemons));
-        }
+        restartAll(world, daemons);
         await runFor(world, 15_000);
         for (const { address, givenUp } of daemons) assert.deepEqual([...givenUp], [], `${address} in round ${round}`);
         assertAllKnown(daemons);
@@ -163,17 +210,62 @@ for (const seed of chosen === undefined ? [1, 2, 3, 4] : [Number(chosen)]) {
 
   test(`a daemon forgets the containers that ended while it was away (SEED=${seed})`, async () => {
     const world = new World({ seed });
-    const daemons = await startCluster(world, 5);
+    const daemons = await startCluster(world, mixed);
     const [away, ...others] = daemons;
     assert.ok(away !== undefined);
     away.stop();
     const ended = others.map((daemon) => daemon.removeContainer());
     await runFor(world, 10_000);
     away.start(daemons);
-    await runFor(world, 2000);
-    assert.deepEqual(away.names, new Set(others.flatMap(({ endpoints }) => endpoints)));
-    await runFor(world, 75_000);
+    await runFor(world, 3000);
+    const running = endpointsBeside(away, daemons);
+    assert.deepEqual([away.names, away.identities], [running, running]);
+    assert.deepEqual(away.givenUp, new Set(ended.filter((_, i) => mixed[i + 1] === "current")));
+    await runFor(world, resyncTimeoutMs);
     assert.deepEqual(away.givenUp, new Set(ended));
+    assertAllKnown(daemons);
+  });
+
+  for (const release of ["current", "0.3.0"] as const) {
+    test(`others forget the containers that a daemon lost while it was away: ${release} (SEED=${seed})`, async () => {
+      const world = new World({ seed });
+      const daemons = await startCluster(world, [release, ...current(3)]);
+      const [away, ...others] = daemons;
+      assert.ok(away !== undefined);
+      away.stop();
+      // It does not join the first network again.
+      const ended = new Set(away.loseContainers(containersPerNetwork + 1));
+      away.start(daemons);
+      await runFor(world, 3000);
+      for (const { hidden, givenUp } of others) {
+        assert.deepEqual([hidden, givenUp], [ended, release === "current" ? ended : new Set()]);
+      }
+      await runFor(world, resyncTimeoutMs);
+      for (const { hidden, givenUp } of others) assert.deepEqual([hidden, givenUp], [ended, ended]);
+    });
+  }
+}
+
+const restarts = Number(process.env["RESTARTS"] ?? 20);
+const hosts = 5;
+const rounds = Math.min(20, Math.ceil(restarts / hosts));
+const seeds = Array.from({ length: Math.ceil(restarts / (hosts * rounds)) }, (_, i) => i + 1);
+
+for (const seed of chosen === undefined ? seeds : [Number(chosen)]) {
+  test(`${hosts * rounds} restarts with delays of up to 2 s hide no name and lose no route (SEED=${seed})`, async () => {
+    const world = new World({ seed, maxLatencyMs: 2000 });
+    const daemons = await startCluster(world, current(hosts));
+    const ended = new Set<string>();
+    for (let round = 0; round < rounds; round++) {
+      ended.add(daemons[world.random.below(hosts)]?.removeContainer() ?? "");
+      restartAll(world, daemons);
+      await runFor(world, 5000 + world.random.below(30_000));
+    }
+    // A record that is only waiting for its timeout would go in this time.
+    await runFor(world, 2 * resyncTimeoutMs);
+    for (const { address, givenUp, hidden } of daemons) {
+      assert.deepEqual([[...givenUp.difference(ended)], [...hidden.difference(ended)]], [[], []], address);
+    }
     assertAllKnown(daemons);
   });
 }

@@ -41,7 +41,7 @@ export interface Host {
   readonly lost: Set<string>;
   readonly synced: Map<string, number>;
   /** Called with every change and every end of a first exchange, like the watchers of a real daemon. */
-  listener: ((output: Extract<machine.NodeOutput, { kind: "change" | "synced" }>) => void) | undefined;
+  listener: ((output: Extract<machine.NodeOutput, { kind: "change" | "synced" | "verified" }>) => void) | undefined;
 }
 
 interface Due {
@@ -80,8 +80,11 @@ export class World {
     this.#keys = options.keys ?? [1, 2, 3].map((n) => key(n));
   }
 
-  /** @param options.isGossipOnly whether the host stands for dockerd or a release without deliveries. */
-  start(address: string, options: { readonly isGossipOnly?: boolean } = {}): Host {
+  /**
+   * @param options.isGossipOnly whether the host stands for dockerd or a release without deliveries.
+   * @param options.meta the metadata of the earlier release that it stands for.
+   */
+  start(address: string, options: { readonly isGossipOnly?: boolean; readonly meta?: string } = {}): Host {
     const endpoint = { address: parseIp(address), portHostOrder: 7946 };
     const name = Buffer.from(this.random.bytes(6)).toString("hex");
     const node = machine.createNode(
@@ -95,6 +98,7 @@ export class World {
       },
       this.now,
     );
+    if (options.meta !== undefined) node.swim.members.put({ ...self(node.swim), meta: Buffer.from(options.meta) });
     if (options.isGossipOnly === true) {
       node.swim.members.put({ ...self(node.swim), meta: new Uint8Array() });
       node.db.gossipOnly.add(name);
@@ -306,6 +310,9 @@ export class World {
       }
       case "synced":
         host.synced.set(output.networkId, this.now);
+        host.listener?.(output);
+        return;
+      case "verified":
         host.listener?.(output);
         return;
       case "note":

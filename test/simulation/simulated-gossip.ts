@@ -1,6 +1,6 @@
 import { Hub } from "../../src/base/async.ts";
-import { parseIp } from "../../src/base/ip.ts";
-import type { Gossip, GossipKey, GossipMember, TableEvent } from "../../src/gossip/gossip.ts";
+import { type IpAddress, parseIp } from "../../src/base/ip.ts";
+import type { EntryName, Gossip, GossipKey, GossipMember, TableEvent, Verification } from "../../src/gossip/gossip.ts";
 import { keyringOf } from "../../src/gossip/keyring.ts";
 import type { NodeInput } from "../../src/gossip/machine.ts";
 import { entriesOf, isJoined, peersOf } from "../../src/gossip/networkdb/model.ts";
@@ -14,15 +14,17 @@ export class SimulatedGossip implements Gossip {
   readonly host: Host;
   readonly #world: World;
   readonly #changes = new Hub<TableEvent>();
-  readonly #syncs = new Map<string, ((answered: readonly string[]) => void)[]>();
+  readonly #verifications = new Hub<Verification>();
+  readonly #syncs = new Map<string, (() => void)[]>();
 
-  constructor(world: World, address: string, keys: readonly GossipKey[]) {
+  constructor(world: World, address: string, keys: readonly GossipKey[], release: Parameters<World["start"]>[1] = {}) {
     this.#world = world;
-    this.host = world.start(address);
+    this.host = world.start(address, release);
     this.host.keyring = keyringOf(keys);
     this.host.listener = (output) => {
       if (output.kind === "change") this.#changes.emit(output.event);
-      else this.#synced(output.networkId, output.answered);
+      else if (output.kind === "verified") this.#verifications.emit(output.verification);
+      else this.#synced(output.networkId);
     };
   }
 
@@ -39,7 +41,7 @@ export class SimulatedGossip implements Gossip {
     this.host.keyring = keyringOf(keys);
   }
 
-  joinNetwork(networkId: string): Promise<readonly string[]> {
+  joinNetwork(networkId: string): Promise<void> {
     return new Promise((resolve) => {
       this.#syncs.set(networkId, [...(this.#syncs.get(networkId) ?? []), resolve]);
       this.#feed({ kind: "join-network", networkId });
@@ -75,6 +77,18 @@ export class SimulatedGossip implements Gossip {
     return listening;
   }
 
+  markComplete(): void {
+    this.#feed({ kind: "complete" });
+  }
+
+  verify(address: IpAddress, entries: readonly EntryName[]): void {
+    this.#feed({ kind: "verify", address, entries });
+  }
+
+  watchVerifications(listener: (verification: Verification) => void): Disposable {
+    return this.#verifications.listen(listener);
+  }
+
   members(): readonly GossipMember[] {
     return membersOf(this.host.node.swim).map(({ name, address, state }) => ({ name, address, state }));
   }
@@ -108,9 +122,9 @@ export class SimulatedGossip implements Gossip {
     else this.host.asleep?.push(() => this.#feed(input));
   }
 
-  #synced(networkId: string, answered: readonly string[]): void {
+  #synced(networkId: string): void {
     const waiting = this.#syncs.get(networkId) ?? [];
     this.#syncs.delete(networkId);
-    for (const done of waiting) done(answered);
+    for (const done of waiting) done();
   }
 }

@@ -21,6 +21,7 @@ import type { ActiveNode } from "../../src/node/active-node.ts";
 import { Agent } from "../../src/node/agent/agent.ts";
 import { Worker } from "../../src/node/agent/worker.ts";
 import { openPeerTable } from "../../src/node/peers/peer-table.ts";
+import type { RemoteRecord } from "../../src/node/peers/remote-records.ts";
 import type { Renewal } from "../../src/node/renewal.ts";
 import { ClusterNetworks } from "../../src/node/swarm-networks.ts";
 import { openServiceTasks, type TaskEngine, TaskLogs, taskNodeOf } from "../../src/node/tasks/mod.ts";
@@ -94,6 +95,8 @@ export class SimulatedHost {
   readonly #options: HostOptions;
   readonly #random: Random;
   readonly #lost: SandboxRequest[] = [];
+  /** The other nodes' records, in a directory that a reboot empties. */
+  #savedRecords: RemoteRecord[] | undefined;
   #life: Life | undefined;
   #starting: WeftProcess | undefined;
 
@@ -174,6 +177,7 @@ export class SimulatedHost {
   powerOff(): void {
     this.kill("power");
     this.kernel = openFakeKernel();
+    this.#savedRecords = undefined;
     this.engine.powerOff();
     this.#lost.push(...this.containers.values());
     this.containers.clear();
@@ -284,7 +288,13 @@ export class SimulatedHost {
       certificates && (await certificates.openRenewal({ nodeId, manager }, { connect, onChange, clock, random, log }));
     const life: { gossip: SimulatedGossip | undefined } = { gossip: undefined };
     const gossipReady = Promise.withResolvers<void>();
-    const table = openPeerTable({ gossip: () => life.gossip, clock, log });
+    const snapshot = {
+      read: () => this.#savedRecords,
+      write: (records: RemoteRecord[]) => {
+        this.#savedRecords = records;
+      },
+    };
+    const table = openPeerTable({ gossip: () => life.gossip, snapshot, clock, log });
     const peer = { nodeId: "", address: `${this.#options.manager().address}:${managerPort}` };
     const swarm = new ClusterNetworks({
       role: () => (isManager ? "manager" : "worker"),

@@ -21,7 +21,7 @@ function open() {
   const [events, gossipChanges] = [new Hub<TableEvent>(), new Hub<void>()];
   let gossip: ClaimsGossip | undefined = {
     nodeName: "own",
-    joinNetwork: async () => [],
+    joinNetwork: async () => {},
     leaveNetwork: () => {},
     amend: () => {},
     remove: () => {},

@@ -14,6 +14,7 @@ import {
   TableEventSchema,
   WeftDeliverySchema,
 } from "../../wire/gen/networkdb_pb.ts";
+import type { EntryName } from "../gossip.ts";
 import { limits } from "../limits.ts";
 import { encodeFlat } from "./flat-message.ts";
 
@@ -64,6 +65,8 @@ export interface BulkSync {
   readonly messages: readonly Uint8Array[];
   /** Weft's own: what the sender has of the networks, so that it only gets what differs (sync.ts). */
   readonly digests?: readonly Digest[];
+  /** Weft's own: the entries that a request asks about, or those of them that have ended (verification.ts). */
+  readonly verified?: readonly EntryName[];
 }
 export interface Digest {
   readonly networkId: string;
@@ -149,6 +152,7 @@ export function encodeDbMessage(message: DbMessage): Uint8Array {
         networks: [...message.networkIds],
         payload: encodeCompound(message.messages),
         weftDigests: (message.digests ?? []).map(({ networkId, hashes }) => ({ networkId, hashes: [...hashes] })),
+        weftVerified: entryNames(message.verified ?? []),
       });
       return wrap(MessageType.BULK_SYNC, BulkSyncMessageSchema, body);
     }
@@ -228,6 +232,7 @@ export function decodeDbMessage(bytes: Uint8Array): DbMessage {
         networkIds: body.networks,
         messages: payload?.messages ?? [],
         ...(digests.length > 0 && { digests }),
+        ...(body.weftVerified.length > 0 && { verified: entryNames(body.weftVerified) }),
       };
     }
     case MessageType.COMPOUND: {
@@ -244,6 +249,10 @@ export function decodeDbMessage(bytes: Uint8Array): DbMessage {
     default:
       throw new DecodeError("GossipMessage type", 0, `unknown type ${type}`);
   }
+}
+
+function entryNames(entries: readonly EntryName[]): EntryName[] {
+  return entries.map(({ networkId, table, key }) => ({ networkId, table, key }));
 }
 
 function encodeCompound(messages: readonly Uint8Array[]): Uint8Array {

@@ -1,5 +1,5 @@
-import { dbTiming, eventOf, isVisible, type NetworkDb, type RemoteNode, type Turn } from "./model.ts";
-import { type Entry, entryId } from "./tables.ts";
+import { eventOf, isVisible, type NetworkDb, type RemoteNode, type Turn } from "./model.ts";
+import type { Entry } from "./tables.ts";
 
 // The ends of other nodes' entries, and how watchers learn of them.
 
@@ -18,23 +18,17 @@ export function reportGone({ out }: Turn, entry: Entry): void {
   if (entry.deletedUntil === undefined) out.push({ kind: "change", event: eventOf(entry, "delete") });
 }
 
-/** Ends a node's entries, but reports that only if the node does not send them again soon under its new name. */
-export function lingerEntriesOf({ db, now }: Turn, node: RemoteNode): void {
-  for (const entry of db.tables.by(node.name)) {
-    if (entry.deletedUntil !== undefined) continue;
-    db.tables.delete(entry);
-    const lingers = { event: eventOf(entry, "delete"), until: now + dbTiming.replacementMs };
-    db.lingering.set(entryId(entry), lingers);
+/** Notifies watchers that a node's entries are hidden, although it has not withdrawn them. */
+export function reportLost({ db, out }: Turn, node: RemoteNode): void {
+  for (const entry of visibleEntriesOf(db, node)) {
+    out.push({ kind: "change", event: { ...eventOf(entry, "delete"), isLost: true } });
   }
 }
 
-/** Reports deletions that have waited long enough, or all of one network. */
-export function endLingering({ db, now, out }: Turn, networkId?: string): void {
-  for (const [key, { event, until }] of db.lingering) {
-    if (networkId === undefined ? until > now : event.networkId !== networkId) continue;
-    db.lingering.delete(key);
-    out.push({ kind: "change", event });
-  }
+/** Forgets the entries of a name whose host is back under another one. Most of its endpoints have survived the daemon. */
+export function dropReplaced(turn: Turn, node: RemoteNode): void {
+  reportLost(turn, node);
+  for (const entry of turn.db.tables.by(node.name)) turn.db.tables.delete(entry);
 }
 
 export function visibleEntriesOf(db: NetworkDb, node: RemoteNode): Entry[] {

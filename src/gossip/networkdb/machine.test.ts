@@ -45,6 +45,8 @@ function event(fields: Partial<TableMessage>): TableMessage {
 const changes = (outputs: readonly DbOutput[]) =>
   outputs.flatMap((o) => (o.kind === "change" ? [`${o.event.kind} ${o.event.key} of ${o.event.owner}`] : []));
 
+const syncs = (outputs: readonly DbOutput[]) => outputs.flatMap((o) => (o.kind === "synced" ? [o.networkId] : []));
+
 /** The messages to one peer, with compounds taken apart. */
 function sentTo(outputs: readonly DbOutput[], name: string): DbMessage[] {
   const open = (bytes: Uint8Array): DbMessage[] => {
@@ -233,19 +235,34 @@ test("a new name at a known address replaces the old one; whoever answers there 
   assert.equal(db.nodes.get("me-before")?.state.kind, "left", "our own address");
 });
 
-test("what a restarted node says again is not reported as gone in between; the rest is, some seconds later", () => {
+test("the entries of a replaced name are reported as lost, and the name is no peer any more", () => {
   const db = newDb();
   receive(db, event({}));
-  receive(db, event({ key: "gone" }));
   const joined = step(db, { kind: "member-joined", name: "a2", ...at(2) }, 100);
-  assert.deepEqual(changes(joined), []);
-  assert.deepEqual(entriesOf(db, "t", "n"), []);
+  assert.deepEqual(changes(joined), ["delete k of a"]);
+  assert.ok(joined.every((o) => o.kind !== "change" || o.event.isLost === true));
+  assert.deepEqual([entriesOf(db, "t", "n"), peersOf(db, "n").all()], [[], []]);
   receive(db, { kind: "network", change: "join", time: 6n, node: "a2", networkId: "n" }, 110);
   // The node's clock has started anew.
   assert.deepEqual(changes(receive(db, event({ node: "a2", time: 1n }), 120)), ["put k of a2"]);
-  assert.ok(nextDeadline(db) <= 5_100);
-  assert.deepEqual(changes(step(db, { kind: "tick" }, 5_099)), []);
-  assert.deepEqual(changes(step(db, { kind: "tick" }, 5_100)), ["delete gone of a"]);
+});
+
+test("a node says which entries have ended only when its own are complete", () => {
+  const db = newDb();
+  const named = (key: string, networkId = "n") => ({ networkId, table: "t", key });
+  const write = (kind: "put" | "remove", key: string) => step(db, { kind, ...named(key), value: Uint8Array.of(1) }, 0);
+  const gone = [named("withdrawn"), named("unknown"), named("k"), named("runs", "left")];
+  const ended = () => {
+    const request = { time: 99n, isRequest: true, node: "a", networkIds: ["n", "left"], messages: [] };
+    const outputs = receive(db, { kind: "bulk-sync", ...request, verified: [named("runs"), ...gone] });
+    return sentTo(outputs, "a").flatMap((message) => (message.kind === "bulk-sync" ? [message.verified] : []));
+  };
+  receive(db, event({}));
+  for (const key of ["runs", "withdrawn"]) write("put", key);
+  write("remove", "withdrawn");
+  assert.deepEqual(ended(), [undefined]);
+  step(db, { kind: "complete" }, 0);
+  assert.deepEqual(ended(), [gone]);
 });
 
 test("T21: a join push/pull re-stamps our attachments; another's is no restart", () => {
@@ -308,15 +325,15 @@ test("joinNetwork is synced when every asked peer has answered, at the latest af
     networkIds: ["m"],
     messages: [],
   });
-  assert.equal(receive(db, answer("a"), 200).length, 0);
-  assert.deepEqual(receive(db, answer("b"), 300), [{ kind: "synced", networkId: "m", answered: ["a", "b"] }]);
+  assert.deepEqual(syncs(receive(db, answer("a"), 200)), []);
+  assert.deepEqual(syncs(receive(db, answer("b"), 300)), ["m"]);
   step(db, { kind: "leave-network", networkId: "m" }, 400);
   step(db, { kind: "join-network", networkId: "m" }, 500);
   const late = step(db, { kind: "tick" }, 5_500);
   assert.ok(late.some((o) => o.kind === "synced" && o.networkId === "m"));
 });
 
-test("a response ends the wait for the networks that it names, and counts if its entries were accepted", () => {
+test("a response ends the wait for the networks that it names", () => {
   const db = newDb();
   for (const networkId of ["x", "y", "z"]) {
     receive(db, { kind: "network", change: "join", time: 7n, node: "a", networkId });
@@ -324,12 +341,10 @@ test("a response ends the wait for the networks that it names, and counts if its
   }
   const answer = (networkId: string) =>
     receive(db, { kind: "bulk-sync", time: 99n, isRequest: false, node: "a", networkIds: [networkId], messages: [] });
-  assert.deepEqual(answer("x"), [{ kind: "synced", networkId: "x", answered: ["a"] }]);
+  assert.deepEqual(syncs(answer("x")), ["x"]);
   step(db, { kind: "member-gone", name: "a" }, 200);
-  assert.deepEqual(answer("y"), [{ kind: "synced", networkId: "y", answered: [] }]);
-  assert.deepEqual(step(db, { kind: "stream-failed", to: "a" }, 300), [
-    { kind: "synced", networkId: "z", answered: [] },
-  ]);
+  assert.deepEqual(syncs(answer("y")), ["y"]);
+  assert.deepEqual(step(db, { kind: "stream-failed", to: "a" }, 300), [{ kind: "synced", networkId: "z" }]);
 });
 
 function byText(a: string, b: string): number {

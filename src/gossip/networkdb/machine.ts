@@ -15,7 +15,7 @@ import {
   type NodeEvent,
 } from "./codec.ts";
 import { isRelayed, nextDelivery, receiveDelivery, sendDeliveries, usesDeliveries } from "./delivery.ts";
-import { dropState, endLingering, lingerEntriesOf, reportGone, visibleEntriesOf } from "./entry-removal.ts";
+import { dropReplaced, dropState, reportGone, reportLost, visibleEntriesOf } from "./entry-removal.ts";
 import {
   commonNetworks,
   type DbInput,
@@ -48,7 +48,7 @@ import {
   syncWithNewNode,
 } from "./sync.ts";
 import { tableEvent } from "./table-event.ts";
-import { entryId } from "./tables.ts";
+import { reportVerification, requestVerification } from "./verification.ts";
 import { witness } from "./witness.ts";
 
 // NetworkDB (reference: network-data-plane 4). A node as seen from here:
@@ -61,8 +61,8 @@ import { witness } from "./witness.ts";
 //        a member)  +- left <-------------------
 //
 // The entries of a failed node are hidden for 30 minutes and come back with the node. The entries of a node that left
-// are dropped. If the node has returned under another name, its old entries are dropped too, but they are only reported
-// as gone if the node does not send them again soon.
+// are dropped. If the node has returned under another name, its old entries are dropped too, but they are reported as
+// lost. Only the node knows which of them have ended (verification.ts).
 //
 // In three ways this does more than dockerd, with messages that dockerd understands:
 // - Our own updates go out at once, straight to the peers concerned. Our attachment comes first, because a table event
@@ -81,7 +81,6 @@ export function nextDeadline(db: NetworkDb): Instant {
     if (network.own.length + network.relayed.length > 0) deadlines.push(db.gossipAt);
     if (network.awaiting !== undefined) deadlines.push(network.awaitUntil);
   }
-  for (const { until } of db.lingering.values()) deadlines.push(until);
   for (const { again } of db.changed.values()) deadlines.push(again);
   for (const contest of db.contests.values()) deadlines.push(nextConflictDeadline(contest));
   return Math.min(...deadlines);
@@ -132,6 +131,12 @@ export function step(db: NetworkDb, input: DbInput, now: Instant): DbOutput[] {
     case "amend":
     case "remove":
       writeEntry(turn, input);
+      break;
+    case "complete":
+      db.isComplete = true;
+      break;
+    case "verify":
+      requestVerification(turn, input.address, input.entries);
       break;
     case "leave":
       db.hasLeft = true;
@@ -184,7 +189,6 @@ function tick(turn: Turn): void {
   if (db.gossipAt <= now) gossipTables(turn);
   rebroadcastChanges(turn);
   sendDeliveries(turn);
-  endLingering(turn);
   catchUp(turn);
   for (const [name, at] of [...db.syncSoon]) {
     if (at > now) continue;
@@ -253,6 +257,7 @@ function memberJoined(turn: Turn, member: MemberJoined): void {
     time: known?.time ?? 0n,
     isMember: true,
     hasExtensions: member.hasExtensions === true,
+    verifies: member.verifies === true,
     networks: new Map(),
   };
   db.nodes.set(node.name, node);
@@ -282,12 +287,9 @@ function memberGone(turn: Turn, name: string): void {
   if (node === undefined) return;
   node.isMember = false;
   if (node.state.kind !== "active") return;
-  const hidden = visibleEntriesOf(turn.db, node);
+  reportLost(turn, node);
   node.state = { kind: "failed", since: turn.now };
   notePeer(turn.db, node);
-  for (const entry of hidden) {
-    turn.out.push({ kind: "change", event: { ...eventOf(entry, "delete"), isLost: true } });
-  }
 }
 
 /** Called when a member answered by name at its address. If two names claim the address, this one is alive. */
@@ -302,20 +304,18 @@ function activate(turn: Turn, node: RemoteNode): void {
   const { db } = turn;
   node.state = { kind: "active" };
   notePeer(db, node);
-  for (const entry of visibleEntriesOf(db, node)) {
-    db.lingering.delete(entryId(entry));
-    turn.out.push({ kind: "change", event: eventOf(entry, "put") });
-  }
+  for (const entry of visibleEntriesOf(db, node)) turn.out.push({ kind: "change", event: eventOf(entry, "put") });
   // Both sides missed changes while the member was away.
   syncWithNewNode(turn, node, db.nodes.size, 0);
   announceAllTo(turn, node);
 }
 
 function retire(turn: Turn, node: RemoteNode, isReplaced: boolean): void {
-  if (isReplaced) lingerEntriesOf(turn, node);
+  const networkIds = [...node.networks.keys()];
+  if (isReplaced) dropReplaced(turn, node);
   dropState(turn, node);
   node.state = { kind: "left", since: turn.now, isReplaced };
-  notePeer(turn.db, node);
+  notePeer(turn.db, node, networkIds);
 }
 
 /** Decodes a message. Undefined for those of other applications, such as serf, which are counted. */
@@ -446,5 +446,7 @@ function bulkSync(turn: Turn, message: BulkSync): void {
   // own, and then waits 30 s.
   if (commonNetworks(db, node).every((id) => message.networkIds.includes(id))) db.syncSoon.delete(node.name);
   respondToSync(turn, node, message);
-  if (!message.isRequest) peerAnswered(turn, node, message.networkIds);
+  if (message.isRequest) return;
+  reportVerification(turn, node, message);
+  peerAnswered(turn, node, message.networkIds);
 }

@@ -1,8 +1,9 @@
 import type { Instant } from "../../base/clock.ts";
+import type { IpAddress } from "../../base/ip.ts";
 import { Pool } from "../../base/pool.ts";
 import type { Random } from "../../base/random.ts";
 import { BroadcastQueue } from "../broadcast-queue.ts";
-import type { TableEvent } from "../gossip.ts";
+import type { EntryName, TableEvent, Verification } from "../gossip.ts";
 import { type Endpoint, formatEndpoint } from "../swim/model.ts";
 import type { TableMessage } from "./codec.ts";
 import { LamportClock } from "./lamport.ts";
@@ -22,8 +23,6 @@ export const dbTiming = {
   catchUpMs: 1_000,
   /** A periodic sync that is brought forward comes after this time, or up to twice as late. */
   earlySyncMs: 3_000,
-  /** How long a restarted node has to repeat what it said under its old name. */
-  replacementMs: 5_000,
   /** A change is sent again after this time. */
   repeatMs: 1_000,
   /** How long the owner of a claimed entry has to answer. It is not asked again for a while after that. */
@@ -68,6 +67,8 @@ export interface RemoteNode extends Endpoint {
   isMember: boolean;
   /** Whether the node knows Weft's deliveries and digests. dockerd and early releases do not. */
   readonly hasExtensions: boolean;
+  /** Whether the node says which entries have ended (verification.ts). */
+  readonly verifies: boolean;
   readonly networks: Map<string, RemoteAttachment>;
 }
 
@@ -79,8 +80,6 @@ export interface OwnNetwork {
   /** Peers that still have to answer after the join; `undefined` when synced. */
   awaiting: Set<string> | undefined;
   awaitUntil: Instant;
-  /** The peers that have answered while `awaiting` was set. */
-  readonly answered: string[];
   /** Our own events. They are sent before relayed ones, as in engines since version 29. */
   readonly own: BroadcastQueue;
   readonly relayed: BroadcastQueue;
@@ -123,18 +122,15 @@ export interface NetworkDb {
   /** Members to catch up with, and the earliest time for the next one (catch-up.ts). */
   readonly missed: Set<string>;
   catchUpAt: Instant;
-  /**
-   * Deletions that are not reported yet. They are of a node that is back under another name: most of its endpoints
-   * survived its daemon, and watchers must not disconnect them in between. By network, table and key.
-   */
-  readonly lingering: Map<string, { readonly event: TableEvent; readonly until: Instant }>;
-  /** Our own entries that changed a moment ago, with their previous value. The keys are the same as in `lingering`. */
+  /** Our own entries that changed a moment ago, with their previous value. By network, table and key. */
   readonly changed: Map<string, { readonly input: EntryInput; readonly former: Uint8Array; readonly again: Instant }>;
   /** Claims to other nodes' entries, by the owners' names. */
   readonly contests: Map<string, OwnershipConflict>;
   /** The time of our last NodeEvent. */
   announced: bigint;
   hasLeft: boolean;
+  /** Whether this node has written all entries that its host has. */
+  isComplete: boolean;
   /** When to send everything of ours anew, and when that was done last (refute.ts). */
   returnAt: Instant | undefined;
   returnedAt: Instant;
@@ -156,12 +152,15 @@ export type DbInput =
   | { readonly kind: "join-network"; readonly networkId: string }
   | { readonly kind: "leave-network"; readonly networkId: string }
   | EntryInput
+  | { readonly kind: "complete" }
+  | { readonly kind: "verify"; readonly address: IpAddress; readonly entries: readonly EntryName[] }
   | { readonly kind: "leave" };
 
 export interface MemberJoined extends Endpoint {
   readonly kind: "member-joined";
   readonly name: string;
   readonly hasExtensions?: boolean;
+  readonly verifies?: boolean;
 }
 
 export interface EntryInput {
@@ -183,7 +182,8 @@ export type DbOutput =
   | { readonly kind: "exchange"; readonly endpoint: Endpoint }
   | { readonly kind: "change"; readonly event: TableEvent }
   /** The exchange after joining a network is finished. */
-  | { readonly kind: "synced"; readonly networkId: string; readonly answered: readonly string[] }
+  | { readonly kind: "synced"; readonly networkId: string }
+  | { readonly kind: "verified"; readonly verification: Verification }
   | {
       readonly kind: "note";
       readonly level: "debug" | "info" | "warn";
@@ -214,11 +214,11 @@ export function createNetworkDb(config: NetworkDbConfig, now: Instant): NetworkD
     syncSoon: new Map(),
     missed: new Set(),
     catchUpAt: now,
-    lingering: new Map(),
     changed: new Map(),
     contests: new Map(),
     announced: 0n,
     hasLeft: false,
+    isComplete: false,
     returnAt: undefined,
     returnedAt: now,
     startedAt: now,

@@ -3,7 +3,7 @@ import { BroadcastQueue } from "../broadcast-queue.ts";
 import { announceNetwork, broadcastEntry } from "./announce.ts";
 import { flush } from "./broadcast.ts";
 import { usesDeliveries } from "./delivery.ts";
-import { endLingering, reportGone } from "./entry-removal.ts";
+import { reportGone } from "./entry-removal.ts";
 import { dbTiming, type EntryInput, isJoined, ownNetwork, peersOf, type Turn } from "./model.ts";
 import { requestSync, synced, syncPartners } from "./sync.ts";
 import { entryId } from "./tables.ts";
@@ -27,7 +27,6 @@ export function joinNetwork(turn: Turn, networkId: string): void {
     forgetAt: undefined,
     awaiting: new Set(peers.map(({ name }) => name)),
     awaitUntil: now + dbTiming.joinSyncMs,
-    answered: [],
     own: new BroadcastQueue(),
     relayed: new BroadcastQueue(),
   });
@@ -49,7 +48,6 @@ export function leaveNetwork(turn: Turn, networkId: string): void {
   if (network.awaiting !== undefined) synced(db, turn.out, networkId);
   db.pending.tables.delete(networkId);
   announceNetwork(turn, networkId, "leave", network.time);
-  endLingering(turn, networkId);
   for (const entry of db.tables.of(networkId)) {
     if (entry.owner !== db.config.name) {
       db.tables.delete(entry);

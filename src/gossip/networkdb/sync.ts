@@ -1,3 +1,4 @@
+import type { EntryName } from "../gossip.ts";
 import { creation, eagerPeers, ownJoin } from "./broadcast.ts";
 import { type BulkSync, type Digest, encodeDbMessage } from "./codec.ts";
 import {
@@ -5,7 +6,6 @@ import {
   type DbOutput,
   dbTiming,
   isActive,
-  isAttached,
   isJoined,
   type NetworkDb,
   ownNetwork,
@@ -21,7 +21,13 @@ import {
 //    response: entries that differ, and digests if the request had a hash that is unknown here
 //    then:     entries that differ from the response's digests
 
-export function requestSync(turn: Turn, to: RemoteNode, networkIds: readonly string[]): void {
+/** @param verified entries about which the peer is asked (verification.ts). */
+export function requestSync(
+  turn: Turn,
+  to: RemoteNode,
+  networkIds: readonly string[],
+  verified: readonly EntryName[] = [],
+): void {
   if (networkIds.length === 0) return;
   const { db } = turn;
   if (!to.hasExtensions) {
@@ -30,14 +36,20 @@ export function requestSync(turn: Turn, to: RemoteNode, networkIds: readonly str
   }
   // Our JOIN may not have arrived yet, and the peer needs it to accept our entries.
   const messages = networkIds.flatMap((id) => attachmentOf(db, db.config.name, id));
-  send(turn, to, { isRequest: true, networkIds, messages, digests: networkIds.map((id) => digestOf(db, id)) });
+  send(turn, to, {
+    isRequest: true,
+    networkIds,
+    messages,
+    verified,
+    digests: networkIds.map((id) => digestOf(db, id)),
+  });
 }
 
 /** Responds to a peer's bulk sync if it requests that. Its messages must have been handled before. */
 export function respondToSync(
   turn: Turn,
   to: RemoteNode,
-  { isRequest, networkIds: requested, digests }: BulkSync,
+  { isRequest, networkIds: requested, digests, verified = [] }: BulkSync,
 ): void {
   if (!isRequest && digests === undefined) return;
   const { db } = turn;
@@ -47,8 +59,14 @@ export function respondToSync(
   const messages = networkIds.flatMap((id) => contents(turn, to, id, theirs.get(id)));
   const isMissing = ({ networkId, hashes }: Digest) => theirs.get(networkId)?.isSubsetOf(new Set(hashes)) === false;
   const ours = isRequest && digests !== undefined ? networkIds.map((id) => digestOf(db, id)).filter(isMissing) : [];
+  const ended = isRequest && db.isComplete ? verified.filter((entry) => !isOwn(db, entry)) : [];
   // Like dockerd's, the response also names networks that we have left, so that the peer does not wait for them.
-  send(turn, to, { isRequest: false, networkIds: named, messages, digests: ours });
+  send(turn, to, { isRequest: false, networkIds: named, messages, digests: ours, verified: ended });
+}
+
+function isOwn(db: NetworkDb, { networkId, table, key }: EntryName): boolean {
+  const entry = db.tables.get(networkId, table, key);
+  return entry?.owner === db.config.name && entry.deletedUntil === undefined;
 }
 
 function digestOf(db: NetworkDb, networkId: string): Digest {
@@ -137,10 +155,7 @@ export function periodicSync(turn: Turn): void {
 export function peerAnswered({ db, out }: Turn, peer: RemoteNode, networkIds: readonly string[]): void {
   for (const networkId of networkIds) {
     const network = db.own.get(networkId);
-    if (network?.awaiting?.delete(peer.name) !== true) continue;
-    // Otherwise its entries were refused, for example while its former name counted as the newer one.
-    if (isAttached(peer, networkId)) network.answered.push(peer.name);
-    if (network.awaiting.size === 0) synced(db, out, networkId);
+    if (network?.awaiting?.delete(peer.name) && network.awaiting.size === 0) synced(db, out, networkId);
   }
 }
 
@@ -155,5 +170,5 @@ export function peerUnreachable({ db, out }: Turn, name: string): void {
 export function synced(db: NetworkDb, out: DbOutput[], networkId: string): void {
   const network = db.own.get(networkId);
   if (network !== undefined) network.awaiting = undefined;
-  out.push({ kind: "synced", networkId, answered: network?.answered ?? [] });
+  out.push({ kind: "synced", networkId });
 }

@@ -58,7 +58,6 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, s
   const id = entryId(entry);
   const ended = turn.ended.get(id);
   if (!isDelete) {
-    db.lingering.delete(id);
     // An entry that ends and begins in one step has changed. Local listeners need not see it gone.
     if (ended?.report !== undefined) turn.out.splice(turn.out.indexOf(ended.report), 1);
     turn.ended.delete(id);

@@ -6,7 +6,7 @@ import { deadlineOf } from "./suspicion.ts";
 // Its containers still run, so it is not suspected. A daemon that has restarted closes pings for its former name.
 
 /** How long a member may be stalled without sending anything. The managers wait as long for its node. */
-const maxStallMs = 60_000;
+export const maxStallMs = 60_000;
 
 /** Notes that a probe found the member stalled. @returns whether that is still tolerated. */
 export function toleratesStall({ swim, now }: Turn, member: MemberRecord): boolean {

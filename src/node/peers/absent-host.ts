@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import type { IpAddress } from "../../base/ip.ts";
+import { resyncTimeoutMs } from "../../gossip/mod.ts";
 
 // Gossip only knows whether a host's daemon runs. Containers outlive their daemon, so the records of a host that has
 // left gossip stay until something says that its containers are gone:
@@ -7,19 +8,15 @@ import type { IpAddress } from "../../base/ip.ts";
 //   the host's kernel   the manager       names and backends   overlay peers and connections
 //   answers             expects it back   stay, or come back   stay
 //   answers             says down         are hidden           stay
-//   is silent           expects it back   are hidden           stay for `silentHostGraceMs`
+//   is silent           expects it back   are hidden           stay for `resyncTimeoutMs`
 //   is silent           says down         are hidden           go
+//
+// When a daemon is back there, it is asked about the records that it has not repeated. Those go when it says that they
+// have ended. dockerd and earlier releases never say so, and get `resyncTimeoutMs` to repeat them.
 
 const checkIntervalMs = 1000;
 /** Probes in a row without a response after which a host is silent. One may time out while we are busy. */
 const missesForSilence = 3;
-/** Without a manager's verdict, a host is given up after this much silence. */
-export const silentHostGraceMs = 40_000;
-/**
- * Checks in a row that must find the host in gossip again before the records that it has not repeated are hidden, and
- * before they go. A stalled daemon repeats nothing, and remains a member for a minute.
- */
-const checksAfterReturn = { hide: 5, release: 70 } as const;
 /** A host that is down is given up after this time although it answers. Gossip forgets its entries then too. */
 const maxDownMs = 1_800_000;
 
@@ -31,6 +28,8 @@ export interface AbsentHostDeps {
   readonly isDown: (host: IpAddress, absentMs: number) => boolean;
   /** Whether a live member of gossip has the address. */
   readonly isMember: (host: IpAddress) => boolean;
+  /** Asks the host's daemon about its retained records. */
+  readonly verify: (host: IpAddress) => void;
 }
 
 /** `outdated`: the containers behind the host's names have probably ended. Otherwise only its kernel's response counts. */
@@ -39,7 +38,7 @@ export type AbsentHostState = "answering" | "silent" | "outdated";
 /** Yields the host's state after each check, and ends when its remaining records should go. */
 export async function* watchAbsentHost(
   host: IpAddress,
-  { clock, probe, isDown, isMember }: AbsentHostDeps,
+  { clock, probe, isDown, isMember, verify }: AbsentHostDeps,
   signal: AbortSignal,
 ): AsyncGenerator<AbsentHostState> {
   const absentSince = clock.now();
@@ -50,15 +49,18 @@ export async function* watchAbsentHost(
   };
   for (let memberChecks = 0; ; await clock.sleep(checkIntervalMs, signal)) {
     memberChecks = isMember(host) ? memberChecks + 1 : 0;
-    if (memberChecks > checksAfterReturn.release) return;
+    // Checks are counted, so that a pause of this process takes nothing from the host's time.
+    if (memberChecks * checkIntervalMs > resyncTimeoutMs) return;
+    // Most records come unasked before the second check.
+    if (memberChecks > 1) verify(host);
     const isRunning = memberChecks > 0 || (await answers());
     signal.throwIfAborted();
     const now = clock.now();
     if (isRunning) answeredAt = now;
     const isGivenUp = isDown(host, now - absentSince);
     if (isGivenUp && (!isRunning || now - absentSince >= maxDownMs)) return;
-    if (now - answeredAt >= silentHostGraceMs) return;
-    if (isGivenUp || memberChecks > checksAfterReturn.hide) yield "outdated";
+    if (now - answeredAt >= resyncTimeoutMs) return;
+    if (isGivenUp) yield "outdated";
     // A daemon that is back repeats the names that are still right.
     else if (memberChecks === 0) yield isRunning ? "answering" : "silent";
   }

@@ -1,13 +1,8 @@
 import type { Clock, Instant } from "../../base/clock.ts";
 import type { IpAddress } from "../../base/ip.ts";
+import { resyncTimeoutMs } from "../../gossip/mod.ts";
 import { hostOf } from "../../swarm/host-of.ts";
 import type { SessionMessage } from "../../wire/gen/swarm_dispatcher_pb.ts";
-
-/**
- * A leader has given up an absent worker after this time at the latest. It may not say so: dockerd and release 0.1.0
- * never do, and a leader knows nothing of nodes that were removed before its election.
- */
-const workerGraceMs = { weft: 90_000, dockerd: 15_000 } as const;
 
 /** Which nodes the leader has given up, as far as this node's session reports. Without a session, none. */
 export class DownNodes {
@@ -29,6 +24,7 @@ export class DownNodes {
     if (message.weftDown.includes(host)) return true;
     const { weftManagers, managers } = message;
     if (weftManagers && managers.some(({ peer }) => peer !== undefined && hostOf(peer.addr) === host)) return false;
-    return Math.min(absentMs, this.#clock.now() - since) >= workerGraceMs[weftManagers ? "weft" : "dockerd"];
+    // dockerd and release 0.1.0 name no nodes, and a leader knows nothing of those removed before its election.
+    return Math.min(absentMs, this.#clock.now() - since) >= resyncTimeoutMs;
   }
 }

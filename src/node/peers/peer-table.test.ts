@@ -4,7 +4,7 @@ import { fromBinary } from "@bufbuild/protobuf";
 import { systemClock } from "../../base/clock.ts";
 import { parseCidr, parseIp, parseMac } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
-import type { Gossip, TableEvent } from "../../gossip/mod.ts";
+import type { Gossip, TableEvent, Verification } from "../../gossip/mod.ts";
 import type { OverlayPeer, RemoteName } from "../../network/mod.ts";
 import { EndpointRecordSchema } from "../../wire/gen/agent_pb.ts";
 import { decodeName, encodeName, encodePeer, openPeerTable } from "./peer-table.ts";
@@ -50,14 +50,15 @@ describe("records", () => {
 });
 
 describe("PeerTable", () => {
+  const unasked = { markComplete() {}, verify() {}, watchVerifications: () => ({ [Symbol.dispose]() {} }) };
+
   function fakeGossip() {
     const calls: string[] = [];
     const watchers: { table: string; listener: (event: TableEvent) => void }[] = [];
     const gossip = {
-      joinNetwork: async (id: string) => {
-        calls.push(`join ${id}`);
-        return [];
-      },
+      ...unasked,
+      markComplete: () => void calls.push("complete"),
+      joinNetwork: async (id: string) => void calls.push(`join ${id}`),
       leaveNetwork: (id: string) => void calls.push(`leave ${id}`),
       put: (table: string, id: string, key: string) => void calls.push(`put ${table} ${id} ${key}`),
       remove: (table: string, id: string, key: string) => void calls.push(`remove ${table} ${id} ${key}`),
@@ -152,7 +153,7 @@ describe("PeerTable", () => {
     const { gossip, calls, watchers } = fakeGossip();
     current = gossip;
     table.reopened();
-    assert.deepEqual(calls, ["join n", "put overlay_peer_table n e1"]);
+    assert.deepEqual(calls, ["join n", "put overlay_peer_table n e1", "complete"]);
     assert.deepEqual(
       watchers.map(({ table }) => table),
       ["endpoint_table", "weft_starting_table"],
@@ -164,9 +165,9 @@ describe("PeerTable", () => {
     const table = openPeerTable({ gossip: () => gossip, clock: systemClock, log: silentLog });
     table.publishPeer("n", peer);
     table.reopened();
-    assert.deepEqual(calls, []);
+    assert.deepEqual(calls, ["complete"]);
     await table.join("n");
-    assert.deepEqual(calls, ["join n", "put overlay_peer_table n e1"]);
+    assert.deepEqual(calls, ["complete", "join n", "put overlay_peer_table n e1"]);
   });
 
   it("notifies whoever joins, and nobody else, that the gossip is closing", async () => {
@@ -188,15 +189,15 @@ describe("PeerTable", () => {
     await table.join("n");
     await table.join("n");
     table.reopened();
-    assert.deepEqual(first.calls, ["join n"]);
+    assert.deepEqual(first.calls, ["join n", "complete"]);
     table.leave("n");
     await table.join("n");
-    assert.deepEqual(first.calls, ["join n", "leave n", "join n"]);
+    assert.deepEqual(first.calls, ["join n", "complete", "leave n", "join n"]);
     const second = fakeGossip();
     current = second.gossip;
     table.reopened();
     await table.join("n");
-    assert.deepEqual(second.calls, ["join n"]);
+    assert.deepEqual(second.calls, ["join n", "complete"]);
   });
 
   it("says once when the first exchange about a network is over, in whichever gossip that is", async () => {
@@ -204,7 +205,8 @@ describe("PeerTable", () => {
     const joins: (() => void)[] = [];
     const open = () =>
       ({
-        joinNetwork: () => new Promise((resolve) => joins.push(() => resolve([]))),
+        ...unasked,
+        joinNetwork: () => new Promise<void>((resolve) => joins.push(resolve)),
         leaveNetwork: () => {},
       }) as unknown as Gossip;
     let current: Gossip | undefined;
@@ -232,10 +234,20 @@ describe("PeerTable", () => {
     assert.deepEqual(reported, ["n"]);
   });
 
-  it("keeps what an earlier gossip delivered until the next one has synced with the others, and not longer", async () => {
+  it("keeps what an earlier gossip delivered until its host tells the next one that it has ended", async () => {
     const open = (keys: readonly string[]) => {
-      const joined = Promise.withResolvers<readonly string[]>();
+      const joined = Promise.withResolvers<void>();
+      let report: (verification: Verification) => void = () => {};
+      const verifying: Pick<Gossip, "verify" | "watchVerifications"> = {
+        verify: (address, entries) => report({ kind: "ended", address, entries }),
+        watchVerifications(listener) {
+          report = listener;
+          return { [Symbol.dispose]() {} };
+        },
+      };
       const gossip = {
+        ...unasked,
+        ...verifying,
         joinNetwork: () => joined.promise,
         watch: (table: string, networkId: string, listener: (event: TableEvent) => void) => {
           for (const key of keys)
@@ -263,7 +275,7 @@ describe("PeerTable", () => {
     current = next.gossip;
     table.reopened();
     assert.deepEqual([...seen], ["stays", "gone"]);
-    next.sync(["b"]);
+    next.sync();
     await new Promise(setImmediate);
     assert.deepEqual([...seen], ["stays"]);
   });

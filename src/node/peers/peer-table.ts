@@ -81,6 +81,7 @@ class GossipPeerTable implements NodePeerTable {
   readonly #retention: Retention;
   /** The gossip that `reopened` has seen last. */
   #current: Gossip | undefined;
+  #verifications: Disposable | undefined;
   readonly #drainAcks = new Map<string, readonly string[]>();
   readonly #syncWaits = new Set<SyncWait>();
   readonly #addresses = new Map<string, IpAddress>();
@@ -98,7 +99,8 @@ class GossipPeerTable implements NodePeerTable {
       gossip()
         ?.members()
         .some(({ address, state }) => address === host && state === "alive") === true;
-    this.#retention = new Retention(this.#records, { clock, snapshot, probe, isDown, isMember });
+    const verify = (host: IpAddress) => gossip()?.verify(host, this.#records.unverified(host));
+    this.#retention = new Retention(this.#records, { clock, snapshot, probe, isDown, isMember, verify });
   }
 
   get knowsAbsentNodes(): boolean {
@@ -241,11 +243,13 @@ class GossipPeerTable implements NodePeerTable {
     return this.#addresses.get(owner);
   }
 
-  /** A new gossip gets everything that the earlier one had. */
+  /** A new gossip gets everything that the earlier one had. The first one opens when this host's containers are recovered. */
   reopened(): void {
     const gossip = this.#options.gossip();
     if (gossip !== this.#current) this.#records.retainAll();
     this.#current = gossip;
+    this.#verifications?.[Symbol.dispose]();
+    this.#verifications = gossip?.watchVerifications((verification) => this.#records.verified(verification));
     this.#retention.setWatching(gossip !== undefined);
     if (gossip === undefined) return;
     this.#records.forgetUnwatched();
@@ -254,6 +258,7 @@ class GossipPeerTable implements NodePeerTable {
         this.#options.log.warn("cannot join a network's gossip", { network: networkId, error });
       });
     }
+    gossip.markComplete();
     for (const watch of this.#watches) this.#start(watch);
     for (const wait of this.#syncWaits) this.#awaitSync(wait);
   }
@@ -262,16 +267,17 @@ class GossipPeerTable implements NodePeerTable {
     for (const watch of this.#watches) watch.running?.[Symbol.dispose]();
     this.#watches.clear();
     this.#syncWaits.clear();
+    this.#verifications?.[Symbol.dispose]();
     this.#retention[Symbol.dispose]();
   }
 
   #joinIn(gossip: Gossip, networkId: string): Promise<void> {
     const known = this.#joining.get(networkId);
     if (known?.gossip === gossip) return known.done;
-    const done: Promise<void> = gossip.joinNetwork(networkId).then((answered) => {
+    const done: Promise<void> = gossip.joinNetwork(networkId).then(() => {
       // Closing the gossip and leaving the network also end the wait.
       if (this.#options.gossip() === gossip && this.#joining.get(networkId)?.done === done)
-        this.#retention.synced(networkId, answered);
+        this.#retention.synced(networkId);
     });
     this.#joining.set(networkId, { gossip, done });
     try {
@@ -333,8 +339,12 @@ class GossipPeerTable implements NodePeerTable {
     watch.running = this.#options.gossip()?.watch(watch.table, watch.networkId, watch.listener);
   }
 
-  #decodedPeer({ key, value }: RemoteRecord): OverlayPeer | undefined {
-    return this.#decoded(key, PeerRecordSchema, value, decodePeer);
+  #decodedPeer({ key, value, isDoubted }: RemoteRecord): OverlayPeer | undefined {
+    const peer = this.#decoded(key, PeerRecordSchema, value, decodePeer);
+    if (peer === undefined || isDoubted !== true) return peer;
+    // The route does no harm, but network policy must not admit the address in the endpoint's name.
+    const { owner: _, ...route } = peer;
+    return route;
   }
 
   #decodedName({ key, value, host }: RemoteRecord): RemoteName | undefined {
@@ -344,7 +354,7 @@ class GossipPeerTable implements NodePeerTable {
   #factsOf(record: RemoteRecord): RecordFacts | undefined {
     if (record.table === peerTable) {
       const peer = this.#decodedPeer(record);
-      return peer && { address: peer.address.address, isName: false, outlivesDaemon: true };
+      return peer && { address: peer.address.address, isName: false, outlivesDaemon: peer.isWeft === true };
     }
     const name = this.#decodedName(record);
     return name && { address: name.address, isName: true, outlivesDaemon: name.isWeft };

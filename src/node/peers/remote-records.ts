@@ -1,7 +1,7 @@
 import { Hub } from "../../base/async.ts";
 import { enterGroup, leaveGroup, valueFor } from "../../base/groups.ts";
 import type { IpAddress } from "../../base/ip.ts";
-import type { TableEvent } from "../../gossip/mod.ts";
+import type { TableEvent, Verification } from "../../gossip/mod.ts";
 import type { AbsentHostState } from "./absent-host.ts";
 
 /** Another node's entry in a gossip table. */
@@ -14,6 +14,8 @@ export interface RemoteRecord {
   readonly owner: string;
   /** The owner's advertised address. */
   readonly host: IpAddress | undefined;
+  /** Set if the endpoint has probably ended, so that its address may be another's. */
+  readonly isDoubted?: true;
 }
 
 /** The parts of a record's value that retention needs. */
@@ -31,8 +33,11 @@ export type RecordListener = (key: string, record: RemoteRecord | undefined) => 
 interface Retained extends RecordFacts {
   readonly record: RemoteRecord;
   readonly host: IpAddress;
-  /** Watchers see a name only while this is `answering`. `outdated` is final. */
-  state: AbsentHostState;
+  /**
+   * Watchers see a name only while this is `answering`. An `outdated` one never comes back. `doubted` is final: the
+   * endpoint has probably ended, but its daemon cannot say so.
+   */
+  state: AbsentHostState | "doubted";
 }
 
 interface Table {
@@ -46,7 +51,7 @@ interface Table {
 /**
  * Other nodes' records as watchers see them. Pure. A record is retained when gossip no longer has it although its owner
  * has not withdrawn it: because the owner's daemon is away, or because ours has restarted. It then stays until it is
- * repeated, another endpoint has its address, or `release` is called.
+ * repeated, its host says that it has ended, another endpoint has its address, or `release` is called.
  */
 export class RemoteRecords {
   /** Emits after each change of what `visible` returns. */
@@ -59,8 +64,6 @@ export class RemoteRecords {
   /** By network, then by table. */
   readonly #networks = new Map<string, Map<string, Table>>();
   readonly #retainedByHost = new Map<IpAddress, Set<Retained>>();
-  /** The name under which each host wrote last. */
-  readonly #owners = new Map<IpAddress, string>();
 
   /** @param factsOf returns undefined for an invalid record. */
   constructor(factsOf: (record: RemoteRecord) => RecordFacts | undefined) {
@@ -78,9 +81,17 @@ export class RemoteRecords {
     return this.#tables().flatMap(visibleIn);
   }
 
-  /** The hosts with retained records. */
-  absentHosts(): readonly IpAddress[] {
-    return [...this.#retainedByHost.keys()];
+  /** The hosts with retained records, in one network or in any. */
+  absentHosts(networkId?: string): readonly IpAddress[] {
+    if (networkId === undefined) return [...this.#retainedByHost.keys()];
+    const tables = this.#networks.get(networkId)?.values() ?? [].values();
+    return [...new Set(tables.flatMap(({ retained }) => retained.values().map(({ host }) => host)))];
+  }
+
+  /** The retained records about which it is worth asking their host. */
+  unverified(host: IpAddress): readonly RemoteRecord[] {
+    const retained = [...(this.#retainedByHost.get(host) ?? [])];
+    return retained.flatMap(({ record, state }) => (state === "doubted" ? [] : [record]));
   }
 
   /** Takes an event from gossip. */
@@ -90,7 +101,6 @@ export class RemoteRecords {
     const [live, retained] = [table.live.get(key), table.retained.get(key)];
     if (kind === "put") {
       const record = { ...entry, host };
-      if (host !== undefined) this.#owners.set(host, entry.owner);
       if (retained !== undefined) this.#unretain(retained);
       const address = table.retained.size > 0 ? this.#factsOf(record)?.address : undefined;
       const displaced = address && table.retainedByAddress.get(address);
@@ -101,12 +111,10 @@ export class RemoteRecords {
       if (retained !== undefined && isLost !== true) this.#drop(retained);
     } else if (isLost === true) {
       const lost = this.#retain(live);
-      if (lost?.outlivesDaemon === false) this.#setState(lost, "outdated");
+      if (lost?.outlivesDaemon === false) this.#setState(lost, "doubted");
     } else {
       table.live.delete(key);
       this.#emit(table, key, undefined);
-      // The host is back under another name, and has not repeated the record.
-      if (live.host !== undefined && this.#owners.get(live.host) !== live.owner) this.abandoned.emit(live);
     }
   }
 
@@ -120,19 +128,18 @@ export class RemoteRecords {
     for (const { live } of this.#tables()) for (const record of [...live.values()]) this.#retain(record);
   }
 
-  /**
-   * Called after a sync of the network. A node that answered has sent all its records, so the rest of its host's go.
-   * Those of another host may have come only in part, so its remaining names are just hidden.
-   */
-  synced(networkId: string, answered: readonly string[]): void {
-    if (answered.length === 0) return;
-    const tables = [...(this.#networks.get(networkId)?.values() ?? [])];
-    const records = tables.flatMap(({ live }) => [...live.values()]);
-    const present = new Set(records.map(({ host }) => host));
-    const complete = new Set(records.filter(({ owner }) => answered.includes(owner)).map(({ host }) => host));
-    for (const one of tables.flatMap(({ retained }) => [...retained.values()])) {
-      if (complete.has(one.host)) this.#drop(one);
-      else if (present.has(one.host)) this.#setState(one, "outdated");
+  /** Takes a host's response about its records. */
+  verified(verification: Verification): void {
+    const { address } = verification;
+    if (verification.kind === "repeated") {
+      for (const one of this.#retainedByHost.get(address) ?? []) {
+        if (verification.networkIds.includes(one.record.networkId)) this.#setState(one, "doubted");
+      }
+      return;
+    }
+    for (const { networkId, table, key } of verification.entries) {
+      const one = this.#networks.get(networkId)?.get(table)?.retained.get(key);
+      if (one?.host === address) this.#drop(one);
     }
   }
 
@@ -187,17 +194,17 @@ export class RemoteRecords {
     if (!this.#retainedByHost.has(host)) this.absences.emit({ host, isAbsent: false });
   }
 
-  #setState(one: Retained, state: AbsentHostState): void {
-    if (one.state === "outdated" || !one.isName) return;
-    const [wasVisible, isVisible] = [one.state === "answering", state === "answering"];
+  #setState(one: Retained, state: Retained["state"]): void {
+    if (one.state === "doubted" || (one.state === "outdated" && state !== "doubted")) return;
+    const before = viewOf(one);
     one.state = state;
-    if (isVisible !== wasVisible)
-      this.#emit(this.#table(one.record), one.record.key, isVisible ? one.record : undefined);
+    const after = viewOf(one);
+    if (after !== before) this.#emit(this.#table(one.record), one.record.key, after);
   }
 
   #drop(one: Retained): void {
     this.#unretain(one);
-    if (one.state === "answering") this.#emit(this.#table(one.record), one.record.key, undefined);
+    if (viewOf(one) !== undefined) this.#emit(this.#table(one.record), one.record.key, undefined);
     this.abandoned.emit(one.record);
   }
 
@@ -221,9 +228,12 @@ export class RemoteRecords {
   }
 }
 
+/** A retained record as watchers see it; undefined if it is hidden. */
+function viewOf({ record, isName, state }: Retained): RemoteRecord | undefined {
+  if (isName) return state === "answering" ? record : undefined;
+  return state === "doubted" ? { ...record, isDoubted: true } : record;
+}
+
 function visibleIn({ live, retained }: Table): readonly RemoteRecord[] {
-  return [
-    ...live.values(),
-    ...retained.values().flatMap(({ record, state }) => (state === "answering" ? [record] : [])),
-  ];
+  return [...live.values(), ...retained.values().flatMap((one) => [viewOf(one)].filter((view) => view !== undefined))];
 }

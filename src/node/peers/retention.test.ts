@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { parseIp } from "../../base/ip.ts";
-import { silentHostGraceMs } from "./absent-host.ts";
+import { resyncTimeoutMs } from "../../gossip/mod.ts";
 import { type RemoteRecord, RemoteRecords } from "./remote-records.ts";
 import { Retention } from "./retention.ts";
 
@@ -19,6 +19,7 @@ const entry = (table: string, key: string, last = 5) => ({
 function open(saved: { records?: RemoteRecord[] } = {}) {
   const world = { answers: true, isDown: false, isMember: false, now: 0 };
   let wake = () => {};
+  const verified: string[] = [];
   const records = new RemoteRecords(({ table, value }) => ({
     address: parseIp(`10.0.0.${value[0]}`),
     isName: table === "names",
@@ -37,6 +38,7 @@ function open(saved: { records?: RemoteRecord[] } = {}) {
     probe: async () => world.answers,
     isDown: () => world.isDown,
     isMember: () => world.isMember,
+    verify: (of) => void verified.push(of),
     snapshot: {
       read: () => saved.records,
       write: (value) => {
@@ -53,7 +55,7 @@ function open(saved: { records?: RemoteRecord[] } = {}) {
     await new Promise(setImmediate);
   };
   const visible = () => records.visible().map(({ table, key }) => `${table} ${key}`);
-  return { world, records, retention, abandoned, pass, visible };
+  return { world, records, retention, abandoned, verified, pass, visible };
 }
 
 const both = ["names a", "peers a"];
@@ -85,7 +87,7 @@ test("without a manager, a silent host loses its names at once and its peers lat
   world.answers = false;
   await pass(1000);
   assert.deepEqual([visible(), abandoned], [["peers a"], []]);
-  await pass(silentHostGraceMs);
+  await pass(resyncTimeoutMs);
   assert.deepEqual([visible(), abandoned], [[], both]);
 });
 
@@ -98,46 +100,45 @@ test("a record that is repeated is no longer watched, and one whose address is t
   assert.deepEqual([visible(), abandoned, records.absentHosts()], [["names a", "peers b"], ["peers a"], []]);
 });
 
-test("a record is abandoned if its host is back without it, and not if its owner withdraws it", () => {
-  const { records, abandoned } = open();
-  for (const key of ["a", "b"]) records.apply({ ...entry("names", key), kind: "put" }, host);
-  records.apply({ ...entry("names", "a"), kind: "delete" }, undefined);
-  records.apply({ ...entry("peers", "c"), owner: "second", kind: "put" }, host);
-  records.apply({ ...entry("names", "b"), kind: "delete" }, undefined);
-  assert.deepEqual(abandoned, ["names b"]);
-});
-
 const inherited = () => ({ records: ["names", "peers"].map((table) => ({ ...entry(table, "a"), host })) });
 
-test("inherited records stay without gossip, and go when their host answers a sync without them", async () => {
-  const { world, records, retention, pass, visible, abandoned } = open(inherited());
+test("inherited records stay without gossip, and go when their own host says that they have ended", async () => {
+  const { world, records, retention, pass, visible, abandoned, verified } = open(inherited());
   world.answers = false;
   await pass(600_000);
-  retention.synced("n", ["other"]);
-  assert.deepEqual(visible(), both, "the host was not in the sync");
-  records.apply({ ...entry("peers", "b", 6), kind: "put" }, host);
-  retention.synced("n", []);
-  assert.deepEqual(visible(), ["names a", "peers b", "peers a"], "nobody answered");
-  retention.synced("n", ["other"]);
-  assert.deepEqual([visible(), abandoned], [["peers b", "peers a"], []], "another node may know only a part");
-  retention.synced("n", ["first"]);
-  assert.deepEqual([visible(), abandoned], [["peers b"], both]);
+  retention.synced("other");
+  retention.synced("n");
+  assert.deepEqual([visible(), verified], [both, [host]]);
+  const entries = records.unverified(host);
+  records.verified({ kind: "ended", address: parseIp("192.0.2.2"), entries });
+  assert.deepEqual(visible(), both);
+  records.verified({ kind: "ended", address: host, entries });
+  assert.deepEqual([visible(), abandoned], [[], both]);
 });
 
-test("a member that does not repeat inherited records loses the names, and the peers only after the longest stall", async () => {
-  const { world, retention, pass, visible, abandoned } = open(inherited());
+test("a late response does not end a record that has been repeated since", () => {
+  const { records, visible } = open(inherited());
+  const entries = records.unverified(host);
+  records.apply({ ...entry("names", "a"), owner: "second", kind: "put" }, host);
+  records.verified({ kind: "ended", address: host, entries });
+  assert.deepEqual(visible(), ["names a"]);
+});
+
+test("an earlier release that does not repeat a record loses the name at once, and the peer after the timeout", async () => {
+  const { world, records, retention, pass, visible, abandoned, verified } = open(inherited());
   const passSeconds = async (seconds: number) => {
     for (let second = 0; second < seconds; second++) await pass(1000);
   };
   world.isMember = true;
   retention.setWatching(true);
-  await passSeconds(1);
-  assert.deepEqual(visible(), both);
-  await passSeconds(5);
-  assert.deepEqual(visible(), ["peers a"]);
-  await passSeconds(55);
-  assert.deepEqual([visible(), abandoned], [["peers a"], []]);
   await passSeconds(10);
+  assert.deepEqual([visible(), verified.length], [both, 10]);
+  records.verified({ kind: "repeated", address: host, networkIds: ["other"] });
+  assert.deepEqual(visible(), both);
+  records.verified({ kind: "repeated", address: host, networkIds: ["n"] });
+  await passSeconds(resyncTimeoutMs / 1000 - 11);
+  assert.deepEqual([visible(), abandoned, records.unverified(host)], [["peers a"], [], []]);
+  await passSeconds(1);
   assert.deepEqual([visible(), abandoned], [[], both]);
 });
 
@@ -148,7 +149,7 @@ test("a process that has never synced leaves no snapshot", () => {
   first.retention[Symbol.dispose]();
   const second = open(saved);
   assert.equal(second.retention.hasSnapshot, false);
-  second.retention.synced("n", []);
+  second.retention.synced("n");
   second.retention[Symbol.dispose]();
   assert.equal(open(saved).retention.hasSnapshot, true);
 });

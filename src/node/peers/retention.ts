@@ -44,11 +44,13 @@ export class Retention implements Disposable {
     for (const host of this.#records.absentHosts()) this.#setWatched(host, true);
   }
 
-  /** Called after a sync of the network, with the gossip names of the nodes that answered. */
-  synced(networkId: string, answered: readonly string[]): void {
+  /** Called after the first sync of a network. What it has not brought has probably ended while this daemon was away. */
+  synced(networkId: string): void {
+    for (const host of this.#records.absentHosts(networkId)) this.#deps.verify(host);
+    if (this.#isInformed) return;
     this.#isInformed = true;
-    this.#records.synced(networkId, answered);
-    this.#saveSoon();
+    // Without a snapshot, the next process would have to wait for a timeout.
+    if (!this.#listeners.disposed) this.#save();
   }
 
   [Symbol.dispose](): void {
@@ -69,6 +71,9 @@ export class Retention implements Disposable {
   }
 
   async #watchHost(host: IpAddress, signal: AbortSignal): Promise<void> {
+    // A host's records are lost together, and each of them starts the watch anew.
+    await Promise.resolve();
+    signal.throwIfAborted();
     for await (const state of watchAbsentHost(host, this.#deps, signal)) this.#records.setHostState(host, state);
     this.#records.release(host);
   }

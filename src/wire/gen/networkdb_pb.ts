@@ -19,7 +19,7 @@ import type { Message, UnknownEnum } from "@bufbuild/protobuf";
  * Describes the file networkdb.proto.
  */
 export const file_networkdb: GenFile = /*@__PURE__*/
-  fileDesc("Cg9uZXR3b3JrZGIucHJvdG8SCW5ldHdvcmtkYiJDCg1Hb3NzaXBNZXNzYWdlEiQKBHR5cGUYASABKA4yFi5uZXR3b3JrZGIuTWVzc2FnZVR5cGUSDAoEZGF0YRgCIAEoDCKBAQoJTm9kZUV2ZW50EicKBHR5cGUYASABKA4yGS5uZXR3b3JrZGIuTm9kZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCSIoCgRUeXBlEgsKB0lOVkFMSUQQABIICgRKT0lOEAESCQoFTEVBVkUQAiKbAQoMTmV0d29ya0V2ZW50EioKBHR5cGUYASABKA4yHC5uZXR3b3JrZGIuTmV0d29ya0V2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJIigKBFR5cGUSCwoHSU5WQUxJRBAAEggKBEpPSU4QARIJCgVMRUFWRRACIlYKDE5ldHdvcmtFbnRyeRISCgpuZXR3b3JrX2lkGAEgASgJEg4KBmxfdGltZRgCIAEoBBIRCglub2RlX25hbWUYAyABKAkSDwoHbGVhdmluZxgEIAEoCCJfCg9OZXR3b3JrUHVzaFB1bGwSDgoGbF90aW1lGAEgASgEEikKCG5ldHdvcmtzGAIgAygLMhcubmV0d29ya2RiLk5ldHdvcmtFbnRyeRIRCglub2RlX25hbWUYAyABKAki8gEKClRhYmxlRXZlbnQSKAoEdHlwZRgBIAEoDjIaLm5ldHdvcmtkYi5UYWJsZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJEhIKCnRhYmxlX25hbWUYBSABKAkSCwoDa2V5GAYgASgJEg0KBXZhbHVlGAcgASgMEhoKEnJlc2lkdWFsX3JlYXBfdGltZRgIIAEoBSI3CgRUeXBlEgsKB0lOVkFMSUQQABIKCgZDUkVBVEUQARIKCgZVUERBVEUQAhIKCgZERUxFVEUQAyKaAQoPQnVsa1N5bmNNZXNzYWdlEg4KBmxfdGltZRgBIAEoBBITCgt1bnNvbGljaXRlZBgCIAEoCBIRCglub2RlX25hbWUYAyABKAkSEAoIbmV0d29ya3MYBCADKAkSDwoHcGF5bG9hZBgFIAEoDBIsCgx3ZWZ0X2RpZ2VzdHMY6QcgAygLMhUubmV0d29ya2RiLldlZnREaWdlc3QiMAoKV2VmdERpZ2VzdBISCgpuZXR3b3JrX2lkGAEgASgJEg4KBmhhc2hlcxgCIAMoByJjCgxXZWZ0RGVsaXZlcnkSDgoGc2VuZGVyGAEgASgJEhAKCHJlY2VpdmVyGAIgASgJEg0KBXJlbGF5GAMgASgJEhAKCHNlcXVlbmNlGAQgASgEEhAKCG1lc3NhZ2VzGAUgAygMIm8KD0NvbXBvdW5kTWVzc2FnZRI6CghtZXNzYWdlcxgBIAMoCzIoLm5ldHdvcmtkYi5Db21wb3VuZE1lc3NhZ2UuU2ltcGxlTWVzc2FnZRogCg1TaW1wbGVNZXNzYWdlEg8KB1BheWxvYWQYASABKAwqnQEKC01lc3NhZ2VUeXBlEgsKB0lOVkFMSUQQABIRCg1ORVRXT1JLX0VWRU5UEAESDwoLVEFCTEVfRVZFTlQQAhINCglQVVNIX1BVTEwQAxINCglCVUxLX1NZTkMQBBIMCghDT01QT1VORBAFEg4KCk5PREVfRVZFTlQQBhISCg1XRUZUX0RFTElWRVJZEOkHEg0KCFdFRlRfQUNLEOoHYgZwcm90bzM");
+  fileDesc("Cg9uZXR3b3JrZGIucHJvdG8SCW5ldHdvcmtkYiJDCg1Hb3NzaXBNZXNzYWdlEiQKBHR5cGUYASABKA4yFi5uZXR3b3JrZGIuTWVzc2FnZVR5cGUSDAoEZGF0YRgCIAEoDCKBAQoJTm9kZUV2ZW50EicKBHR5cGUYASABKA4yGS5uZXR3b3JrZGIuTm9kZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCSIoCgRUeXBlEgsKB0lOVkFMSUQQABIICgRKT0lOEAESCQoFTEVBVkUQAiKbAQoMTmV0d29ya0V2ZW50EioKBHR5cGUYASABKA4yHC5uZXR3b3JrZGIuTmV0d29ya0V2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJIigKBFR5cGUSCwoHSU5WQUxJRBAAEggKBEpPSU4QARIJCgVMRUFWRRACIlYKDE5ldHdvcmtFbnRyeRISCgpuZXR3b3JrX2lkGAEgASgJEg4KBmxfdGltZRgCIAEoBBIRCglub2RlX25hbWUYAyABKAkSDwoHbGVhdmluZxgEIAEoCCJfCg9OZXR3b3JrUHVzaFB1bGwSDgoGbF90aW1lGAEgASgEEikKCG5ldHdvcmtzGAIgAygLMhcubmV0d29ya2RiLk5ldHdvcmtFbnRyeRIRCglub2RlX25hbWUYAyABKAki8gEKClRhYmxlRXZlbnQSKAoEdHlwZRgBIAEoDjIaLm5ldHdvcmtkYi5UYWJsZUV2ZW50LlR5cGUSDgoGbF90aW1lGAIgASgEEhEKCW5vZGVfbmFtZRgDIAEoCRISCgpuZXR3b3JrX2lkGAQgASgJEhIKCnRhYmxlX25hbWUYBSABKAkSCwoDa2V5GAYgASgJEg0KBXZhbHVlGAcgASgMEhoKEnJlc2lkdWFsX3JlYXBfdGltZRgIIAEoBSI3CgRUeXBlEgsKB0lOVkFMSUQQABIKCgZDUkVBVEUQARIKCgZVUERBVEUQAhIKCgZERUxFVEUQAyLMAQoPQnVsa1N5bmNNZXNzYWdlEg4KBmxfdGltZRgBIAEoBBITCgt1bnNvbGljaXRlZBgCIAEoCBIRCglub2RlX25hbWUYAyABKAkSEAoIbmV0d29ya3MYBCADKAkSDwoHcGF5bG9hZBgFIAEoDBIsCgx3ZWZ0X2RpZ2VzdHMY6QcgAygLMhUubmV0d29ya2RiLldlZnREaWdlc3QSMAoNd2VmdF92ZXJpZmllZBjqByADKAsyGC5uZXR3b3JrZGIuV2VmdEVudHJ5TmFtZSI/Cg1XZWZ0RW50cnlOYW1lEhIKCm5ldHdvcmtfaWQYASABKAkSDQoFdGFibGUYAiABKAkSCwoDa2V5GAMgASgJIjAKCldlZnREaWdlc3QSEgoKbmV0d29ya19pZBgBIAEoCRIOCgZoYXNoZXMYAiADKAciYwoMV2VmdERlbGl2ZXJ5Eg4KBnNlbmRlchgBIAEoCRIQCghyZWNlaXZlchgCIAEoCRINCgVyZWxheRgDIAEoCRIQCghzZXF1ZW5jZRgEIAEoBBIQCghtZXNzYWdlcxgFIAMoDCJvCg9Db21wb3VuZE1lc3NhZ2USOgoIbWVzc2FnZXMYASADKAsyKC5uZXR3b3JrZGIuQ29tcG91bmRNZXNzYWdlLlNpbXBsZU1lc3NhZ2UaIAoNU2ltcGxlTWVzc2FnZRIPCgdQYXlsb2FkGAEgASgMKp0BCgtNZXNzYWdlVHlwZRILCgdJTlZBTElEEAASEQoNTkVUV09SS19FVkVOVBABEg8KC1RBQkxFX0VWRU5UEAISDQoJUFVTSF9QVUxMEAMSDQoJQlVMS19TWU5DEAQSDAoIQ09NUE9VTkQQBRIOCgpOT0RFX0VWRU5UEAYSEgoNV0VGVF9ERUxJVkVSWRDpBxINCghXRUZUX0FDSxDqB2IGcHJvdG8z");
 
 /**
  * Outer wrapper of every NetworkDB message, nested messages included.
@@ -386,6 +386,13 @@ export type BulkSyncMessage = Message<"networkdb.BulkSyncMessage"> & {
    * @generated from field: repeated networkdb.WeftDigest weft_digests = 1001;
    */
   weftDigests: WeftDigest[];
+
+  /**
+   * In a request: entries that the receiver's host once had. In a response: those of them that have ended.
+   *
+   * @generated from field: repeated networkdb.WeftEntryName weft_verified = 1002;
+   */
+  weftVerified: WeftEntryName[];
 };
 
 /**
@@ -394,6 +401,33 @@ export type BulkSyncMessage = Message<"networkdb.BulkSyncMessage"> & {
  */
 export const BulkSyncMessageSchema: GenMessage<BulkSyncMessage> = /*@__PURE__*/
   messageDesc(file_networkdb, 6);
+
+/**
+ * @generated from message networkdb.WeftEntryName
+ */
+export type WeftEntryName = Message<"networkdb.WeftEntryName"> & {
+  /**
+   * @generated from field: string network_id = 1;
+   */
+  networkId: string;
+
+  /**
+   * @generated from field: string table = 2;
+   */
+  table: string;
+
+  /**
+   * @generated from field: string key = 3;
+   */
+  key: string;
+};
+
+/**
+ * Describes the message networkdb.WeftEntryName.
+ * Use `create(WeftEntryNameSchema)` to create a new message.
+ */
+export const WeftEntryNameSchema: GenMessage<WeftEntryName> = /*@__PURE__*/
+  messageDesc(file_networkdb, 7);
 
 /**
  * What a node has of one network.
@@ -419,7 +453,7 @@ export type WeftDigest = Message<"networkdb.WeftDigest"> & {
  * Use `create(WeftDigestSchema)` to create a new message.
  */
 export const WeftDigestSchema: GenMessage<WeftDigest> = /*@__PURE__*/
-  messageDesc(file_networkdb, 7);
+  messageDesc(file_networkdb, 8);
 
 /**
  * A node's own events for one other node, or the acknowledgement of them.
@@ -464,7 +498,7 @@ export type WeftDelivery = Message<"networkdb.WeftDelivery"> & {
  * Use `create(WeftDeliverySchema)` to create a new message.
  */
 export const WeftDeliverySchema: GenMessage<WeftDelivery> = /*@__PURE__*/
-  messageDesc(file_networkdb, 8);
+  messageDesc(file_networkdb, 9);
 
 /**
  * Several GossipMessages packed together.
@@ -483,7 +517,7 @@ export type CompoundMessage = Message<"networkdb.CompoundMessage"> & {
  * Use `create(CompoundMessageSchema)` to create a new message.
  */
 export const CompoundMessageSchema: GenMessage<CompoundMessage> = /*@__PURE__*/
-  messageDesc(file_networkdb, 9);
+  messageDesc(file_networkdb, 10);
 
 /**
  * @generated from message networkdb.CompoundMessage.SimpleMessage
@@ -502,7 +536,7 @@ export type CompoundMessage_SimpleMessage = Message<"networkdb.CompoundMessage.S
  * Use `create(CompoundMessage_SimpleMessageSchema)` to create a new message.
  */
 export const CompoundMessage_SimpleMessageSchema: GenMessage<CompoundMessage_SimpleMessage> = /*@__PURE__*/
-  messageDesc(file_networkdb, 9, 0);
+  messageDesc(file_networkdb, 10, 0);
 
 /**
  * Kind of the payload in a GossipMessage.

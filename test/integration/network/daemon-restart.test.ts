@@ -6,6 +6,7 @@ import { once } from "node:events";
 import { readFile, rm } from "node:fs/promises";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { resyncTimeoutMs } from "../../../src/gossip/mod.ts";
 import { startHost } from "../../../src/lab/mod.ts";
 import { command, eventually, type TestLab, withLab } from "../../support/lab.ts";
 import { Pings } from "../../support/pings.ts";
@@ -39,6 +40,21 @@ async function calmsDown(lab: TestLab, number: number): Promise<void> {
 async function pingsFrom(lab: TestLab, number: number, container: string, address: string): Promise<Pings> {
   const pid = await lab.ok(number, "inspect", "-f", "{{.State.Pid}}", container);
   return new Pings(`/proc/${pid}/ns/net`, address);
+}
+
+/** Lists what the manager has of a container on the worker. */
+async function tracesOf(lab: TestLab, { name, address }: { name: string; address: string }): Promise<string[]> {
+  const inOverlays = async (words: string) => {
+    const script = `for ns in ${lab.host(manager).execRoot}/netns/*-*; do nsenter --net=$ns ${words}; done`;
+    return (await lab.inHost(manager, "sh", "-c", script)).stdout.split(/[\s,]+/).includes(address);
+  };
+  const { code } = await lab.docker(manager, "exec", "mm", "nslookup", "-type=a", "-timeout=1", name);
+  const found = {
+    name: code === 0,
+    route: await inOverlays("ip neighbour show nud permanent"),
+    identity: await inOverlays("nft list ruleset"),
+  };
+  return Object.entries(found).flatMap(([trace, isFound]) => (isFound ? [trace] : []));
 }
 
 /** A TCP connection to a server that repeats everything. */
@@ -116,5 +132,41 @@ test("weftd restarts under running containers", { timeout: 1_800_000 }, async (t
       await start(lab, manager);
       for (const number of [manager, worker]) await calmsDown(lab, number);
     });
+
+    for (const away of [worker, manager]) {
+      await scenario(`host ${away}'s, while a container of the worker ends`, async () => {
+        const [name, guarded] = [`ends${away}`, `guarded${away}`];
+        const rule = ["--label", `weft.allow.from=${name}`];
+        await lab.ok(
+          manager,
+          "run",
+          "-d",
+          "--name",
+          guarded,
+          "--network",
+          "cloth",
+          ...rule,
+          "toolbox",
+          "sleep",
+          "1000",
+        );
+        await run(worker, name);
+        const ended = await addressOf(worker, name);
+        const pid = await lab.ok(worker, "inspect", "-f", "{{.State.Pid}}", name);
+        const traces = () => tracesOf(lab, { name, address: ended });
+        await eventually("the manager knows it", async () => (await traces()).join() === "name,route,identity");
+        await kill(lab, away);
+        process.kill(Number(pid), "SIGKILL");
+        if (away !== worker) await lab.ok(worker, "wait", name);
+        await start(lab, away);
+        const startedAt = performance.now();
+        await eventually("the manager forgets it", async () => (await traces()).length === 0);
+        const tookMs = Math.round(performance.now() - startedAt);
+        t.diagnostic(`forgotten ${tookMs} ms after the start`);
+        assert.ok(tookMs < resyncTimeoutMs / 2, "the timeout has removed it, and not the worker's response");
+        const peers = await lab.ok(manager, "network", "inspect", "-f", "{{range .Peers}}{{.IP}} {{end}}", "cloth");
+        assert.deepEqual(peers.trim().split(" ").sort(), lab.hosts.map((host) => host.address).sort());
+      });
+    }
   });
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { parseIp } from "../../../../base/ip.ts";
+import { resyncTimeoutMs } from "../../../../gossip/mod.ts";
 import { EncryptedWorld, here, inOrder, keysAt, network, other, ring } from "./testing.ts";
 
 const signal = new AbortController().signal;
@@ -160,7 +161,7 @@ test("after a restart the states stay until the keys are known and the networks 
   await world.settle();
   for (const object of before) assert.ok(world.security().includes(object) || object.startsWith("policy"), object);
   world.sync(one);
-  await world.after(15_000);
+  await world.after(resyncTimeoutMs);
   assert.deepEqual(world.security(), settledFor(b, 11));
 });
 
@@ -289,7 +290,7 @@ test("whatever comes in whatever order: never a device or entry without guards, 
     const netOf = (number: number) => networks[number - 1] as (typeof networks)[number];
     const settledNow = async () => {
       for (const net of networks) world.sync(net);
-      await world.after(15_000);
+      await world.after(resyncTimeoutMs);
       await world.after(30_000);
       const wanted = new Set<string>();
       for (const [key, [number, vtep]] of keys) {
