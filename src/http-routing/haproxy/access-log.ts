@@ -1,5 +1,7 @@
 // The proxy's log: one line of JSON for each request or connection. Scripts read it, so new fields go to the end.
+import type { IdentityHeaders } from "../middlewares.ts";
 import { clientSample } from "./forwarded.ts";
+import { aclLines } from "./quote.ts";
 import type { ProxySettings } from "./settings.ts";
 
 /** HAProxy cuts longer lines. It keeps 1,024 bytes of a path, and JSON may need six for each. */
@@ -63,4 +65,28 @@ export function requestLogLines(settings: ProxySettings, names: string): readonl
 export function connectionLogLines(settings: ProxySettings, names: string): readonly string[] {
   const first = ['"client":"%ci"', textField("host", "var(txn.host)"), '"ms":%Tt'];
   return logLines(settings, { rule: "tcp-request content", names, first, last: [] });
+}
+
+/** The usual headers in which a sign-in names the user. Of several, the last is logged. */
+const userHeaders = [
+  "x-auth-request-user",
+  "x-auth-request-email",
+  "x-authentik-username",
+  "x-forwarded-user",
+  "remote-user",
+];
+
+/**
+ * The rules that note the user after a sign-in. Only headers that the sign-in replaces count, because a client may send
+ * the others. Pure.
+ * @param id a name for their ACLs.
+ */
+export function signedInUserRules({ names, pattern }: IdentityHeaders, id: string): readonly string[] {
+  return userHeaders.flatMap((name, index) => {
+    const rule = `http-request set-var(txn.user) req.fhdr(${name})`;
+    if (names.includes(name)) return rule;
+    if (pattern === undefined) return [];
+    const acl = `${id}_user${index}`;
+    return [...aclLines(acl, `str(${name}) -m reg -i`, [pattern]), `${rule} if { req.fhdr(${name}) -m found } ${acl}`];
+  });
 }

@@ -1,6 +1,7 @@
 import type { ClientSources } from "../../network/mod.ts";
 import type { Cors, ErrorPages, Header, Middleware, Passwords, RateLimit } from "../middlewares.ts";
 import type { Backend } from "../table.ts";
+import { signedInUserRules } from "./access-log.ts";
 import { ownName } from "./backend-names.ts";
 import { maxCookies } from "./calls.ts";
 import { listedClients } from "./client-rules.ts";
@@ -78,7 +79,11 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
       return { request: answer(step, 403, "{ ssl_fc } !{ ssl_fc_protocol -m str TLSv1.3 }") };
     case "forward-auth":
       return {
-        request: [`http-request lua.forward_auth ${number}`, ...answer(step, 500, `!${hasPassed(step)}`)],
+        request: [
+          `http-request lua.forward_auth ${number}`,
+          ...answer(step, 500, `!${hasPassed(step)}`),
+          ...signedInUserRules(middleware.identity, id),
+        ],
         response: Array.from({ length: middleware.cookies.length === 0 ? 0 : maxCookies }, (_, index) => {
           const cookie = `var(txn.cookie${number}_${index + 1})`;
           return [`add-header set-cookie %[${cookie}]`, `{ ${cookie} -m found }`];

@@ -1,6 +1,8 @@
 // Compares the counters and the log of a real HAProxy with what its clients have counted.
 import assert from "node:assert/strict";
-import { connect } from "node:net";
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { type AddressInfo, connect } from "node:net";
 import { afterEach, beforeEach, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseJsonObject } from "../../base/json.ts";
@@ -168,6 +170,30 @@ describe("the traffic of routes", { skip: hasNoHaproxy }, () => {
     assert.ok(Math.abs(Number(first["bytes"]) - response.length) < 100, `${lines[0]} for ${response.length} bytes`);
     assert.partialDeepStrictEqual(others, [{ status: 401, user: "-" }, { status: 400 }]);
     assert.match(lines[1] ?? "", /"path":"\/plain"/);
+  });
+
+  test("the log has the user whom a sign-in names, and none that a client claims", async () => {
+    const server = stack.use(
+      createServer((_, reply) => reply.setHeader("x-auth-request-email", "ann@example.com").end()),
+    );
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    const { port } = server.address() as AddressInfo;
+    const signIn = {
+      kind: "forward-auth",
+      callee: { outside: { host: "127.0.0.1", port, isVerified: false } },
+      origin: "http://auth",
+      path: "/",
+      identity: { names: [], pattern: "^x-auth-request-" },
+      requestHeaders: [],
+      cookies: [],
+      trustedHeaders: [],
+      keepsMethod: false,
+      keepsLocation: true,
+    } as const;
+    await proxy.open({ log: "all" }).serve(servedWith({ middlewares: [signIn] }), signal);
+    await send("/", "host: a.example", "remote-user: root");
+    await proxy.stop();
+    assert.partialDeepStrictEqual(parseJsonObject(proxy.log()), { status: 200, user: "ann@example.com" });
   });
 
   test("a listener learns that a task has begun to accept connections, and keeps no earlier process running", async () => {
