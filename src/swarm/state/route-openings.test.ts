@@ -25,7 +25,7 @@ function servicesOf(services: Services) {
   });
 }
 
-function openings(existing: Services, changed: Services): readonly string[] {
+function openings(existing: Services, changed: Services, removed?: string): readonly string[] {
   const services = [proxies, ...servicesOf({ prod_auth: {}, sso_auth: {}, test_auth: {}, ...existing })];
   const swarm = {
     services: () => services,
@@ -33,7 +33,8 @@ function openings(existing: Services, changed: Services): readonly string[] {
     networkOf: (name: string) => ({ name, driver: "overlay" }),
   };
   const edits = servicesOf(changed).map((after) => ({ before: services.find(({ id }) => id === after.id), after }));
-  return routeImpact(swarm, edits).openings.map(({ route, effect }) => `${route} ${effect}`);
+  const removals = services.filter(({ id }) => id === removed).map((before) => ({ before, after: undefined }));
+  return routeImpact(swarm, [...edits, ...removals]).openings.map(({ route, effect }) => `${route} ${effect}`);
 }
 
 const users = "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=";
@@ -106,4 +107,109 @@ test("a router that changes its host keeps its guards", () => {
 test("a protected router may go while an open one is renamed", () => {
   const before = { ...router("admin", "admin.example", "password"), ...router("site", "a.example") };
   assert.deepEqual(ofOneService(before, router("renamed", "a.example")), []);
+});
+
+const at = (path: string, labels: Labels = open()) => ({ ...labels, "com.docker.lb.context_root": path });
+const first = { "weft.http.priority": "100" };
+
+test("only the route's own sign-in service may have an open path, and only below the site", () => {
+  const site = { prod_web: signIn("prod_auth") };
+  assert.deepEqual(openings(site, { prod_auth: at("/oauth2") }), []);
+  assert.deepEqual(openings(site, { prod_auth: { ...open(), ...first } }), [
+    "a.example/ loses its sign-in, because prod_auth gets its requests",
+  ]);
+  assert.deepEqual(openings(site, { sso_auth: at("/oauth2") }), [
+    "a.example/oauth2 loses its sign-in, because sso_auth gets its requests",
+  ]);
+});
+
+test("a service that is its own sign-in opens a path like any other", () => {
+  const before = {
+    ...router("site", "a.example", "self"),
+    ...router("other", "b.example"),
+    "traefik.http.middlewares.self.forwardauth.address": "http://prod_web/verify",
+  };
+  const path = { "traefik.http.routers.path.rule": "Host(`a.example`) && PathPrefix(`/public`)" };
+  assert.deepEqual(ofOneService(before, { ...before, ...path }), ["a.example/public loses its sign-in"]);
+});
+
+test("a removed service leaves its protected requests to an open one, above or below its path", () => {
+  const opened = ["a.example/admin loses its password, because test_web gets its requests"];
+  assert.deepEqual(openings({ prod_web: closed() }, { test_web: at("/admin") }, "prod_web"), opened);
+  assert.deepEqual(openings({ prod_web: at("/admin", closed()), test_web: open() }, {}, "prod_web"), opened);
+});
+
+test("another stack may take a route that is given up, but a wildcard may not win over one that stays", () => {
+  assert.deepEqual(openings({ prod_web: open() }, { test_web: open() }, "prod_web"), []);
+  assert.deepEqual(openings({ prod_web: open() }, { test_web: { ...open("*.example"), ...first } }), [
+    "a.example/ loses requests to test_web",
+  ]);
+});
+
+test("a first sign-in may be in any stack", () => {
+  assert.deepEqual(ofOneService(open(), signIn("sso_auth")), []);
+  assert.deepEqual(ofOneService(closed(), signIn("sso_auth")), []);
+});
+
+const toHttps = {
+  ...router("plain", "a.example", "https"),
+  "traefik.http.routers.plain.entrypoints": "web",
+  "traefik.http.routers.plain.priority": "100",
+  "traefik.http.middlewares.https.redirectscheme.scheme": "https",
+};
+
+test("a redirect to HTTPS opens nothing, and does not count as an open route", () => {
+  const site = router("site", "a.example", "password");
+  const secure = { ...site, "traefik.http.routers.site.tls": "true", ...toHttps };
+  assert.deepEqual(ofOneService(site, secure), []);
+  assert.deepEqual(ofOneService(secure, { ...secure, ...router("added", "b.example") }), [
+    "b.example/ loses its password",
+  ]);
+  assert.deepEqual(openings({ prod_web: open() }, { test_web: toHttps }), []);
+});
+
+test("another stack may take a name that only redirects", () => {
+  const redirect = {
+    ...router("old", "a.example", "away"),
+    "traefik.http.routers.old.service": "noop@internal",
+    "traefik.http.middlewares.away.redirectregex.regex": ".*",
+    "traefik.http.middlewares.away.redirectregex.replacement": "https://b.example/",
+  };
+  assert.deepEqual(openings({ prod_web: redirect }, { test_web: { ...open(), ...first } }), []);
+});
+
+test("a closed route that takes requests removes no password", () => {
+  assert.deepEqual(openings({ prod_web: closed() }, { test_web: { ...closed(), ...mistake, ...first } }), [
+    "a.example/ loses requests to test_web",
+  ]);
+});
+
+test("a route with two sign-ins may keep both", () => {
+  const both = (host: string) => ({
+    ...router("site", host, "one,two"),
+    "traefik.http.middlewares.one.forwardauth.address": "http://sso_auth/",
+    "traefik.http.middlewares.two.forwardauth.address": "http://test_auth/",
+  });
+  assert.deepEqual(ofOneService(both("a.example"), both("b.example")), []);
+});
+
+test("labels with a mistake lose their password, unless the route goes too", () => {
+  const before = { ...closed(), ...mistake };
+  assert.deepEqual(ofOneService(before, { ...open(), ...mistake }), ["a.example/ loses its password"]);
+  assert.deepEqual(ofOneService(before, {}), []);
+});
+
+test("of several routers that change, the warning names the first that lacks a guard", () => {
+  const routers = (domain: string, ...middlewares: readonly string[]) => ({
+    ...router("a", `a.${domain}`, middlewares[0]),
+    ...router("b", `b.${domain}`, middlewares[1]),
+    ...router("z", "z.example"),
+    "traefik.http.middlewares.list.ipallowlist.sourcerange": "10.0.0.0/8",
+  });
+  assert.deepEqual(ofOneService(routers("example", "password", "password"), routers("test", "password", "")), [
+    "b.test/ loses its password",
+  ]);
+  assert.deepEqual(ofOneService(routers("example", "password,list", "password"), routers("test", "password", "")), [
+    "a.test/ loses its address list and password",
+  ]);
 });
