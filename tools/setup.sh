@@ -190,6 +190,21 @@ find_program() {
   program=$home/src/daemon/main.ts
 }
 
+# Unpacks the HAProxy of the packages into .weft/tools/haproxy, after setup_node. Where Ubuntu has none that fits, that
+# directory stays empty and the host's HAProxy is used.
+setup_haproxy() {
+  [ ! -d "$home/.weft/tools/haproxy" ] || return 0
+  need_packages binutils
+  say "unpacking haproxy and its libraries into .weft/tools/haproxy (not installed)"
+  "$node" "$home/tools/package/haproxy.ts" </dev/null || fail "could not fetch and unpack haproxy (check the network)"
+}
+
+# The same, and installs the host's HAProxy if there is no other.
+setup_any_haproxy() {
+  setup_haproxy
+  [ -x "$home/.weft/tools/haproxy/bin/haproxy" ] || need_packages haproxy
+}
+
 setup_labs() { # COMMAND
   setup_root "$1"
   setup_system
@@ -200,7 +215,8 @@ setup_labs() { # COMMAND
 # Installs what unit tests, the simulation and the first tier (test/files.ts) use. dockerd is never started by its
 # package.
 setup_first_tests() {
-  need_packages tcpdump openssl iputils-ping iptables libdevmapper1.02.1 haproxy pebble wireguard-go wireguard-tools
+  need_packages tcpdump openssl iputils-ping iptables libdevmapper1.02.1 pebble wireguard-go wireguard-tools
+  setup_any_haproxy
   unpack_packages bookworm docker-20 docker.io
   unpack_packages here etcd etcd-server
 }

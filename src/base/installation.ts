@@ -41,6 +41,9 @@ export const etcdPrograms: readonly string[] = isCheckout ? ["etcd"] : [`${home}
 /** The directory for files that can be created again: tools, lab images and set-up logs. */
 export const cacheDirectory = isCheckout ? `${home}/.weft` : "/var/cache/weft";
 
+/** The directory with the installation's own HAProxy (tools/package/haproxy.ts). An installation by npm has none. */
+export const haproxyDirectory = isCheckout ? `${cacheDirectory}/tools/haproxy` : `${home}/haproxy`;
+
 /**
  * The threads that a checkout builds together with weftd. From its sources each takes a second of processor time and
  * 30 MB more.

@@ -136,10 +136,11 @@ export const scriptCommands: readonly Command[] = [
         takes: oneOf("amd64", "arm64", "npm", "client"),
       },
       format: { value: "FORMAT", about: "build only deb, rpm or tar", takes: oneOf("deb", "rpm", "tar") },
+      source: { about: "also download the source of HAProxy and its libraries, to distribute with the packages" },
     },
     example: "weft package /tmp/packages",
-    run: ({ words: [directory = ""], value }) =>
-      runScript("tools/package/build.ts", [directory, value("only") ?? "", value("format") ?? ""]),
+    run: ({ words: [directory = ""], has, value }) =>
+      runScript("tools/package/build.ts", [directory, value("only") ?? "", value("format") ?? "", has("source") ? "source" : ""]),
   },
 ];
 

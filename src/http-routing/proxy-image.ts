@@ -25,8 +25,7 @@ export function withProxyImage(images: Images): TaskImages {
 }
 
 /**
- * Builds the image, which is an almost empty root directory. Programs and libraries come from the host's own `/usr`, so
- * the host's security updates apply here too.
+ * Builds the image, which is an almost empty root directory. All programs are mounted: see `withSupervisor`.
  */
 async function ensureProxyImage(
   images: Images,

@@ -18,21 +18,18 @@ interface Destination {
 interface EchoRequest {
   readonly id: string;
   readonly host: string;
-  /** Without a length, both bodies are chunked. */
-  readonly lengthBytes: number | undefined;
 }
 
-/** One HTTP request whose body comes back as it is sent, so that it passes proxies too. */
+/** One HTTP request whose chunked body comes back as it is sent, so that it passes proxies too. */
 export class EchoStream implements Disposable {
   readonly #request: ClientRequest;
   readonly #received = new PassThrough();
 
-  constructor(socket: Socket, { id, host, lengthBytes }: EchoRequest) {
+  constructor(socket: Socket, { id, host }: EchoRequest) {
     const fail = (error: Error) => this.#received.destroy(error);
     // The next exchange reports the error.
     this.#received.on("error", () => {});
-    const headers = { host, ...(lengthBytes !== undefined && { "content-length": lengthBytes }) };
-    this.#request = request({ createConnection: () => socket, method: "POST", path: `/${id}`, headers });
+    this.#request = request({ createConnection: () => socket, method: "POST", path: `/${id}`, headers: { host } });
     this.#request.on("error", fail).on("response", (response) => {
       response.on("error", fail);
       if (response.statusCode === 200) response.pipe(this.#received);

@@ -176,10 +176,8 @@ export class Probes {
       [this.#localEnd(path).namespace, path.via, path.address, verdictOf(path, this.#deployment)].join();
     const passing = carrying("tcp", paths).filter((path) => this.#passes(path));
     const distinct = new Map(passing.map((path) => [keyOf(path), path]));
-    // HAProxy 2.6.12 stalls on some large chunked bodies, whatever the network does (docs/http-routing.md).
-    const lengthBytes = megabytes.reduce((sum, part) => sum + part.length, 0);
     return this.#each("TCP of 2 MiB", [...distinct.values()], (path) => async (id) => {
-      using stream = this.#openStream(path, { id, lengthBytes });
+      using stream = this.#openStream(path, { id });
       for (const part of megabytes) await stream.exchange(part, AbortSignal.timeout(answerTimeoutMs));
     });
   }
@@ -214,11 +212,10 @@ export class Probes {
     path: Path,
     {
       id,
-      lengthBytes,
       local = this.#localEnd(path),
-    }: { readonly id: string; readonly lengthBytes?: number; readonly local?: LocalEnd },
+    }: { readonly id: string; readonly local?: LocalEnd },
   ): EchoStream {
-    return new EchoStream(connectTcp(local, path), { id, lengthBytes, host: this.#deployment.layout.names.route });
+    return new EchoStream(connectTcp(local, path), { id, host: this.#deployment.layout.names.route });
   }
 
   #passes(path: Path): boolean {

@@ -56,7 +56,6 @@ export class Servers implements Disposable {
     const server = createServer({ requestTimeout: 0 }, (request, response) => {
       const { url = "", headers, socket } = request;
       this.#note(url.slice(1), String(headers["x-forwarded-for"] ?? socket.remoteAddress));
-      if (headers["content-length"] !== undefined) response.setHeader("content-length", headers["content-length"]);
       request.pipe(response);
     });
     server.listen({ fd: bind("tcp", local) });

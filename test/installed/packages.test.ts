@@ -55,6 +55,11 @@ for (const { debian, node, machine } of architectures) {
       assert.match(await run("readelf", "-h", program), debian === "arm64" ? /Machine:\s+AArch64/ : /Machine:.*X86-64/);
       assert.ok((await neededGlibcMinor(program)) <= 34, program);
     }
+    // HAProxy has its own C library.
+    for (const file of globSync(join(root, "usr/lib/weft/haproxy/{lib,libexec}/*"))) {
+      assert.match(await run("readelf", "-h", file), debian === "arm64" ? /Machine:\s+AArch64/ : /Machine:.*X86-64/);
+    }
+    assert.match(readFileSync(join(root, "usr/lib/weft/haproxy/copyright"), "utf8"), /^haproxy=3\..*GPL-2/ms);
     assert.ok(files.has("/usr/lib/weft/lib/page/page.js"), "the dashboard's page");
     const licence = (name: string) => readFileSync(join(root, `usr/share/doc/weft/copyright.${name}`), "utf8");
     for (const name of ["docker", "etcd"]) assert.match(licence(name), /Apache/);

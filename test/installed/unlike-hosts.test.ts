@@ -22,8 +22,8 @@ test("three unlike hosts, all managers", async (t) => {
   ];
   const all = [ubuntu, rhel, plain];
   const setUp = async (host: BootedHost, makeUnlike: typeof makeLikeRhel, file: RegExp) => {
-    await makeUnlike(host, "haproxy wireguard-go");
-    assert.match(await host.ok("systemctl mask --now haproxy; sh dist/install.sh 2>&1"), file);
+    await makeUnlike(host, "wireguard-go");
+    assert.match(await host.ok("sh dist/install.sh 2>&1"), file);
     await importToolbox(host);
   };
   await Promise.all([

@@ -1,4 +1,4 @@
-// `build.ts [DIRECTORY [ONLY [FORMAT]]]` makes the packages of this checkout: a deb, an RPM and a tarball for each
+// `build.ts [DIRECTORY [ONLY [FORMAT [source]]]]` makes the packages of this checkout: a deb, an RPM and a tarball for each
 // processor, the script that installs them, archives for npm, and the checksums of all these.
 import { globSync, mkdirSync, mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -6,12 +6,13 @@ import { join, resolve } from "node:path";
 import { home, packageVersion } from "../../src/base/installation.ts";
 import { buildClient } from "./client/build.ts";
 import { formats } from "./formats.ts";
+import { downloadHaproxySources } from "./haproxy.ts";
 import { type Architecture, architectures } from "./model.ts";
 import { run } from "./run.ts";
 import { fillTemplate } from "./templates.ts";
 import { buildTree } from "./tree.ts";
 
-const [directory = "", only = "", onlyFormat = ""] = process.argv.slice(2);
+const [directory = "", only = "", onlyFormat = "", withSource = ""] = process.argv.slice(2);
 const output = resolve(directory || "dist");
 const say = (line: string) => process.stdout.write(`${line}\n`);
 
@@ -24,6 +25,7 @@ async function buildFor(architecture: Architecture): Promise<void> {
     mkdirSync(work);
     say(await pack(tree, { work, output }));
   }
+  if (withSource !== "") await downloadHaproxySources(join(tree.root, "usr/lib/weft/haproxy"), join(output, "source"));
 }
 
 /** Makes an archive for `npm install --global`, which also installs the packages that it depends on. */

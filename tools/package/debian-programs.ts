@@ -4,15 +4,15 @@ import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { messageOf } from "../../src/base/errors.ts";
 import { home } from "../../src/base/installation.ts";
-import { glibcMinor, type Tree } from "./model.ts";
+import { type Architecture, glibcMinor, type Tree } from "./model.ts";
 import { run } from "./run.ts";
 
-interface Source {
+export interface Source {
   readonly suite: string;
   readonly package: string;
 }
 
-interface Program {
+export interface Program {
   readonly name: string;
   /** The first one that fits is taken. */
   readonly debian: readonly Source[];
@@ -36,23 +36,35 @@ export const debianPrograms: readonly Program[] = [
   },
 ];
 
-/**
- * Adds a program and its licence to the tree. Ubuntu may have none that fits: its mirrors often have the packages of
- * one processor only. The program is then left out, with a warning.
- */
+/** Adds a program and its licence to the tree. */
 export async function addProgram(program: Program, { tree, work }: { readonly tree: Tree; readonly work: string }) {
+  await takeFirstThatFits(program, tree.architecture, (source) =>
+    takeFrom(source, { program, tree, unpacked: join(work, `${program.name}-${source.suite}`) }),
+  );
+}
+
+/**
+ * Calls `take` with each source of a program until it succeeds. Ubuntu may have none that fits: its mirrors often have
+ * the packages of one processor only. The program is then left out, with a warning.
+ */
+export async function takeFirstThatFits<T>(
+  program: Program,
+  architecture: Architecture,
+  take: (source: Source) => Promise<T>,
+): Promise<T | undefined> {
   const isUbuntu = /^UBUNTU_CODENAME=/m.test(readFileSync("/etc/os-release", "utf8"));
   const problems: string[] = [];
   for (const source of isUbuntu ? [program.ubuntu] : program.debian) {
     try {
-      return await takeFrom(source, { program, tree, unpacked: join(work, `${program.name}-${source.suite}`) });
+      return await take(source);
     } catch (error) {
       problems.push(`${source.suite}: ${messageOf(error).trim()}`);
     }
   }
-  const missing = `the packages for ${tree.architecture.debian} get no ${program.name}: ${problems.join("; ")}`;
+  const missing = `found no ${program.name} for ${architecture.debian}: ${problems.join("; ")}`;
   if (!isUbuntu) throw new Error(missing);
-  process.stderr.write(`weft: ${missing}. Their hosts need one of their own\n`);
+  process.stderr.write(`weft: ${missing}. Hosts need one of their own\n`);
+  return undefined;
 }
 
 async function takeFrom(

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { home } from "../../src/base/installation.ts";
 import { completionOf } from "./completion.ts";
 import { addProgram, debianPrograms } from "./debian-programs.ts";
+import { addHaproxy } from "./haproxy.ts";
 import type { Architecture, Tree } from "./model.ts";
 import { addNativeModules, libraryLicences } from "./npm-modules.ts";
 import { run } from "./run.ts";
@@ -45,6 +46,7 @@ export async function buildTree(architecture: Architecture, work: string): Promi
     addBuiltPrograms(tree.root, join(work, "built")),
     addNativeModules(tree, join(work, "npm")),
     ...debianPrograms.map((program) => addProgram(program, { tree, work })),
+    addHaproxy(join(tree.root, "usr/lib/weft/haproxy"), { architecture, work }),
   ]);
   for (const step of steps) if (step.status === "rejected") throw step.reason;
   await run(tree.root, "chmod", "-R", "go=rX", ".");

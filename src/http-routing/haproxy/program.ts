@@ -1,7 +1,8 @@
-// Finds out whether this host's HAProxy can run a proxy. Ubuntu 22.04 and RHEL 9 have 2.4, which cannot.
+// Chooses between the installation's HAProxy and the host's, and finds out whether the host's can run a proxy.
 import { spawnSync } from "node:child_process";
-import { statSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { installCommand } from "../../base/host-packages.ts";
+import { haproxyDirectory } from "../../base/installation.ts";
 
 const program = "/usr/sbin/haproxy";
 const oldest = { major: 2, minor: 6 };
@@ -10,8 +11,28 @@ const wanted = `haproxy ${oldest.major}.${oldest.minor} or newer`;
 
 let known: { readonly file: string; readonly problem: string | undefined } | undefined;
 
-/** Why no proxy can run here, with the remedy; undefined if one can. The program runs once after each installation. */
+/** The directory with the bundled HAProxy; undefined if new proxies run the host's. */
+export function bundledHaproxy(): string | undefined {
+  const isChosen = process.env["WEFT_HAPROXY"] !== "host" && existsSync(`${haproxyDirectory}/bin/haproxy`);
+  return isChosen ? haproxyDirectory : undefined;
+}
+
+/**
+ * The PATH in which `haproxy` is found. The host's follows the bundled one, which disappears under a running proxy if
+ * Weft is downgraded.
+ * @param bundled the directory of the bundled HAProxy, as the process sees it.
+ */
+export function haproxyPath(bundled: string | undefined): string {
+  return [...(bundled === undefined ? [] : [`${bundled}/bin`]), "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"].join(":");
+}
+
+/** Why no proxy can run here, with the remedy; undefined if one can. The host's program runs once after each installation. */
 export function haproxyProblem(): string | undefined {
+  const choice = process.env["WEFT_HAPROXY"] || "bundled";
+  if (choice !== "bundled" && choice !== "host") {
+    return `WEFT_HAPROXY is ${JSON.stringify(choice)} on this node, expected "bundled" or "host"`;
+  }
+  if (bundledHaproxy() !== undefined) return undefined;
   const stat = statSync(program, { throwIfNoEntry: false });
   if (stat === undefined) return `${wanted} is missing on this node: ${installCommand(["haproxy"])}`;
   const file = `${stat.ino} ${stat.mtimeMs}`;

@@ -14,10 +14,13 @@ import { TrafficTotals } from "../route-traffic.ts";
 import { files } from "./config.ts";
 import type { ConnectionLimits } from "./connection-limits.ts";
 import { Haproxy } from "./haproxy.ts";
+import { bundledHaproxy, haproxyPath, haproxyProblem } from "./program.ts";
 import { defaultSettings, type ProxySettings } from "./settings.ts";
 import { gracefulSignal, statusSuffixes, supervisorArguments } from "./supervisor.ts";
 
-export const hasNoHaproxy = existsSync("/usr/sbin/haproxy") ? false : "needs haproxy";
+export const hasNoHaproxy = haproxyProblem() === undefined ? false : "needs haproxy";
+/** The environment in which `haproxy` is the one that proxies run. */
+export const haproxyEnvironment = { ...process.env, PATH: haproxyPath(bundledHaproxy()) };
 
 export interface TestProxy extends AsyncDisposable {
   readonly directory: string;
@@ -43,6 +46,7 @@ export async function startTestProxy(): Promise<TestProxy> {
   const config = `${directory}/${files.config}`;
   const child = spawn(process.execPath, supervisorArguments(programPath("haproxy-supervisor"), { config, sockets }), {
     stdio: ["ignore", "pipe", "inherit"],
+    env: haproxyEnvironment,
   });
   let log = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => (log += text));

@@ -9,7 +9,7 @@ Name: weft
 Version: @VERSION@
 Release: 1
 Summary: Network engine for containers on many Linux hosts
-License: Apache-2.0
+License: Apache-2.0 AND GPL-2.0-or-later AND LGPL-2.1-or-later
 AutoReqProv: no
 Requires: containerd >= 1.6, runc >= 1.1, nftables, iproute, procps-ng, util-linux, shadow-utils, ca-certificates
 Requires: libstdc++, glibc >= 2.34
