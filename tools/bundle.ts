@@ -4,14 +4,14 @@
 // requests its callers.)
 //   bundle.ts OUTFILE MADE_OF       weftd for a checkout, and its threads beside it; the first line is MADE_OF
 //   bundle.ts OUTFILE MADE_OF COPY  the same, with the files in COPY instead of those of their names in src
-//   bundle.ts --programs DIRECTORY  all programs and the dashboard's page, for a package that may be installed anywhere
+//   bundle.ts --programs DIRECTORY  all programs, HAProxy's Lua and the dashboard's page, for a package
 //   bundle.ts --client DIRECTORY    weft without the modules for Linux hosts, and the dashboard's page
 import { existsSync } from "node:fs";
-import { mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type BuildOptions, build, type Plugin } from "esbuild";
-import { builtThreads, programs, sourceCommit } from "../src/base/installation.ts";
+import { builtThreads, luaDirectory, programs, sourceCommit } from "../src/base/installation.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 
@@ -127,6 +127,7 @@ async function bundlePrograms(directory: string): Promise<void> {
   const { weft, ...others } = programs;
   await bundle(optionsFor(others, directory));
   await bundle({ ...optionsFor({ weft }, directory), plugins: [lazyKoffi] });
+  await cp(luaDirectory, `${directory}/lua`, { recursive: true, filter: (path) => !/test[^/]*$/.test(path) });
   await addPageAndCommit(directory);
 }
 

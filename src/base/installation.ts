@@ -44,6 +44,9 @@ export const cacheDirectory = isCheckout ? `${home}/.weft` : "/var/cache/weft";
 /** The directory with the installation's own HAProxy (tools/package/haproxy.ts). An installation by npm has none. */
 export const haproxyDirectory = isCheckout ? `${cacheDirectory}/tools/haproxy` : `${home}/haproxy`;
 
+/** The directory with the Lua files that HAProxy runs. */
+export const luaDirectory = isCheckout ? `${home}/src/http-routing/haproxy/lua` : `${home}/lib/lua`;
+
 /**
  * The threads that a checkout builds together with weftd. From its sources each takes a second of processor time and
  * 30 MB more.

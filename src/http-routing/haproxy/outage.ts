@@ -20,14 +20,3 @@ export function outageOptions({ outage, passesTls }: EntryOptions): readonly str
 export function ignoreHttpErrorsRule(socket: string): string {
   return `http-response lua.forgive ${socket} if { status ge 500 }`;
 }
-
-export const ignoreHttpErrorsScript = `local function forgive(txn, socket)
-  local admin = core.tcp()
-  if admin:connect(socket) then
-    admin:send("set server " .. txn.f:be_name() .. "/" .. txn.f:srv_name() .. " health up\\n")
-    admin:receive("*a")
-  end
-  admin:close()
-end
-core.register_action("forgive", { "http-res" }, forgive, 1)
-`;

@@ -1,24 +1,33 @@
+import { readFileSync } from "node:fs";
+import { luaDirectory } from "../../base/installation.ts";
 import { calleeOf, type Middleware } from "../middlewares.ts";
 import { type Backend, calleeKey } from "../table.ts";
 import { ownName } from "./backend-names.ts";
-import { callsScript } from "./calls.ts";
-import { ignoreHttpErrorsScript } from "./outage.ts";
-import { passwordsForScript, passwordsScript } from "./passwords.ts";
+import { callsForScript } from "./calls.ts";
+import { passwordsForScript } from "./passwords.ts";
 import { luaValue } from "./quote.ts";
-import { waitingScript } from "./waiting.ts";
+import { waitMs } from "./waiting.ts";
+
+/** The files in lua/ that register HAProxy's actions. Each gets the settings as its argument. */
+const actionFiles = ["waiting.lua", "outage.lua", "passwords.lua", "calls.lua"];
+
+/** The files are read once, because an upgrade replaces them while this process runs. */
+let actions: string | undefined;
 
 /**
- * HAProxy's Lua script: the actions, after the settings of the middlewares that they carry out. Pure.
+ * HAProxy's Lua script: the settings of the middlewares, and the actions that carry them out.
  * @param own the backends with lines of their own, by name.
  */
 export function scriptText(own: ReadonlyMap<string, Backend>, callSocket: string): string {
-  const chains = [...own].flatMap(([name, { chain }]) =>
-    chain === undefined ? [] : `chains[${luaValue(name)}] = ${luaValue(chain.middlewares.map(forScript))}\n`,
-  );
-  return `local call_socket = ${luaValue(`unix@${callSocket}`)}
-local chains = {}
-${chains.join("")}local function step_of(txn, number) return chains[txn:get_var("txn.to")][tonumber(number)] end
-${waitingScript}${ignoreHttpErrorsScript}${passwordsScript}${callsScript}`;
+  const chains = [...own].flatMap(([name, { chain }]) => (chain === undefined ? [] : [[name, chain.middlewares.map(forScript)]]));
+  const settings = { waitMs, calls: callsForScript(callSocket), chains: Object.fromEntries(chains) };
+  actions ??= actionFiles.map((name) => `${loaded(name)}(settings)\n`).join("");
+  return `local settings = ${luaValue(settings)}\n${actions}`;
+}
+
+/** A file of lua/ as an expression for a function. Its errors name the file and its own line numbers. */
+function loaded(name: string): string {
+  return `assert(load(${luaValue(readFileSync(`${luaDirectory}/${name}`, "utf8"))}, ${luaValue(`@${name}`)}))`;
 }
 
 function forScript(middleware: Middleware): unknown {

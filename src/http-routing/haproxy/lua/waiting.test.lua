@@ -1,0 +1,25 @@
+local testing = ...
+local test, equal = testing.test, testing.equal
+
+local function waited_ms(ready_at_ms)
+  local proxy = testing.start("waiting.lua", { waitMs = 5000 })
+  local function nbsrv(backend) return backend == "site" and proxy.ms >= ready_at_ms and 1 or 0 end
+  proxy.actions.await_task(testing.transaction({}, { nbsrv = nbsrv }))
+  return proxy.ms
+end
+
+test("a request does not wait if a task is ready", function()
+  equal(waited_ms(0), 0)
+end)
+
+test("a request goes on at most 200 ms after a task becomes ready", function()
+  for ready_at_ms = 1, 4900, 7 do
+    local late_ms = waited_ms(ready_at_ms) - ready_at_ms
+    assert(late_ms >= 0 and late_ms <= 200, late_ms)
+  end
+end)
+
+test("a request stops waiting after the limit", function()
+  local ms = waited_ms(math.huge)
+  assert(ms >= 5000 and ms <= 5200, ms)
+end)
