@@ -26,6 +26,7 @@ export { orderCertificate } from "./orders/authority.ts";
 export { resolveAddresses } from "./orders/dns-changes.ts";
 export { checkProvider } from "./orders/lego.ts";
 export { type OrdersOptions, runOrders } from "./orders/orders.ts";
+export { readRenewalWindows } from "./orders/renewal-info.ts";
 export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
 export { type Owner, ownerOf, type RequestedGuards, type RoutingState, readAccess } from "./protection/access.ts";
 export { preloadAccess } from "./protection/access-cache.ts";

@@ -100,7 +100,7 @@ test("a route always has a valid certificate, through an outage of the authority
   const today = () => Math.floor(world.now / dayMs);
   const orderDays: number[] = [];
   let issuing: Promise<string> | undefined;
-  const order = async (_account: unknown, wanted: readonly string[]) => {
+  const order = async (_account: unknown, { names: wanted }: { readonly names: readonly string[] }) => {
     if (today() >= 175 && today() < 195) throw new Error("the authority is down");
     if (wanted.includes("shop.example")) orderDays.push(today());
     issuing = issue(wanted, clock.wall());
@@ -108,7 +108,15 @@ test("a route always has a valid certificate, through an outage of the authority
   };
   const stop = new AbortController();
   const running = runOrders(
-    { swarm, clock, log: silentLog, order, resolve: async () => [], selfCheck: async () => ({ kind: "open" }) },
+    {
+      swarm,
+      clock,
+      log: silentLog,
+      order,
+      renewalWindows: async () => new Map(),
+      resolve: async () => [],
+      selfCheck: async () => ({ kind: "open" }),
+    },
     stop.signal,
   );
   const rest = async () => {

@@ -6,6 +6,7 @@ import {
   orderCertificate,
   ordersSwarm,
   type ReceivedRoutes,
+  readRenewalWindows,
   resolveAddresses,
   runOrders,
 } from "../../http-routing/mod.ts";
@@ -44,12 +45,17 @@ export function openHttpRouting(
     onChange: (listener) => swarm.changes(listener),
     nowMs: () => clock.wall().getTime(),
   });
-  const order: OrdersOptions["order"] = (account, names, signal) => {
-    const environment = { ...process.env, ...config().registry.proxyEnvironment };
-    return orderCertificate(account, { names, environment, directory: `${config().execRoot}/lego` }, signal);
-  };
+  const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
+  const order: OrdersOptions["order"] = (account, request, signal) =>
+    orderCertificate(
+      account,
+      { ...request, environment: environment(), directory: `${config().execRoot}/lego` },
+      signal,
+    );
+  const renewalWindows: OrdersOptions["renewalWindows"] = (account, ids, signal) =>
+    readRenewalWindows(account, { ids, environment: environment() }, signal);
   orders.keep("http-certificates", (until) =>
-    runOrders({ swarm: ordering, order, resolve: resolveAddresses, clock, log: log("http") }, until),
+    runOrders({ swarm: ordering, order, renewalWindows, resolve: resolveAddresses, clock, log: log("http") }, until),
   );
   return { proxies, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }

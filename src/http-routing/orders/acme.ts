@@ -87,10 +87,24 @@ export class AcmeClient {
     this.#agents = new HttpAgents(options.environment, agent, systemClock);
   }
 
-  /** Finds the key's account, or creates it. */
-  async open(email: string, signal: AbortSignal): Promise<void> {
+  async readDirectory(signal: AbortSignal): Promise<void> {
     const { text } = await this.#send("GET", this.#options.directoryUrl, undefined, signal);
     this.#directory = parseJsonObject(text);
+  }
+
+  /** Whether the directory has a URL of this name. */
+  offers(name: string): boolean {
+    return typeof getOwn(this.#directory, name) === "string";
+  }
+
+  /** Requests a path below one of the directory's URLs, without the account. */
+  get(name: string, path: string, signal: AbortSignal): Promise<HttpResponse> {
+    return this.#send("GET", `${String(getOwn(this.#directory, name)).replace(/\/$/, "")}/${path}`, undefined, signal);
+  }
+
+  /** Finds the key's account, or creates it. */
+  async open(email: string, signal: AbortSignal): Promise<void> {
+    await this.readDirectory(signal);
     const contact = email === "" ? {} : { contact: [`mailto:${email}`] };
     const bound = this.#bound();
     const { headers } = await this.post("newAccount", { termsOfServiceAgreed: true, ...contact, ...bound }, signal);

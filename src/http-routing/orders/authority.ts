@@ -9,7 +9,7 @@ import type { ProxyEnvironment } from "../../base/proxy-variables.ts";
 import { backoffMs } from "../../base/retry.ts";
 import type { Secret } from "../../base/secret.ts";
 import { thumbprintOf } from "./account-key.ts";
-import { type AccountBinding, AcmeClient, NameRefusal } from "./acme.ts";
+import { type AccountBinding, AcmeClient, NameRefusal, TemporaryRefusal } from "./acme.ts";
 import { addRecord, type DnsRecord, recordFor, removeRecord } from "./dns-record.ts";
 import { type DnsProvider, orderWithLego } from "./lego.ts";
 
@@ -71,6 +71,12 @@ export interface OrderHost {
   readonly directory: string;
 }
 
+export interface CertificateRequest {
+  readonly names: readonly string[];
+  /** The `renewalId` of the certificate that is renewed. Authorities exempt such orders from their rate limits. */
+  readonly replaces?: string | undefined;
+}
+
 /** Whether the authority checks a name by a DNS record. Otherwise it sends an HTTP request to any node. */
 export function usesDns({ challenge }: Pick<AcmeAccount, "challenge">, name: string): boolean {
   return challenge === "dns" || name.startsWith("*.");
@@ -83,7 +89,7 @@ export function usesDns({ challenge }: Pick<AcmeAccount, "challenge">, name: str
  */
 export async function orderCertificate(
   account: AcmeAccount,
-  { names, environment, directory }: OrderHost & { readonly names: readonly string[] },
+  { names, replaces, environment, directory }: OrderHost & CertificateRequest,
   signal: AbortSignal,
 ): Promise<string> {
   const hasDns = names.some((name) => usesDns(account, name));
@@ -98,7 +104,7 @@ export async function orderCertificate(
     const chain =
       hasDns && provider !== undefined
         ? await orderWithLego({ provider, account, csrPem: csr.toString("pem"), directory, environment }, until)
-        : await orderDirectly(client, { account, names, csr: csr.toString("base64url"), records }, until);
+        : await orderDirectly(client, { account, names, replaces, csr: csr.toString("base64url"), records }, until);
     return `${keyPem}\n${chain}`;
   } finally {
     client.close();
@@ -107,9 +113,8 @@ export async function orderCertificate(
   }
 }
 
-interface DirectOrder {
+interface DirectOrder extends CertificateRequest {
   readonly account: AcmeAccount;
-  readonly names: readonly string[];
   readonly csr: string;
   /** Gets the DNS records that the caller must remove. */
   readonly records: DnsRecord[];
@@ -117,11 +122,11 @@ interface DirectOrder {
 
 async function orderDirectly(
   client: AcmeClient,
-  { account, names, csr, records }: DirectOrder,
+  { account, names, replaces, csr, records }: DirectOrder,
   until: AbortSignal,
 ): Promise<string> {
   const read = async (url: string) => acmeObject.parse(JSON.parse((await client.post(url, undefined, until)).text));
-  const made = await client.post("newOrder", { identifiers: names.map((value) => ({ type: "dns", value })) }, until);
+  const made = await newOrder(client, { names, replaces }, until);
   const orderUrl = String(made.headers["location"]);
   const order = acmeObject.parse(JSON.parse(made.text));
   const requested: { readonly url: string; readonly name: string }[] = [];
@@ -152,6 +157,19 @@ async function orderDirectly(
   await client.post(order.finalize ?? "", { csr }, until);
   const { certificate = "" } = await settled(() => read(orderUrl), until);
   return (await client.post(certificate, undefined, until)).text;
+}
+
+/** The authority refuses `replaces` for another account's certificate, and for one that an order has named before. */
+async function newOrder(client: AcmeClient, { names, replaces }: CertificateRequest, signal: AbortSignal) {
+  const identifiers = names.map((value) => ({ type: "dns", value }));
+  if (replaces !== undefined && client.offers("renewalInfo")) {
+    try {
+      return await client.post("newOrder", { identifiers, replaces }, signal);
+    } catch (error) {
+      if (error instanceof TemporaryRefusal || error instanceof NameRefusal) throw error;
+    }
+  }
+  return await client.post("newOrder", { identifiers }, signal);
 }
 
 /**

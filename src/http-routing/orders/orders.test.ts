@@ -12,7 +12,9 @@ import { needsProgram } from "../../base/testing-programs.ts";
 import type { RoutedService } from "../model.ts";
 import { newAccountKey, thumbprintOf } from "./account-key.ts";
 import { NameRefusal, parseRetryAfter, TemporaryRefusal } from "./acme.ts";
+import type { CertificateRequest } from "./authority.ts";
 import { type OrdersOptions, type OrdersSwarm, runOrders, type StoredCertificate } from "./orders.ts";
+import { renewalId } from "./renewal-info.ts";
 import { type Failure, namesByOrder, needlessNames, orderTime, pauseMs, wantedNames } from "./schedule.ts";
 
 const hourMs = 3_600_000;
@@ -130,7 +132,12 @@ function leader(names: readonly string[], stored: StoredCertificate[]) {
   };
   const clock = { ...systemClock, sleep, now: () => nowMs as never, wall: () => new Date(nowMs) };
   const run = (options: Pick<OrdersOptions, "order" | "selfCheck"> & Partial<OrdersOptions>) =>
-    assert.rejects(runOrders({ swarm, clock, log: silentLog, resolve: async () => [], ...options }, done.signal));
+    assert.rejects(
+      runOrders(
+        { swarm, clock, log: silentLog, resolve: async () => [], renewalWindows: async () => new Map(), ...options },
+        done.signal,
+      ),
+    );
   return { run, done, failures, forgotten, stored, passedMs: () => nowMs };
 }
 
@@ -149,7 +156,7 @@ test(
     );
     const { run, done, failures, forgotten } = world;
     const requested: string[] = [];
-    const order = async (_account: unknown, names: readonly string[]) => {
+    const order = async (_account: unknown, { names }: CertificateRequest) => {
       requested.push(names.join());
       if (names.includes("bad.a.example")) throw new NameRefusal("bad.a.example", "no address for bad.a.example");
       if (requested.length === 3) done.abort();
@@ -173,7 +180,7 @@ test(
     const beganMs = passedMs();
     const requested: string[] = [];
     let isOpen = false;
-    const order = async (_account: unknown, names: readonly string[]) => {
+    const order = async (_account: unknown, { names }: CertificateRequest) => {
       requested.push(names.join());
       if (names.includes("late.example")) done.abort();
       return selfSigned(names);
@@ -198,7 +205,7 @@ test("a failure from a clock that was ahead delays no order", needsProgram("open
   const { run, done, failures, passedMs } = leader(["a.example"], []);
   const beganMs = passedMs();
   failures.set("a.example", { count: 1, atMs: beganMs + 30 * dayMs, reason: "certificate has expired" });
-  const order = async (_account: unknown, names: readonly string[]) => {
+  const order = async (_account: unknown, { names }: CertificateRequest) => {
     done.abort();
     return selfSigned(names);
   };
@@ -214,7 +221,7 @@ test("a certificate of several names goes when none of them needs it", needsProg
     stored: left,
     forgotten,
   } = leader(["a.example"], [both, stored("two", ["x.example", "y.example"], 1)]);
-  const order = async (_account: unknown, names: readonly string[]) => {
+  const order = async (_account: unknown, { names }: CertificateRequest) => {
     void turn().then(() => done.abort());
     return selfSigned(names);
   };
@@ -226,12 +233,12 @@ test("a certificate of several names goes when none of them needs it", needsProg
   assert.deepEqual(forgotten, [["x.example", ["two"]]]);
 });
 
-function selfSigned(all: readonly string[], days = 90): string {
+function selfSigned(all: readonly string[], days = 90, more: readonly string[] = []): string {
   const directory = mkdtempSync(join(tmpdir(), "weft-orders-"));
   try {
     const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "key"];
     const names = ["-subj", "/CN=x", "-addext", `subjectAltName=${all.map((name) => `DNS:${name}`).join()}`];
-    execFileSync("openssl", ["req", "-x509", ...key, ...names, "-days", `${days}`, "-out", "crt"], {
+    execFileSync("openssl", ["req", "-x509", ...key, ...names, ...more, "-days", `${days}`, "-out", "crt"], {
       cwd: directory,
       stdio: "ignore",
     });
@@ -269,4 +276,66 @@ test("a corrected address ends a long pause", async () => {
   const resolve = async () => [passedMs() < correctedMs ? "192.0.2.1" : "192.0.2.2"];
   await run({ order, resolve, selfCheck: async () => ({ kind: "open" }) });
   assert.equal(Math.floor((passedMs() - correctedMs) / (hourMs / 4)), 0);
+});
+
+/** Runs a leader with one certificate of 90 days until it has ordered twice. Times are in hours since its start. */
+async function renewals(windowAt: (hour: number) => readonly [number, number] | undefined) {
+  const first = stored("first", ["a.example"]);
+  const { run, done, passedMs } = leader(["a.example"], [first]);
+  const beganMs = passedMs();
+  const hour = () => (passedMs() - beganMs) / hourMs;
+  const orders: { readonly hour: number; readonly replacesFirst: boolean }[] = [];
+  let requests = 0;
+  await run({
+    selfCheck: async () => ({ kind: "open" }),
+    renewalWindows: async (_account, ids) => {
+      requests += 1;
+      const [startMs, endMs] = windowAt(hour())?.map((one) => beganMs + one * hourMs) ?? [];
+      return new Map(startMs && endMs ? ids.map((id) => [id, { startMs, endMs, retryAfterMs: 6 * hourMs }]) : []);
+    },
+    order: async (_account, { names, replaces }) => {
+      const replacesFirst = replaces === renewalId(new TextDecoder().decode(first.data));
+      if (orders.push({ hour: hour(), replacesFirst }) === 2) done.abort();
+      return selfSigned(names);
+    },
+  });
+  const [one = { hour: Number.NaN, replacesFirst: false }, two = one] = orders;
+  return { ...one, secondHour: two.hour, requests };
+}
+
+test(
+  "a certificate is renewed in the authority's window, and the order names it",
+  needsProgram("openssl"),
+  async () => {
+    const { hour, replacesFirst, requests } = await renewals(() => [70 * 24, 72 * 24]);
+    assert.ok(hour >= 70 * 24 && hour <= 72 * 24 + 1, `${hour}`);
+    assert.ok(replacesFirst);
+    assert.ok(requests <= 72 * 4 + 20, `${requests} requests`);
+  },
+);
+
+test(
+  "a window that moves into the past causes an order, but not one after another",
+  needsProgram("openssl"),
+  async () => {
+    const { hour, secondHour } = await renewals((now) => (now < 10 ? [1400, 1440] : [-2, -1]));
+    assert.ok(hour >= 10 && hour < 16.1, `${hour}`);
+    assert.ok(secondHour - hour >= 1, `${secondHour}`);
+  },
+);
+
+test("no response of the authority lets a certificate expire", needsProgram("openssl"), async () => {
+  const unreachable = () => assert.fail("unreachable");
+  // The leader starts on the certificate's second day.
+  for (const [windowAt, day] of [
+    [unreachable, 59],
+    [() => undefined, 59],
+    [() => [9000, 9001] as const, 80],
+  ] as const) {
+    assert.equal(Math.round((await renewals(windowAt)).hour / 24), day);
+  }
+});
+
+test("a serial number whose first bit is set is encoded as in RFC 9773 appendix A", needsProgram("openssl"), () => {
+  assert.match(renewalId(selfSigned(["a.example"], 1, ["-set_serial", "0x87654321"])) ?? "", /^[\w-]{27}\.AIdlQyE$/);
 });

@@ -5,8 +5,10 @@ import { type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { NameRefusal, TemporaryRefusal } from "./acme.ts";
-import { type AcmeAccount, usesDns } from "./authority.ts";
+import { type AcmeAccount, type CertificateRequest, usesDns } from "./authority.ts";
 import { afterLookup, dnsCheckMs, hasLongPause } from "./dns-changes.ts";
+import type { RenewalWindow } from "./renewal-info.ts";
+import { RenewalTimes } from "./renewal-times.ts";
 import { type Failure, namesByOrder, needlessNames, orderTime, wantedNames, withoutFutureTimes } from "./schedule.ts";
 import { checkChallengePath, type ProxyNode, type SelfCheckResult } from "./self-check.ts";
 
@@ -43,7 +45,13 @@ export interface OrdersOptions {
   readonly clock: Clock;
   readonly log: Log;
   /** See `orderCertificate`. */
-  readonly order: (account: AcmeAccount, names: readonly string[], signal: AbortSignal) => Promise<string>;
+  readonly order: (account: AcmeAccount, request: CertificateRequest, signal: AbortSignal) => Promise<string>;
+  /** See `readRenewalWindows`. */
+  readonly renewalWindows: (
+    account: AcmeAccount,
+    ids: readonly string[],
+    signal: AbortSignal,
+  ) => Promise<ReadonlyMap<string, RenewalWindow>>;
   readonly resolve: (name: string) => Promise<readonly string[]>;
   readonly selfCheck?: typeof checkChallengePath;
 }
@@ -58,13 +66,14 @@ const maxWaitMs = 3_600_000;
 export async function runOrders(options: OrdersOptions, signal: AbortSignal): Promise<void> {
   const { swarm, clock, log } = options;
   const closedSince = new Map<string, number>();
+  const renewals = new RenewalTimes(clock);
   let nextLookupMs = 0;
   let changed = Promise.withResolvers<void>();
   using _listening = swarm.onChange(() => changed.resolve());
   for (;;) {
     let waitMs = maxWaitMs;
     try {
-      waitMs = await orderNext(options, closedSince, signal);
+      waitMs = await orderNext(options, { closedSince, renewals }, signal);
       const paused = await longPauses(swarm);
       if (paused.length > 0 && clock.now() >= nextLookupMs) {
         nextLookupMs = clock.now() + dnsCheckMs;
@@ -102,17 +111,47 @@ async function lookUp(names: readonly string[], { swarm, resolve }: OrdersOption
   }
 }
 
+/** What a leader knows beyond the swarm's objects. */
+interface Memory {
+  /** When names were first seen for which the proxies do not answer yet. */
+  readonly closedSince: Map<string, number>;
+  readonly renewals: RenewalTimes;
+}
+
+/** Reads the swarm's certificates, with the times at which the authority wants them renewed. */
+async function readScheduled(
+  {
+    swarm,
+    log,
+    renewalWindows,
+    account,
+    renewals,
+  }: OrdersOptions & { readonly account: AcmeAccount; readonly renewals: RenewalTimes },
+  signal: AbortSignal,
+) {
+  const known = (await swarm.certificates()).flatMap(readStored);
+  try {
+    await renewals.refresh(
+      known.filter(({ isOrdered }) => isOrdered),
+      (ids) => renewalWindows(account, ids, signal),
+    );
+  } catch (error) {
+    signal.throwIfAborted();
+    log.warn("cannot get renewal times from the certificate authority", { error: messageOf(error) });
+  }
+  return known.map((one) => ({ ...one, suggestedMs: renewals.suggestedMs(one.id) }));
+}
+
 /**
  * Orders the certificate that is most due.
- * @param closedSince when names were first seen for which the proxies do not answer yet.
  * @returns how long nothing else is to do.
  */
-async function orderNext(options: OrdersOptions, closedSince: Map<string, number>, signal: AbortSignal) {
+async function orderNext(options: OrdersOptions, { closedSince, renewals }: Memory, signal: AbortSignal) {
   const { swarm, clock, log, order } = options;
   const account = await swarm.account();
   if (account === undefined) return maxWaitMs;
+  const known = await readScheduled({ ...options, account, renewals }, signal);
   const nowMs = clock.wall().getTime();
-  const known = (await swarm.certificates()).flatMap(readStored);
   const failures = withoutFutureTimes(await swarm.failures(), nowMs);
   const wanted = wantedNames(await swarm.services(), account);
   const needless = new Set(needlessNames({ wanted, certificates: known, failures, nowMs }));
@@ -131,7 +170,7 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
     .sort((a, b) => a.atMs - b.atMs);
   const [next] = due;
   if (next === undefined) return maxWaitMs;
-  if (next.atMs > nowMs) return next.atMs - nowMs;
+  if (next.atMs > nowMs) return Math.min(next.atMs - nowMs, renewals.waitMs());
   const fail = async (name: string, cause: unknown, count: number) => {
     const reason = messageOf(cause);
     const retryAfterMs = cause instanceof TemporaryRefusal ? cause.retryAfterMs : 0;
@@ -151,9 +190,11 @@ async function orderNext(options: OrdersOptions, closedSince: Map<string, number
     if (open.length === 0) continue;
     try {
       log.info("ordering a certificate", { names: open.join(), authority: account.directoryUrl });
-      const pem = await order(account, open, signal);
       const isReplaced = (name: string) => open.includes(name) || needless.has(name) || !wanted.includes(name);
       const earlier = known.filter((one) => one.isOrdered && one.names.some(isIn(open)) && one.names.every(isReplaced));
+      const [replaces] = earlier.flatMap(({ id }) => renewals.idOf(id) ?? []);
+      const pem = await order(account, { names: open, replaces }, signal);
+      renewals.noteOrder(pem);
       await swarm.store(
         open,
         pem,

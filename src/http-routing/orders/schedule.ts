@@ -15,6 +15,12 @@ export interface Failure {
   readonly addresses?: readonly string[];
 }
 
+export interface ScheduledCertificate extends ProxyCertificate {
+  readonly isOrdered: boolean;
+  /** When the authority wants it renewed. */
+  readonly suggestedMs?: number | undefined;
+}
+
 const minuteMs = 60_000;
 /**
  * The pauses after each failure in a row. Authorities allow five failures for each name and hour. The first failure is
@@ -52,16 +58,21 @@ function isPublicName(host: string): boolean {
 /** When to order a certificate for the name. */
 export function orderTime(
   name: string,
-  certificates: readonly (ProxyCertificate & { readonly isOrdered: boolean })[],
+  certificates: readonly ScheduledCertificate[],
   failure: Failure | undefined,
 ): number {
   const having = certificates.filter((one) => covers(one, name));
   return Math.max(...having.map(renewalTime), failure === undefined ? 0 : retryTime(failure));
 }
 
-/** A certificate of the administrator's is replaced only when it is about to expire. */
-function renewalTime({ beginsMs, endsMs, isOrdered }: ProxyCertificate & { readonly isOrdered: boolean }): number {
-  return endsMs - (isOrdered ? (endsMs - beginsMs) / 3 : 60 * minuteMs);
+/**
+ * A certificate of the administrator's is replaced only when it is about to expire. Whatever the authority suggests, a
+ * tenth of an ordered one's lifetime is left for failures.
+ */
+function renewalTime({ beginsMs, endsMs, isOrdered, suggestedMs }: ScheduledCertificate): number {
+  if (!isOrdered) return endsMs - 60 * minuteMs;
+  const lifetimeMs = endsMs - beginsMs;
+  return Math.min(suggestedMs ?? endsMs - lifetimeMs / 3, endsMs - lifetimeMs / 10);
 }
 
 export function retryTime({ atMs, count, retryAfterMs = 0 }: Failure): number {
@@ -104,7 +115,7 @@ function domainOf(name: string): string {
  */
 export function needlessNames(options: {
   readonly wanted: readonly string[];
-  readonly certificates: readonly (ProxyCertificate & { readonly isOrdered: boolean })[];
+  readonly certificates: readonly ScheduledCertificate[];
   readonly failures: ReadonlyMap<string, Failure>;
   readonly nowMs: number;
 }): readonly string[] {

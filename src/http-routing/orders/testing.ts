@@ -23,6 +23,8 @@ export interface TestAuthorityOptions {
   readonly macKeys?: Readonly<Record<string, string>>;
   /** The name server that the authority queries instead of its own, as `ADDRESS:PORT`. */
   readonly nameServer?: string;
+  /** Another pebble than the installed one. */
+  readonly program?: string;
 }
 
 /**
@@ -61,7 +63,13 @@ export async function startTestAuthority(options: TestAuthorityOptions, stack: A
   const off = ["-http01", "", "-https01", "", "-tlsalpn01", "", "-defaultIPv6", ""];
   const dns = ["-dns01", `${address}:${dnsPort}`, "-management", `${address}:${dnsManagementPort}`];
   start("pebble-challtestsrv", ...off, ...dns, "-defaultIPv4", named);
-  start("pebble", "-config", `${directory}/pebble.json`, "-dnsserver", options.nameServer ?? `${address}:${dnsPort}`);
+  start(
+    options.program ?? "pebble",
+    "-config",
+    `${directory}/pebble.json`,
+    "-dnsserver",
+    options.nameServer ?? `${address}:${dnsPort}`,
+  );
   for (const one of [port, dnsManagementPort]) while (!(await isListening(one))) await sleep(20);
   const rootFile = `${directory}/pebble.crt`;
   const records = `http://${address}:${dnsManagementPort}`;
