@@ -3,6 +3,24 @@ import { withSignal } from "../../base/async.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 
 const responseTimeoutMs = 10_000;
+/** A whole line must fit into HAProxy's buffer, which has at least 16 KB. */
+const maxLineBytes = 12_000;
+
+/** Joins commands into few lines. Pure. */
+export function commandLines(commands: readonly string[]): readonly string[] {
+  const lines: string[][] = [];
+  let freeBytes = 0;
+  for (const command of commands) {
+    const bytes = Buffer.byteLength(command) + 1;
+    if (bytes > freeBytes) {
+      lines.push([]);
+      freeBytes = maxLineBytes;
+    }
+    lines.at(-1)?.push(command);
+    freeBytes -= bytes;
+  }
+  return lines.map((line) => line.join(";"));
+}
 
 export interface AdminSocket {
   readonly folder: InsideDirectory;

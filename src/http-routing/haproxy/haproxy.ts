@@ -4,7 +4,7 @@ import type { InsideDirectory } from "../../engine/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import { TrafficTotals } from "../route-traffic.ts";
 import type { Backend, RouteTable } from "../table.ts";
-import { type AdminSocket, runCommand } from "./admin.ts";
+import { type AdminSocket, commandLines, runCommand } from "./admin.ts";
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
 import { CheckEvents } from "./check-events.ts";
 import { adminSocket, configText, files, hasProtected, passesTls, serverLine } from "./config.ts";
@@ -61,8 +61,6 @@ const pollMs = 10;
 const registered = "New server registered";
 /** How often to add a new server before it gets requests without a check, because the machine is too busy. */
 const maxAttempts = 5;
-/** The number of commands that are sent together: they share HAProxy's buffer of 16 KB. */
-const linesPerCommand = 100;
 
 /**
  * HAProxy in one container. Routes and tasks are changed while it runs. Everything else needs a new start with complete
@@ -334,9 +332,7 @@ export class Haproxy {
       if (isUsed[file] === false) continue;
       const change = { before: before?.[file] ?? new Map(), after: after[file] };
       const commands = mapCommands(file, this.#options.directory, change);
-      for (let first = 0; first < commands.length; first += linesPerCommand) {
-        await this.#command(commands.slice(first, first + linesPerCommand).join(";"), "", signal);
-      }
+      for (const line of commandLines(commands)) await this.#command(line, "", signal);
     }
     this.#maps = after;
   }
