@@ -1087,6 +1087,9 @@ paths:
                       - type: string
                         format: ipv6
                         pattern: ^(([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,7}:|([0-9a-fA-F]{1,4}:){1,6}:[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,5}(:[0-9a-fA-F]{1,4}){1,2}|([0-9a-fA-F]{1,4}:){1,4}(:[0-9a-fA-F]{1,4}){1,3}|([0-9a-fA-F]{1,4}:){1,3}(:[0-9a-fA-F]{1,4}){1,4}|([0-9a-fA-F]{1,4}:){1,2}(:[0-9a-fA-F]{1,4}){1,5}|[0-9a-fA-F]{1,4}:((:[0-9a-fA-F]{1,4}){1,6})|:((:[0-9a-fA-F]{1,4}){1,7}|:))$
+                wait:
+                  description: Respond when all proxies run with the settings. If HAProxy refuses them, they are undone.
+                  type: boolean
       responses:
         "200":
           description: One JSON value
@@ -3432,6 +3435,9 @@ components:
       type: object
       properties:
         httpPort:
+          type: number
+        proxies:
+          description: "With `wait`: the number of proxies that run with the settings. Releases up to 0.3.0 do not wait."
           type: number
         withTraefik:
           type: array

@@ -36,7 +36,10 @@ test("weft http enable names what will not work yet", () => {
   const response = { httpPort: 80, withTraefik: [], unable: [] };
   assert.equal(formatEnabled(response).split("\n").length, 2);
   assert.match(formatEnabled({ ...response, withTraefik: ["web"] }), /of web are ignored\. .*--traefik-labels/);
-  assert.match(formatEnabled({ ...response, unable: ["host2"] }), /host2.*install haproxy 2\.6 or newer/);
+  assert.match(formatEnabled({ ...response, unable: ["host2"] }), /host2.*install .* haproxy 2\.6 or newer/);
+  assert.match(formatEnabled(response), /start in the background/);
+  assert.match(formatEnabled({ ...response, proxies: 0 }), /nothing is served/);
+  assert.match(formatEnabled({ ...response, proxies: 2 }), /port 80 of every node serves/);
   assert.match(
     formatEnabled({ ...response, untrusted: ["n1"] }),
     /on n1,.*docker node update .*weft\.trusted=true n1\n/,

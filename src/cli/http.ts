@@ -6,7 +6,7 @@ import type { Command, ParsedArguments } from "./command.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
 import { print, table } from "./output.ts";
 import { readTraefikFiles } from "./traefik-files.ts";
-import { callWeft } from "./weft-api.ts";
+import { callWeft, noTimeout } from "./weft-api.ts";
 
 const asks = "Run it on a manager, or point DOCKER_HOST at one.";
 
@@ -87,6 +87,7 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
         about: "like --traefik-labels, with Traefik's YAML or TOML file, or a directory of them; can be repeated",
         isRepeated: true,
       },
+      detach: { about: "exit when the options are stored, without waiting for the proxies", excludes: ["dry-run"] },
       "dry-run": { about: "show which routes would be served; change nothing" },
       json: { about: "print JSON", requires: ["dry-run"] },
       entrypoint: {
@@ -119,7 +120,11 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
           return 0;
         }
       }
-      const response = await callWeft("POST /weft/http/enable", { body }, signal);
+      const response = await callWeft(
+        "POST /weft/http/enable",
+        { body: { ...body, wait: !given.has("detach") }, timeoutMs: noTimeout },
+        signal,
+      );
       process.stdout.write(formatEnabled(response));
       return 0;
     },
@@ -223,13 +228,14 @@ async function readBinding(file: string) {
 /** The output of `weft http enable`. An older manager does not send all fields. Pure. */
 export function formatEnabled({
   httpPort,
+  proxies,
   withTraefik,
   unable,
   untrusted = [],
   notes = [],
   routes = [],
 }: Omit<HttpEnabled, "untrusted" | "notes" | "routes"> & Partial<HttpEnabled>): string {
-  const lines = [`HTTP routing is enabled: port ${httpPort} of every node serves the services with routes.`];
+  const lines = [`HTTP routing is enabled${proxiesText(httpPort, proxies)}`];
   if (withTraefik.length > 0) {
     lines.push(
       `Traefik's labels of ${withTraefik.join(", ")} are ignored. To use them, run: weft http enable --traefik-labels`,
@@ -237,7 +243,7 @@ export function formatEnabled({
   }
   if (unable.length > 0) {
     lines.push(
-      `No proxy runs on ${unable.join(", ")}, so other nodes serve their clients. To change that, install haproxy 2.6 or newer there`,
+      `No proxy runs on ${unable.join(", ")}${proxies === 0 ? "" : ", so other nodes serve their clients"}. To change that, install Weft's current package there, or haproxy 2.6 or newer`,
     );
   }
   for (const id of untrusted) {
@@ -247,6 +253,12 @@ export function formatEnabled({
   }
   const changed = routes.filter(({ effect }) => effect !== "stays open");
   return `${[...lines, ...notes].join("\n")}\n${formatEffects(changed)}`;
+}
+
+function proxiesText(httpPort: number, proxies: number | undefined): string {
+  if (proxies === undefined) return ` on port ${httpPort}. The proxies start in the background: see weft http status`;
+  if (proxies === 0) return ", but nothing is served: no active, trusted node has HAProxy and meets the constraints.";
+  return `: port ${httpPort} of every node serves the services with routes.`;
 }
 
 /** The output of `weft http enable --dry-run`. Pure. */

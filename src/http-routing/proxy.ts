@@ -1,4 +1,5 @@
 import { closeSync } from "node:fs";
+import { Condition } from "../base/condition.ts";
 import { messageOf } from "../base/errors.ts";
 import { InsideDirectory, openOfProcess, type RunningContainer } from "../engine/mod.ts";
 import type { ProxyReport } from "./proxy-report.ts";
@@ -22,6 +23,7 @@ export class HttpProxy implements AsyncDisposable {
   readonly #running = new Map<string, RunningProxy>();
   readonly #totals = new TrafficTotals();
   readonly #ending = new Set<Promise<void>>();
+  readonly #refused = new Condition();
 
   constructor(options: HttpProxyOptions) {
     this.#options = options;
@@ -63,6 +65,15 @@ export class HttpProxy implements AsyncDisposable {
     return this.#totals.list();
   }
 
+  /** Resolves with HAProxy's reason if it refuses the settings of this task, which need not have started yet. */
+  async awaitRefusal(taskId: string, signal: AbortSignal): Promise<string> {
+    for (;;) {
+      const reason = [...this.#running.values()].find((proxy) => proxy.taskId === taskId)?.refusal;
+      if (reason !== undefined) return reason;
+      await this.#refused.wait(signal);
+    }
+  }
+
   #reconcile(): void {
     const found = new Set<string>();
     for (const { id, spec, state } of this.#options.containers.list()) {
@@ -74,8 +85,9 @@ export class HttpProxy implements AsyncDisposable {
         const folder = openFolder({ id, pid: state.pid });
         if (folder === undefined) continue;
         const { labels, task } = spec;
-        const container = { id, pid: state.pid, labels, serviceId: task.serviceId, folder };
-        const proxy = new RunningProxy(this.#options, container, this.#totals);
+        const container = { id, pid: state.pid, labels, taskId: task.id, serviceId: task.serviceId, folder };
+        const onRefusal = () => this.#refused.notify();
+        const proxy = new RunningProxy(this.#options, container, { totals: this.#totals, onRefusal });
         // The proxy that this one replaces stops as soon as this one serves. The call never rejects.
         for (const other of this.#running.values())
           if (other.cluster === proxy.cluster) void other.traffic.followUntilExit();

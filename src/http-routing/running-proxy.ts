@@ -28,6 +28,7 @@ import { type Backend, type RouteTable, routeTable } from "./table.ts";
 /** The container of a running proxy. */
 export interface ProxyContainer extends RunningContainer {
   readonly labels: Readonly<Record<string, string>>;
+  readonly taskId: string;
   /** The id of the proxies' service. It is the same on all nodes, which make their cookies with it. */
   readonly serviceId: string;
   /** The directory with HAProxy's files, which is closed with the proxy. */
@@ -67,8 +68,14 @@ export class RunningProxy implements AsyncDisposable {
   readonly #closed = new AbortController();
   #table: RouteTable | undefined;
   #isServing = false;
+  #refusal: string | undefined;
 
-  constructor(options: HttpProxyOptions, container: ProxyContainer, totals: TrafficTotals) {
+  /** `onRefusal` is called when `refusal` has a new reason. */
+  constructor(
+    options: HttpProxyOptions,
+    container: ProxyContainer,
+    { totals, onRefusal }: { readonly totals: TrafficTotals; readonly onRefusal: () => void },
+  ) {
     this.#options = options;
     this.#container = container;
     const { clock, log } = options;
@@ -95,7 +102,12 @@ export class RunningProxy implements AsyncDisposable {
         try {
           await this.#serve(signal);
         } catch (error) {
-          if (error instanceof Refusal) options.routes.leaveOut(error);
+          if (!(error instanceof Refusal)) throw error;
+          options.routes.leaveOut(error);
+          if (error.services.size + error.certificates.size === 0) {
+            this.#refusal = error.reason;
+            onRefusal();
+          }
           throw error;
         }
       },
@@ -148,6 +160,15 @@ export class RunningProxy implements AsyncDisposable {
       if (report !== undefined && services.every((service) => isReached(service, report))) return;
       await changed.wait(signal);
     }
+  }
+
+  get taskId(): string {
+    return this.#container.taskId;
+  }
+
+  /** Why HAProxy has never served, if no service or certificate can be left out to change that. */
+  get refusal(): string | undefined {
+    return this.#isServing ? undefined : this.#refusal;
   }
 
   /** Called when a manager has sent this node a change. */

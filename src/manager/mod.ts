@@ -17,3 +17,4 @@ export { requestAdmission } from "./quorum/admission.ts";
 export { noLeader } from "./quorum/leader-client.ts";
 export { Quorum } from "./quorum/quorum.ts";
 export type { RunningManager, RunningManagerStart } from "./running-manager.ts";
+export { constraintsOf, meetsConstraints } from "./scheduler/constraints.ts";

@@ -15,7 +15,15 @@ export {
 export { hasCapability } from "./capabilities.ts";
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
-export { disableProxies, enableProxies, findService, isProxyService, proxySettingsOf } from "./http-proxies/enable.ts";
+export { awaitProxies } from "./http-proxies/await-proxies.ts";
+export {
+  disableProxies,
+  enableProxies,
+  findService,
+  isProxyService,
+  proxySettingsOf,
+  restoreProxies,
+} from "./http-proxies/enable.ts";
 export {
   type PendingChange,
   pendingChanges,

@@ -79,6 +79,13 @@ export const httpSettingsBody = z.object({
   trusted: fields.trusted.exactOptional(),
 });
 
+export const httpWaitBody = z.object({
+  wait: z
+    .boolean()
+    .exactOptional()
+    .describe("Respond when all proxies run with the settings. If HAProxy refuses them, they are undone."),
+});
+
 export const httpOpeningsBody = z.object({
   services: z
     .array(z.unknown())

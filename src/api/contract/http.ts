@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { httpClusterBody, httpOpeningsBody, httpSettingsBody } from "./bodies.ts";
+import { httpClusterBody, httpOpeningsBody, httpSettingsBody, httpWaitBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const routeReport = namedObject("RouteReport", {
@@ -83,6 +83,10 @@ export type HttpTraffic = JsonOf<typeof httpTraffic>;
 
 const httpEnabled = namedObject("HttpEnabled", {
   httpPort: z.number(),
+  proxies: z
+    .number()
+    .optional()
+    .describe("With `wait`: the number of proxies that run with the settings. Releases up to 0.3.0 do not wait."),
   withTraefik: z.array(z.string()).describe("Services that have Traefik labels, while reading them is disabled."),
   unable: z.array(z.string()).describe("The names of nodes that cannot run a proxy."),
   untrusted: z
@@ -114,7 +118,7 @@ export const httpOperations = {
   "GET /weft/http/traffic": { summary: "Count the requests of each HTTP route", response: httpTraffic },
   "POST /weft/http/enable": {
     summary: "Enable HTTP routing, or change its settings",
-    body: httpClusterBody.extend(httpSettingsBody.shape),
+    body: httpClusterBody.extend(httpSettingsBody.shape).extend(httpWaitBody.shape),
     response: httpEnabled,
   },
   "POST /weft/http/preview": {

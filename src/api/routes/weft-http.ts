@@ -8,7 +8,9 @@ import {
   readService,
   refusedRoutes,
 } from "../../http-routing/mod.ts";
+import { constraintsOf, meetsConstraints } from "../../manager/mod.ts";
 import {
+  awaitProxies,
   awaitRouteTasks,
   disableProxies,
   enableProxies,
@@ -21,6 +23,7 @@ import {
   readRouteStatus,
   readRouteTraffic,
   readRoutingObjects,
+  restoreProxies,
   routingFacts,
   type ServiceRecords,
   trustLabel,
@@ -28,7 +31,7 @@ import {
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { Call, Route } from "../call.ts";
-import { httpClusterBody, httpSettingsBody } from "../contract/bodies.ts";
+import { httpClusterBody, httpSettingsBody, httpWaitBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { serviceStatus } from "../shapes/service.ts";
@@ -55,6 +58,7 @@ async function planOf(call: Call, modules: ApiModules) {
   const notes = [...plan.notes, ...(await certificateNotes(modules.swarm.control(), plan.httpsOnly))];
   return {
     ...plan,
+    waits: decodeBody(httpWaitBody, body, about).wait === true,
     notes,
     authority,
     constraints: constraints ?? plan.before?.spec?.task?.placement?.constraints ?? [],
@@ -79,11 +83,15 @@ async function enable(call: Call, modules: ApiModules) {
   const { swarm } = modules;
   const control = swarm.control();
   const plan = await planOf(call, modules);
-  const settings = await enableProxies(swarm, plan).catch((error: unknown) => {
+  const service = await enableProxies(swarm, plan).catch((error: unknown) => {
     const isPortTaken = error instanceof EngineError && error.message.includes("is already in use by service");
     if (!isPortTaken || plan.portHint === undefined) throw error;
     throw new EngineError(error.code, `${error.message}. ${plan.portHint}`, { cause: error });
   });
+  const settings = proxySettingsOf(service);
+  const proxies = plan.waits
+    ? await confirm(service, { swarm, clock: modules.clock, before: plan.before }, call.gone)
+    : undefined;
   const nodes = await swarm.nodes();
   const unread = settings.readsTraefik
     ? []
@@ -91,12 +99,30 @@ async function enable(call: Call, modules: ApiModules) {
   const withTraefik = unread.map(({ spec: { annotations } = {} }) => annotations?.name ?? "");
   return {
     httpPort: settings.httpPort,
+    ...(proxies !== undefined && { proxies }),
     withTraefik,
     unable: nodes.filter((node) => !isAble(node)).map(hostnameOf),
     untrusted: nodes.filter((node) => isAble(node) && !isTrusted(node)).map(({ id }) => id),
     notes: plan.notes,
     routes: plan.routes,
   };
+}
+
+/** Returns the number of proxies once all run. Settings that HAProxy refuses are undone: no proxy could start again. */
+async function confirm(
+  service: Service,
+  { swarm, clock, before }: Pick<ApiModules, "swarm" | "clock"> & { readonly before: Service | undefined },
+  signal: AbortSignal,
+): Promise<number> {
+  const isEligible = (node: Node, { spec }: Service) => meetsConstraints(node, constraintsOf(spec?.task?.placement));
+  const outcome = await awaitProxies(service, { swarm, clock, isEligible }, signal);
+  if (outcome.kind === "running") return outcome.proxies;
+  await restoreProxies(swarm, { before, current: outcome.service });
+  const result = before === undefined ? "HTTP routing stays disabled" : "The proxies keep their earlier settings";
+  throw new EngineError(
+    "invalid",
+    `HAProxy on ${outcome.node} refuses to start with these settings: ${outcome.reason.replace(/\.$/, "")}. ${result}`,
+  );
 }
 
 async function disable(call: Call, { swarm }: ApiModules) {
@@ -182,7 +208,7 @@ function isUp({ status }: Node): boolean {
 /** The reason why no proxy can run on this node; empty if one can. */
 function problemOf(node: Node): string {
   if (!isUp(node)) return "the node is down";
-  if (!isAble(node)) return "Weft, or haproxy 2.6 or newer, is missing there: install it";
+  if (!isAble(node)) return "Weft or HAProxy is missing there: install Weft's current package, or haproxy 2.6 or newer";
   if (isTrusted(node)) return "";
   return `it is not trusted with the certificates' keys; to trust it: docker node update --label-add ${trustLabel.name}=${trustLabel.value} ${node.id}`;
 }

@@ -85,6 +85,9 @@ export function openNode(
         provide(FlowCalls, flowHandlers(later.hostFlows)),
         provide(HttpCalls, {
           reportProxies: async (_request, until) => ({ proxies: await (await later.opened).proxies.reports(until) }),
+          awaitRefusal: async ({ taskId }, until) => ({
+            reason: await (await later.opened).proxies.awaitRefusal(taskId, until),
+          }),
           awaitTasks: async ({ serviceIds }, until) => {
             await (await later.opened).proxies.untilReached(serviceIds, until);
             return {};

@@ -2,6 +2,8 @@ import { files } from "./config.ts";
 
 /** HAProxy refuses its configuration. What it does accept must be served without the rest. */
 export class Refusal extends Error {
+  /** HAProxy's own words. */
+  readonly reason: string;
   /** The reasons, by the ids of the services whose options HAProxy complains about. */
   readonly services: ReadonlyMap<string, string>;
   /** The reasons, by the ids of the certificates that HAProxy complains about. */
@@ -9,6 +11,7 @@ export class Refusal extends Error {
 
   constructor(output: string, blamed: Pick<Refusal, "services" | "certificates">) {
     super(`HAProxy refuses its configuration: ${output}`);
+    this.reason = output;
     this.services = blamed.services;
     this.certificates = blamed.certificates;
   }
@@ -37,5 +40,8 @@ export function readRefusal(
     if (service !== undefined) services.set(service, reason);
     else if (certificate !== undefined) certificates.set(certificate, reason);
   }
-  return new Refusal(alerts[0]?.[2] ?? output.trim().slice(-200), { services, certificates });
+  return new Refusal(alerts[0]?.[2] ?? /^\[ALERT\][^:]*: (.+)/m.exec(output)?.[1] ?? output.trim().slice(-200), {
+    services,
+    certificates,
+  });
 }

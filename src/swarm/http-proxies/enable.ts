@@ -23,7 +23,9 @@ import type { ProxiesPlan } from "./plan.ts";
 
 type Manager = Pick<Swarm, "control" | "nodes" | "findNode" | "updateNode">;
 
-export interface EnableRequest extends Pick<ProxiesPlan, "before" | "settings" | "rules"> {
+export interface EnableRequest extends Pick<ProxiesPlan, "before" | "settings"> {
+  /** Undefined only for proxies of an earlier release. */
+  readonly rules: ProxiesPlan["rules"] | undefined;
   readonly constraints: readonly string[];
   readonly authority: AuthorityRequest | null | undefined;
 }
@@ -31,7 +33,7 @@ export interface EnableRequest extends Pick<ProxiesPlan, "before" | "settings" |
 /**
  * Creates or changes a set of proxies, with its account and the trust of nodes. Repeating it repairs an interruption.
  */
-export async function enableProxies(swarm: Manager, request: EnableRequest): Promise<ProxySettings> {
+export async function enableProxies(swarm: Manager, request: EnableRequest): Promise<Service> {
   const { before, constraints, authority } = request;
   const control = swarm.control();
   const account = await chooseAccount(control, {
@@ -46,8 +48,9 @@ export async function enableProxies(swarm: Manager, request: EnableRequest): Pro
   // may use a stolen token. The service reports that this was done, so it is written afterwards.
   const newlyTrusted = (await hasTrustedNodes(control)) ? [] : (await swarm.nodes()).filter((node) => !isTrusted(node));
   await labelNodes(swarm, newlyTrusted, () => trustLabel.value);
+  let service: Service;
   try {
-    await putService(control, spec, before);
+    service = await putService(control, spec, before);
   } catch (error) {
     // If the leader was lost, the service may still be stored.
     const isRefused = !hasCode(error, "unavailable") && !(await hasTrustedNodes(control));
@@ -59,7 +62,27 @@ export async function enableProxies(swarm: Manager, request: EnableRequest): Pro
   await account.store();
   await removeSavedRules(control, settings.cluster);
   if (settings.cluster === "") await updateOtherSets(control, thumbprint);
-  return settings;
+  return service;
+}
+
+/**
+ * Undoes `enableProxies` for the proxies' service, which is now `current`. The account stays as it is, because an
+ * earlier one's key is gone.
+ */
+export async function restoreProxies(
+  swarm: Manager,
+  { before, current }: { readonly before: Service | undefined; readonly current: Service },
+): Promise<void> {
+  if (before === undefined) return await swarm.control().removeService(current.id);
+  const { thumbprint: _, ...settings } = proxySettingsOf(before);
+  const constraints = before.spec?.task?.placement?.constraints ?? [];
+  await enableProxies(swarm, {
+    before: current,
+    settings,
+    rules: proxySetOf(before)?.rules,
+    constraints,
+    authority: undefined,
+  });
 }
 
 export async function disableProxies(swarm: Manager, service: Service): Promise<void> {
@@ -88,12 +111,10 @@ async function hasTrustedNodes(control: ServiceRecords): Promise<boolean> {
   );
 }
 
-async function putService(control: ServiceChanges, spec: ServiceSpec, before: Service | undefined): Promise<void> {
-  if (before === undefined) await control.createService(spec);
-  else {
-    const version = before.meta?.version?.index ?? 0n;
-    await control.updateService(before.id, version, spec, { rollback: "", registryAuthFrom: "spec" });
-  }
+async function putService(control: ServiceChanges, spec: ServiceSpec, before: Service | undefined): Promise<Service> {
+  if (before === undefined) return await control.createService(spec);
+  const version = before.meta?.version?.index ?? 0n;
+  return await control.updateService(before.id, version, spec, { rollback: "", registryAuthFrom: "spec" });
 }
 
 /** Sets the trust label of each node, or removes it if the value is undefined. */
@@ -119,7 +140,7 @@ function trustLabelOf({ spec }: Node): string | undefined {
   return spec?.annotations?.labels[trustLabel.name];
 }
 
-export async function findService(swarm: Manager, name: string): Promise<Service | undefined> {
+export async function findService(swarm: Pick<Swarm, "control">, name: string): Promise<Service | undefined> {
   try {
     return await swarm.control().findService(name);
   } catch (error) {

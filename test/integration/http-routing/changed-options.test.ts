@@ -1,15 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { home } from "../../../src/base/installation.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { createService, labels, requestFrom, weft } from "../../support/http-routing.ts";
-import { eventually, withLab } from "../../support/lab.ts";
+import { command, eventually, restartWith, withLab } from "../../support/lab.ts";
 
 test("the only proxy serves while its options change", {
   skip: process.getuid?.() === 0 ? false : "needs root",
 }, async () => {
   await withLab("whttpopt", 1, async (lab) => {
     await formSwarm(lab);
-    await weft(lab, 1, "http", "enable");
+    assert.match(
+      await weft(lab, 1, "http", "enable", "--constraint", "node.labels.nowhere==true"),
+      /nothing is served/,
+    );
+    await weft(lab, 1, "http", "enable", "--constraint", "");
+    const states = () =>
+      lab.ok(1, "service", "ps", "-f", "desired-state=running", "--format", "{{.CurrentState}}", "weft-http");
+    assert.match(await states(), /^Running[^\n]*$/);
     await lab.ok(1, "network", "create", "-d", "overlay", "front");
     await createService(lab, "shop", ["--network", "front", ...labels("hosts=shop.example", "port=80")]);
     const { address } = lab.host(1);
@@ -18,7 +26,7 @@ test("the only proxy serves while its options change", {
     await eventually("the route is served", async () => (await ask()).endsWith(" 200"));
 
     const ranges = [...Array.from({ length: 200 }, (_, index) => `198.18.${index}.0/24`), `${address}/24`];
-    await weft(lab, 1, "http", "enable", "--trust", ranges.join());
+    await weft(lab, 1, "http", "enable", "--detach", "--trust", ranges.join());
     const answers: string[] = [];
     await eventually("only the new proxy runs", async () => {
       answers.push(await ask());
@@ -32,5 +40,32 @@ test("the only proxy serves while its options change", {
 
     await weft(lab, 1, "http", "enable", "--http", "8081");
     await eventually("the new port is served", async () => (await ask(8081)).endsWith(" 200"));
+
+    // The supervisor can start with so few descriptors, but HAProxy cannot.
+    await restartWith(lab, 1, "--default-ulimit", "nofile=48:48");
+    const settings = () => lab.ok(1, "service", "inspect", "-f", "{{json .Spec.TaskTemplate}}", "weft-http");
+    const before = await settings();
+    const enable = (...args: readonly string[]) =>
+      command([
+        "env",
+        `DOCKER_HOST=unix://${lab.host(1).socket}`,
+        process.execPath,
+        `${home}/src/cli/main.ts`,
+        "http",
+        "enable",
+        ...args,
+      ]);
+    const refused = await enable("--log", "all");
+    assert.equal(refused.code, 1, refused.output);
+    assert.match(
+      refused.stderr,
+      /HAProxy on host1 refuses to start with these settings: .*maxconn.*keep their earlier/,
+    );
+    assert.equal(await settings(), before);
+    await eventually("only the earlier proxy is left", async () => /^Running[^\n]*$/.test(await states()));
+    assert.match(await ask(8081), / 200$/);
+    const first = await enable("--cluster", "other", "--http", "81", "--https", "444");
+    assert.match(first.stderr, /refuses to start .* stays disabled/);
+    assert.equal(await lab.ok(1, "service", "ls", "-q", "-f", "name=weft-http-other"), "");
   });
 });
