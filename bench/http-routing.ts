@@ -1,10 +1,11 @@
 // HTTP routing beside HAProxy alone with a file written by hand, in the same kind of container on the same network:
-// node bench/http-routing.ts [RUNS]. As root; needs haproxy, wrk and nginx (tools/setup.sh). Where `traefik` is on PATH,
-// it runs beside them, also with middlewares.
+// node bench/http-routing.ts [RUNS] [host]. As root; needs HAProxy, wrk and nginx (tools/setup.sh). Where `traefik` is on
+// PATH, it runs beside them, also with middlewares. With `host`, the only comparison is with proxies that run the host's
+// HAProxy (apt install haproxy) in place of the bundled one.
 import { setTimeout as sleep } from "node:timers/promises";
-import { home } from "../src/base/installation.ts";
+import { haproxyDirectory, home } from "../src/base/installation.ts";
 import { appImage, loadAppImage } from "../test/support/app-image.ts";
-import { command, eventually, withLab } from "../test/support/lab.ts";
+import { command, eventually, restart, type TestLab, withLab } from "../test/support/lab.ts";
 import { quantile } from "./figures.ts";
 
 const runs = Number(process.argv[2] ?? "5");
@@ -58,19 +59,79 @@ function forTraefik(addresses: readonly string[]): string {
   });
 }
 
-const traefik = (await command(["sh", "-c", "command -v traefik"])).stdout.trim();
+const create = ["service", "create", "-d", "--no-resolve-image", "--network", "front"];
 
-await withLab("wbhttp", 1, async (lab) => {
+/** The words with which curl and wrk request a site, from outside the lab's host. */
+interface Target {
+  readonly from: readonly string[];
+  readonly url: readonly string[];
+}
+
+function targetOf(lab: TestLab, port: number, name = "shop"): Target {
+  const headers = ["-H", `Host: ${name}.example.com`, ...(name === "password" ? credentials : [])];
+  return {
+    from: ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`],
+    url: [...headers, `http://${lab.host(1).address}:${port}/`],
+  };
+}
+
+async function createSite(lab: TestLab, name: string, more: readonly string[] = []): Promise<Target> {
+  const labels = [`com.docker.lb.hosts=${name}.example.com`, "com.docker.lb.port=80", ...more];
+  const run = ["sh", "-c", `echo '${nginx}' >/tmp/c && exec nginx -c /tmp/c`];
+  const options = ["--name", name, "--replicas", "2", ...labels.flatMap((one) => ["--label", one])];
+  await lab.ok(1, ...create, ...options, appImage, ...run);
+  return targetOf(lab, 80, name);
+}
+
+/** Starts the proxy and the site without middlewares. */
+async function setUp(lab: TestLab): Promise<Target> {
   await loadAppImage(lab);
   const { address, socket } = lab.host(1);
-  const docker = (...args: readonly string[]) => lab.ok(1, ...args);
-  await docker("swarm", "init", "--advertise-addr", address);
+  await lab.ok(1, "swarm", "init", "--advertise-addr", address);
   await command(["env", `DOCKER_HOST=unix://${socket}`, process.execPath, `${home}/src/cli/main.ts`, "http", "enable"]);
-  await docker("network", "create", "-d", "overlay", "--attachable", "front");
-  const labels = ["--label", "com.docker.lb.hosts=shop.example.com", "--label", "com.docker.lb.port=80"];
-  const fixed = ["service", "create", "-d", "--no-resolve-image", "--network", "front"];
-  const run = ["sh", "-c", `echo '${nginx}' >/tmp/c && exec nginx -c /tmp/c`];
-  await docker(...fixed, "--name", "shop", "--replicas", "2", ...labels, appImage, ...run);
+  const proxy = await lab.ok(1, "ps", "-q", "--filter", "name=weft-http");
+  console.log((await lab.ok(1, "exec", proxy, "haproxy", "-v")).split("\n")[0]);
+  await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "front");
+  return await createSite(lab, "shop");
+}
+
+/** Prints each target's figures. A name is `PROXY` or `PROXY, MIDDLEWARE`, and is compared with that of `weft`. */
+async function measure(targets: ReadonlyMap<string, Target>): Promise<void> {
+  const all = [...targets].map(([name, target]) => ({
+    name,
+    ...target,
+    rates: [] as number[],
+    latencies: [] as number[],
+  }));
+  for (const { name, from, url } of all) {
+    await eventually(`${name} answers`, async () => {
+      return (await command([...from, "curl", "-s", "-m", "5", ...url])).stdout === "hello";
+    });
+  }
+  for (let index = 0; index < runs; index++) {
+    const first = index % all.length;
+    for (const { name, from, url, rates, latencies } of [...all.slice(first), ...all.slice(0, first)]) {
+      const wrk = ["wrk", "-t1", `-c${connections}`, `-d${seconds}s`, "--latency", ...url];
+      const { output } = await command([...from, ...wrk]);
+      if (/Non-2xx|Socket errors/.test(output)) throw new Error(`${name}: ${output}`);
+      rates.push(Number(/Requests\/sec:\s+([\d.]+)/.exec(output)?.[1]));
+      const [, text = "", unit = "ms"] = /50%\s+([\d.]+)(us|ms|s)/.exec(output) ?? [];
+      latencies.push(Number(text) * ({ us: 0.001, ms: 1, s: 1000 }[unit] ?? 1));
+      await sleep(500);
+    }
+  }
+  const median = (values: readonly number[] = []) => quantile(values, 0.5);
+  for (const { name, rates, latencies } of all) {
+    const ours = all.find((one) => one.name === name.replace(/^[^,]+/, "weft"));
+    const [rate, latency] = [median(rates), median(latencies)];
+    const share = (median(ours?.rates) / rate).toFixed(3);
+    console.log(`${name}: ${rate.toFixed(0)} requests/s, median ${latency.toFixed(2)} ms; weft has ${share} of it`);
+  }
+}
+
+async function againstOtherProxies(lab: TestLab): Promise<void> {
+  const targets = new Map([["weft", await setUp(lab)]]);
+  const docker = (...args: readonly string[]) => lab.ok(1, ...args);
   const addresses = await eventually("two tasks", async () => {
     const found = await docker("run", "--rm", "--network", "front", "toolbox", "nslookup", "tasks.shop").catch(
       () => "",
@@ -78,82 +139,63 @@ await withLab("wbhttp", 1, async (lab) => {
     const all = [...found.matchAll(/Address.*?: (10\.[\d.]+)/g)].map(([, ip = ""]) => ip);
     return all.length === 2 ? all : undefined;
   });
-  await eventually("the proxies' image", async () => (await docker("images", "-q", "weft-http:1")) !== "");
-  for (const [port, more] of [[8081, ""] as const, [8082, withRetries] as const]) {
-    const config = ["sh", "-c", `echo '${byHand(addresses, more)}' >/tmp/h.cfg && exec haproxy -db -f /tmp/h.cfg`];
-    const mount = ["--mount", "type=bind,src=/usr,dst=/usr,ro", "--publish", `${port}:80`];
-    await docker(...fixed, "--name", `hand${port}`, ...mount, "weft-http:1", ...config);
+  for (const [name, port, more] of [
+    ["by hand", 8081, ""],
+    ["by hand with retries", 8082, withRetries],
+  ] as const) {
+    const start = `echo '${byHand(addresses, more)}' >/tmp/h.cfg && PATH=/haproxy/bin:$PATH exec haproxy -db -f /tmp/h.cfg`;
+    const mounts = ["/usr,dst=/usr", `${haproxyDirectory},dst=/haproxy`].flatMap((one) => [
+      "--mount",
+      `type=bind,src=${one},ro`,
+    ]);
+    await docker(
+      ...create,
+      "--name",
+      `hand${port}`,
+      ...mounts,
+      "--publish",
+      `${port}:80`,
+      "weft-http:1",
+      "sh",
+      "-c",
+      start,
+    );
+    targets.set(name, targetOf(lab, port));
   }
-
-  const at = (port: number, name = "shop") => [
-    "-H",
-    `Host: ${name}.example.com`,
-    ...(name === "password" ? credentials : []),
-    `http://${address}:${port}/`,
-  ];
-  const urls: Record<string, readonly string[]> = {
-    weft: at(80),
-    "by hand": at(8081),
-    "by hand, with retries": at(8082),
-  };
+  const traefik = (await command(["sh", "-c", "command -v traefik"])).stdout.trim();
   if (traefik !== "") {
     const flags = "--entrypoints.web.address=:80 --providers.file.filename=/tmp/t.yml --global.checknewversion=false";
     const start = ["sh", "-c", `echo '${forTraefik(addresses)}' >/tmp/t.yml && exec /traefik ${flags}`];
-    await docker(
-      ...fixed,
-      "--name",
-      "traefik",
-      "--mount",
-      `type=bind,src=${traefik},dst=/traefik,ro`,
-      "--publish",
-      "8083:80",
-      appImage,
-      ...start,
-    );
-    urls["traefik"] = at(8083);
+    const mount = ["--mount", `type=bind,src=${traefik},dst=/traefik,ro`];
+    await docker(...create, "--name", "traefik", ...mount, "--publish", "8083:80", appImage, ...start);
+    targets.set("traefik", targetOf(lab, 8083));
     for (const [name, [label]] of Object.entries(middlewares)) {
-      const own = [`com.docker.lb.hosts=${name}.example.com`, "com.docker.lb.port=80", label];
-      await docker(
-        ...fixed,
-        "--name",
-        name,
-        "--replicas",
-        "2",
-        ...own.flatMap((one) => ["--label", one]),
-        appImage,
-        ...run,
-      );
-      Object.assign(urls, { [`weft, ${name}`]: at(80, name), [`traefik, ${name}`]: at(8083, name) });
+      targets.set(`weft, ${name}`, await createSite(lab, name, [label]));
+      targets.set(`traefik, ${name}`, targetOf(lab, 8083, name));
     }
   }
+  await measure(targets);
+}
 
-  const from = ["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`];
-  for (const [name, url] of Object.entries(urls)) {
-    await eventually(`${name} answers`, async () => {
-      return (await command([...from, "curl", "-s", "-m", "5", ...url])).stdout === "hello";
-    });
+async function againstHostHaproxy(bundled: TestLab, host: TestLab): Promise<void> {
+  await restart(host, 1, { environment: { WEFT_HAPROXY: "host" } });
+  const labs = [
+    ["weft", bundled],
+    ["host's HAProxy", host],
+  ] as const;
+  const [plain, guarded] = [new Map<string, Target>(), new Map<string, Target>()];
+  for (const [proxy, lab] of labs) plain.set(proxy, await setUp(lab));
+  await measure(plain);
+  // These come later, because a sign-in makes the buffers of all routes larger.
+  for (const name of ["password", "sign-in"] as const) {
+    for (const [proxy, lab] of labs)
+      guarded.set(`${proxy}, ${name}`, await createSite(lab, name, [middlewares[name][0]]));
   }
-  const empty = () => Object.fromEntries(Object.keys(urls).map((name): [string, number[]] => [name, []]));
-  const [rates, latencies] = [empty(), empty()];
-  for (let index = 0; index < runs; index++) {
-    const all = Object.entries(urls);
-    const first = index % all.length;
-    for (const [name, url] of [...all.slice(first), ...all.slice(0, first)]) {
-      const wrk = ["wrk", "-t1", `-c${connections}`, `-d${seconds}s`, "--latency", ...url];
-      const { output } = await command([...from, ...wrk]);
-      if (/Non-2xx|Socket errors/.test(output)) throw new Error(`${name}: ${output}`);
-      rates[name]?.push(Number(/Requests\/sec:\s+([\d.]+)/.exec(output)?.[1]));
-      const [, text = "", unit = "ms"] = /50%\s+([\d.]+)(us|ms|s)/.exec(output) ?? [];
-      latencies[name]?.push(Number(text) * ({ us: 0.001, ms: 1, s: 1000 }[unit] ?? 1));
-      await sleep(500);
-    }
-  }
-  const median = (values: readonly number[] = []) => quantile(values, 0.5);
-  for (const name of Object.keys(urls)) {
-    const [rate, latency] = [median(rates[name]), median(latencies[name])];
-    const share = (median(rates[name.startsWith("by hand") ? "weft" : name.replace("traefik", "weft")]) / rate).toFixed(
-      3,
-    );
-    console.log(`${name}: ${rate.toFixed(0)} requests/s, median ${latency.toFixed(2)} ms; weft has ${share} of it`);
-  }
-});
+  await measure(guarded);
+}
+
+await withLab("wbhttp", 1, (lab) =>
+  process.argv[3] === "host"
+    ? withLab("wbhost", 1, (other) => againstHostHaproxy(lab, other))
+    : againstOtherProxies(lab),
+);

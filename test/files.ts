@@ -119,6 +119,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],
+  "installed/bundled-haproxy": ["http-routing/haproxy"],
   "installed/upgrade-routes": ["http-routing/labels", "cli"],
   "installed/take-over-containerd-store": ["take-over", "engine/images"],
   "installed/etcd-and-going-back": ["store/etcd", "manager/quorum"],

@@ -264,6 +264,9 @@ setup_test_peers() {
   unpack_packages here cfssl golang-cfssl
   unpack_packages here ethtool ethtool
   unpack_packages bookworm lego lego
+  # Debian 12's has no renewal information.
+  unpack_packages sid pebble pebble
+  setup_oauth2_proxy
   # bind9-dnsutils has installed the libraries that these need.
   unpack_packages here named bind9 bind9-libs
   unpack_packages here faketime libfaketime
@@ -281,6 +284,15 @@ setup_test_peers() {
   setup_edge_peers
   setup_crun
   PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin"
+}
+
+# Gets oauth2-proxy from conda-forge, because Debian has none. Without micromamba its test is skipped.
+setup_oauth2_proxy() {
+  [ ! -x "$home/.weft/tools/oauth2-proxy/bin/oauth2-proxy" ] && command -v micromamba >/dev/null || return 0
+  say "installing oauth2-proxy into .weft/tools/oauth2-proxy (micromamba)"
+  rm -rf "$home/.weft/tools/oauth2-proxy"
+  micromamba create -q -y -p "$home/.weft/tools/oauth2-proxy" -c conda-forge oauth2-proxy >"$home/.weft/unpack.log" 2>&1 </dev/null ||
+    say "could not install oauth2-proxy, so its test is skipped (full output: $home/.weft/unpack.log)"
 }
 
 # Gets the programs that the tests and the benchmark of peers, floating addresses and multicast use.

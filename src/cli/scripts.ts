@@ -140,7 +140,12 @@ export const scriptCommands: readonly Command[] = [
     },
     example: "weft package /tmp/packages",
     run: ({ words: [directory = ""], has, value }) =>
-      runScript("tools/package/build.ts", [directory, value("only") ?? "", value("format") ?? "", has("source") ? "source" : ""]),
+      runScript("tools/package/build.ts", [
+        directory,
+        value("only") ?? "",
+        value("format") ?? "",
+        has("source") ? "source" : "",
+      ]),
   },
 ];
 

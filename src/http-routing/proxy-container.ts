@@ -26,7 +26,12 @@ export function withSupervisor(container: ContainerSpec): ContainerSpec {
     ...container,
     command: [node, ...supervisorArguments(supervisor, { config: `${directory}/${files.config}`, sockets })],
     env: [`PATH=${haproxyPath(bundled && haproxy)}`],
-    mounts: [...container.mounts, mount(process.execPath, node), mount(programPath("haproxy-supervisor"), supervisor), ...(bundled === undefined ? [] : [mount(bundled, haproxy)])],
+    mounts: [
+      ...container.mounts,
+      mount(process.execPath, node),
+      mount(programPath("haproxy-supervisor"), supervisor),
+      ...(bundled === undefined ? [] : [mount(bundled, haproxy)]),
+    ],
     healthcheck: container.healthcheck && { ...container.healthcheck, test: ["CMD-SHELL", untilReady] },
     stopSignal: gracefulSignal,
   };

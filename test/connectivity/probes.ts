@@ -210,10 +210,7 @@ export class Probes {
 
   #openStream(
     path: Path,
-    {
-      id,
-      local = this.#localEnd(path),
-    }: { readonly id: string; readonly local?: LocalEnd },
+    { id, local = this.#localEnd(path) }: { readonly id: string; readonly local?: LocalEnd },
   ): EchoStream {
     return new EchoStream(connectTcp(local, path), { id, host: this.#deployment.layout.names.route });
   }

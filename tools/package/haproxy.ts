@@ -3,7 +3,18 @@
 //
 //   bin/haproxy   the command        libexec/haproxy   the program      lib/   its libraries and the dynamic loader
 //   copyright     all licences       sources           the suite, then each source package as NAME=VERSION
-import { cpSync, existsSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync, realpathSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { haproxyDirectory, home } from "../../src/base/installation.ts";

@@ -16,7 +16,10 @@ for (const name of globSync("*.test.lua", { cwd: luaDirectory }).toSorted()) {
     const pathOf = (file: string) => luaValue(join(luaDirectory, file));
     writeFileSync(script, `assert(loadfile(${pathOf(name)}))(dofile(${pathOf("testing.lua")})) print("done")`);
     writeFileSync(config, `global\n  lua-load ${word(script)}\n`);
-    const { stdout, stderr } = spawnSync("haproxy", ["-c", "-f", config], { encoding: "utf8", env: haproxyEnvironment });
+    const { stdout, stderr } = spawnSync("haproxy", ["-c", "-f", config], {
+      encoding: "utf8",
+      env: haproxyEnvironment,
+    });
     assert.match(stdout, /^(ok|failed) .*^done$/ms, stderr);
     for (const [, failed, title = ""] of stdout.matchAll(/^(?:ok|(failed)) (.*)$/gm)) {
       await t.test(title, () => assert.equal(failed, undefined));

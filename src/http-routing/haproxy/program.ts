@@ -23,7 +23,10 @@ export function bundledHaproxy(): string | undefined {
  * @param bundled the directory of the bundled HAProxy, as the process sees it.
  */
 export function haproxyPath(bundled: string | undefined): string {
-  return [...(bundled === undefined ? [] : [`${bundled}/bin`]), "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"].join(":");
+  return [
+    ...(bundled === undefined ? [] : [`${bundled}/bin`]),
+    "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin",
+  ].join(":");
 }
 
 /** Why no proxy can run here, with the remedy; undefined if one can. The host's program runs once after each installation. */

@@ -19,7 +19,9 @@ let actions: string | undefined;
  * @param own the backends with lines of their own, by name.
  */
 export function scriptText(own: ReadonlyMap<string, Backend>, callSocket: string): string {
-  const chains = [...own].flatMap(([name, { chain }]) => (chain === undefined ? [] : [[name, chain.middlewares.map(forScript)]]));
+  const chains = [...own].flatMap(([name, { chain }]) =>
+    chain === undefined ? [] : [[name, chain.middlewares.map(forScript)]],
+  );
   const settings = { waitMs, calls: callsForScript(callSocket), chains: Object.fromEntries(chains) };
   actions ??= actionFiles.map((name) => `${loaded(name)}(settings)\n`).join("");
   return `local settings = ${luaValue(settings)}\n${actions}`;

@@ -1,19 +1,21 @@
 // Runs the manual's example with a real oauth2-proxy, which Debian does not package. The identity provider is a fake.
 import assert from "node:assert/strict";
-import { spawn, spawnSync } from "node:child_process";
+import { spawn } from "node:child_process";
 import { generateKeyPairSync, randomBytes, sign } from "node:crypto";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { test } from "node:test";
 import { parse } from "yaml";
 import { home } from "../../../../src/base/installation.ts";
+import { findProgram } from "../../../../src/base/programs.ts";
 import { freePort } from "../../../../src/base/testing-port.ts";
 import { hasNoHaproxy, isListening } from "../../../../src/http-routing/haproxy/testing.ts";
 import { eventually } from "../../../support/lab.ts";
 import { openSite, send } from "./site.ts";
 
-const skip = hasNoHaproxy || (spawnSync("oauth2-proxy", ["--version"]).error !== undefined && "needs oauth2-proxy");
+const oauth2Proxy = findProgram("oauth2-proxy") ?? `${home}/.weft/tools/oauth2-proxy/bin/oauth2-proxy`;
+const skip = hasNoHaproxy || (!existsSync(oauth2Proxy) && "needs oauth2-proxy, or micromamba to install it");
 
 /** Signs in everybody as Ann, with tokens so large that the session needs several cookies. */
 function identityProvider(issuer: string) {
@@ -63,7 +65,7 @@ test("the manual's sign-in admits a user, renews the session, and passes uploads
       .replace(/\$\{\w+\}/g, "s".repeat(32)),
   ).services;
   const env = { PATH: process.env["PATH"], ...auth.environment, OAUTH2_PROXY_COOKIE_REFRESH: "1s" };
-  const child = spawn("oauth2-proxy", { env, stdio: ["ignore", "ignore", "inherit"] });
+  const child = spawn(oauth2Proxy, { env, stdio: ["ignore", "ignore", "inherit"] });
   const ended = once(child, "exit");
   stack.defer(async () => {
     child.kill("SIGKILL");
