@@ -18,8 +18,8 @@ export class Refusal extends Error {
 }
 
 /**
- * Reads what `haproxy -c` says. Pure.
- * @param config the configuration that was checked.
+ * Reads the error output of a failed start. Pure.
+ * @param config the configuration that was refused.
  * @param served what can be the cause: the service whose options a backend has, by HAProxy's name, and certificates by
  * id.
  */

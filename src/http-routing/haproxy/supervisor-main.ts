@@ -5,7 +5,7 @@
 // On SIGHUP a new HAProxy takes over if the configuration is of another generation. SIGTERM stops everything at once.
 //
 // The container has only this file of Weft, so it may import nothing but types and Node's own modules.
-import { type ChildProcess, type StdioOptions, spawn, spawnSync } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { BoundSocket, type BoundSocketOptions } from "node:net";
 import { createInterface } from "node:readline";
@@ -15,6 +15,8 @@ import type { SupervisorOptions } from "./supervisor.ts";
 const restartMs = 50;
 /** The pause after the machine had no capacity for another process. */
 const spawnRetryMs = 500;
+/** The number of a process's first lines of error output that are kept, to say why it did not start. */
+const maxErrorLines = 1000;
 /** HAProxy pads the name of an abstract socket to the size of `sun_path`. */
 const socketPathBytes = 108;
 
@@ -68,16 +70,25 @@ class Supervisor {
 
   /** @returns undefined if no process could be made. */
   #spawn(): ChildProcess | undefined {
-    const { config } = this.#options;
+    const { config, firstDescriptor } = this.#options;
+    const generation = this.#started;
+    const unused = Array.from({ length: firstDescriptor - 3 }, () => "ignore" as const);
     const earlier = this.#running.map(({ pid }) => String(pid));
     try {
       const child = spawn("haproxy", ["-db", "-f", config, ...(earlier.length > 0 ? ["-sf", ...earlier] : [])], {
-        stdio: this.#stdio("inherit"),
+        stdio: ["ignore", "inherit", "pipe", ...unused, ...this.#sockets.map((socket) => socket.fd())],
       });
       // Node throws some errors of a start, such as ENOMEM, and emits others.
       child.on("error", logError);
       if (child.pid === undefined || child.stderr === null) return undefined;
-      createInterface({ input: child.stderr }).on("line", logAlert);
+      const lines: string[] = [];
+      createInterface({ input: child.stderr }).on("line", (line) => {
+        if (lines.length < maxErrorLines) lines.push(line);
+        logAlert(line);
+      });
+      child.on("close", (code) => {
+        if (code !== null && code !== 0) this.#reportRefusal(generation, lines);
+      });
       return child;
     } catch (error) {
       logError(error);
@@ -85,14 +96,8 @@ class Supervisor {
     }
   }
 
-  #stdio(stdout: "inherit" | "pipe"): StdioOptions {
-    const unused = Array.from({ length: this.#options.firstDescriptor - 3 }, () => "ignore" as const);
-    return ["ignore", stdout, "pipe", ...unused, ...this.#sockets.map((socket) => socket.fd())];
-  }
-
   /** @param code null if the process was killed. */
   #onExit(child: ChildProcess, code: number | null): void {
-    const wasNewest = child === this.#running.at(-1);
     this.#running = this.#running.filter((other) => other !== child);
     this.#reportProcesses();
     if (this.#isStopping) {
@@ -100,7 +105,6 @@ class Supervisor {
       return;
     }
     if (code === null) this.#writeStatus("crashed", "");
-    else if (code !== 0 && wasNewest) this.#reportRefusal();
     // A process that was killed may already have asked its predecessors to stop, so it is replaced even if they still
     // run. One that refused its configuration has not asked them.
     if (code === null || this.#running.length === 0) this.#startAfter(restartMs);
@@ -120,14 +124,10 @@ class Supervisor {
     this.#writeStatus("processes", String(this.#running.length));
   }
 
-  #reportRefusal(): void {
-    if (this.#refused === this.#started) return;
-    this.#refused = this.#started;
-    const { error, stdout, stderr } = spawnSync("haproxy", ["-c", "-f", this.#options.config], {
-      encoding: "utf8",
-      stdio: this.#stdio("pipe"),
-    });
-    this.#writeStatus("refused", `${this.#started}\n${error?.message ?? stdout + stderr}`);
+  #reportRefusal(generation: string | undefined, lines: readonly string[]): void {
+    if (generation !== this.#started || generation === this.#refused) return;
+    this.#refused = generation;
+    this.#writeStatus("refused", [generation, ...lines].join("\n"));
   }
 
   /** Never throws: HAProxy must go on although the directory is full. */

@@ -52,7 +52,7 @@ export function taskContainer(
   task: Task,
   context: { readonly node: TaskNode; readonly defaults: ContainerDefaults; readonly files: readonly MountSpec[] },
 ): TaskContainer {
-  const container = isProxyTask(task) ? withSupervisor(containerOf(task)) : containerOf(task);
+  const container = containerToRun(task);
   refuseIsolation(container.isolation);
   const { defaults } = context;
   const expander = new TemplateExpander(taskScope(task, context.node));
@@ -181,9 +181,13 @@ export function environmentOf(task: Task, expand: (text: string) => string): rea
     resources.set(kind, [...(resources.get(kind) ?? []), value]);
   }
   return [
-    ...containerOf(task).env.map((variable) => expandValue(variable, expand)),
+    ...containerToRun(task).env.map((variable) => expandValue(variable, expand)),
     ...[...resources].map(([kind, values]) => `DOCKER_RESOURCE_${kind.toUpperCase()}=${values.join(",")}`),
   ];
+}
+
+function containerToRun(task: Task): WireContainer {
+  return isProxyTask(task) ? withSupervisor(containerOf(task)) : containerOf(task);
 }
 
 /** compat: names and variables without a value are not expanded. */

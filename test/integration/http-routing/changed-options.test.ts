@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { home } from "../../../src/base/installation.ts";
+import { bundledHaproxy } from "../../../src/http-routing/haproxy/program.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { createService, labels, requestFrom, weft } from "../../support/http-routing.ts";
 import { command, eventually, restartWith, withLab } from "../../support/lab.ts";
@@ -18,6 +19,9 @@ test("the only proxy serves while its options change", {
     const states = () =>
       lab.ok(1, "service", "ps", "-f", "desired-state=running", "--format", "{{.CurrentState}}", "weft-http");
     assert.match(await states(), /^Running[^\n]*$/);
+    const proxy = await lab.ok(1, "ps", "-q", "--filter", "name=weft-http");
+    const program = bundledHaproxy() === undefined ? "/usr/sbin/haproxy" : "/haproxy/bin/haproxy";
+    assert.equal(await lab.ok(1, "exec", proxy, "sh", "-c", "command -v haproxy"), program);
     await lab.ok(1, "network", "create", "-d", "overlay", "front");
     await createService(lab, "shop", ["--network", "front", ...labels("hosts=shop.example", "port=80")]);
     const { address } = lab.host(1);
@@ -59,7 +63,7 @@ test("the only proxy serves while its options change", {
     assert.equal(refused.code, 1, refused.output);
     assert.match(
       refused.stderr,
-      /HAProxy on host1 refuses to start with these settings: .*maxconn.*keep their earlier/,
+      /HAProxy on host1 refuses to start with these settings: [^\n]*(maxconn|maxsock|FD limit).*keep their earlier/,
     );
     assert.equal(await settings(), before);
     await eventually("only the earlier proxy is left", async () => /^Running[^\n]*$/.test(await states()));
