@@ -111,7 +111,7 @@ async function lookUp(names: readonly string[], { swarm, resolve }: OrdersOption
   }
 }
 
-/** What a leader knows beyond the swarm's objects. */
+/** The leader's state that is not in the swarm's objects. */
 interface Memory {
   /** When names were first seen for which the proxies do not answer yet. */
   readonly closedSince: Map<string, number>;
