@@ -1,6 +1,7 @@
 // Tests switching the tunnels on and off in a working swarm with dockerd nodes, who is refused, and repairs.
 import "../../support/etcd.ts";
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import { marks } from "../../../src/kernel/mod.ts";
 import { formSwarm } from "../../support/app-image.ts";
@@ -279,7 +280,15 @@ test("tunnels in a working swarm", { timeout: 1_200_000 }, async (t) => {
   });
 });
 
-test("a join that is killed after it got its place goes on, and the host keeps its address", async () => {
+/** Lets wireguard-go send nothing more: it loses its handshakes, and its packets get a mark that is dropped. */
+const silenceProgram = `import glob, os, socket, sys
+os.system("nft 'table ip mute { chain out { type filter hook output priority 0; meta mark 7 drop; }; }'")
+s = socket.socket(socket.AF_UNIX)
+s.connect(glob.glob(sys.argv[1] + "/**/weft-wg.sock", recursive=True)[0])
+s.send(b"set=1\\nfwmark=7\\nreplace_peers=true\\n\\n")
+assert s.recv(99) == b"errno=0\\n\\n"`;
+
+test("a join that is killed after it got its place goes on, and the host keeps its address", async (t) => {
   await withLab("wkilledwg", 2, async (lab) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
     await fetchUnderlay(lab, 1, "/enable", {});
@@ -291,6 +300,17 @@ test("a join that is killed after it got its place goes on, and the host keeps i
     await eventually("host2 has joined", async () => (await nodeNames(lab)).includes("host2"));
     await untilPath(lab, [1, 2], /^direct/);
     assert.equal(await lab.ok(2, "info", "-f", "{{.Swarm.NodeAddr}}"), lab.host(2).address);
+
+    const skip = (await tunnelsOf(lab, 2))?.runsIn !== "wireguard-go" && "the kernel has WireGuard";
+    await t.test("a device that sends nothing while probes are answered is made anew", { skip }, async () => {
+      await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
+      const [first, second] = [await runBox(lab, 1, "cloth"), await runBox(lab, 2, "cloth")];
+      await untilAnswers(first, second.address);
+      await must(lab.inHost(2, "python3", "-c", silenceProgram, lab.host(2).execRoot));
+      const hasNoticed = async () => (await readFile(lab.host(2).logFile, "utf8")).includes("weft-wg sends nothing");
+      await eventually("host2 notices", hasNoticed);
+      await untilAnswers(first, second.address);
+    });
   });
 });
 
