@@ -42,7 +42,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
     // The CLI sends the whole service back, in its own order.
     await lab.ok(1, "service", "update", "--quiet", "--stop-grace-period", "20s", "weft-http");
     await untilProxiesRun(lab);
-    assert.equal(await ask(1, "shop.example.com"), "503");
+    assert.match(await ask(1, "shop.example.com"), /no site at this address.* 503$/);
 
     const mine = await mkdtemp(join(tmpdir(), "weft-host-"));
     t.after(() => rm(mine, { recursive: true }));
