@@ -140,6 +140,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "daemon/mounted-socket": ["kernel/socket-store"],
   "daemon/no-secrets-in-output": ["node", "manager", "swarm"],
   deploy: ["cli", "node/images", "api/routes/remote-tasks"],
+  "deploy/folders": ["engine/files", "engine/volumes", "node/tasks"],
   doctor: ["cli"],
   "engine/builds": ["api/buildkit", "engine/dockerfile"],
   "engine/files": ["engine/volumes", "kernel/files"],

@@ -38,12 +38,12 @@ export function planFolder(folder: Folder, { entries, errors, overwrite, copies,
     return { kind: "keep", notes: [`${problem}; changes are not sent`] };
   }
   if (error !== undefined && (!copy?.image || overwrite.length > 0))
-    return refuse(`cannot read all of it: ${error}. Deploy as a user who can`);
+    return refuse(`cannot read all of it: ${error}${error.startsWith("EACCES") ? ". Deploy as a user who can" : ""}`);
   const conflicts = [...new Set(copies.found.flatMap((one) => one.conflicts))];
   if (conflicts.length > 0) {
     const replaced = conflicts.length > maxNamedPaths ? [""] : conflicts;
     return refuse(
-      `both this computer and a container have changed ${listPaths(folder, conflicts)}. To keep the container's files, undo your change or move ${folder.relative} away. To replace them, add ${overwriteOptions(folder, replaced)}`,
+      `both this computer and a container have changed ${listPaths(folder, conflicts)}. To keep the container's files, undo your change or move ${folder.relative} away. To replace them, add ${overwriteOptions(folder, replaced)}; for a database, name its whole directory`,
     );
   }
   const notes = error === undefined ? [] : [`files that cannot be read are not sent: ${error}`];

@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerList } from "../../engine/mod.ts";
+import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import type { TaskNode } from "../../swarm/templates/task-scope.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -51,4 +52,7 @@ export async function prepareTask(context: PrepareContext, task: Task, signal: A
     throw new EngineError("conflict", `container ${other.name} has a host port of ${service}: stop it first`);
   }
   await ensureTaskImage(context, task, signal);
+  for (const { volume, image } of contentMountsOf(task.spec)) {
+    if (volume === "") await context.ensureLocalImage(image, signal);
+  }
 }
