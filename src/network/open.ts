@@ -101,6 +101,7 @@ async function close(components: Components): Promise<void> {
   components.dataPath[Symbol.dispose]();
   await components.forwardRule[Symbol.asyncDispose]();
   await components.replyRouting[Symbol.asyncDispose]();
+  await components.tunnelGuard[Symbol.asyncDispose]();
   await components.egressGateways[Symbol.asyncDispose]();
   await components.egress[Symbol.asyncDispose]();
   await components.floatingPorts[Symbol.asyncDispose]();

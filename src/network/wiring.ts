@@ -297,7 +297,7 @@ function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
     },
     diverted: (networkId, endpointId) => followers.diverted(networkId, endpointId),
   });
-  const tunnelGuard = new TunnelGuard(kernel, swarm);
+  const tunnelGuard = new TunnelGuard({ kernel, swarm, clock, log });
   const shared = new SharedNetworks({
     catalogue,
     peerTable,
@@ -349,7 +349,7 @@ function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
     egressTable,
     socketStore,
   });
-  return { mutex, drainAcks, shared, node, recovery };
+  return { mutex, drainAcks, tunnelGuard, shared, node, recovery };
 }
 
 /** The interfaces for the API, the engine and the doctor. */

@@ -158,6 +158,9 @@ export const nftTables = {
     leaving: { hook: "output", priority: raw, purpose: "Gives probes WireGuard's port, and keeps VXLAN in the tunnels" },
     bypassing: { hook: "postrouting", priority: afterOthers, purpose: "Counts encrypted networks' packets outside the tunnels" },
   } },
+  dataPath: { name: "weft-data-path", where: ["host"], when: "if another interface than the data path's has a default route", chains: {
+    leaving: { hook: "postrouting", priority: beforeOthers, purpose: "Drops VXLAN that would leave by that route" },
+  } },
   encrypted: { name: "weft-encrypted", where: ["host"], when: "with encrypted networks", chains: {
     coming: { hook: "input", priority: raw, purpose: "Drops frames that arrived unencrypted" },
     leading: { type: "route", hook: "output", priority: mangle, purpose: "Marks frames for encryption" },

@@ -1,33 +1,81 @@
+import type { Clock } from "../../base/clock.ts";
 import { familyOf } from "../../base/ip.ts";
-import type { Kernel } from "../../kernel/mod.ts";
+import type { Log } from "../../base/log.ts";
+import { KeyedLoop } from "../../base/reconcile.ts";
+import type { Kernel, KernelObject } from "../../kernel/mod.ts";
 import type { SwarmNetworks } from "../swarm.ts";
+import { dataPathGuard } from "./data-path-guard.ts";
 import { hostElement } from "./host-table.ts";
+
+interface TunnelGuardDeps {
+  readonly kernel: Pick<Kernel, "reconcile" | "links" | "routes" | "tableError" | "watchAddresses">;
+  readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
+  readonly clock: Clock;
+  readonly log: Log;
+}
+
+type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
+
+const unit = "tunnels";
 
 /**
  * Keeps containers from sending to the tunnels of this and other hosts. Such a packet leaves with this host's address,
- * and whoever gets it would take the frame inside for one of the network that it names.
+ * and whoever gets it would take the frame inside for one of the network that it names. Also keeps the table of
+ * data-path-guard.ts in step with the host's routes.
  */
-export class TunnelGuard {
-  readonly #kernel: Pick<Kernel, "reconcile">;
-  readonly #swarm: () => Pick<SwarmNetworks, "dataPath">;
+export class TunnelGuard implements AsyncDisposable {
+  readonly #deps: TunnelGuardDeps;
+  readonly #loop: KeyedLoop<string>;
+  #guarded: { readonly dataPath: DataPath; readonly watch: Disposable } | undefined;
 
-  constructor(kernel: Pick<Kernel, "reconcile">, swarm: () => Pick<SwarmNetworks, "dataPath">) {
-    this.#kernel = kernel;
-    this.#swarm = swarm;
+  constructor(deps: TunnelGuardDeps) {
+    this.#deps = deps;
+    this.#loop = new KeyedLoop({
+      clock: deps.clock,
+      apply: (_, signal) => deps.kernel.reconcile(unit, this.#objects(), signal),
+      onRefused: (_, error) => deps.log.warn("cannot guard this host's VXLAN traffic", { error }),
+      keysPerTurn: Number.POSITIVE_INFINITY,
+    });
   }
 
   /** Installs the guard. Idempotent. Must be called whenever the address or port of tunnels may have changed. */
   async close(signal: AbortSignal): Promise<void> {
-    const { dataPath } = this.#swarm();
+    signal.throwIfAborted();
+    const { dataPath } = this.#deps.swarm();
     if (dataPath === undefined) return;
-    const element = hostElement(familyOf(dataPath.address), "tunnels", String(dataPath.portHostOrder));
-    await this.#kernel.reconcile(unit, [element], signal);
+    const before = this.#guarded;
+    const isSame =
+      before?.dataPath.address === dataPath.address && before.dataPath.portHostOrder === dataPath.portHostOrder;
+    const watch = before?.watch ?? this.#deps.kernel.watchAddresses("host", () => this.#loop.mark([unit]));
+    this.#guarded = { dataPath, watch };
+    if (!isSame || this.#loop.refused.size > 0) this.#loop.mark([unit]);
+    await this.#loop.ready(unit);
   }
 
   /** Removes the guard: this host has no tunnels any more, and the port is one like others. */
   async open(signal: AbortSignal): Promise<void> {
-    await this.#kernel.reconcile(unit, [], signal);
+    signal.throwIfAborted();
+    this.#guarded?.watch[Symbol.dispose]();
+    this.#guarded = undefined;
+    this.#loop.mark([unit]);
+    await this.#loop.ready(unit);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    this.#guarded?.watch[Symbol.dispose]();
+    return this.#loop.stop();
+  }
+
+  #objects(): readonly KernelObject[] {
+    if (this.#guarded === undefined) return [];
+    const { kernel } = this.#deps;
+    const { dataPath } = this.#guarded;
+    const element = hostElement(familyOf(dataPath.address), "tunnels", String(dataPath.portHostOrder));
+    const host = { links: kernel.links("host"), routes: kernel.routes("host") };
+    let table = dataPathGuard(dataPath, { ...host, hasIpsec: true });
+    if (table !== undefined && kernel.tableError(table) !== undefined) {
+      table = dataPathGuard(dataPath, { ...host, hasIpsec: false });
+    }
+    return table === undefined ? [element] : [element, { kind: "nft-table", ns: "host", table }];
   }
 }
-
-const unit = "tunnels";

@@ -1,0 +1,45 @@
+/*
+ * Keeps VXLAN off the default route of other interfaces. When a VPN loses its routes and keeps its address, the kernel
+ * would send the frames to the public network, unencrypted. Pure.
+ */
+import { familyOf, formatCidr } from "../../base/ip.ts";
+import { baseChain, type LinkInfo, type NftTable, nftTables, type RouteInfo } from "../../kernel/mod.ts";
+import type { SwarmNetworks } from "../swarm.ts";
+import { quoted } from "./host-table.ts";
+import { nftKeywords } from "./nft-keywords.ts";
+
+export interface HostRoutes {
+  readonly links: readonly Pick<LinkInfo, "name" | "type" | "addresses">[];
+  readonly routes: readonly Pick<RouteInfo, "destination" | "link">[];
+  /** Whether rules can tell that IPsec will encrypt a packet. A VPN of that kind has no interface. */
+  readonly hasIpsec: boolean;
+}
+
+/** Undefined if no other interface has a default route. A route to a host or subnet is the administrator's choice. */
+export function dataPathGuard(
+  { address, portHostOrder }: NonNullable<SwarmNetworks["dataPath"]>,
+  host: HostRoutes,
+): NftTable | undefined {
+  const own = host.links.filter(({ addresses }) => addresses.some((one) => one.address === address));
+  // In a routed network, the address belongs to no interface that carries packets.
+  if (own.some(({ name, type }) => name === "lo" || type === "dummy")) return undefined;
+  const { ip } = nftKeywords(familyOf(address));
+  const others = host.routes.filter(
+    ({ destination, link }) =>
+      familyOf(destination.address) === familyOf(address) && !own.some(({ name }) => name === link),
+  );
+  const rules = [...Map.groupBy(others, ({ link }) => link)].flatMap(([link, routes]) => {
+    if (routes.every(({ destination }) => destination.prefix > 0)) return [];
+    const routed = new Set(
+      routes.flatMap(({ destination }) => (destination.prefix > 0 ? formatCidr(destination) : [])),
+    );
+    return [
+      `udp dport ${portHostOrder} ${ip} saddr ${address} oifname ${quoted(link)}`,
+      ...(routed.size > 0 ? [`${ip} daddr != { ${[...routed].join(", ")} }`] : []),
+      ...(host.hasIpsec ? ["rt ipsec missing"] : []),
+      "drop",
+    ].join(" ");
+  });
+  if (rules.length === 0) return undefined;
+  return { family: ip, name: nftTables.dataPath.name, body: baseChain(nftTables.dataPath, "leaving", rules) };
+}
