@@ -65,7 +65,7 @@ export const causes = {
   WEFT412: "this manager is locked",
   WEFT413: "a swarm node is down",
   WEFT414: "the swarm has no leader",
-  WEFT415: "a swarm node has a full disk",
+  WEFT415: "a swarm node has a full or read-only disk",
   WEFT416: "this host has lost its swarm address",
   WEFT417: "this node advertises an address outside the managers' network",
   ...managerCauses,

@@ -104,6 +104,7 @@ export { userLabelsOf } from "./lifecycle/sandbox-request.ts";
 export { detailsText } from "./logs/attributes.ts";
 export { logDrivers, parseLogLimits } from "./logs/limits.ts";
 export type * from "./model.ts";
+export { ReadOnlyDisk } from "./read-only-disk.ts";
 export {
   appArmorProfileOf,
   ensureAppArmorProfile,

@@ -15,20 +15,30 @@ import { type LabHost, namespacePath } from "./model.ts";
  * react to another's end.
  */
 export async function killAllOf(host: LabHost): Promise<void> {
-  const find = async () => [
-    ...new Set([
-      ...(await processesInNamespace(namespacePath(host.namespace))),
-      ...(await findLeftovers(host)),
-      ...[weftdIn(host.pidFile)].filter((pid) => pid !== undefined),
-    ]),
-  ];
+  await stopAllOf(host);
+  await killWhile(() => processesOf(host));
+}
+
+/** Stops every process of a host with SIGSTOP. @returns their ids. */
+export async function stopAllOf(host: LabHost): Promise<ReadonlySet<number>> {
+  const find = () => processesOf(host);
   const stopped = new Set<number>();
   // The search is repeated, because a process that was not stopped yet may have started another.
   for (let found = await find(); found.some((pid) => !stopped.has(pid)); found = await find()) {
     for (const pid of found) signalQuietly(pid, "SIGSTOP");
     for (const pid of found) stopped.add(pid);
   }
-  await killWhile(find);
+  return stopped;
+}
+
+async function processesOf(host: LabHost): Promise<readonly number[]> {
+  return [
+    ...new Set([
+      ...(await processesInNamespace(namespacePath(host.namespace))),
+      ...(await findLeftovers(host)),
+      ...[weftdIn(host.pidFile)].filter((pid) => pid !== undefined),
+    ]),
+  ];
 }
 
 /** Removes a namespace with its processes, links and rules. */

@@ -4,6 +4,7 @@ export { demoClusterStore } from "./demo-cluster-store.ts";
 export { demoHttp } from "./demo-http.ts";
 export { demoPolicy } from "./demo-policy.ts";
 export { labDown, labEnv, labStatus, labUp, startHost } from "./lab.ts";
+export { stopAllOf } from "./leftovers.ts";
 export { type Lab, type LabHost, labHost, openLabPaths } from "./model.ts";
 export { powerOff, powerOn } from "./power.ts";
 export { toolboxArchive } from "./toolbox.ts";

@@ -23,6 +23,8 @@ interface AdministrationOptions extends Pick<HostOptions, "store" | "random" | "
 
 /** How long the removal of a node waits for its demotion to take effect. */
 const demotionTimeoutMs = 20_000;
+/** How long a read waits for the records after the start, once a leader is known. */
+const copyTimeoutMs = 12_000;
 
 /** Swarm-wide administration, except membership. */
 export class Administration
@@ -115,8 +117,20 @@ export class Administration
   }
 
   async checkRecords(signal: AbortSignal): Promise<void> {
-    const { quorum, leaderClient } = this.#managing();
-    if (!quorum.hasKnownLeader) await translatingRpc(() => leaderClient.findLeader(signal));
+    const { quorum, leaderClient, own } = this.#managing();
+    const { records } = own;
+    const refuse = (reason: string) => new EngineError("unavailable", `${reason}; use another manager meanwhile`);
+    if (!quorum.hasKnownLeader) {
+      await translatingRpc(() => leaderClient.findLeader(signal)).catch((error: unknown) => {
+        if (quorum.problem === "" || !(error instanceof EngineError)) throw error;
+        throw new EngineError(error.code, `${error.message} ${quorum.problem}`, { cause: error });
+      });
+    }
+    if (!records.isReady && records.problem === "") {
+      await records.ready(AbortSignal.any([signal, this.#options.clock.timeout(copyTimeoutMs)])).catch(() => {}); // see below
+    }
+    if (records.problem !== "") throw refuse(records.problem);
+    if (!records.isReady) throw refuse("this manager has not received the swarm's records yet");
   }
 
   async nodes(): Promise<readonly Node[]> {

@@ -14,6 +14,7 @@ export { LocalManager } from "./local-manager.ts";
 export { type ManagerStore, openManagerStore, openRecords } from "./manager-store.ts";
 export { isDirty } from "./orchestrator/dirty.ts";
 export { requestAdmission } from "./quorum/admission.ts";
+export { queryEpoch } from "./quorum/epochs.ts";
 export { noLeader } from "./quorum/leader-client.ts";
 export { Quorum } from "./quorum/quorum.ts";
 export type { RunningManager, RunningManagerStart } from "./running-manager.ts";

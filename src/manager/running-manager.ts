@@ -1,5 +1,6 @@
 import type { Socket } from "node:net";
 import type { HandlerContext, ServiceImpl } from "@connectrpc/connect";
+import { KeyedLoop } from "../base/reconcile.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { etcdOf, type HostOptions, hostSubnetsOf } from "../swarm/host-options.ts";
 import type { Member } from "../swarm/membership.ts";
@@ -9,7 +10,6 @@ import type { ServiceControl } from "../swarm/swarm.ts";
 import { ServiceImages } from "../wire/gen/images_pb.ts";
 import { Leader } from "../wire/gen/leader_pb.ts";
 import { type EpochRequest, Managers } from "../wire/gen/managers_pb.ts";
-import type { Node } from "../wire/gen/swarm_objects_pb.ts";
 import { adoptKeys } from "./adopt-keys.ts";
 import { callerKey } from "./control/authorization.ts";
 import { Control } from "./control/control.ts";
@@ -21,6 +21,7 @@ import type { ManagerStore } from "./manager-store.ts";
 import { admitManager } from "./quorum/admission.ts";
 import { EpochMonitor } from "./quorum/epoch-monitor.ts";
 import { LeaderClient } from "./quorum/leader-client.ts";
+import { LeaderHistory } from "./quorum/leader-history.ts";
 import { type LeaderHandlers, leaderService, serveLegacyCall } from "./quorum/leader-server.ts";
 import { LeaderServices } from "./quorum/leader-services.ts";
 import { Quorum, type QuorumOptions } from "./quorum/quorum.ts";
@@ -64,6 +65,7 @@ export async function openRunningManager(
   const address = addressOf(member);
   await using resources = new AsyncDisposableStack();
   const ended = new AbortController();
+  const history = await LeaderHistory.open(options.store, clock);
   const ownCredentials = () => manager?.credentials ?? credentials;
   const quorum = resources.use(
     await Quorum.open({
@@ -92,6 +94,7 @@ export async function openRunningManager(
     alive: () => quorum.alive,
     leader: () => quorum.leader,
     ledForMs: () => quorum.ledForMs,
+    history,
     credentials: ownCredentials,
     onSuccessor: (successor) => {
       quorum.stepAside();
@@ -145,18 +148,22 @@ export async function openRunningManager(
   resources.use(epochs).begin();
   quorum.begin();
   resources.use(new VoterReconciler({ nodeId, objects, quorum, isLeading: () => opened.isLeading, clock, log }));
-  const startMemberIfAdded = (node: Node | undefined) => {
-    if ((node?.managerStatus?.raftId ?? 0n) === 0n) return;
-    quorum.startEtcdMember(ended.signal).catch((error: unknown) => log.info("this manager cannot vote yet", { error }));
-  };
+  const memberStarts = new KeyedLoop<string>({
+    clock,
+    apply: async (_, until) => {
+      if ((objects.get("node", nodeId)?.managerStatus?.raftId ?? 0n) !== 0n) await quorum.startEtcdMember(until);
+    },
+    onRefused: (_, error) => log.info("this manager cannot vote yet", { error }),
+    keysPerTurn: 1,
+  });
+  resources.defer(() => memberStarts.stop());
   resources.use(
     objects.changes.listen((changes) => {
-      for (const change of changes)
-        if (change.kind === "node" && change.id === nodeId) startMemberIfAdded(change.after);
+      if (changes.some(({ kind, id }) => kind === "node" && id === nodeId)) memberStarts.mark([nodeId]);
       if (changes.some(({ kind }) => kind === "node")) quorum.managersChanged();
     }),
   );
-  startMemberIfAdded(objects.get("node", nodeId));
+  memberStarts.mark([nodeId]);
   const here = new Services({
     ...options,
     objects,

@@ -35,6 +35,7 @@ import { findMovedManagers } from "./agent/moved-managers.ts";
 import { confirmNewManagers } from "./agent/new-managers.ts";
 import { SharedAssignments } from "./agent/shared-assignments.ts";
 import { Worker } from "./agent/worker.ts";
+import { signOwn } from "./credentials.ts";
 import { expireImages } from "./images/expire-images.ts";
 import { fetchImage } from "./images/fetch-image.ts";
 import { replicateImages } from "./images/replicate-images.ts";
@@ -183,9 +184,11 @@ export class ActiveNode implements AsyncDisposable {
       ensureLocalImage: (id, until) => this.#ensureLocalImage(id, until),
       scope: this.#scope,
     });
+    const objects = start.manager?.objects;
     this.#renewal = new Renewal({
       ...options,
       credentials: start.credentials,
+      signOwn: objects && ((current, until) => signOwn(options, { nodeId: this.nodeId, objects, current }, until)),
       connect: () => {
         const peer = this.#remotes.pick(options.random);
         return peer === undefined ? undefined : this.#connect(peer);

@@ -26,7 +26,7 @@ export interface CredentialsOptions {
  * A node's credentials after a restart.
  * @throws {EngineError} with advice if they are missing, expired, or not valid yet by this host's clock.
  */
-export async function loadCredentials({ certificates, clock, log }: CredentialsOptions): Promise<NodeCredentials> {
+export async function loadCredentials({ certificates, clock }: CredentialsOptions): Promise<NodeCredentials> {
   const credentials = await certificates.load();
   if (credentials === undefined) {
     throw new EngineError("unavailable", "the swarm certificates of this node are missing");
@@ -36,8 +36,8 @@ export async function loadCredentials({ certificates, clock, log }: CredentialsO
   const expired = parseBundle(credentials.chainPem).find(({ validToDate }) => validToDate < now);
   if (expired !== undefined) {
     // Docker's text has no dates, but they show a clock that is ahead.
-    log.warn("the certificate of this node is over", { expired: expired.validToDate, clock: now });
-    throw refusal("expired");
+    const cause = new Error(`it was valid until ${expired.validToDate.toISOString()}, and now is ${now.toISOString()}`);
+    throw new UntimelyCertificate(refusal("expired").message, { cause });
   }
   verifyChain(credentials.chainPem, credentials.rootPem, now);
   return credentials;
@@ -78,6 +78,28 @@ export function expiredRoot(rootPem: Uint8Array, now: Date): string | undefined 
   return `the swarm's root certificate expired on ${root.validToDate.toISOString().slice(0, 10)}: no node can connect any more; leave with "docker swarm leave --force" and make a new swarm`;
 }
 
+/** A new certificate that a running manager signs for itself. The swarm's records do not get it. */
+export async function signOwn(
+  options: CredentialsOptions,
+  manager: { readonly nodeId: string; readonly objects: ObjectStore; readonly current: NodeCredentials },
+  signal: AbortSignal,
+): Promise<NodeCredentials> {
+  const { nodeId, objects, current } = manager;
+  const { csrPem, keyPem } = await createCertificateRequest();
+  const chainPem = await authorityOf(options, objects, current).signForManager(csrPem, nodeId, signal);
+  return { ...current, keyPem, chainPem };
+}
+
+function authorityOf(options: CredentialsOptions, objects: ObjectStore, own: NodeCredentials | undefined) {
+  const credentials = () => {
+    if (own !== undefined) return own;
+    throw new EngineError("unavailable", "this manager has no certificate to show to an external CA");
+  };
+  const externalCas = new ExternalCas({ clock: options.clock, credentials });
+  const checkNewManager = async () => {}; // it is one already
+  return new Certificates({ ...options, objects, externalCas, checkNewManager });
+}
+
 async function issueOwn(
   options: CredentialsOptions,
   manager: { readonly nodeId: string; readonly objects: ObjectStore; readonly expired: NodeCredentials | undefined },
@@ -85,13 +107,7 @@ async function issueOwn(
 ): Promise<NodeCredentials> {
   const { nodeId, objects, expired } = manager;
   const { csrPem, keyPem } = await createCertificateRequest();
-  const credentials = () => {
-    if (expired !== undefined) return expired;
-    throw new EngineError("unavailable", "this manager has no certificate to show to an external CA");
-  };
-  const externalCas = new ExternalCas({ clock: options.clock, credentials });
-  const checkNewManager = async () => {}; // it is one already
-  const authority = new Certificates({ ...options, objects, externalCas, checkNewManager });
+  const authority = authorityOf(options, objects, expired);
   const identity = { nodeId, role: "manager", clusterId: objects.cluster().id } as const;
   await authority.issue(
     create(IssueNodeCertificateRequestSchema, { csr: csrPem }),
@@ -113,14 +129,14 @@ async function issueOwn(
 function checkBegun(bundles: readonly Uint8Array[], now: Date): void {
   const early = bundles.flatMap(parseBundle).find(({ validFromDate }) => validFromDate > now);
   if (early === undefined) return;
-  throw new ClockBehind(
+  throw new UntimelyCertificate(
     `this host's clock says ${now.toISOString()}, but the swarm's certificates are valid from ${early.validFromDate.toISOString()} on: set the clock, and the node continues by itself; if the clock is right, leave the swarm and join again`,
   );
 }
 
-/** The clock is behind. This error passes when the clock has been set. */
-export class ClockBehind extends EngineError {
-  constructor(message: string) {
-    super("unavailable", message);
+/** A certificate is not valid by this host's clock. If that is wrong, the error passes when it has been set. */
+export class UntimelyCertificate extends EngineError {
+  constructor(message: string, options?: ErrorOptions) {
+    super("unavailable", message, options);
   }
 }

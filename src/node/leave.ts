@@ -37,8 +37,8 @@ export async function stepDown(
 /** compat: why a manager is not left without `--force`. */
 export function refusalToLeave(own: LocalManager): EngineError {
   const managers = own.managing?.control.nodes().filter(({ role }) => role === NodeRole.MANAGER) ?? [];
-  const { REACHABLE } = RaftMemberStatus_Reachability;
-  const reachable = managers.filter(({ managerStatus }) => managerStatus?.reachability === REACHABLE).length;
+  const { UNREACHABLE } = RaftMemberStatus_Reachability;
+  const reachable = managers.filter(({ managerStatus }) => managerStatus?.reachability !== UNREACHABLE).length;
   const all = managers.length;
   let text = "You are attempting to leave the swarm on a node that is participating as a manager. ";
   if (all <= 1) {

@@ -8,21 +8,20 @@ import type { Change } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { announceLock } from "../swarm/locked-manager.ts";
 import { type Member, type Membership, MembershipStore, type SwarmAddresses } from "../swarm/membership.ts";
-import { addressOf } from "../swarm/other-managers.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
 import type { LostAddress } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
-import { currentAddresses, lostAddressOf, otherManagers } from "./advertised-addresses.ts";
-import { managerIdAt } from "./agent/moved-managers.ts";
-import { ClockBehind, expiredRoot, loadCredentials, loadManagerCredentials } from "./credentials.ts";
+import { currentAddresses, lostAddressOf } from "./advertised-addresses.ts";
+import { expiredRoot, loadCredentials, loadManagerCredentials, UntimelyCertificate } from "./credentials.ts";
 import { erase } from "./leave.ts";
 import { NodeRuntime, type NodeRuntimeListener } from "./node-runtime.ts";
+import { findOriginalManager } from "./original-manager.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 import { forgetTasks, type TaskEngine } from "./tasks/mod.ts";
 import { NodeUnderlay } from "./underlay/node-underlay.ts";
 
 export const joinTimeoutMs = 20_000;
-/** How often a node whose clock is behind checks whether it was set. */
+/** How often a node whose certificate is not valid now checks whether its clock was set. */
 const clockCheckMs = 3000;
 
 export interface MembershipListener
@@ -157,7 +156,13 @@ export class LocalMembership {
   async takeUp(before: Member, signal: AbortSignal, former = before): Promise<void> {
     try {
       const links = this.options.kernel.links("host");
-      const evidence = before.copyEvidence ?? (await this.#findOriginalManager(former, links, signal));
+      const host = {
+        ...this.options,
+        links,
+        objects: this.own.store?.objects,
+        certificates: this.runtime.certificates,
+      };
+      const evidence = before.copyEvidence ?? (await findOriginalManager(former, host, signal));
       if (evidence !== undefined) return await this.#stopAsCopy(evidence);
       const addresses = await currentAddresses(before, this.own.store?.objects, links);
       const [from, to] = [before.addresses.advertise?.address, addresses.advertise?.address];
@@ -167,9 +172,10 @@ export class LocalMembership {
       this.noteAddresses(addresses, links);
       await this.goOn({ ...before, addresses }, signal);
     } catch (error) {
-      this.#error = messageOf(fromRpc(error));
-      this.options.log.error("cannot take up the swarm membership", { error });
-      if (error instanceof ClockBehind) this.retryAfter(clockCheckMs, () => this.#takeUpAgain());
+      const reason = messageOf(fromRpc(error));
+      if (reason !== this.#error) this.options.log.error("cannot take up the swarm membership", { error });
+      this.#error = reason;
+      if (error instanceof UntimelyCertificate) this.retryAfter(clockCheckMs, () => this.#takeUpAgain());
     }
   }
 
@@ -259,23 +265,6 @@ export class LocalMembership {
     this.own.store = undefined;
     this.#error = "";
     this.warning = "";
-  }
-
-  /**
-   * Looks whether this manager still runs at an address that this host lacks. That must be known before etcd starts:
-   * a copy would vote in the original's name, and announce its own address for it.
-   */
-  async #findOriginalManager(
-    member: Member,
-    links: readonly LinkInfo[],
-    signal: AbortSignal,
-  ): Promise<string | undefined> {
-    const objects = this.own.store?.objects;
-    if (objects === undefined || otherManagers(member, objects).length === 0) return undefined;
-    if (lostAddressOf(member, objects, links) === undefined) return undefined;
-    const [address, own] = [addressOf(member), await this.runtime.certificates.load()];
-    const isRunning = own !== undefined && (await managerIdAt({ address, own }, signal)) === member.nodeId;
-    return isRunning ? `manager ${member.nodeId} is running at ${address}` : undefined;
   }
 
   /** Ends this host's part in the swarm without a word to other nodes, which would take it for the original's. */

@@ -16,14 +16,20 @@ import { renewCertificate } from "./agent/enrolment.ts";
 const forcedRenewalPauseMs = 500;
 const renewalRetryMs = 5000;
 const maxRenewalRetryMs = 3_600_000;
+/** The pause after a renewal that has not helped. It is a small part of the shortest life of a certificate. */
+const renewalGapMs = 300_000;
 /** The longest time between two checks, because timers stop while a host sleeps and ignore changes of the clock. */
 const recheckMs = 3_600_000;
+/** The same for a manager, which nobody accepts while its certificate is not valid yet. */
+const managerRecheckMs = 5000;
 
 export interface RenewalOptions {
   readonly credentials: NodeCredentials;
   readonly certificates: CertificateStore;
   /** A connection to a manager with this node's credentials; undefined if none is known. */
   readonly connect: () => ManagerConnection | undefined;
+  /** Signs a certificate without another node's help. Only managers can. */
+  readonly signOwn?: ((current: NodeCredentials, signal: AbortSignal) => Promise<NodeCredentials>) | undefined;
   /** Called when a new certificate or trust bundle has been stored. */
   readonly onChange: (credentials: NodeCredentials) => void;
   readonly clock: Clock;
@@ -103,12 +109,13 @@ export class Renewal {
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#options;
+    const { signOwn, clock, log } = this.#options;
+    const maxWaitMs = signOwn === undefined ? recheckMs : managerRecheckMs;
     let retries = 0;
     for (;;) {
       const waitMs = this.#untilDueMs();
       if (!this.#isForced && waitMs > 0) {
-        await this.#wakeup.waitAtMost(Math.min(waitMs, recheckMs), clock, signal);
+        await this.#wakeup.waitAtMost(Math.min(waitMs, maxWaitMs), clock, signal);
         continue;
       }
       if (this.#isForced) await clock.sleep(forcedRenewalPauseMs, signal);
@@ -117,12 +124,40 @@ export class Renewal {
         // With a changed certificate the node opens a new session, which repeats requests from the meantime.
         this.#isForced = false;
         retries = 0;
+        if (this.#untilDueMs() <= 0) await this.#pauseRenewals(signal);
       } catch (error) {
         if (signal.aborted) return;
         log.warn("cannot renew the certificate, trying again", { error });
+        await this.#replaceEarly(signal);
         const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: maxRenewalRetryMs }, retries++);
         await this.#wakeup.waitAtMost(pauseMs, clock, signal);
       }
+    }
+  }
+
+  /** With a clock that is weeks ahead, each new certificate is due at once, and each renewal ends the session. */
+  async #pauseRenewals(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#options;
+    log.warn("the new certificate is due for renewal already: check this host's clock", { clock: clock.wall() });
+    const end = clock.now() + renewalGapMs;
+    while (!this.#isForced && clock.now() < end) await this.#wakeup.waitAtMost(end - clock.now(), clock, signal);
+  }
+
+  /**
+   * Replaces a certificate that a manager made while its clock was ahead. The others refuse it, so they cannot renew
+   * it. Never rejects.
+   */
+  async #replaceEarly(signal: AbortSignal): Promise<void> {
+    const { signOwn, clock, log } = this.#options;
+    const [leaf] = parseBundle(this.#credentials.chainPem);
+    if (signOwn === undefined || leaf === undefined || leaf.validFromDate <= clock.wall()) return;
+    try {
+      await this.#adopt(await signOwn(this.#credentials, signal));
+      log.info("this manager has replaced its certificate, which was not valid yet");
+      // The leader's renewal puts the node's key into the swarm's records.
+      this.#isForced = true;
+    } catch (error) {
+      log.debug("cannot replace a certificate that is not valid yet", { error });
     }
   }
 
@@ -136,24 +171,29 @@ export class Renewal {
   }
 
   async #renew(signal: AbortSignal): Promise<void> {
-    const { connect, certificates, clock, log } = this.#options;
+    const { connect, log } = this.#options;
     const connection = connect();
     if (connection === undefined) throw new Error("no manager is known");
     try {
       const { rootPem } = this.#credentials;
       const renewed = await renewCertificate({ transport: connection.transport, rootPem }, this.#options, signal);
-      await this.#saving.run("", async () => {
-        // The root may have changed in the meantime.
-        const credentials = { ...renewed.credentials, rootPem: this.#credentials.rootPem };
-        verifyChain(credentials.chainPem, credentials.rootPem, clock.wall());
-        await certificates.save(credentials);
-        crashPoint("certificate.renewed");
-        this.#change(credentials);
-      });
+      await this.#adopt(renewed.credentials);
       log.info("the node's certificate was renewed", { node: renewed.identity.nodeId });
     } finally {
       connection.close();
     }
+  }
+
+  async #adopt(renewed: NodeCredentials): Promise<void> {
+    const { certificates, clock } = this.#options;
+    await this.#saving.run("", async () => {
+      // The root may have changed in the meantime.
+      const credentials = { ...renewed, rootPem: this.#credentials.rootPem };
+      verifyChain(credentials.chainPem, credentials.rootPem, clock.wall());
+      await certificates.save(credentials);
+      crashPoint("certificate.renewed");
+      this.#change(credentials);
+    });
   }
 
   #change(credentials: NodeCredentials): void {

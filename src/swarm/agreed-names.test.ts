@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { assignmentCapabilities, ownCapabilities } from "./capabilities.ts";
 import * as headers from "./headers.ts";
+import { diskLabel, diskProblemTexts } from "./state/disk-problem.ts";
 import { encryptionLabel, encryptionProblemLabel } from "./state/encryption.ts";
-import { fullDiskLabel } from "./state/full-disk.ts";
 import { etcdHeader, managerProblemHeader } from "./state/manager-support.ts";
 import { unblockedMessage } from "./state/tasks.ts";
 import { trustLabel } from "./state/trust.ts";
@@ -26,7 +26,7 @@ test("what hosts of other releases look for keeps its name", () => {
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);
-  assert.deepEqual(fullDiskLabel, { name: "weft.disk", value: "full" });
+  assert.deepEqual([diskLabel, Object.keys(diskProblemTexts)], ["weft.disk", ["full", "read-only"]]);
   assert.deepEqual(trustLabel, { name: "weft.trusted", value: "true" });
   assert.equal(unblockedMessage, "what prevented the start is gone");
 });

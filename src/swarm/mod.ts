@@ -60,13 +60,13 @@ export { formerGuards, lockNameOf } from "./resources/policy-lock.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";
+export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export {
   edgeLabelWarnings,
   egressOf,
   unknownGatewayWarnings,
   unsupportedNodesWarning,
 } from "./state/edge-labels.ts";
-export { fullDiskLabel, hasFullDisk } from "./state/full-disk.ts";
 export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
 export { ObjectStore } from "./state/objects.ts";
 export { effectiveNameOf, isOneOff } from "./state/one-off.ts";

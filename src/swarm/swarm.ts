@@ -50,9 +50,9 @@ export interface Swarm extends AsyncDisposable {
   /** A client for one of the services in `protos/weft/node_*.proto`. It works on any manager. */
   nodeClient<S extends DescService>(service: S, nodeId: string): NodeClient<S>;
   /**
-   * Must pass before users see the swarm's records. A manager that has known no leader since its start may have old
-   * ones.
-   * @throws {EngineError} in Docker's words if no leader comes soon.
+   * Must pass before users see the swarm's records. A manager may have old ones, or none, until it has copied them
+   * from a swarm with a leader, and while its disk refuses changes.
+   * @throws {EngineError} with the reason; in Docker's words if no leader comes soon.
    */
   checkRecords(signal: AbortSignal): Promise<void>;
   nodes(): Promise<readonly Node[]>;

@@ -1,3 +1,4 @@
+import { EngineError } from "../../base/errors.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
@@ -39,7 +40,14 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
-  return json(nodeJson(await modules.swarm.findNode(call.params["id"] ?? "")));
+  const term = call.params["id"] ?? "";
+  const { nodeId, lostAddress, controlAvailable } = modules.swarm.info();
+  // `docker swarm join-token` prints the address from this response, and the API has no warnings.
+  if (controlAvailable && term === nodeId && lostAddress !== undefined) {
+    throw new EngineError("unavailable", `no node can join this manager: ${lostAddress.what}: ${lostAddress.remedy}`);
+  }
+  await modules.swarm.checkRecords(call.gone);
+  return json(nodeJson(await modules.swarm.findNode(term)));
 }
 
 async function update(call: Call, modules: ApiModules): Promise<Reply> {

@@ -22,6 +22,7 @@ export const secretRoutes: readonly Route[] = [
 
 async function listSecrets(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = filtersOf(call);
+  await modules.swarm.checkRecords(call.gone);
   const secrets = await modules.swarm.control().secrets();
   return json(secrets.filter((secret) => isWanted(secret, filters)).map(secretJson));
 }
@@ -34,6 +35,7 @@ async function createSecret(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function inspectSecret(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.swarm.checkRecords(call.gone);
   return json(secretJson(await modules.swarm.control().findSecret(idOf(call))));
 }
 
@@ -54,6 +56,7 @@ async function removeSecret(call: Call, modules: ApiModules): Promise<Reply> {
 
 async function listConfigs(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = filtersOf(call);
+  await modules.swarm.checkRecords(call.gone);
   const configs = await modules.swarm.control().configs();
   return json(configs.filter((config) => isWanted(config, filters)).map(configJson));
 }
@@ -65,6 +68,7 @@ async function createConfig(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function inspectConfig(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.swarm.checkRecords(call.gone);
   return json(configJson(await modules.swarm.control().findConfig(idOf(call))));
 }
 

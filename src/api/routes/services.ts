@@ -57,6 +57,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
   const insertDefaults = parseBoolParameter(call, "insertDefaults");
+  await modules.swarm.checkRecords(call.gone);
   const found = await modules.swarm.control().findService(call.params["id"] ?? "");
   const service = serviceWithLocalIds(found, modules.networks.localIdsOfPredefined());
   return json(serviceJson(insertDefaults ? withDefaults(service) : service));

@@ -49,6 +49,7 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
+  await modules.swarm.checkRecords(call.gone);
   const task = await modules.swarm.control().findTask(call.params["id"] ?? "");
   return json(taskJson(taskWithLocalIds(task, modules.networks.localIdsOfPredefined())));
 }

@@ -13,7 +13,8 @@ export const weftRegistryRoutes: readonly Route[] = [
   jsonRoute("POST /weft/registries/remove", remove),
 ];
 
-async function list(_call: Call, { swarm }: ApiModules) {
+async function list(call: Call, { swarm }: ApiModules) {
+  await swarm.checkRecords(call.gone);
   const logins = await swarm.control().registries();
   return logins.map(({ updatedAt, ...login }) => ({ ...login, updatedAt: updatedAt.toISOString() }));
 }

@@ -14,6 +14,7 @@ const measureMs = 20_000;
 /** Weft's own API for `weft volume`. A change of records responds with the volume's entries of the list. */
 export const weftVolumeRoutes: readonly Route[] = [
   jsonRoute("GET /weft/volumes", async (call, { swarm }) => {
+    await swarm.checkRecords(call.gone);
     const statuses = await swarm.control().volumes();
     return call.query.flag("size") ? await withSizes(statuses, swarm, call.gone) : statuses;
   }),

@@ -7,7 +7,14 @@ import { EngineError } from "../../base/errors.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
-import { FullDisk, type HostVolumes, type Images, type VolumeContents, VolumeTransfers } from "../../engine/mod.ts";
+import {
+  FullDisk,
+  type HostVolumes,
+  type Images,
+  ReadOnlyDisk,
+  type VolumeContents,
+  VolumeTransfers,
+} from "../../engine/mod.ts";
 import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
 import { ableLabel, type HttpProxy, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
@@ -16,7 +23,7 @@ import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers, volumeHandlers } from "../../node/mod.ts";
 import { policyHandlers } from "../../policy/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
-import { fullDiskLabel, probeHost, provide } from "../../swarm/mod.ts";
+import { type DiskProblem, diskLabel, probeHost, provide } from "../../swarm/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
@@ -47,7 +54,9 @@ export function openNode(
   const { config, meter } = options;
   const { dataRoot, execRoot } = config();
   const { clock, random } = base;
-  const disk = new FullDisk(dataRoot);
+  const [space, writes] = [new FullDisk(dataRoot), new ReadOnlyDisk(dataRoot, clock)];
+  const diskProblem = (): DiskProblem | undefined =>
+    writes.isReadOnly ? "read-only" : space.isFull ? "full" : undefined;
   const transfers = new VolumeTransfers({ volumes: later.volumes, dataRoot, execRoot, clock });
   const prepareTask: OpenSwarm["prepareTask"] = async (task, until) => (await swarm).prepareTask(task, until);
   const swarm: Promise<OpenSwarm> = openSwarm(
@@ -114,8 +123,8 @@ export function openNode(
       engineVersion: dockerVersion,
       get labels() {
         const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};
-        const full = disk.isFull ? { [fullDiskLabel.name]: fullDiskLabel.value } : {};
-        return { ...engineLabels(config().labels), ...able, ...full };
+        const disk = diskProblem();
+        return { ...engineLabels(config().labels), ...able, ...(disk !== undefined && { [diskLabel]: disk }) };
       },
       genericResources: config().genericResources,
       routeListener: later.routes,

@@ -6,7 +6,7 @@ import type { Gossip, GossipMember } from "../../gossip/mod.ts";
 import type { LinkInfo } from "../../kernel/mod.ts";
 import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../kernel/mod.ts";
 import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
-import { hasFullDisk, type Swarm } from "../../swarm/mod.ts";
+import { diskProblemOf, type Swarm } from "../../swarm/mod.ts";
 import { bypassCounter } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -155,7 +155,7 @@ function nodeReadings(node: Node): SwarmReadings["nodes"][number] {
     name: description?.hostname ?? "",
     address: status?.addr || (managerStatus?.addr.replace(/:\d+$/, "") ?? ""),
     isDown: status?.state === NodeStatus_State.DOWN,
-    hasFullDisk: hasFullDisk(node),
+    diskProblem: diskProblemOf(node),
     isManager: managerStatus !== undefined,
     message: status?.message ?? "",
     engine: description?.engine?.engineVersion ?? "",

@@ -5,7 +5,7 @@ import type { GossipProblems } from "../../gossip/mod.ts";
 import type { RouteReport } from "../../http-routing/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport, TableUsage } from "../../network/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
-import type { PendingChange, SwarmInfo, VolumeStatus } from "../../swarm/mod.ts";
+import type { DiskProblem, PendingChange, SwarmInfo, VolumeStatus } from "../../swarm/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
 
@@ -178,7 +178,7 @@ export interface SwarmReadings {
     readonly name: string;
     readonly address: string;
     readonly isDown: boolean;
-    readonly hasFullDisk: boolean;
+    readonly diskProblem?: DiskProblem | undefined;
     readonly isManager: boolean;
     readonly message: string;
     /** The Docker version that the node's daemon has, or is compatible with. */

@@ -41,7 +41,7 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       }),
     ];
   }
-  const nodeProblems = nodes.flatMap(({ name, address, isDown, hasFullDisk, message }) => {
+  const nodeProblems = nodes.flatMap(({ name, address, isDown, diskProblem, message }) => {
     if (isDown) {
       return [
         cause("WEFT413", "warning", {
@@ -51,12 +51,15 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
         }),
       ];
     }
-    if (hasFullDisk) {
+    if (diskProblem !== undefined) {
       return [
         cause("WEFT415", "warning", {
-          what: `node ${name} (${address}) gets no new tasks, because its disk is full`,
+          what: `node ${name} (${address}) gets no new tasks, because its disk is ${diskProblem}`,
           evidence: [],
-          remedy: `docker system df on ${name} shows what takes the space; docker system prune removes unused data`,
+          remedy:
+            diskProblem === "full"
+              ? `docker system df on ${name} shows what takes the space; docker system prune removes unused data`
+              : `dmesg on ${name} says why; repair its storage, and reboot it`,
         }),
       ];
     }

@@ -105,6 +105,11 @@ export class Certificates {
     }
   }
 
+  /** Signs a manager's certificate without storing it, which only the leader could. @returns the chain, PEM. */
+  async signForManager(csr: Uint8Array, nodeId: string, signal: AbortSignal): Promise<Uint8Array> {
+    return (await this.#sign({ csr, nodeId, role: NodeRole.MANAGER }, signal)).certificate.certificate;
+  }
+
   async #renew(csr: Uint8Array, identity: Identity, signal: AbortSignal): Promise<string> {
     const { objects } = this.#options;
     const { nodeId } = identity;

@@ -10,8 +10,8 @@ import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr,
 import type { Random } from "../../base/random.ts";
 import { resourceId } from "../../swarm/resources/kind.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
+import { diskProblemOf, diskProblemTexts } from "../../swarm/state/disk-problem.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
-import { fullDiskText, hasFullDisk } from "../../swarm/state/full-disk.ts";
 import { wrapKeysFor } from "../../swarm/state/key-bundle.ts";
 import { driverOf } from "../../swarm/state/network-facts.ts";
 import { checkVersion, type Draft, type View } from "../../swarm/state/objects.ts";
@@ -40,6 +40,7 @@ import { refuseUsed } from "./network-users.ts";
 import { detachPeers, reattachPeers } from "./peer-networks.ts";
 import { withoutSigningMaterial } from "./root-ca.ts";
 import { checkClusterSpec } from "./validation/cluster-spec.ts";
+import { type Vote, votesOf, voteTexts } from "./votes.ts";
 
 /** An administrator's changes to the cluster; each method is one write. Errors are gRPC's, with swarmkit's words. */
 export class Control {
@@ -62,12 +63,18 @@ export class Control {
     return this.#manager.objects.cluster();
   }
 
-  /** All nodes. Managers also have their raft status, and nodes with a full disk a message, which are not stored. */
+  /** All nodes, with what is not stored: the raft status of managers, and a message about a disk or a vote. */
   nodes(): readonly Node[] {
-    return this.#manager.objects.list("node").map((stored) => {
+    const nodes = this.#manager.objects.list("node");
+    const votes = votesOf(nodes);
+    return nodes.map((stored) => {
       const { managerStatus: _, ...node } = stored;
       const status = this.#manager.statusOf(stored);
-      return { ...node, ...withMessage(node), ...(status !== undefined && { managerStatus: status }) };
+      const vote = status?.leader === true ? undefined : votes.get(node.id);
+      const { REACHABLE, UNKNOWN } = RaftMemberStatus_Reachability;
+      const isPending = vote === "pending" && status?.reachability === REACHABLE;
+      const managerStatus = isPending ? { ...status, reachability: UNKNOWN } : status;
+      return { ...node, ...withMessage(node, vote), ...(managerStatus !== undefined && { managerStatus }) };
     });
   }
 
@@ -293,10 +300,11 @@ function networksLeftBehind(view: View): readonly Network[] {
   return [...left.values()];
 }
 
-function withMessage(node: Node): Pick<Node, "status"> | undefined {
+function withMessage(node: Node, vote: Vote | undefined): Pick<Node, "status"> | undefined {
   const { status } = node;
-  if (!hasFullDisk(node) || status === undefined || status.message !== "") return undefined;
-  return { status: { ...status, message: fullDiskText } };
+  if (status === undefined || status.message !== "") return undefined;
+  const disk = diskProblemOf(node);
+  return { status: { ...status, message: disk === undefined ? voteTexts[vote ?? "voter"] : diskProblemTexts[disk] } };
 }
 
 function nameOf(node: Node): string {

@@ -7,7 +7,7 @@ import type { Log } from "../../base/log.ts";
 import { getOwn } from "../../base/records.ts";
 import { Scope } from "../../base/scope.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
-import { isForeignCertificate } from "../../swarm/ca/tls-errors.ts";
+import { isForeignCertificate, isUntimelyCertificate } from "../../swarm/ca/tls-errors.ts";
 import { knownManagers } from "../../swarm/other-managers.ts";
 import type { ManagerPeer } from "../../swarm/remotes.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
@@ -17,11 +17,14 @@ import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import type { LeaderTerm } from "../control/leadership.ts";
 import { type AssessedReport, decideEpoch, type Epoch, type EpochReport, queryEpoch } from "./epochs.ts";
+import type { LeaderHistory } from "./leader-history.ts";
 
 const responseTimeoutMs = 2000;
 const againMs = 2000;
 /** How long a response counts after the manager stopped answering. */
 const validMs = 3 * (responseTimeoutMs + againMs);
+/** How often it is stored that there is a leader, while a manager is absent. */
+const historyMs = 5000;
 
 interface Silent {
   readonly manager: ManagerPeer;
@@ -38,6 +41,7 @@ export interface EpochMonitorOptions {
   /** Who leads this group of managers, and how long it has had a leader. */
   readonly leader: () => LeaderTerm | undefined;
   readonly ledForMs: () => number;
+  readonly history: LeaderHistory;
   readonly credentials: () => NodeCredentials;
   /** Called once, when the swarm goes on with that manager and without this one. */
   readonly onSuccessor: (manager: ManagerPeer) => void;
@@ -75,6 +79,12 @@ export class EpochMonitor implements AsyncDisposable {
         await this.#options.clock.sleep(againMs, signal);
       }
     });
+    this.#scope.keep("swarm-leader-history", async (signal) => {
+      for (;;) {
+        await this.#options.clock.sleep(historyMs, signal);
+        await this.#noteLeader();
+      }
+    });
   }
 
   /**
@@ -86,7 +96,7 @@ export class EpochMonitor implements AsyncDisposable {
   }
 
   /** Answers another manager, and asks it in turn if it says where it is reached. A removed manager is not asked. */
-  respond({ nodeId, address }: ManagerPeer): EpochResponse {
+  respond({ nodeId, address, ledAgoMs }: ManagerPeer & { readonly ledAgoMs: bigint }): EpochResponse {
     const isRemoved = this.#isRemoved(nodeId);
     if (address !== "" && !isRemoved) {
       this.#scope.run("swarm-succession-answer", async (signal) => {
@@ -95,12 +105,19 @@ export class EpochMonitor implements AsyncDisposable {
         this.#decide();
       });
     }
-    const { objects, clock } = this.#options;
+    const { objects, clock, alive } = this.#options;
     const { weftEpochAt: at } = objects.cluster();
     const aloneMs = at === undefined ? 0 : Math.max(1, clock.wall().getTime() - timestampMs(at));
     const node = objects.get("node", nodeId);
     const demotedIndex = node?.role === NodeRole.WORKER ? versionOf(node) : 0n;
-    return create(EpochSchema, { ...this.#epoch, isRemoved, aloneMs: BigInt(aloneMs), demotedIndex });
+    return create(EpochSchema, {
+      ...this.#epoch,
+      isRemoved,
+      aloneMs: BigInt(aloneMs),
+      demotedIndex,
+      wasLed: ledAgoMs > 0n && this.#wasLed(Number(ledAgoMs)),
+      knownAddress: alive().get(nodeId) ?? node?.managerStatus?.addr ?? "",
+    });
   }
 
   /** Why the swarm may go on elsewhere and not with this manager, and what to do; empty if there is no sign of it. */
@@ -116,6 +133,8 @@ export class EpochMonitor implements AsyncDisposable {
     if (silent.length === 0) return "";
     const reason = silent.map(({ manager, problem }) => `${manager.address} ${problem}`).join(", ");
     const what = `This manager may be alone: it cannot tell whether the swarm continues without it, because ${reason}. It finds out by itself when they answer`;
+    // With a wrong clock the others are well, and the advice below would split the swarm.
+    if (silent.some(({ problem }) => problem === untimely)) return what;
     return isLeaderless
       ? `${what}. If the swarm continues elsewhere, run "docker swarm leave --force" here and join again. If the others are lost permanently, run "docker swarm init --force-new-cluster"`
       : `${what}. If they are lost permanently, remove them with "docker node demote"`;
@@ -123,6 +142,48 @@ export class EpochMonitor implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope[Symbol.asyncDispose]();
+    await this.#noteLeader();
+  }
+
+  /** Only a manager that is absent can be made to go on alone without a leader. */
+  async #noteLeader(): Promise<void> {
+    const { leader, ledForMs, history, log } = this.#options;
+    if (leader() === undefined || this.#absent().length === 0) return;
+    await history.note(ledForMs()).catch((error: unknown) => log.debug("cannot store who leads", { error }));
+  }
+
+  /** Whether this group had a leader when that manager was made to go on alone. */
+  async #isMistaken(report: EpochReport, signal: AbortSignal): Promise<boolean> {
+    const { ledForMs, history, log } = this.#options;
+    if (report.aloneMs === 0 || this.#isOwn(report)) return false;
+    if (history.isSplit(report)) return true;
+    if (!this.#wasLed(report.aloneMs) && !(await this.#wereOthersLed(report, signal))) {
+      // A manager that ran then, but had lost its leader, cannot tell whether the others had one.
+      return ledForMs() > report.aloneMs;
+    }
+    await history
+      .noteSplit(report)
+      .catch((error: unknown) => log.warn("cannot store that the swarm has split", { error }));
+    return true;
+  }
+
+  #wasLed(agoMs: number): boolean {
+    const { leader, ledForMs, history } = this.#options;
+    return (leader() !== undefined && ledForMs() > agoMs) || history.wasLed(agoMs);
+  }
+
+  /** Asks the rest of the group, because this manager may have been off when that one was made to go on alone. */
+  async #wereOthersLed({ manager, aloneMs }: EpochReport, signal: AbortSignal): Promise<boolean> {
+    const { objects, nodeId, credentials, clock } = this.#options;
+    const others = knownManagers(objects.list("node"), nodeId).filter((other) => other.nodeId !== manager.nodeId);
+    const request = { address: "", credentials: credentials(), ledAgoMs: aloneMs };
+    const until = AbortSignal.any([signal, clock.timeout(responseTimeoutMs)]);
+    const responses = await Promise.allSettled(others.map((other) => queryEpoch(other, request, until)));
+    return responses.some((one) => one.status === "fulfilled" && one.value.wasLed && this.#isOwn(one.value));
+  }
+
+  #isOwn({ epoch, by }: Epoch): boolean {
+    return epoch === this.#epoch.epoch && by === this.#epoch.by;
   }
 
   get #epoch(): Epoch {
@@ -183,7 +244,7 @@ export class EpochMonitor implements AsyncDisposable {
     try {
       const until = AbortSignal.any([signal, clock.timeout(responseTimeoutMs)]);
       const report = await queryEpoch(manager, { address, credentials: credentials() }, until);
-      const isMistaken = report.aloneMs > 0 && this.#options.ledForMs() > report.aloneMs;
+      const isMistaken = await this.#isMistaken(report, signal);
       this.#reports.set(manager.nodeId, { ...report, isMistaken, at: clock.now() });
       this.#neverResponded.delete(manager.nodeId);
       return "";
@@ -196,8 +257,7 @@ export class EpochMonitor implements AsyncDisposable {
   #decide(): void {
     if (this.#successor !== undefined || this.#scope.signal.aborted) return;
     const { nodeId } = this.#options;
-    // The leader decides for all managers that it leads: one that has just started does not know how long there has
-    // been a leader.
+    // The leader decides for all managers that it leads.
     const { nodeId: leader = nodeId } = this.#options.leader() ?? {};
     const decision = decideEpoch(this.#epoch, this.#assessedReports());
     if (decision.kind !== "elsewhere" || leader !== nodeId) return;
@@ -209,8 +269,11 @@ export class EpochMonitor implements AsyncDisposable {
 
 const versionOf = (node: Node | undefined) => node?.meta?.version?.index ?? 0n;
 
+const untimely = "has a certificate that is not valid now (check both hosts' clocks)";
+
 function problemOf(error: unknown): string {
   if (isForeignCertificate(error)) return "has a certificate of another root CA";
+  if (isUntimelyCertificate(error)) return untimely;
   const isRefused = error instanceof ConnectError && error.code === Code.PermissionDenied;
   return isRefused ? `refuses this node (${error.rawMessage})` : "does not answer";
 }

@@ -28,6 +28,14 @@ export interface EpochReport extends Epoch {
   readonly aloneMs: number;
 }
 
+/** The parts of a response that only some callers of `queryEpoch` need. */
+interface EpochDetails {
+  /** Whether that manager's group had a leader at the time that was asked for. */
+  readonly wasLed: boolean;
+  /** The `host:port` at which that manager knows the asking one; empty if it does not say. */
+  readonly knownAddress: string;
+}
+
 /** A response, with what this manager concludes from it. */
 export interface AssessedReport extends EpochReport {
   /** Whether the asking node was made a worker by a later record than its own. */
@@ -82,10 +90,10 @@ function decisionOf(own: Epoch, report: readonly AssessedReport[]): EpochDecisio
  */
 export async function queryEpoch(
   manager: ManagerPeer,
-  own: { readonly address: string; readonly credentials: NodeCredentials },
+  own: { readonly address: string; readonly credentials: NodeCredentials; readonly ledAgoMs?: number },
   signal: AbortSignal,
-): Promise<EpochReport> {
-  const { address, credentials } = own;
+): Promise<EpochReport & EpochDetails> {
+  const { address, credentials, ledAgoMs = 0 } = own;
   const { rootPem } = credentials;
   let { nodeId } = manager;
   const onIdentity = (identity: Identity) => {
@@ -94,10 +102,11 @@ export async function queryEpoch(
   const trust = { kind: "root", rootPem, serverName: managerServerName, own: credentials, onIdentity } as const;
   const connection = dialManager(manager.address, trust);
   try {
-    const response = await createClient(Managers, connection.transport).tellEpoch({ address }, { signal });
-    const { epoch, by, isRemoved, aloneMs, demotedIndex } = response;
+    const request = { address, ledAgoMs: BigInt(ledAgoMs) };
+    const response = await createClient(Managers, connection.transport).tellEpoch(request, { signal });
+    const { epoch, by, isRemoved, aloneMs, demotedIndex, wasLed, knownAddress } = response;
     const report = { manager: { nodeId, address: manager.address }, epoch, by, isRemoved, demotedIndex };
-    return { ...report, aloneMs: Number(aloneMs) };
+    return { ...report, aloneMs: Number(aloneMs), wasLed, knownAddress };
   } finally {
     connection.close();
   }

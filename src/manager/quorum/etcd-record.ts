@@ -21,10 +21,13 @@ const recordSchema = schemaOf<EtcdRecord>({
 });
 
 export function etcdRecordsIn(store: Store): Collection<EtcdRecord> {
-  const codec = { version: 1, upgrade: (json: unknown) => checkStored(recordSchema, json) };
-  // These records contain nothing secret, so they are never encrypted.
+  return plainRecordsIn(store, "swarm-home", (json) => checkStored(recordSchema, json));
+}
+
+/** Records that contain nothing secret, and are never encrypted. */
+export function plainRecordsIn<T>(store: Store, prefix: string, upgrade: (json: unknown) => T): Collection<T> {
   const seal = { seal: refuseToSeal, open: refuseToSeal };
-  return new Collection({ store, prefix: "swarm-home", codec, seal });
+  return new Collection({ store, prefix, codec: { version: 1, upgrade }, seal });
 }
 
 function refuseToSeal(): never {

@@ -25,6 +25,7 @@ import type { ManagerPeer } from "../../swarm/remotes.ts";
 import type { Leadership, LeaderTerm } from "../control/leadership.ts";
 import type { ManagerProtocol } from "../control/server.ts";
 import { chosenId, type EtcdRecord, etcdId, etcdRecordsIn } from "./etcd-record.ts";
+import { LeaderHistory } from "./leader-history.ts";
 import { afterElection, asLeader, hasKnownLeader, type LeaderState, ledSince } from "./leader-state.ts";
 import { alignEtcdLeader, monitorPeers } from "./peer-monitor.ts";
 import { Tunnel, voterSocket } from "./tunnel.ts";
@@ -121,6 +122,7 @@ export class Quorum implements Leadership, AsyncDisposable {
   static async erase(options: Pick<QuorumOptions, "local" | "directory">): Promise<void> {
     EtcdMember.erase(options.directory);
     await etcdRecordsIn(options.local).clear();
+    await LeaderHistory.erase(options.local);
   }
 
   get leader(): LeaderTerm | undefined {
@@ -132,9 +134,9 @@ export class Quorum implements Leadership, AsyncDisposable {
     return this.#shared?.election.alive ?? new Map([[nodeId, address]]);
   }
 
-  /** Why this manager's etcd does not run, and what to do; empty if it does. */
+  /** Why this manager's etcd does not run, or its copy of the records is outdated; empty if neither is the case. */
   get problem(): string {
-    return this.#shared?.member.problem ?? "";
+    return this.#shared === undefined ? "" : this.#shared.member.problem || this.#options.store.problem;
   }
 
   get isShared(): boolean {
@@ -339,7 +341,15 @@ export class Quorum implements Leadership, AsyncDisposable {
   /** Starts the loops that run while the records are in etcd. */
   #maintain({ client, electionClient, election, scope }: Shared): void {
     const peers = { ...this.#options, election, client: electionClient, isVoter: () => this.#isVoter };
-    scope.keep("swarm-copy", (signal) => this.#options.store.run(signal));
+    const { store } = this.#options;
+    scope.keep("swarm-copy", async (signal) => {
+      // A leader's writes wait for its own copy, so another manager must lead. Reconnecting repeats a vacant election.
+      using _ = store.problemChanges.listen(() => {
+        if (store.problem === "") electionClient.reconnect();
+        else void election.resign(); // never rejects
+      });
+      await store.run(signal);
+    });
     scope.keep("swarm-space", (signal) => monitorQuota({ ...this.#options, client }, signal));
     scope.keep("swarm-peers", (signal) => monitorPeers(peers, signal));
     scope.keep("swarm-etcd-leader", (signal) => alignEtcdLeader(peers, signal));
@@ -377,7 +387,7 @@ export class Quorum implements Leadership, AsyncDisposable {
   }
 
   #open(): Shared {
-    const { nodeId, address, credentials, managers, directory, programs, clock, log } = this.#options;
+    const { nodeId, address, credentials, managers, directory, programs, store, clock, log } = this.#options;
     const member = new EtcdMember({
       programs,
       directory,
@@ -393,7 +403,7 @@ export class Quorum implements Leadership, AsyncDisposable {
     tunnel.setPeers(this.#peers());
     const socketPath = () => (this.#isVoter ? member.clientSocket : member.socketOf(voterSocket));
     const [client, electionClient] = [new EtcdClient(socketPath), new EtcdClient(socketPath)];
-    const isCandidate = () => this.#isVoter && this.#state.kind !== "superseded";
+    const isCandidate = () => this.#isVoter && this.#state.kind !== "superseded" && store.problem === "";
     const election = new Election({ client: electionClient, name: nodeId, address, isCandidate, clock, log });
     return { member, client, electionClient, tunnel, election, scope: new Scope({ clock, log }) };
   }

@@ -5,7 +5,6 @@ import { Scope } from "../../base/scope.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import type { EtcdClient } from "../../store/etcd/mod.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
-import type { Member } from "../../wire/gen/etcd_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { ManagerStatusSchema, NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import { nodeOf, type Quorum } from "./quorum.ts";
@@ -15,6 +14,9 @@ const checkIntervalMs = 2000;
 const callMs = 5000;
 /** How long a manager may be away and keep its vote, so that it can restart. */
 const graceMs = 60_000;
+
+type RecordedMember = Pick<EtcdMemberInfo, "id" | "isLearner">;
+const noMember: RecordedMember = { id: 0n, isLearner: false };
 
 export interface VoterReconcilerOptions {
   readonly nodeId: string;
@@ -101,6 +103,7 @@ export class VoterReconciler implements AsyncDisposable {
     const etcdMembers = members.map(({ ID, name, isLearner, peerURLs }) => {
       return { id: ID, nodeId: nodeOf(peerURLs), isLearner, isStarted: name !== "" };
     });
+    await this.#recordMembers(managers, etcdMembers);
     const isHandingOver = leaving.some(({ id }) => id === nodeId);
     const candidates = this.#candidates(isHandingOver ? managers : staying);
     const step = nextVoterStep(candidates, etcdMembers, { nodeId, isHandingOver });
@@ -114,7 +117,6 @@ export class VoterReconciler implements AsyncDisposable {
       if (etcdMembers.some((one) => one.nodeId !== nodeId && !one.isLearner)) await quorum.resign();
       return true;
     }
-    await this.#recordMembers(managers, etcdMembers);
     await this.#dismiss(leaving);
     // Former managers learn from this change that they are none any more, and then give up their lease.
     const isAlone = managers.length === 1 && etcdMembers.length === 1 && quorum.alive.size === 1;
@@ -162,14 +164,17 @@ export class VoterReconciler implements AsyncDisposable {
     this.#options.log.info("the managers' votes change", { step: step.kind, node: step.nodeId });
     // The node learns of its place from this record.
     const node = this.#options.objects.get("node", step.nodeId);
-    if (node !== undefined && member !== undefined) await this.#put([node], (one) => withRaftId(one, member.ID));
+    if (node !== undefined) await this.#put([node], (one) => withMember(one, member));
   }
 
   /** Corrects the nodes' records about their members, for example after a crash between a step and its record. */
   async #recordMembers(managers: readonly Node[], etcdMembers: readonly EtcdMemberInfo[]): Promise<void> {
-    const memberOf = ({ id }: Node) => etcdMembers.find(({ nodeId }) => nodeId === id)?.id ?? 0n;
-    const changed = managers.filter((node) => (node.managerStatus?.raftId ?? 0n) !== memberOf(node));
-    await this.#put(changed, (node) => withRaftId(node, memberOf(node)));
+    const memberOf = ({ id }: Node) => etcdMembers.find(({ nodeId }) => nodeId === id) ?? noMember;
+    const changed = managers.filter((node) => {
+      const { raftId = 0n, weftIsLearner = false } = node.managerStatus ?? {};
+      return raftId !== memberOf(node).id || weftIsLearner !== memberOf(node).isLearner;
+    });
+    await this.#put(changed, (node) => withMember(node, memberOf(node)));
   }
 
   async #recordAddresses(managers: readonly Node[]): Promise<void> {
@@ -193,21 +198,23 @@ export class VoterReconciler implements AsyncDisposable {
   }
 }
 
-/** Changes the members of etcd. @returns the member that was added. */
+/** Changes the members of etcd. @returns the node's member after that. */
 async function change(
   { cluster }: EtcdClient,
   step: VoterStep,
   options: { readonly signal: AbortSignal; readonly timeoutMs: number },
-): Promise<Member | undefined> {
+): Promise<RecordedMember> {
   switch (step.kind) {
-    case "add":
-      return (await cluster.memberAdd({ peerURLs: [`unix://${step.nodeId}:1`], isLearner: true }, options)).member;
+    case "add": {
+      const { member } = await cluster.memberAdd({ peerURLs: [`unix://${step.nodeId}:1`], isLearner: true }, options);
+      return { id: member?.ID ?? 0n, isLearner: true };
+    }
     case "promote":
       await cluster.memberPromote({ ID: step.id }, options);
-      return undefined;
+      return { id: step.id, isLearner: false };
     case "remove":
       await cluster.memberRemove({ ID: step.id }, options);
-      return undefined;
+      return noMember;
   }
 }
 
@@ -215,11 +222,11 @@ const isWanted = (role: NodeRole | undefined) => role === NodeRole.MANAGER;
 
 /** The node's record with the address where other managers reach it. */
 export function withAddress(node: Node, addr: string): Node {
-  const { raftId = 0n } = node.managerStatus ?? {};
-  return { ...node, managerStatus: create(ManagerStatusSchema, { addr, raftId }) };
+  return { ...node, managerStatus: { ...(node.managerStatus ?? create(ManagerStatusSchema)), addr } };
 }
 
-function withRaftId(node: Node, raftId: bigint): Node {
+function withMember(node: Node, { id, isLearner }: RecordedMember): Node {
+  if (node.managerStatus === undefined && id === 0n) return node;
   const { addr = "" } = node.managerStatus ?? {};
-  return { ...node, managerStatus: create(ManagerStatusSchema, { addr, raftId }) };
+  return { ...node, managerStatus: create(ManagerStatusSchema, { addr, raftId: id, weftIsLearner: isLearner }) };
 }

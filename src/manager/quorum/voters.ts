@@ -1,3 +1,5 @@
+import { maxVoters, votersFor } from "../control/votes.ts";
+
 /** A manager that may get a member of etcd. */
 export interface Candidate {
   readonly nodeId: string;
@@ -18,9 +20,6 @@ export type VoterStep =
   | { readonly kind: "promote"; readonly id: bigint; readonly nodeId: string }
   | { readonly kind: "remove"; readonly id: bigint; readonly nodeId: string };
 
-/** The most voters. More of them make every write slower, and seven already survive the loss of three. */
-const maxVoters = 7;
-
 /**
  * The next step towards an odd number of voters: all managers, or all but one, which stands by. A dead voter gives its
  * place to a living manager that has none. Pure.
@@ -36,8 +35,7 @@ export function nextVoterStep(
   const gone = members.find(({ nodeId }) => !managers.some((manager) => manager.nodeId === nodeId));
   if (gone !== undefined) return { kind: "remove", id: gone.id, nodeId: gone.nodeId };
 
-  const isOdd = managers.length % 2 === 1;
-  const wanted = Math.min(maxVoters, isOdd || leader.isHandingOver ? managers.length : managers.length - 1);
+  const wanted = leader.isHandingOver ? Math.min(maxVoters, managers.length) : votersFor(managers.length);
   const rank = ({ nodeId, isAlive }: Candidate) =>
     (nodeId === leader.nodeId ? 4 : 0) + (isAlive ? 2 : 0) + (byNode.has(nodeId) ? 1 : 0);
   const voters = new Set(

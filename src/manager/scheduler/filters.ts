@@ -2,9 +2,9 @@
 
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
+import { type DiskProblem, diskProblemOf } from "../../swarm/state/disk-problem.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
-import { hasFullDisk } from "../../swarm/state/full-disk.ts";
 import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
@@ -54,7 +54,8 @@ export class Filters {
 
 const makers: readonly ((task: Task) => Filter | undefined)[] = [
   ready,
-  capacity,
+  () => disk("full"),
+  () => disk("read-only"),
   resources,
   plugins,
   constraints,
@@ -80,9 +81,9 @@ function ready(): Filter {
   };
 }
 
-/** Refuses nodes with a full disk, which only Weft nodes report. */
-function capacity(): Filter {
-  return { fits: ({ node }) => !hasFullDisk(node), explain: (n) => `full disk on ${counted(n)}` };
+/** Refuses nodes with a full or read-only disk, which only Weft nodes report. */
+function disk(problem: DiskProblem): Filter {
+  return { fits: ({ node }) => diskProblemOf(node) !== problem, explain: (n) => `${problem} disk on ${counted(n)}` };
 }
 
 function resources(task: Task): Filter | undefined {

@@ -1,14 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { fullDiskLabel } from "../../swarm/state/full-disk.ts";
 import { NodeDescriptionSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { Swarm } from "./testing.ts";
 
 const describedBy = (labels: Readonly<Record<string, string>>) => ({
   description: create(NodeDescriptionSchema, { engine: { labels } }),
 });
-const full = describedBy({ [fullDiskLabel.name]: fullDiskLabel.value });
+const full = describedBy({ "weft.disk": "full" });
 const withRoom = describedBy({});
 
 test("a node whose disk is full keeps its tasks and gets no new ones, and they say why they wait", async () => {

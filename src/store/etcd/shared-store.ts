@@ -1,7 +1,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
-import { KeyedMutex, withSignal } from "../../base/async.ts";
+import { Hub, KeyedMutex, withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { type Event, Event_EventType, type KeyValue, type TxnResponse } from "../../wire/gen/etcd_pb.ts";
 import type { Change, Entry, Store, StoreEvent } from "../store.ts";
@@ -56,6 +56,7 @@ interface Waiting {
  * yet.
  */
 export class SharedStore implements Store {
+  readonly problemChanges = new Hub<void>();
   readonly #options: SharedStoreOptions;
   readonly #commits = new KeyedMutex();
   readonly #waiting = new Set<Waiting>();
@@ -69,6 +70,7 @@ export class SharedStore implements Store {
   #copied = 0n;
   /** Cancels the write in progress. */
   #writing: AbortController | undefined;
+  #problem = "";
 
   constructor(options: SharedStoreOptions) {
     this.#options = options;
@@ -76,6 +78,11 @@ export class SharedStore implements Store {
 
   get isHere(): boolean {
     return this.#location.kind === "here";
+  }
+
+  /** Why the copy here lacks changes that etcd has delivered; empty if it does not. */
+  get problem(): string {
+    return this.#problem;
   }
 
   get(key: string): Promise<Entry | undefined> {
@@ -180,6 +187,7 @@ export class SharedStore implements Store {
       await settle();
       this.#location = { kind: "here" };
       this.#copied = 0n;
+      this.#problem = "";
     });
   }
 
@@ -201,6 +209,11 @@ export class SharedStore implements Store {
         await clock.sleep(reconnectMs, signal).catch(() => {}); // ended
       }
     }
+  }
+
+  /** Whether the records are here, or the copy has been compared with etcd since the start. */
+  get isReady(): boolean {
+    return this.isHere || this.#copied > 0n;
   }
 
   /** Resolves when the copy has been compared with etcd once. */
@@ -242,10 +255,21 @@ export class SharedStore implements Store {
   async #copy(changes: readonly Change[]): Promise<void> {
     // A host that writes the changes itself knows them already.
     const own = this.#location.kind === "etcd" && this.#location.term === undefined ? await this.onCopy(changes) : [];
-    await this.#options.local.commit([...own, ...changes]);
+    await this.#options.local.commit([...own, ...changes]).catch((error: unknown) => {
+      this.#setProblem(`this manager cannot store the swarm's changes: ${messageOf(error)}`);
+      throw error;
+    });
+  }
+
+  #setProblem(problem: string): void {
+    if (problem === this.#problem) return;
+    this.#problem = problem;
+    if (problem !== "") this.#options.log.error("the copy of the swarm's state is outdated", { error: problem });
+    this.problemChanges.emit();
   }
 
   #arrive(revision: bigint): void {
+    this.#setProblem("");
     if (revision > this.#copied) this.#copied = revision;
     for (const waiting of this.#waiting) {
       if (waiting.revision > this.#copied) continue;

@@ -16,6 +16,14 @@ export class ForeignChain extends EngineError {
   }
 }
 
+/** A certificate of the chain has expired, or is not valid yet. */
+export class UntimelyChain extends EngineError {
+  constructor(message: string) {
+    super("invalid", message);
+    this.name = "UntimelyChain";
+  }
+}
+
 /** Parses every certificate of a PEM bundle. @throws {EngineError} `invalid` if there is none or one does not parse. */
 export function parseBundle(pem: Uint8Array): readonly X509Certificate[] {
   const blocks = new TextDecoder().decode(pem).match(pemBlock) ?? [];
@@ -129,8 +137,7 @@ export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate
 
 function checkDates(certificate: X509Certificate, now: Date): void {
   if (now < certificate.validFromDate || now > certificate.validToDate) {
-    throw new EngineError(
-      "invalid",
+    throw new UntimelyChain(
       `certificate ${certificate.serialNumber} is valid from ${certificate.validFrom} to ${certificate.validTo}, and it is ${now.toISOString()}`,
     );
   }

@@ -1,4 +1,4 @@
-import { ForeignChain } from "./chain.ts";
+import { ForeignChain, UntimelyChain } from "./chain.ts";
 
 /** OpenSSL's codes for a certificate by an unknown authority. */
 const foreignCodes: ReadonlySet<string> = new Set([
@@ -15,4 +15,9 @@ export function isForeignCertificate(error: unknown): boolean {
   if (!(error instanceof Error)) return false;
   if (error instanceof ForeignChain) return true;
   return foreignCodes.has((error as NodeJS.ErrnoException).code ?? "") || isForeignCertificate(error.cause);
+}
+
+/** Whether a connection failed because the other side's certificate is not valid at this host's time. */
+export function isUntimelyCertificate(error: unknown): boolean {
+  return error instanceof UntimelyChain || (error instanceof Error && isUntimelyCertificate(error.cause));
 }

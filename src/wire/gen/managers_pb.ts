@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file managers.proto.
  */
 export const file_managers: GenFile = /*@__PURE__*/
-  fileDesc("Cg5tYW5hZ2Vycy5wcm90bxIEd2VmdCIwCg1MZWdhY3lSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJYXJndW1lbnRzGAIgASgJIk0KDkxlZ2FjeVJlc3BvbnNlEg0KBXZhbHVlGAEgASgJEgwKBGNvZGUYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRINCgVpbmRleBgEIAEoBCIrCgpFbmxpc3RtZW50Eg8KB2FkZHJlc3MYASABKAkSDAoEZXRjZBgCIAEoCSI3CghFbmxpc3RlZBIMCgRyaW5nGAEgASgMEg0KBXRva2VuGAIgASgJEg4KBmxlYWRlchgDIAEoCSIfCgxFcG9jaFJlcXVlc3QSDwoHYWRkcmVzcxgBIAEoCSJfCgVFcG9jaBINCgVlcG9jaBgBIAEoBBIKCgJieRgCIAEoCRISCgppc19yZW1vdmVkGAMgASgIEhAKCGFsb25lX21zGAQgASgEEhUKDWRlbW90ZWRfaW5kZXgYBSABKAQiCQoHVW5oZWFyZDKqAQoITWFuYWdlcnMSOAoDQXNrEhMud2VmdC5MZWdhY3lSZXF1ZXN0GhQud2VmdC5MZWdhY3lSZXNwb25zZSIEgLUYATABEjAKBkVubGlzdBIQLndlZnQuRW5saXN0bWVudBoOLndlZnQuRW5saXN0ZWQiBIC1GAESMgoJVGVsbEVwb2NoEhIud2VmdC5FcG9jaFJlcXVlc3QaCy53ZWZ0LkVwb2NoIgSAtRgBYgZwcm90bzM", [file_callers]);
+  fileDesc("Cg5tYW5hZ2Vycy5wcm90bxIEd2VmdCIwCg1MZWdhY3lSZXF1ZXN0EgwKBG5hbWUYASABKAkSEQoJYXJndW1lbnRzGAIgASgJIk0KDkxlZ2FjeVJlc3BvbnNlEg0KBXZhbHVlGAEgASgJEgwKBGNvZGUYAiABKAkSDwoHbWVzc2FnZRgDIAEoCRINCgVpbmRleBgEIAEoBCIrCgpFbmxpc3RtZW50Eg8KB2FkZHJlc3MYASABKAkSDAoEZXRjZBgCIAEoCSI3CghFbmxpc3RlZBIMCgRyaW5nGAEgASgMEg0KBXRva2VuGAIgASgJEg4KBmxlYWRlchgDIAEoCSIzCgxFcG9jaFJlcXVlc3QSDwoHYWRkcmVzcxgBIAEoCRISCgpsZWRfYWdvX21zGAIgASgEIocBCgVFcG9jaBINCgVlcG9jaBgBIAEoBBIKCgJieRgCIAEoCRISCgppc19yZW1vdmVkGAMgASgIEhAKCGFsb25lX21zGAQgASgEEhUKDWRlbW90ZWRfaW5kZXgYBSABKAQSDwoHd2FzX2xlZBgGIAEoCBIVCg1rbm93bl9hZGRyZXNzGAcgASgJIgkKB1VuaGVhcmQyqgEKCE1hbmFnZXJzEjgKA0FzaxITLndlZnQuTGVnYWN5UmVxdWVzdBoULndlZnQuTGVnYWN5UmVzcG9uc2UiBIC1GAEwARIwCgZFbmxpc3QSEC53ZWZ0LkVubGlzdG1lbnQaDi53ZWZ0LkVubGlzdGVkIgSAtRgBEjIKCVRlbGxFcG9jaBISLndlZnQuRXBvY2hSZXF1ZXN0Ggsud2VmdC5FcG9jaCIEgLUYAWIGcHJvdG8z", [file_callers]);
 
 /**
  * @generated from message weft.LegacyRequest
@@ -146,6 +146,13 @@ export type EpochRequest = Message<"weft.EpochRequest"> & {
    * @generated from field: string address = 1;
    */
   address: string;
+
+  /**
+   * Asks whether the managers had a leader so many milliseconds ago; 0 asks nothing.
+   *
+   * @generated from field: uint64 led_ago_ms = 2;
+   */
+  ledAgoMs: bigint;
 };
 
 /**
@@ -191,6 +198,20 @@ export type Epoch = Message<"weft.Epoch"> & {
    * @generated from field: uint64 demoted_index = 5;
    */
   demotedIndex: bigint;
+
+  /**
+   * The response to `led_ago_ms`.
+   *
+   * @generated from field: bool was_led = 6;
+   */
+  wasLed: boolean;
+
+  /**
+   * host:port at which this manager knows the asking one; empty if it does not.
+   *
+   * @generated from field: string known_address = 7;
+   */
+  knownAddress: string;
 };
 
 /**

@@ -59,6 +59,19 @@ async function checkVpn(t: test.TestContext, lab: TestLab): Promise<void> {
   await t.test("a worker waits for the VPN, also if weftd starts before it", () => staysOnVpn(2));
   await t.test("so does a manager that listens only there", () => staysOnVpn(1));
 
+  await t.test("a VPN that keeps its address and loses its route carries traffic again when that is back", async () => {
+    const c1 = await docker(1, "inspect c1 -f {{.NetworkSettings.Networks.cloth.IPAddress}}");
+    const losesRoute = async (lose: string, restore: string) => {
+      await sh(3, lose);
+      assert.notEqual((await lab.docker(3, "exec", "c3", "ping", "-c1", "-W1", c1)).code, 0);
+      assert.match(await sh(3, "nft list table inet leaks"), /counter packets 0 /);
+      await sh(3, restore);
+      await eventually("containers reach each other", isWhole);
+    };
+    await losesRoute(`ip route delete ${vpn(0)}/24`, `ip route add ${vpn(0)}/24 dev vpn0`);
+    await losesRoute("ip link set vpn0 down", "ip link set vpn0 up");
+  });
+
   await t.test("one command brings workers back to the only manager at its new address", async () => {
     await stopVpn(1);
     await startVpn(1, vpn(9));
@@ -66,8 +79,19 @@ async function checkVpn(t: test.TestContext, lab: TestLab): Promise<void> {
     const remedy = /docker swarm init --force-new-cluster --advertise-addr NEW/;
     assert.match((await lab.docker(1, "swarm", "join-token", "worker")).stderr, remedy);
     assert.match(await reported(lab, 1, "WEFT416"), remedy);
-    await docker(1, `swarm init --force-new-cluster --advertise-addr ${vpn(9)}`);
+    await docker(1, `swarm init --force-new-cluster --advertise-addr ${vpn(9)} --listen-addr 0.0.0.0`);
     await eventually("containers reach each other", isWhole);
+  });
+
+  await t.test("a manager that runs without its address prints no command to join there", async () => {
+    await stopVpn(1);
+    const { stdout, stderr } = await lab.docker(1, "swarm", "join-token", "worker");
+    assert.equal(stdout, "");
+    assert.match(stderr, /no node can join this manager: .*--force-new-cluster --advertise-addr NEW/);
+    assert.match(await docker(1, "swarm join-token -q worker"), /^SWMTKN/);
+    await startVpn(1, vpn(9));
+    await eventually("containers reach each other", isWhole);
+    assert.ok((await docker(1, "swarm join-token worker")).includes(`${vpn(9)}:2377`));
   });
 
   await t.test("one of several managers waits for the VPN", async () => {

@@ -1,11 +1,12 @@
-// Tests three managers on unequal hosts: one has a newer etcd than the others, and later a full disk.
+// Tests three managers on unequal hosts: one has a newer etcd than the others, and later a full and a read-only disk.
 import assert from "node:assert/strict";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { findingsOn } from "../../../support/doctor.ts";
-import { command, eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
+import { weftdIn } from "../../../../src/base/weftd-process.ts";
+import { findingsOn, reported } from "../../../support/doctor.ts";
+import { command, eventually, restart, succeeds, type TestLab, withLab } from "../../../support/lab.ts";
 import { votersOf } from "../../../support/managers.ts";
 
 const etcdIn = (name: string) => fileURLToPath(new URL(`../../../../.weft/tools/${name}/usr/bin`, import.meta.url));
@@ -69,11 +70,10 @@ test("a manager whose etcd is older than that of the others is refused", async (
 });
 
 test("three managers on unequal hosts", async (t) => {
-  const disk = "size=400m";
   const prepare = async ({ dataDirectory }: { readonly dataDirectory: string }) => {
     mkdirSync(`${dataDirectory}/3`, { recursive: true });
-    const { code, output } = await command(["mount", "-t", "tmpfs", "-o", disk, "tmpfs", `${dataDirectory}/3`]);
-    assert.equal(code, 0, output);
+    const script = 'truncate -s 400M "$0.img" && mkfs.ext4 -q -m 0 "$0.img" && mount -o loop "$0.img" "$0"';
+    await succeeds(script, () => command(["sh", "-c", script, `${dataDirectory}/3`]));
   };
   const body = async (lab: TestLab) => {
     const { dataRoot } = lab.host(3);
@@ -131,6 +131,48 @@ test("three managers on unequal hosts", async (t) => {
       await hasAll(3);
       await change(3);
       await eventually("it gets its task", async () => /^Running/.test(await task()));
+    });
+
+    await t.test(
+      "a leader that cannot store a change hands over, and lists nothing outdated until it can",
+      async () => {
+        const leader = async (at: number) =>
+          Number(
+            /host(\d) Leader/.exec(
+              (await lab.docker(at, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}")).stdout,
+            )?.[1],
+          );
+        const first = await leader(1);
+        const other = (first % 3) + 1;
+        // The limit makes weftd's own writes fail, while its etcd works.
+        const limitFiles = (bytes: string) =>
+          succeeds("prlimit", () =>
+            command(["prlimit", `--pid=${weftdIn(lab.host(first).pidFile)}`, `--fsize=${bytes}:`]),
+          );
+        await limitFiles("0");
+        await eventually("a change is taken", () => isDone(change(other)));
+        assert.notEqual(await leader(other), first);
+        assert.match(
+          (await lab.docker(first, "config", "ls")).stderr,
+          /cannot store the swarm's changes: .*cannot be written/,
+        );
+        await limitFiles("unlimited");
+        await eventually("it lists again", async () => (await lab.docker(first, "config", "ls")).code === 0);
+        await hasAll(first);
+      },
+    );
+
+    await t.test("its disk turns read-only: the others say so, and it gets no task", async () => {
+      await succeeds("mount", () => command(["mount", "-o", "remount,abort", dataRoot]));
+      await eventually("a change is taken", () => isDone(change(1)));
+      const message = () => lab.docker(1, "node", "inspect", "-f", "{{.Status.Message}}", "host3");
+      await eventually("it says so", async () => /its disk is read-only/.test((await message()).stdout));
+      assert.match(await reported(lab, 1, "WEFT415"), /host3 .* its disk is read-only/);
+      const service = ["--name", "late", "--constraint", "node.hostname==host3", "toolbox", "true"];
+      await lab.ok(1, "service", "create", "-d", "--no-resolve-image", ...service);
+      await eventually("the task waits", async () =>
+        /read-only disk on 1 node/.test(await lab.ok(1, "service", "ps", "--no-trunc", "late")),
+      );
     });
   };
   await withLab("wmodds", 3, body, { prepare });

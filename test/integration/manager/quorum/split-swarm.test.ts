@@ -3,10 +3,10 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import "../../../support/etcd.ts";
-import { eventually, withLab } from "../../../support/lab.ts";
+import { eventually, restart, withLab } from "../../../support/lab.ts";
 import { votersOf } from "../../../support/managers.ts";
 
-test("a manager that loses its leader during a split is not made a worker by the other part", async () => {
+test("a manager that restarts or loses its leader during a split is not made a worker by the other part", async () => {
   await withLab("wmsplit", 3, async (lab) => {
     const [leader, follower, alone] = [1, 2, 3];
     const plug = (number: number, way: "up" | "down") => lab.inHost(number, "ip", "link", "set", "eth0", way);
@@ -23,15 +23,21 @@ test("a manager that loses its leader during a split is not made a worker by the
     await reports(alone, "The swarm does not have a leader");
     await lab.ok(leader, "config", "create", "acknowledged", "/etc/hostname");
     await lab.ok(alone, "swarm", "init", "--force-new-cluster", "--advertise-addr", lab.host(alone).address);
+    // Both restart before they have heard of it, and one again afterwards.
+    await Promise.all([restart(lab, leader), restart(lab, follower)]);
     await plug(alone, "up");
+    for (const number of [leader, follower]) await reports(number, "The swarm has split in two");
+    await lab.powerOff(follower);
+    await lab.powerOn(follower);
     await reports(follower, "The swarm has split in two");
+    await reports(follower, "Swarm: active");
 
     // The follower's agent now looks for another manager, and finds the one in whose records it is a worker.
     await plug(leader, "down");
+    const logged = () => readFile(lab.host(follower).logFile, "utf8");
     const outcome = /this node has another role now|calls this manager a worker/;
-    const logged = async () => outcome.exec(await readFile(lab.host(follower).logFile, "utf8"))?.[0];
-    await eventually("the follower has reached the other part", async () => (await logged()) !== undefined);
-    assert.equal(await logged(), "calls this manager a worker");
+    await eventually("the follower has reached the other part", async () => outcome.test(await logged()));
+    assert.doesNotMatch(await logged(), /this node has another role now/);
 
     await plug(leader, "up");
     await eventually("the two take changes again", async () => {
