@@ -5,6 +5,7 @@ import { appendFileSync, globSync, mkdirSync, renameSync, rmSync, statfsSync, st
 import { join } from "node:path";
 import type { Lab, LabHost } from "../../src/lab/mod.ts";
 import type { Fault, Victim } from "./fault.ts";
+import { boot } from "./public-network.ts";
 
 const sizeMb = 1500;
 const imageOf = (directory: string) => `${directory}.img`;
@@ -53,7 +54,7 @@ async function cutPower(victim: Victim, harm = (_: Victim) => {}): Promise<() =>
   return async () => {
     mountAgain(host);
     harm(victim);
-    await lab.powerOn(host.number);
+    await boot(lab, host);
   };
 }
 

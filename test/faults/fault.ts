@@ -12,7 +12,9 @@ export interface Victim {
 export interface Fault {
   readonly name: string;
   /** The part of a host that the fault needs for itself. Faults of the same part wait for each other. */
-  readonly part: "host" | "network";
+  readonly part: "host" | "network" | "all";
+  /** How long the fault lasts, if the seed does not decide that. */
+  readonly forMs?: number;
   /** @returns what ends the fault */
   begin(victim: Victim): Promise<() => Promise<unknown>>;
 }

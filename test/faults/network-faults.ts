@@ -66,6 +66,17 @@ export const networkFaults: readonly Fault[] = [
       tc qdisc add dev ${port} root tbf rate 100kbit burst 4k latency 1500ms`,
     (port) => `tc qdisc delete dev ${port} root`,
   ),
+  {
+    // The hosts' links stay up, as behind a second switch.
+    ...atSwitch(
+      "switch away",
+      (port) =>
+        `nft 'table bridge away_${port} { chain in { type filter hook prerouting priority 0; iifname "p*" drop; }; }'`,
+      (port) => `nft delete table bridge away_${port}`,
+    ),
+    forMs: 30_000,
+  },
+  filtered("UDP 4789 blocked", () => "udp dport 4789 drop"),
   filtered("deaf to one other host", (victim) => `ip saddr ${otherHost(victim)} drop`),
   inHost(
     "cut off from one other host",

@@ -9,6 +9,9 @@ import { leaderlessRestart } from "./leaderless-restart.ts";
 import { networkFaults } from "./network-faults.ts";
 import { overloadFaults } from "./overload-faults.ts";
 import { processFaults } from "./process-faults.ts";
+import { vpnFaults } from "./public-network.ts";
+
+const kinds = [processFaults, [...networkFaults, ...vpnFaults], [...diskFaults, ...overloadFaults, hangingShare]];
 
 /** A fault at a moment. */
 export interface Planned {
@@ -29,12 +32,10 @@ export function planFaults(hosts: number, random: Random): readonly Planned[] {
     fault,
     host: 1 + random.below(hosts),
     atMs: random.below(20_000),
-    forMs: 500 + random.below(12_000),
+    forMs: fault.forMs ?? 500 + random.below(12_000),
     seed: random.below(1_000_000),
   });
-  const planned = Array.from({ length: 2 + random.below(6) }, () =>
-    plan(pick(pick([processFaults, networkFaults, [...diskFaults, ...overloadFaults, hangingShare]], random), random)),
-  );
+  const planned = Array.from({ length: 2 + random.below(6) }, () => plan(pick(pick(kinds, random), random)));
   if (random.below(3) === 0) planned.push(plan(leaderlessRestart));
   return planned.toSorted((one, other) => one.atMs - other.atMs);
 }
@@ -58,15 +59,17 @@ export function describeFault({ fault, host, atMs, forMs }: Planned): string {
 export async function injectFaults(lab: TestLab, planned: readonly Planned[]): Promise<void> {
   const turns = new Map<string, Promise<void>>();
   const start = performance.now();
-  const run = async ({ fault, host, atMs, forMs, seed }: Planned, before: Promise<void> | undefined) => {
+  const run = async ({ fault, host, atMs, forMs, seed }: Planned, before: Promise<unknown>) => {
     await Promise.all([sleep(Math.max(0, start + atMs - performance.now())), before]);
     const end = await fault.begin({ lab, host: lab.host(host), random: seededRandom(seed) });
     await sleep(forMs);
     await end();
   };
   for (const plan of planned) {
-    const place = `${plan.fault.part} ${plan.host}`;
-    turns.set(place, run(plan, turns.get(place)));
+    const parts = plan.fault.part === "all" ? ["host", "network"] : [plan.fault.part];
+    const places = parts.map((part) => `${part} ${plan.host}`);
+    const done = run(plan, Promise.all(places.map((place) => turns.get(place))));
+    for (const place of places) turns.set(place, done);
   }
   await Promise.allSettled(turns.values());
   await Promise.all(turns.values());

@@ -1,12 +1,12 @@
 // Faults of a host's programs: they are killed, frozen, short of memory, or see the clock jump.
-import { globSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { readFileSync } from "node:fs";
 import { cgroupParentOf, processesInCgroups } from "../../src/base/cgroup.ts";
 import { weftdIn } from "../../src/base/weftd-process.ts";
 import { type LabHost, startHost } from "../../src/lab/mod.ts";
+import { fakeTimeOf, setClock } from "../support/fake-time.ts";
 import { command, eventually } from "../support/lab.ts";
 import { confine, daemonsOf } from "../support/overload.ts";
+import { pauseHost } from "../support/pause.ts";
 import { type Fault, pick } from "./fault.ts";
 
 type Find = (host: LabHost) => Promise<readonly number[]>;
@@ -99,22 +99,25 @@ const killedAtStep: Fault = {
   },
 };
 
-const faketime = fileURLToPath(new URL("../../.weft/tools/faketime/usr/lib", import.meta.url));
-
-/** All hosts share the kernel's clock, so a library changes the time of day for weftd alone. */
 const clockJumps: Fault = {
   name: "clock jumps",
   part: "host",
   async begin({ host, random }) {
-    const file = join(dirname(host.pidFile), "clock");
-    const [library = ""] = globSync(`${faketime}/**/libfaketimeMT.so.1`);
-    const setClock = async (offset: string) => writeFileSync(file, offset);
-    await setClock("+0");
-    const fake = { FAKETIME_TIMESTAMP_FILE: file, FAKETIME_CACHE_DURATION: "1", DONT_FAKE_MONOTONIC: "1" };
+    setClock(host, "+0");
+    const fakeTime = fakeTimeOf(host);
     const environment = readFileSync(`/proc/${weftdIn(host.pidFile)}/environ`, "utf8");
-    if (!environment.includes(library)) await restartWith(host, { LD_PRELOAD: library, ...fake });
-    await setClock(pick(["+2d", "-2d", "+10m", "-10m"], random));
-    return () => setClock("+0");
+    if (!environment.includes(fakeTime.LD_PRELOAD)) await restartWith(host, fakeTime);
+    setClock(host, pick(["+2d", "-2d", "+10m", "-10m"], random));
+    return async () => setClock(host, "+0");
+  },
+};
+
+const paused: Fault = {
+  name: "host paused",
+  part: "all",
+  async begin({ lab, host }) {
+    const pause = await pauseHost(lab, host.number);
+    return async () => await pause[Symbol.asyncDispose]();
   },
 };
 
@@ -133,4 +136,4 @@ const memoryShort: Fault = {
   },
 };
 
-export const processFaults: readonly Fault[] = [...signals, killedAtStep, clockJumps, memoryShort];
+export const processFaults: readonly Fault[] = [...signals, killedAtStep, clockJumps, paused, memoryShort];

@@ -24,6 +24,7 @@ import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
 import { Monitoring, metricsFlag } from "./monitoring.ts";
 import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
+import { openPublicNetwork } from "./public-network.ts";
 import { minSamples, UsageLog } from "./usage.ts";
 import { type Check, findViolations } from "./violations.ts";
 import { openSites, requestSites, siteNames } from "./visitors.ts";
@@ -152,6 +153,7 @@ function tell(test: string, findings: readonly string[]): boolean {
 
 /** Stops at the first promise that is broken, because later rounds would only find it again. */
 async function play(lab: TestLab): Promise<void> {
+  const publicNetwork = isSoak ? [] : [await openPublicNetwork(lab)];
   await makeSwarm(lab);
   await openSites(lab);
   await using edges = await openEdges(lab);
@@ -159,7 +161,7 @@ async function play(lab: TestLab): Promise<void> {
   const kept = await KeptVolume.open(lab);
   const image = await LocalImage.open(lab);
   await using project = isSoak ? await DeployedProject.open(lab) : undefined;
-  const checks = [edges, kept, image, ...(project === undefined ? [] : [project])];
+  const checks = [...publicNetwork, edges, kept, image, ...(project === undefined ? [] : [project])];
   if (!tell("all is well at the start", (await recover(lab, checks)).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   using monitoring = isSoak ? new Monitoring(lab) : undefined;
@@ -194,7 +196,7 @@ await withLab(
     for (const { logFile, hostname } of lab.hosts) cpSync(logFile, `${logs}/${hostname}.log`);
     print(`      # the hosts' logs are in ${logs}`);
   },
-  isSoak ? { flags: [metricsFlag] } : { prepare: async (lab) => makeDisks(lab, hosts) },
+  isSoak ? { flags: [metricsFlag] } : { hasDataNetwork: true, prepare: async (lab) => makeDisks(lab, hosts) },
 );
 print(`\n${total.faults} faults\n${total.passed} passed, ${total.failed} failed, 0 skipped`);
 process.exitCode = total.failed === 0 ? 0 : 1;

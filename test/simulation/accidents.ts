@@ -9,6 +9,11 @@ type Troubles = WeftProcess["troubles"];
 const longestMs = 20_000;
 const dayMs = 24 * 3600 * 1000;
 
+const unplugged =
+  (own: number): Cut =>
+  (from, to) =>
+    (from === own) !== (to === own);
+
 /** The faults of a simulated cluster. Each ends by itself after a random time. */
 export class Accidents {
   /** A line for each fault so far. */
@@ -28,7 +33,7 @@ export class Accidents {
     "disk slow": (host) => this.#trouble(host, "slowestDiskMs", 3000),
     "clock jumps": (host) => this.#trouble(host, "clockOffsetMs", pick([2 * dayMs, -2 * dayMs], this.#world.random)),
     "partition after": (_, border) => this.#cut((from, to) => from <= border !== to <= border),
-    "cable unplugged": (_, own) => this.#cut((from, to) => (from === own) !== (to === own)),
+    "cable unplugged": (_, own) => this.#cut(unplugged(own)),
     "deaf to one other host": (_, own) => {
       const other = this.#anyNumber();
       this.#cut((from, to) => from === other && to === own && from !== to);
@@ -39,18 +44,29 @@ export class Accidents {
     },
   };
 
-  /** @param start starts the weftd of a host that is down. */
-  constructor(world: ClusterWorld, start: (host: SimulatedHost) => void) {
+  readonly #outages: Readonly<Record<string, (host: SimulatedHost, number: number) => void>> = {
+    "switch away": () => this.#cut((from, to) => from !== to, 30_000),
+    "VPN restarted": (_, own) => this.#cut(unplugged(own), 2000 + this.#world.random.below(2000)),
+    "host paused": (host, own) => host.freeze(this.#cut(unplugged(own))),
+  };
+
+  /**
+   * @param start starts the weftd of a host that is down.
+   * @param options `hasOutages` adds faults, which changes every random choice of a seed.
+   */
+  constructor(world: ClusterWorld, start: (host: SimulatedHost) => void, { hasOutages = false } = {}) {
+    if (hasOutages) this.#kinds = { ...this.#kinds, ...this.#outages };
     this.#world = world;
     this.#start = start;
     world.cut((from, to) => this.#cuts.values().some((isCut) => isCut(from, to)));
   }
 
-  /** Begins one fault. Every fifth hits the manager, however many workers there are. */
-  happen(): void {
+  /** Begins one fault, of any kind unless one is named. Every fifth hits the manager, however many workers there are. */
+  happen(kind?: string): void {
     const number = this.#world.random.below(5) === 0 ? 1 : this.#anyNumber();
     const host = this.#world.host(number);
-    const [name, begin] = pick(Object.entries(this.#kinds), this.#world.random);
+    const kinds = Object.entries(this.#kinds).filter(([name]) => kind === undefined || name === kind);
+    const [name, begin] = pick(kinds, this.#world.random);
     if (!host.isRunning) return;
     this.told.push(`${(this.#world.now / 1000).toFixed(1)} s: ${name}: ${host.name}`);
     begin(host, number);
@@ -78,14 +94,14 @@ export class Accidents {
     this.#later(() => Object.assign(troubles, { [kind]: before }));
   }
 
-  #cut(cut: Cut): void {
+  /** @returns how long it lasts */
+  #cut(cut: Cut, forMs?: number): number {
     this.#cuts.add(cut);
-    this.#later(() => this.#cuts.delete(cut));
+    return this.#later(() => this.#cuts.delete(cut), forMs);
   }
 
   /** @returns the time until `end` runs */
-  #later(end: () => unknown): number {
-    const delayMs = this.#world.random.below(longestMs);
+  #later(end: () => unknown, delayMs = this.#world.random.below(longestMs)): number {
     this.#ends.push(new Promise<void>((resolve) => this.#world.after(delayMs, resolve)).then(() => void end()));
     return delayMs;
   }

@@ -19,10 +19,10 @@ export class Churn {
   readonly #underWay = new Set<Promise<void>>();
   #count = 0;
 
-  constructor(world: ClusterWorld, mood: "calm" | "rough") {
+  constructor(world: ClusterWorld, mood: "calm" | "rough", options: { readonly hasOutages?: boolean } = {}) {
     this.#world = world;
     this.#services = new ServiceUsers(world, networks);
-    this.accidents = mood === "calm" ? undefined : new Accidents(world, (host) => this.#boot(host));
+    this.accidents = mood === "calm" ? undefined : new Accidents(world, (host) => this.#boot(host), options);
   }
 
   async play(steps = 80): Promise<void> {

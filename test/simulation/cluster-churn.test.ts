@@ -31,3 +31,20 @@ scenario(
     assert.ok(world.hosts.some(({ engine }) => engine.records.size > 0));
   },
 );
+
+scenario(
+  "rough times with outages: the switch is away, a VPN restarts, a host is paused",
+  { hosts: 5, lossPercent: 10, hasServices: true, seeds: [1] },
+  async (world) => {
+    const churn = new Churn(world, "rough", { hasOutages: true });
+    await churn.play(40);
+    await churn.end();
+    for (const fault of ["switch away", "VPN restarted", "host paused"]) {
+      await world.agree(180_000);
+      churn.accidents?.happen(fault);
+      await churn.end();
+    }
+    await world.settle(20_000);
+    assert.ok(world.hosts.some(({ engine }) => engine.records.size > 0));
+  },
+);

@@ -20,7 +20,7 @@ const total = { passed: 0, failed: 0, faults: 0 };
 
 async function play(seed: number): Promise<void> {
   using world = await ClusterWorld.open({ seed, hosts, lossPercent: 10, hasServices: true });
-  const churn = new Churn(world, "rough");
+  const churn = new Churn(world, "rough", { hasOutages: true });
   try {
     await churn.play();
     await churn.end();
