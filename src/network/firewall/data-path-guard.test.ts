@@ -27,7 +27,7 @@ test("dataPathGuard() closes the default route of another interface, and leaves 
 });
 
 test("dataPathGuard() closes a second default route, which takes over when the first is lost", () => {
-  assert.deepEqual(rulesFor({ name: "vpn0" }, "0.0.0.0/0 vpn0", "0.0.0.0/0 ppp0"), [
+  assert.deepEqual(rulesFor({ name: "vpn0", type: "tun" }, "0.0.0.0/0 vpn0", "0.0.0.0/0 ppp0"), [
     'oifname "ppp0" rt ipsec missing drop',
   ]);
 });
@@ -36,4 +36,12 @@ test("dataPathGuard() has no rules for an address on the default route's interfa
   for (const link of [{ name: "eth0" }, { name: "lo" }, { name: "vtep", type: "dummy" }]) {
     assert.deepEqual(rulesFor(link, "0.0.0.0/0 eth0", "10.2.0.0/16 wg1"), []);
   }
+});
+
+test("dataPathGuard() lets the address of a second network card reach other subnets by the first card", () => {
+  const routes = ["0.0.0.0/0 eth0", "100.64.0.0/24 eth1"];
+  assert.deepEqual(rulesFor({ name: "eth1" }, ...routes), [
+    'oifname "eth0" ip daddr { 100.64.0.0/24 } rt ipsec missing drop',
+  ]);
+  assert.deepEqual(rulesFor({ name: "eth1", type: "wireguard" }, ...routes), ['oifname "eth0" rt ipsec missing drop']);
 });

@@ -15,6 +15,8 @@ export interface HostRoutes {
   readonly hasIpsec: boolean;
 }
 
+const vpnLinkTypes: ReadonlySet<string | undefined> = new Set(["wireguard", "tun", "ovpn", "ovpn-dco"]);
+
 /** Undefined if no other interface has a default route. A route to a host or subnet is the administrator's choice. */
 export function dataPathGuard(
   { address, portHostOrder }: NonNullable<SwarmNetworks["dataPath"]>,
@@ -24,22 +26,29 @@ export function dataPathGuard(
   // In a routed network, the address belongs to no interface that carries packets.
   if (own.some(({ name, type }) => name === "lo" || type === "dummy")) return undefined;
   const { ip } = nftKeywords(familyOf(address));
-  const others = host.routes.filter(
-    ({ destination, link }) =>
-      familyOf(destination.address) === familyOf(address) && !own.some(({ name }) => name === link),
+  const { own: ownRoutes = [], others = [] } = Object.groupBy(
+    host.routes.filter(({ destination }) => familyOf(destination.address) === familyOf(address)),
+    ({ link }) => (own.some(({ name }) => name === link) ? "own" : "others"),
   );
+  // A host with a second network card may reach nodes in other subnets by its first one.
+  const isCardInUse = ownRoutes.length > 0 && !own.some(({ type }) => vpnLinkTypes.has(type));
+  const ownSubnets = subnetsOf(ownRoutes);
+  if (isCardInUse && ownSubnets.length === 0) return undefined;
   const rules = [...Map.groupBy(others, ({ link }) => link)].flatMap(([link, routes]) => {
     if (routes.every(({ destination }) => destination.prefix > 0)) return [];
-    const routed = new Set(
-      routes.flatMap(({ destination }) => (destination.prefix > 0 ? formatCidr(destination) : [])),
-    );
+    const routed = subnetsOf(routes);
     return [
       `udp dport ${portHostOrder} ${ip} saddr ${address} oifname ${quoted(link)}`,
-      ...(routed.size > 0 ? [`${ip} daddr != { ${[...routed].join(", ")} }`] : []),
+      ...(isCardInUse ? [`${ip} daddr { ${ownSubnets.join(", ")} }`] : []),
+      ...(routed.length > 0 ? [`${ip} daddr != { ${routed.join(", ")} }`] : []),
       ...(host.hasIpsec ? ["rt ipsec missing"] : []),
       "drop",
     ].join(" ");
   });
   if (rules.length === 0) return undefined;
   return { family: ip, name: nftTables.dataPath.name, body: baseChain(nftTables.dataPath, "leaving", rules) };
+}
+
+function subnetsOf(routes: HostRoutes["routes"]): readonly string[] {
+  return [...new Set(routes.flatMap(({ destination }) => (destination.prefix > 0 ? formatCidr(destination) : [])))];
 }
