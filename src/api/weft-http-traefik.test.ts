@@ -234,3 +234,12 @@ test("a dry run names the routes for HTTPS that have no certificate", async () =
   await enable(api, { log: "all" });
   assert.ok((await served(api)).includes("nas"));
 });
+
+test("settings that take an entry point's middleware away give a warning", async () => {
+  await using api = await swarmWith({ Args: [...flags, "--entrypoints.web.http.middlewares=office@swarm"] });
+  const list = { "traefik.http.middlewares.office.ipallowlist.sourcerange": "10.0.0.0/8" };
+  await create(api, "shared", { labels: router("shared", list) });
+  assert.doesNotMatch((await enable(api, trial)).notes.join(), /Warning/);
+  const { notes } = await enable(api, { traefikService: "" });
+  assert.ok(notes.includes("Warning: HTTP route shop.example/ of shop loses its address list"), notes.join("\n"));
+});

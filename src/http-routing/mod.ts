@@ -28,11 +28,18 @@ export { checkProvider } from "./orders/lego.ts";
 export { type OrdersOptions, runOrders } from "./orders/orders.ts";
 export { readRenewalWindows } from "./orders/renewal-info.ts";
 export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
-export { type Owner, ownerOf, type RequestedGuards, type RoutingState, readAccess } from "./protection/access.ts";
+export { type Owner, ownerOf, type RoutingState, readAccess } from "./protection/access.ts";
 export { preloadAccess } from "./protection/access-cache.ts";
+export { type FormerProtection, isSuspended, protectionOf } from "./protection/former-protection.ts";
 export { guardKinds } from "./protection/guards.ts";
 export { ignoredRouters, misspeltSignIns } from "./protection/ineffective-labels.ts";
-export { describeRouteOpening, findOpenings, type Opening } from "./protection/openings.ts";
+export {
+  describeRouteOpening,
+  findOpenings,
+  findSuspensions,
+  type Opening,
+  type Suspension,
+} from "./protection/openings.ts";
 export { foreignAliasWarnings, withBoundAliases } from "./protection/sign-in-aliases.ts";
 export { HttpProxy } from "./proxy.ts";
 export { withSupervisor } from "./proxy-container.ts";

@@ -4,7 +4,7 @@ import { hasTraefik } from "./labels/traefik.ts";
 import { traefikLinks } from "./labels/traefik-names.ts";
 import { changedPeer, networksOf } from "./peers.ts";
 import { proxySetOf } from "./proxy-sets.ts";
-import { isRouted, namesSecrets } from "./service.ts";
+import { isRouted } from "./service.ts";
 
 /**
  * The names by which other services' labels may affect this service. Cheap.
@@ -53,8 +53,5 @@ export function namesProvided(before: Service | undefined, after: Service | unde
 
 /** Whether a change of a service may change its own routes or those of others. Cheap. */
 export function affectsRoutes(before: Service | undefined, after: Service | undefined): boolean {
-  return (
-    namesProvided(before, after).length > 0 ||
-    (after !== undefined && before?.spec !== after.spec && namesSecrets(after))
-  );
+  return namesProvided(before, after).length > 0;
 }

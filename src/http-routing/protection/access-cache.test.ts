@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { defaultSettings } from "../haproxy/settings.ts";
 import { proxyService } from "../proxy-service.ts";
 import { withRules } from "../proxy-sets.ts";
@@ -30,7 +30,7 @@ function routed(name: string, { host = name, user = "ann" } = {}): Service {
 /** Each reading of a service's labels looks up its network. */
 let lookups = 0;
 
-function stateOf(own: readonly Service[], secrets: readonly Secret[] = []): RoutingState {
+function stateOf(own: readonly Service[]): RoutingState {
   const services = [proxies, ...own];
   const networkOf = (name: string) => {
     lookups++;
@@ -40,7 +40,7 @@ function stateOf(own: readonly Service[], secrets: readonly Secret[] = []): Rout
     services,
     facts: swarmFacts(
       networkOf,
-      () => secrets,
+      () => [],
       () => services,
     ),
   };
@@ -53,17 +53,6 @@ test("a service is read again only when those that define its middleware stop ag
   assert.equal(first?.routes[0]?.isServed, true);
   assert.equal(accessBeside(routed("other", { host: "renamed" })), first);
   assert.equal(accessBeside(routed("other", { user: "bob" }))?.routes[0]?.isServed, false);
-});
-
-test("a service with a certificate is read again only when its secret changes", () => {
-  const web = serviceOf("web", { "com.docker.lb.hosts": "a.example", "com.docker.lb.ssl_cert": "cert" });
-  const secretOf = (name: string) =>
-    create(SecretSchema, { id: name, spec: { annotations: { name, labels: { "weft.http.cert": "" } } } });
-  const accessWith = (...names: readonly string[]) => readAllAccess(stateOf([web], names.map(secretOf))).get("web");
-  assert.equal(accessWith()?.faulty.length, 1);
-  const first = accessWith("cert");
-  assert.deepEqual(first?.faulty, []);
-  assert.equal(accessWith("cert", "other"), first);
 });
 
 test("many services are preloaded in turns, after which none is read again", async () => {

@@ -1,8 +1,8 @@
 // Keeps what was read from labels, so that a change reads only the services that it can affect.
 import { setImmediate } from "node:timers/promises";
-import { isDeepStrictEqual } from "node:util";
 import { valueFor } from "../../base/groups.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { certificateLabel } from "../node-messages.ts";
 import type { NamedSecret } from "../service.ts";
 import { namesConsumed, namesProvided } from "../service-links.ts";
 import { type Serving, servingOf } from "../serving.ts";
@@ -17,7 +17,6 @@ interface Result {
   readonly lookups: readonly Lookup[];
   /** Set if it has Traefik's labels. All services of a set of proxies see the same middlewares. */
   readonly cluster: string | undefined;
-  readonly secrets: readonly (readonly [string, NamedSecret | undefined])[];
 }
 
 interface Lookup {
@@ -79,6 +78,11 @@ function providedBy(service: Service) {
   return valueFor(provided, service, () => ({ version: Symbol(), names: namesProvided(undefined, service) }));
 }
 
+/** Changes of secrets are not checked, so a route counts from the moment at which it lacks only its certificate. */
+function assumedSecret(name: string): NamedSecret {
+  return { id: name, labels: { [certificateLabel]: "" } };
+}
+
 class AccessReader {
   readonly #state: RoutingState;
   readonly #providers = new Map<string, symbol[]>();
@@ -99,9 +103,7 @@ class AccessReader {
     if (known !== undefined && this.#isCurrent(known)) return known.access;
     const { facts } = this.#state;
     const consumed = new Set(namesConsumed(service, { ignoresNetworks: true }));
-    const secrets = new Map<string, NamedSecret | undefined>();
-    const secretOf = (name: string) => valueFor(secrets, name, () => facts.secretOf(name));
-    const access = readAccess(service, { ...this.#state, facts: { ...facts, secretOf } }, consumed);
+    const access = readAccess(service, { ...this.#state, facts: { ...facts, secretOf: assumedSecret } }, consumed);
     const serving = consumed.size === 0 ? undefined : this.#servingOf(service);
     const cluster = serving?.traefik && serving.cluster;
     const lookups = [...consumed].map((name) => ({
@@ -109,16 +111,12 @@ class AccessReader {
       providers: this.#providers.get(name) ?? noProviders,
       definition: this.#definitionOf(name, { access, cluster }),
     }));
-    results.set(service, { access, lookups, cluster, secrets: [...secrets] });
+    results.set(service, { access, lookups, cluster });
     return access;
   }
 
   #isCurrent(result: Result): boolean {
-    const { lookups, secrets } = result;
-    return (
-      secrets.every(([name, secret]) => isDeepStrictEqual(this.#state.facts.secretOf(name), secret)) &&
-      lookups.every((lookup) => this.#isUnchanged(lookup, result))
-    );
+    return result.lookups.every((lookup) => this.#isUnchanged(lookup, result));
   }
 
   #isUnchanged(lookup: Lookup, result: Result): boolean {

@@ -2,7 +2,7 @@
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { stackOf } from "../labels/target.ts";
 import type { ForwardAuth } from "../middlewares.ts";
-import { type Entry, hasTasks } from "../model.ts";
+import { type Entry, hasTasks, type Redirect } from "../model.ts";
 import { type ReadService, readService, type SwarmFacts } from "../service.ts";
 import { servingOf } from "../serving.ts";
 import { entriesOf } from "../table.ts";
@@ -49,7 +49,9 @@ export interface RequestedGuards {
 
 export interface ServiceAccess {
   readonly service: Service;
+  readonly cluster: string;
   readonly routes: readonly RouteAccess[];
+  readonly redirects: readonly Redirect[];
   /** The routes that are not served because of their labels. */
   readonly faulty: readonly string[];
   readonly requested: readonly RequestedGuards[];
@@ -57,6 +59,10 @@ export interface ServiceAccess {
 
 export function ownerOf({ spec }: Service): Owner {
   return { name: spec?.annotations?.name ?? "", stack: stackOf(spec?.annotations?.labels ?? {}) };
+}
+
+export function isSameStack(one: Owner, other: Owner): boolean {
+  return one.stack !== "" && one.stack === other.stack;
 }
 
 /** @param consumed gets the names that were looked up in other services. */
@@ -77,6 +83,8 @@ export function readAccess(service: Service, state: RoutingState, consumed = new
   const requested = ofRouters.length > 0 ? ofRouters : [{ router: "", guards: requestedGuards(labels) }];
   return {
     service,
+    cluster: read?.service.cluster ?? "",
+    redirects: read?.service.redirects ?? [],
     routes: read === undefined ? [] : routesOf(read, { owner: ownerOf(service), requested, state }),
     faulty: read?.faults.map(({ route }) => route) ?? [],
     requested,

@@ -1,15 +1,12 @@
 // Decides whether a change opens a route. Warnings, events, locks and the plan of a deployment all use this.
 import { isDeepStrictEqual } from "node:util";
-import {
-  type Owner,
-  ownerOf,
-  type RequestedGuards,
-  type RouteAccess,
-  type RoutingState,
-  type ServiceAccess,
-} from "./access.ts";
+import { valueFor } from "../../base/groups.ts";
+import { routesOf } from "../model.ts";
+import { isSameStack, type Owner, ownerOf, type RouteAccess, type RoutingState, type ServiceAccess } from "./access.ts";
 import { readAllAccess } from "./access-cache.ts";
+import { type FormerProtection, isSuspended, protectionOf } from "./former-protection.ts";
 import { type Guard, lostGuards } from "./guards.ts";
+import { diversionsOf } from "./redirects.ts";
 import { isSameService, type Rerouting, reroutingsOf } from "./rerouting.ts";
 
 /** A route that has lost protection, or whose requests another stack has taken. */
@@ -29,8 +26,24 @@ export function describeRouteOpening({ route, owner, effect }: Opening): string 
 interface StateChange {
   readonly before: RoutingState;
   readonly after: RoutingState;
-  /** The guards that a new service requested when it last existed, if that is known. */
-  readonly formerly: (owner: Owner) => readonly RequestedGuards[] | undefined;
+  /** The protection that a service had before it was removed or suspended, if that is known. */
+  readonly formerly: (owner: Owner) => FormerProtection | undefined;
+}
+
+export interface Suspension {
+  readonly owner: Owner;
+  /** Undefined if nothing protected the service. */
+  readonly protection: FormerProtection | undefined;
+}
+
+/** The services that a change suspends. Pure. */
+export function findSuspensions(change: Omit<StateChange, "formerly">): readonly Suspension[] {
+  const after = readAllAccess(change.after);
+  return [...readAllAccess(change.before)].flatMap(([name, old]) => {
+    const next = after.get(name);
+    const isBegun = next !== undefined && next !== old && isSuspended(next) && !isSuspended(old);
+    return isBegun ? { owner: ownerOf(old.service), protection: protectionOf(old) } : [];
+  });
 }
 
 /** Pure. */
@@ -43,11 +56,48 @@ export function findOpenings(change: StateChange): readonly Opening[] {
   const ofServices = changed.flatMap(([name, next]) => {
     const old = before.get(name);
     if (ofRequests.some(({ owner }) => owner.name === name)) return [];
-    if (old !== undefined) return openedInService(old, next);
-    const owner = ownerOf(next.service);
-    return openedInLabels({ owner, requested: change.formerly(owner) ?? [], routes: [] }, next);
+    const opened = old === undefined ? [] : openedInService(old, next);
+    if (opened.length > 0 || (old !== undefined && !isSuspended(old))) return opened;
+    const former = change.formerly(ownerOf(next.service));
+    return former === undefined ? [] : openedOnReturn(former, { old, next });
   });
-  return [...new Map([...ofRequests, ...ofServices].map((one) => [describeRouteOpening(one), one])).values()];
+  const routesOn = routesByHost(after);
+  const ofRedirects = changed
+    .flatMap(([name, next]) => diversionsOf({ old: before.get(name), next }, routesOn))
+    .map(({ route, from, by }) => ({ route, owner: from.owner, effect: `loses requests to ${by}` }));
+  const all = [...ofRequests, ...ofServices, ...ofRedirects];
+  return [...new Map(all.map((one) => [describeRouteOpening(one), one])).values()];
+}
+
+/** Makes its index on first use. */
+function routesByHost(all: ReadonlyMap<string, ServiceAccess>): (host: string) => readonly RouteAccess[] {
+  let index: Map<string, RouteAccess[]> | undefined;
+  return (host) => {
+    if (index === undefined) {
+      index = new Map();
+      for (const route of all.values().flatMap(({ routes }) => routes))
+        for (const name of route.entry.hosts) valueFor(index, name, () => []).push(route);
+    }
+    return index.get(host) ?? [];
+  };
+}
+
+/** A recreated service may find another stack's sign-in by an alias until its own is back, which has its own warning. */
+function openedOnReturn(
+  { routers, signIns }: FormerProtection,
+  { old, next }: { readonly old: ServiceAccess | undefined; readonly next: ServiceAccess },
+): readonly Opening[] {
+  const owner = ownerOf(next.service);
+  const routes = old?.routes ?? [];
+  const lost = openedInLabels({ owner, requested: routers, routes }, next);
+  if (old === undefined) return lost;
+  const returned = next.routes.filter(({ isServed, key }) => isServed && !routes.some((one) => one.key === key));
+  if (returned.length === 0) return [];
+  if (lost.length > 0) return lost;
+  return returned.flatMap((route) => {
+    const effect = signInChange({ owner, signIns }, route);
+    return effect === undefined ? [] : { route: nameOf(route), owner, effect };
+  });
 }
 
 /** A sign-in service needs a path of its own below the site, such as `/oauth2`. */
@@ -69,11 +119,16 @@ function weakening(old: RouteAccess, next: RouteAccess): string | undefined {
   if (!old.isServed || !next.isServed) return undefined;
   const lost = lostGuards(old.guards, next.guards);
   if (lost.length > 0) return loses(lost);
-  const [former] = old.signIns;
-  const foreign = next.signIns.find(
-    (one) => !isSameStack(one, old.owner) && !old.signIns.some(({ name }) => name === one.name),
-  );
-  return former && foreign && `gets its sign-in from ${foreign.name} instead of ${former.name}`;
+  return signInChange({ owner: old.owner, signIns: old.signIns.map(({ name }) => name) }, next);
+}
+
+function signInChange(
+  { owner, signIns }: Pick<FormerProtection, "signIns"> & { readonly owner: Owner },
+  next: RouteAccess,
+): string | undefined {
+  const [former] = signIns;
+  const foreign = next.signIns.find((one) => !isSameStack(one, owner) && !signIns.includes(one.name));
+  return former && foreign && `gets its sign-in from ${foreign.name} instead of ${former}`;
 }
 
 /** Describes what is wrong with requests that go to another service than before. */
@@ -91,10 +146,6 @@ function transfer({ from, to, isContested }: Rerouting): string | undefined {
   return isSubpath || isCanary || onlyRedirected || isToHttps ? undefined : `loses requests to ${next.owner.name}`;
 }
 
-function isSameStack(one: Owner, other: Owner): boolean {
-  return one.stack !== "" && one.stack === other.stack;
-}
-
 /** Finds what no single request shows: tasks that are exposed by a new name, or by a route that was not served. */
 function openedInService(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
   const owner = ownerOf(old.service);
@@ -104,11 +155,35 @@ function openedInService(old: ServiceAccess, next: ServiceAccess): readonly Open
     const [effect] = effects;
     return effect === undefined || effects.includes(undefined) ? [] : { route: nameOf(route), owner, effect };
   });
+  if (exposed.length === 0) exposed.push(...openedUnderNewNames(old, next));
   const labelsOf = ({ service }: ServiceAccess) => service.spec?.annotations?.labels;
   const namesOf = ({ routes }: ServiceAccess) => new Set(routes.map(nameOf));
   const isComparable = old.faulty.length + next.faulty.length === 0 && namesOf(next).isSubsetOf(namesOf(old));
   if (exposed.length > 0 || isComparable || isDeepStrictEqual(labelsOf(old), labelsOf(next))) return exposed;
   return openedInLabels({ owner, requested: old.requested, routes: old.routes }, next);
+}
+
+/** Finds protected paths that an open route of the same tasks serves under a name that it has gained. */
+function openedUnderNewNames(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
+  const hostsOf = ({ routes }: ServiceAccess) => new Set(routes.flatMap(({ entry }) => entry.hosts));
+  const added = [...hostsOf(next).difference(hostsOf(old))];
+  const guarded = old.routes.filter(
+    ({ isServed, guards, entry }) => isServed && guards.length > 0 && entry.path !== "/",
+  );
+  return guarded.flatMap((from) => {
+    const { path, port } = from.entry;
+    const around = next.routes.filter(
+      ({ isServed, entry }) => isServed && routesOf("", entry).some((prefix) => `${path}/`.startsWith(prefix)),
+    );
+    return added.flatMap((host) => {
+      const effects = around
+        .filter(({ entry }) => entry.hosts.includes(host))
+        .map((to) => (to.entry.port === port ? weakening(from, to) : undefined));
+      const [effect] = effects;
+      const isOpen = effect !== undefined && !effects.includes(undefined);
+      return isOpen ? { route: `${host}${path}`, owner: from.owner, effect } : [];
+    });
+  });
 }
 
 function openedInLabels(

@@ -69,12 +69,13 @@ function* reroutings(before: readonly RouteAccess[], after: readonly RouteAccess
     const changed = changedOn(host);
     if (changed.length === 0) continue;
     const [former, present] = [formerOn(host), presentOn(host)];
+    const [changedAt, formerAt, presentAt] = [byPath(changed), byPath(former), byPath(present)];
     const compared = new Set<string>();
     for (const sample of samplesOf(host, [...former, ...present])) {
-      if (candidates(changed, sample).length === 0) continue;
-      const [old, next] = [candidates(former, sample), candidates(present, sample)];
+      if (changedAt(sample).length === 0) continue;
+      const [old, next] = [formerAt(sample), presentAt(sample)];
       const outcome = [old, next].map((side) => side.map(({ route, rank }) => `${rank}${route.key}`)).join("\n");
-      if (!compared.has(outcome)) yield* pairsOf(host, { old, next });
+      if (!compared.has(outcome)) yield* pairsOf(host, { old, next }, changedKeys);
       compared.add(outcome);
     }
   }
@@ -106,21 +107,39 @@ function samplesOf(host: string, routes: readonly RouteAccess[]): readonly Sampl
   return [...paths].flatMap((path) => [true, false].map((isTls) => ({ host, path, isTls })));
 }
 
-/** The winner comes first. */
-function candidates(routes: readonly RouteAccess[], sample: Sample): readonly Candidate[] {
+/** Finds the candidates among the routes of one host, without trying those for other paths. */
+function byPath(routes: readonly RouteAccess[]): (sample: Sample) => readonly Candidate[] {
+  const index = new Map<string, number[]>();
+  for (const [at, { entry }] of routes.entries())
+    for (const prefix of routesOf("", entry)) valueFor(index, prefix, () => []).push(at);
+  const lengths = [...new Set([...index.keys()].map(({ length }) => length))];
+  let isNamed: boolean | undefined;
+  return (sample) => {
+    isNamed ??= routes.some(({ entry }) => entry.hosts.includes(sample.host));
+    const places = new Set(lengths.flatMap((length) => index.get(`${sample.path}/`.slice(0, length)) ?? []));
+    const atPath = [...places].sort((a, b) => a - b).flatMap((at) => routes[at] ?? []);
+    return candidates(atPath, { ...sample, isNamed });
+  };
+}
+
+/** The winner comes first. `isNamed` is set if some route has the host itself rather than a wildcard. */
+function candidates(
+  routes: readonly RouteAccess[],
+  sample: Sample & { readonly isNamed: boolean },
+): readonly Candidate[] {
   const names = namesCovering(sample.host);
   const found = routes.flatMap((route) => {
     const { entry } = route;
     const { hosts, conditions = [], options } = entry;
     const isPassed = options.passesTls === true;
     const isForScheme = sample.isTls ? entry.byTls !== "never" : isForPlain(entry) && !isPassed;
-    if (!isForScheme || !routesOf("", entry).some((prefix) => `${sample.path}/`.startsWith(prefix))) return [];
+    if (!isForScheme) return [];
     if (conditions.some((one) => fits(one, sample) === (one.isNegated === true))) return [];
     const width = names.findIndex((name) => hosts.includes(name));
     const ranked = conditions.length > 0 ? hosts : names.filter((name) => hosts.includes(name));
     const rank = ranked.reduce((most, name) => Math.max(most, rankOf(entry, name, sample)), -Infinity);
     // The name in the TLS handshake decides before any request is read.
-    const isFirst = isPassed && (width === 0 || !routes.some((other) => other.entry.hosts.includes(sample.host)));
+    const isFirst = isPassed && (width === 0 || !sample.isNamed);
     const undecided = conditions.filter((one) => fits(one, sample) === undefined);
     return { route, width, rank: isFirst ? Number.MAX_SAFE_INTEGER - width : rank, undecided };
   });
@@ -151,11 +170,19 @@ function maySpellSameHost(...both: readonly ReturnType<typeof literalEnds>[]): b
   return (a.startsWith(b) || b.startsWith(a)) && (y.endsWith(z) || z.endsWith(y));
 }
 
-function* pairsOf(host: string, { old, next }: Record<"old" | "next", readonly Candidate[]>): Iterable<Rerouting> {
+function* pairsOf(
+  host: string,
+  { old, next }: Record<"old" | "next", readonly Candidate[]>,
+  changedKeys: ReadonlySet<string>,
+): Iterable<Rerouting> {
+  const isChanged = ({ route }: Candidate) => changedKeys.has(route.key);
+  const changedRanks = new Set([...old, ...next].filter(isChanged).map(({ rank }) => rank));
   const reachable = (all: readonly Candidate[]) => all.filter((one) => winners(all, one.undecided).includes(one));
   const successors = reachable(next);
   for (const from of reachable(old)) {
     for (const to of successors) {
+      // Unchanged routes keep their order. Only a change in their own rank can decide which of them share requests.
+      if (!isChanged(from) && !isChanged(to) && (from.rank !== to.rank || !changedRanks.has(to.rank))) continue;
       if (from.undecided.some((one) => to.undecided.some((other) => excludeEachOther(one, other)))) continue;
       const assumed = [...from.undecided, ...to.undecided];
       const former = winners(old, assumed);

@@ -7,6 +7,7 @@ import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, encodedResourceOf, resourceId } from "../../swarm/resources/kind.ts";
 import { isRelease, planReleaseImages, releaseImageKind } from "../../swarm/resources/release-images.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
+import { writeResource } from "../../swarm/resources/write.ts";
 import { affinityLabelOf, egressOf } from "../../swarm/state/edge-labels.ts";
 import { localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectChange, ObjectStore, View } from "../../swarm/state/objects.ts";
@@ -15,7 +16,6 @@ import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { egressNetworkOf } from "./edge-checks.ts";
-import { writeResource } from "./resources.ts";
 
 interface DerivedResourcesOptions {
   readonly objects: ObjectStore;

@@ -2,10 +2,10 @@
 import { overlaps } from "../../base/ip.ts";
 import { type PeerNetwork, peerKind, peerNetworkOf, type WireGuardPeer } from "../../swarm/resources/peer.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
+import { writeResource } from "../../swarm/resources/write.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import type { Network } from "../../wire/gen/swarm_objects_pb.ts";
-import { writeResource } from "./resources.ts";
 
 export function detachPeers(draft: Draft, networkId: string): void {
   updateNetworks(draft, (network) => (network.id === networkId ? { ...network, isRemoved: true } : network));

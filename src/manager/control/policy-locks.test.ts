@@ -7,12 +7,12 @@ import { from, to } from "../../network/policy/testing.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { policyLockKind } from "../../swarm/resources/policy.ts";
 import { rollbackTarget, routeVerdict } from "../../swarm/resources/policy-lock.ts";
+import { writeResource } from "../../swarm/resources/write.ts";
 import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
 import { NetworkSchema, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { checkLock, recordRemoval } from "./policy-locks.ts";
-import { writeResource } from "./resources.ts";
 
 function spec(labels: Labels, name = "shop_db") {
   const [stack = ""] = name.split("_");
@@ -89,6 +89,7 @@ describe("the lock of a stack", () => {
         spec: kept,
         violation: undefined,
         callers: [],
+        suspensions: [],
       });
       assert.deepEqual(rollbackTarget(draft, closed, spec(from("web"))).spec, spec(from("web")));
     }));

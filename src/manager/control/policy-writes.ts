@@ -7,6 +7,7 @@ import { EngineError } from "../../base/errors.ts";
 import { checkNetworkPolicy, type Labels, policyLabelsIn, withPolicyLabels } from "../../network/mod.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
+import { writeResource } from "../../swarm/resources/write.ts";
 import { decodeNetwork } from "../../swarm/state/network-codec.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { policyProblemOf, servicesOn, withPolicyOf, workloadIn } from "../../swarm/state/policy.ts";
@@ -16,7 +17,6 @@ import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { checkLock } from "./policy-locks.ts";
-import { writeResource } from "./resources.ts";
 import { checkServicePolicy } from "./service-policy.ts";
 
 function policyOf(spec: ServiceSpec): Labels {

@@ -1,12 +1,11 @@
-import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, parseJson, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
 import { peerKind } from "../../swarm/resources/peer.ts";
 import { policyLockKind } from "../../swarm/resources/policy.ts";
+import { writeResource } from "../../swarm/resources/write.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
-import { WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { admitFloatingAddress, checkAddressIsUnused } from "./edge-checks.ts";
 import { admitPeer } from "./peers.ts";
 
@@ -51,14 +50,6 @@ export function putResource(draft: Draft, request: EncodedResource, known = rule
   const json = JSON.stringify(rule.admit(draft, { name, value: parsed.data, existing }));
   writeResource(draft, { kind: kind.name, name, json });
   return json;
-}
-
-/** Stores a resource without any check. */
-export function writeResource(draft: Draft, { kind, name, json }: EncodedResource): void {
-  draft.put(
-    "resource",
-    create(WeftResourceSchema, { id: resourceId(kind, name), spec: { annotations: { name }, kind, json } }),
-  );
 }
 
 export function removeResource(draft: Draft, request: Omit<EncodedResource, "json">, known = rules): void {

@@ -115,6 +115,17 @@ function visit() {
 const closedSite = { ...site, ...password };
 const invalid = { "com.docker.lb.port": "http" };
 const tenants = (domain: string) => `HostRegexp(\`^.+\\.${domain}$\`)`;
+const lateCertificate = { "weft.http.priority": "100", "com.docker.lb.ssl_cert": "later" };
+const redirecting = (from: string) => ({
+  "com.docker.lb.hosts": "*.example",
+  "com.docker.lb.redirects": `${from},https://elsewhere.test`,
+});
+const withAdmin = (...names: readonly string[]) => ({
+  ...router(names.map((name) => `Host(\`${name}.example\`)`).join(" || "), "", "site"),
+  ...router("Host(`a.example`) && PathPrefix(`/admin`)", "m"),
+  "traefik.http.routers.r.priority": "100",
+  ...basicAuth,
+});
 const cases: readonly (readonly [what: string, first: Labels, name: string, second: Labels, warning?: RegExp])[] = [
   ["an old file", closedSite, "prod_web", site, /^HTTP route a.example\/ of prod_web loses its password$/],
   ["an old file with a mistake", closedSite, "prod_web", { ...site, ...invalid }, /loses its password/],
@@ -133,6 +144,12 @@ const cases: readonly (readonly [what: string, first: Labels, name: string, seco
   ["a priority", site, "test_web", { ...site, "weft.http.priority": "100" }, /loses requests to test_web/],
   ["a copy of the stack", site, "test_web", site, /loses requests to test_web/],
   ["TLS passthrough", closedSite, "test_web", { ...site, "com.docker.lb.ssl_passthrough": "true" }, /password/],
+  ["a certificate that is still missing", site, "test_web", { ...site, ...lateCertificate }, /loses requests/],
+  ["a redirect", site, "test_web", redirecting("https://a.example"), /a.example\/ of prod_web loses requests to test/],
+  ["a redirect of a protected path", closedSite, "test_web", redirecting("https://a.example/x"), /a.example\/x of/],
+  ["a redirect of an open path", site, "test_web", redirecting("https://a.example/x")],
+  ["a redirect in the stack", closedSite, "prod_old", redirecting("https://a.example/x")],
+  ["an alias without the protected path", withAdmin("a"), "prod_web", withAdmin("a", "b"), /b.example\/admin of/],
   ["an expression for the name", site, "test_web", router(tenants("example")), /loses requests/],
   ["an expression for other names", closedSite, "test_web", router(tenants("test"))],
   ["two expressions", router(tenants("test")), "test_web", router(tenants("example"))],
@@ -177,6 +194,36 @@ test("a removed service of a locked stack returns only with its password", async
   await change("prod_web", "remove");
   await assert.rejects(change("prod_web", site), /loses its password/);
   await change("prod_web", traefik);
+});
+
+test("a service of a locked stack that has given up its route gets it back only with its password", async () => {
+  await change("prod_web", closedSite);
+  await lock();
+  await change("prod_web", {});
+  await assert.rejects(change("prod_web", site), /loses its password/);
+  await change("prod_web", "remove");
+  await assert.rejects(change("prod_web", site), /loses its password/);
+  await change("prod_web", closedSite);
+});
+
+test("a middleware that a locked stack has lost returns only with its protection", async () => {
+  const forwardAuth = (name: string) => ({ "traefik.http.middlewares.m.forwardauth.address": `http://${name}/` });
+  for (const name of ["test_auth", "prod_auth"]) await change(name, {});
+  await change("prod_shared", forwardAuth("prod_auth"));
+  await change("prod_web", router("Host(`a.example`)", "m"));
+  await lock();
+  await change("prod_shared", "remove");
+  await assert.rejects(change("test_shared", { "traefik.http.middlewares.m.compress": "true" }), /loses its sign-in/);
+  await assert.rejects(change("test_shared", forwardAuth("test_auth")), /from test_auth instead of prod_auth/);
+  await change("prod_shared", forwardAuth("prod_auth"));
+  assert.deepEqual(visit()[0]?.checks, ["prod_auth"]);
+});
+
+test("a locked stack may get a harmless middleware after the service that uses it", async () => {
+  await lock();
+  await change("prod_web", router("Host(`a.example`)", "m"));
+  await change("prod_shared", { "traefik.http.middlewares.m.compress": "true" });
+  assert.deepEqual(visit()[0]?.reached, ["prod_web"]);
 });
 
 test("another stack does not inherit the sign-in", async () => {

@@ -3,7 +3,7 @@ import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
-import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
+import { applyRouteVerdict, rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
@@ -355,7 +355,8 @@ export class Orchestrator implements Disposable {
       case "rollback": {
         if (service?.previousSpec === undefined) return;
         const { previousSpec, previousSpecVersion, specVersion: _version, ...rest } = service;
-        const { spec, violation, callers } = rollbackTarget(draft, service, previousSpec);
+        const target = rollbackTarget(draft, service, previousSpec);
+        const { spec, violation } = target;
         if (violation !== undefined) {
           const paused = {
             state: UpdateStatus_UpdateState.PAUSED,
@@ -364,7 +365,7 @@ export class Orchestrator implements Disposable {
           draft.put("service", { ...service, updateStatus: { ...step.status, ...paused } });
           return;
         }
-        for (const caller of callers) draft.put("service", caller);
+        applyRouteVerdict(draft, target);
         draft.put("service", {
           ...rest,
           spec,

@@ -3,6 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import { shell } from "../../base/foreign-text.ts";
 import {
   defaultSettings,
+  describeRouteOpening,
   encodeRules,
   httpsOnlyHosts,
   type LabelRules,
@@ -20,6 +21,7 @@ import {
 } from "../../http-routing/mod.ts";
 import type { Networks } from "../../network/mod.ts";
 import { type Secret, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { routeImpact } from "../state/route-openings.ts";
 import type { ServiceRecords } from "../swarm.ts";
 import { chooseTraefik, isFromTraefik, savedRules, type TraefikObjects, type TraefikRequest } from "./label-rules.ts";
 
@@ -87,12 +89,23 @@ export function planProxies(swarm: RoutingObjects, request: ProxiesRequest): Pro
   const follows = readsTraefik && isFromTraefik(traefik);
   const settings = { ...kept, ...given, readsTraefik, ...(follows && { followsTraefik: true as const }) };
   const others = swarm.services.filter((one) => one !== before);
-  const after = create(ServiceSchema, { spec: withRules(proxyService(settings), rules) });
+  const after = create(ServiceSchema, { id: before?.id ?? name, spec: withRules(proxyService(settings), rules) });
   const next = routingFacts({ ...swarm, services: [...others, after] });
   const routes = routeEffects(others, routingFacts(swarm), next);
   const httpsOnly =
     settings.defaultCertificate === "self-signed" ? [] : httpsOnlyHosts(others, { swarm: next, cluster });
-  return { before, settings, rules, notes, routes, httpsOnly, portHint: portHintOf(others, settings) };
+  const objects = { networkOf: swarm.networkOf, secrets: () => swarm.secrets, services: () => swarm.services };
+  const { openings } = routeImpact(objects, [{ before, after }]);
+  const warnings = openings.map((one) => `Warning: ${describeRouteOpening(one)}`);
+  return {
+    before,
+    settings,
+    rules,
+    notes: [...notes, ...warnings],
+    routes,
+    httpsOnly,
+    portHint: portHintOf(others, settings),
+  };
 }
 
 export function routingFacts({ networkOf, secrets, services }: RoutingObjects): SwarmFacts {

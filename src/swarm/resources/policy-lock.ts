@@ -1,15 +1,16 @@
 // The lock of a stack: no change may open a side or an HTTP route of its services.
 
 import { shell } from "../../base/foreign-text.ts";
-import { describeRouteOpening, type Owner, type RequestedGuards } from "../../http-routing/mod.ts";
+import { describeRouteOpening, type FormerProtection, type Owner, type Suspension } from "../../http-routing/mod.ts";
 import { closedSides, describeOpening, type Identity, openedSides, type Participant } from "../../network/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
-import type { View } from "../state/objects.ts";
+import type { Draft, View } from "../state/objects.ts";
 import { withPolicyOf, workloadIn } from "../state/policy.ts";
 import { routeImpact, routingObjectsIn, type ServiceEdit } from "../state/route-openings.ts";
 import { parseJson, resourceId } from "./kind.ts";
 import { type PolicyLock, policyLockKind } from "./policy.ts";
+import { writeResource } from "./write.ts";
 
 type Member = Pick<Identity, "name" | "stack">;
 
@@ -43,9 +44,13 @@ export function lockViolation(
   return opened.length === 0 ? undefined : refusal(`open ${describeOpening(identity.name, opened)}`);
 }
 
-/** The guards of the routes of a service that was removed under the lock. */
-export function formerGuards(lock: PolicyLock | undefined, { name }: Owner): readonly RequestedGuards[] | undefined {
-  return lock?.removed.find((one) => one.name === name)?.routers;
+/** The protection of the routes of a service that was removed or suspended under the lock. */
+export function formerGuards(
+  lock: PolicyLock | undefined,
+  { name }: Pick<Owner, "name">,
+): FormerProtection | undefined {
+  const { routers, signIns = [] } = lock?.removed.find((one) => one.name === name) ?? {};
+  return routers && { routers, signIns };
 }
 
 interface RouteVerdict {
@@ -53,18 +58,47 @@ interface RouteVerdict {
   readonly violation: string | undefined;
   /** The services that must be written with it. */
   readonly callers: readonly Service[];
+  readonly suspensions: readonly Suspension[];
 }
 
 /** The lock that counts is that of the stack which has the route, whichever service changes. */
 export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
   const formerly = (owner: Owner) => formerGuards(lockOf(view, owner), owner);
-  const { openings, callers } = routeImpact({ ...routingObjectsIn(view), formerly }, [edit]);
+  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), formerly }, [edit]);
   const opening = openings.find(({ owner }) => lockOf(view, owner) !== undefined);
-  if (opening === undefined) return { violation: undefined, callers };
+  if (opening === undefined) return { violation: undefined, ...writes };
   const name = lockNameOf(opening.owner);
   const remedy = edit.after === undefined ? "Remove the service that would take over first" : "Correct the labels";
   const found = `${name} is locked, and with this change the ${describeRouteOpening(opening)}`;
-  return { violation: `${found}. ${remedy}, or run "${shell`weft policy unlock ${name}`}"`, callers };
+  return { violation: `${found}. ${remedy}, or run "${shell`weft policy unlock ${name}`}"`, ...writes };
+}
+
+/** Limits the size of a lock whose stack gives each job a new name. */
+const maxRemoved = 1000;
+
+/** Writes what must be stored with a change of a service, so that later changes open no route. */
+export function applyRouteVerdict(draft: Draft, { callers, suspensions }: RouteVerdict): void {
+  for (const caller of callers) draft.put("service", caller);
+  for (const [name, ofStack] of Map.groupBy(suspensions, ({ owner }) => lockNameOf(owner))) {
+    const lock = ofStack[0] && lockOf(draft, ofStack[0].owner);
+    const entries = ofStack
+      .filter(({ owner, protection }) => (protection ?? formerGuards(lock, owner)) !== undefined)
+      .map(({ owner, protection }) => ({ name: owner.name, closed: [], ...protection }));
+    if (lock !== undefined && entries.length > 0) addToLock(draft, { name, lock }, entries);
+  }
+}
+
+/** Replaces the entries with the same names. */
+export function addToLock(
+  draft: Draft,
+  { name, lock }: { readonly name: string; readonly lock: PolicyLock },
+  entries: PolicyLock["removed"],
+): void {
+  const names = new Set(entries.map((one) => one.name));
+  const next: PolicyLock = {
+    removed: [...lock.removed.filter((one) => !names.has(one.name)), ...entries].slice(-maxRemoved),
+  };
+  writeResource(draft, { kind: policyLockKind.name, name, json: JSON.stringify(next) });
 }
 
 /** The labels that a rollback keeps if it must: first only those of the sign-in, then all of HTTP routing. */

@@ -12,10 +12,14 @@ const removedSchema = z.object({
     .array(z.object({ router: z.string(), guards: z.array(z.enum(guardKinds)).readonly() }))
     .readonly()
     .optional(),
+  signIns: z.array(z.string()).readonly().optional(),
 });
 
 const lockSchema = z.object({
-  /** Services that were removed under the lock, the oldest first. They may only return with the same protection. */
+  /**
+   * Services that were removed under the lock, or whose HTTP routes were suspended, the oldest first. They may only
+   * return with the same protection.
+   */
   removed: z.array(removedSchema).default([]),
 });
 

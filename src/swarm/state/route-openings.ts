@@ -1,13 +1,15 @@
 // Finds out what changes of services do to the protection of HTTP routes.
 import {
   affectsRoutes,
+  type FormerProtection,
   findOpenings,
+  findSuspensions,
   isRouted,
   type Opening,
   type Owner,
   ownerOf,
-  type RequestedGuards,
   type RoutingState,
+  type Suspension,
   type SwarmObjects,
   swarmFacts,
   withBoundAliases,
@@ -24,7 +26,7 @@ export interface ServiceEdit {
 
 /** A swarm in which the edits may or may not have been made. */
 export type EditedSwarm = Pick<SwarmObjects, "services" | "secrets" | "networkOf"> & {
-  readonly formerly?: (owner: Owner) => readonly RequestedGuards[] | undefined;
+  readonly formerly?: (owner: Owner) => FormerProtection | undefined;
 };
 
 export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects {
@@ -56,17 +58,20 @@ export function servicesAt(
 
 interface RouteImpact {
   readonly openings: readonly Opening[];
+  readonly suspensions: readonly Suspension[];
   /** The services that must be written with the edits, so that their sign-in stays in its stack. */
   readonly callers: readonly Service[];
 }
 
-const noImpact: RouteImpact = { openings: [], callers: [] };
+const noImpact: RouteImpact = { openings: [], suspensions: [], callers: [] };
 
 /** Pure. Cheap for edits that leave labels, networks and ports alone. */
 export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): RouteImpact {
   if (!edits.some(({ before, after }) => affectsRoutes(before, after))) return noImpact;
   const services = swarm.services();
-  const hasRoutes = [...edits.map(({ after }) => after), ...services].some((one) => one !== undefined && isRouted(one));
+  const hasRoutes = [...edits.flatMap(({ before, after }) => [before, after]), ...services].some(
+    (one) => one !== undefined && isRouted(one),
+  );
   if (!hasRoutes) return noImpact;
   const before = routingState(swarm, servicesAt("before", { services, edits }));
   const bound = withBoundAliases(
@@ -78,8 +83,10 @@ export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): 
     const weftAliasStacks = aliases.get(one.id);
     return weftAliasStacks === undefined ? one : { ...one, weftAliasStacks };
   });
+  const after = routingState(swarm, next);
   return {
-    openings: findOpenings({ before, after: routingState(swarm, next), formerly: (owner) => swarm.formerly?.(owner) }),
+    openings: findOpenings({ before, after, formerly: (owner) => swarm.formerly?.(owner) }),
+    suspensions: findSuspensions({ before, after }),
     callers: next.filter(({ id }) => aliases.has(id)),
   };
 }
