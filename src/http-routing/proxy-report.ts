@@ -32,6 +32,8 @@ export interface RouteFault {
   readonly reason: string;
 }
 
+export const shadowedFault: RouteFault = { code: "shadowed", reason: "another route gets all of its requests" };
+
 interface ObservedRoute {
   readonly serviceId: string;
   readonly cluster: string;
@@ -95,7 +97,7 @@ function targetFault(
     case "no-task":
       return { code: "unreachable", reason: "the proxy finds no running task" };
     case "unused":
-      return { code: "shadowed", reason: "another route gets all of its requests" };
+      return shadowedFault;
     case "unreachable":
       return connectionFault(port, seen.listeners.get(serviceId));
   }

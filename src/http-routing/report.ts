@@ -3,11 +3,21 @@ import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { covers } from "./certificates.ts";
 import { defaultSettings, type ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
-import { type FaultCode, hasTasks, isForPlain, type LabelProblem, type RoutedService, shownEntries } from "./model.ts";
+import {
+  type Entry,
+  type FaultCode,
+  hasTasks,
+  isForPlain,
+  type LabelProblem,
+  type RoutedService,
+  routeOf,
+  shownEntries,
+} from "./model.ts";
 import { type Failure, retryTime } from "./orders/schedule.ts";
 import { describeProtection, readAccess, type ServiceAccess } from "./protection/access.ts";
-import { type Observations, observedFault, type RouteFault } from "./proxy-report.ts";
+import { type Observations, observedFault, type RouteFault, shadowedFault } from "./proxy-report.ts";
 import { type ReadService, readService, type SwarmFacts } from "./service.ts";
+import { type RouteTable, routeTable } from "./table.ts";
 
 /** One route, as users see it. */
 export interface RouteReport {
@@ -69,9 +79,16 @@ interface ReportSources {
 export function reportRoutes(services: readonly Service[], sources: ReportSources): readonly RouteReport[] {
   const { facts } = sources;
   const proxies = facts.proxySets().map(({ settings }) => settings);
-  const rows = services.flatMap((service): readonly RouteReport[] => {
+  const all = services.flatMap((service) => {
     const read = readService(service, facts, proxies);
-    if (read === undefined) return [];
+    return read === undefined ? [] : { service, read };
+  });
+  const ofSets = Map.groupBy(
+    all.map(({ read }) => read.service),
+    ({ cluster = "" }) => cluster,
+  );
+  const tables = new Map([...ofSets].map(([cluster, routed]) => [cluster, routeTable(routed)]));
+  const rows = all.flatMap(({ service, read }): readonly RouteReport[] => {
     const invalid = read.faults.map(({ route, reason, code = "invalid-labels" as const }) => ({
       route,
       service: read.service.name,
@@ -84,13 +101,14 @@ export function reportRoutes(services: readonly Service[], sources: ReportSource
       fault: reason,
       faultCode: code,
     }));
-    return [...validRoutes({ ...read, access: readAccess(service, { services, facts }) }, sources), ...invalid];
+    const table = tables.get(read.service.cluster ?? "");
+    return [...validRoutes({ ...read, table, access: readAccess(service, { services, facts }) }, sources), ...invalid];
   });
   return rows.sort((a, b) => (a.route < b.route ? -1 : a.route > b.route ? 1 : 0));
 }
 
 function validRoutes(
-  { service, access }: ReadService & { readonly access: ServiceAccess },
+  { service, access, table }: ReadService & { readonly access: ServiceAccess; readonly table: RouteTable | undefined },
   { facts, refusal, isRunning, seen, certificates }: ReportSources,
 ): readonly RouteReport[] {
   const { id: serviceId, redirects = [], cluster = "" } = service;
@@ -107,6 +125,9 @@ function validRoutes(
         reason: `there are no proxies ${cluster}: ${shell`weft http enable --cluster ${cluster}`}`,
       };
     }
+    if (proxies === undefined && facts.proxySets().length > 0) {
+      return { code: "no-proxy", reason: "only proxies with a name run: weft http enable" };
+    }
     if (leading.has(route)) return undefined;
     const entries = entriesAt(route, host);
     if (!hasDefault && !entries.some(isForPlain) && !certificates.known.some((one) => covers(one, host))) {
@@ -115,7 +136,8 @@ function validRoutes(
     if (!isRunning(serviceId)) return { code: "no-task", reason: "no running task" };
     const { reason } = blocked.find((one) => one.route === route) ?? {};
     if (reason !== undefined) return { code: "unreachable", reason };
-    return proxies && observedFault({ serviceId, cluster, entries }, seen);
+    const isLost = table !== undefined && entries.every((entry) => isShadowed({ serviceId, host, entry }, table));
+    return proxies && (observedFault({ serviceId, cluster, entries }, seen) ?? (isLost ? shadowedFault : undefined));
   };
   const named = [
     ...shownEntries(service).flatMap(({ hosts, path }) => hosts.map((host) => ({ host, path }))),
@@ -138,6 +160,17 @@ function validRoutes(
       faultCode: fault?.code ?? "",
     };
   });
+}
+
+/** Proxies report by service and port, which hides a route that has lost its requests beside one that has not. */
+function isShadowed(
+  { serviceId, host, entry }: { readonly serviceId: string; readonly host: string; readonly entry: Entry },
+  { routes, plainRoutes }: RouteTable,
+): boolean {
+  if (!hasTasks(entry) || entry.conditions !== undefined || entry.options.passesTls === true) return false;
+  return [routes, plainRoutes]
+    .flatMap((one) => one.get(routeOf(host, entry.path))?.targets ?? [])
+    .every((target) => target.serviceId !== serviceId);
 }
 
 function urlOf(
