@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { resyncTimeoutMs } from "../../src/gossip/mod.ts";
 import { ClusterWorld, scenario } from "./cluster-world.ts";
 
 scenario("containers of four hosts find each other, and leave no trace", { hosts: 4, seeds: [1, 2] }, async (world) => {
@@ -73,8 +72,8 @@ scenario("machines lose power and come back without their containers", { hosts: 
   await world.agree(5_000);
   world.host(4).powerOff();
   world.host(5).powerOff();
-  // Both are gone long enough for the others to stop mentioning them.
-  await world.agree(resyncTimeoutMs + 20_000);
+  // These hosts get no verdicts from a leader, so gossip's detection and the manual's 70 s apply.
+  await world.agree(80_000);
   await world.finish(world.host(4).start());
   await world.finish(world.host(5).start());
   await world.finish(world.run("again", { on: 5, networks: ["cloth"] }));

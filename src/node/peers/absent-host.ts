@@ -11,6 +11,9 @@ import { resyncTimeoutMs } from "../../gossip/mod.ts";
 //   is silent           expects it back   are hidden           stay for `resyncTimeoutMs`
 //   is silent           says down         are hidden           go
 //
+// Names come back only after one silent check. A host that was silent for longer may have rebooted, and its kernel then
+// answers although its containers are gone.
+//
 // When a daemon is back there, it is asked about the records that it has not repeated. Those go when it says that they
 // have ended. dockerd and earlier releases never say so, and get `resyncTimeoutMs` to repeat them.
 
@@ -43,6 +46,7 @@ export async function* watchAbsentHost(
 ): AsyncGenerator<AbsentHostState> {
   const absentSince = clock.now();
   let answeredAt = absentSince;
+  let silentChecks = 0;
   const answers = async () => {
     for (let attempt = 0; attempt < missesForSilence; attempt++) if (await probe(host, signal)) return true;
     return false;
@@ -57,10 +61,11 @@ export async function* watchAbsentHost(
     signal.throwIfAborted();
     const now = clock.now();
     if (isRunning) answeredAt = now;
+    silentChecks = isRunning ? 0 : silentChecks + 1;
     const isGivenUp = isDown(host, now - absentSince);
     if (isGivenUp && (!isRunning || now - absentSince >= maxDownMs)) return;
     if (now - answeredAt >= resyncTimeoutMs) return;
-    if (isGivenUp) yield "outdated";
+    if (isGivenUp || silentChecks > 1) yield "outdated";
     // A daemon that is back repeats the names that are still right.
     else if (memberChecks === 0) yield isRunning ? "answering" : "silent";
   }

@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { parseIp } from "../../base/ip.ts";
-import { resyncTimeoutMs } from "../../gossip/mod.ts";
 import { type RemoteRecord, RemoteRecords } from "./remote-records.ts";
 import { Retention } from "./retention.ts";
 
@@ -87,7 +86,9 @@ test("without a manager, a silent host loses its names at once and its peers lat
   world.answers = false;
   await pass(1000);
   assert.deepEqual([visible(), abandoned], [["peers a"], []]);
-  await pass(resyncTimeoutMs);
+  await pass(68_000);
+  assert.deepEqual([visible(), abandoned], [["peers a"], []]);
+  await pass(1000);
   assert.deepEqual([visible(), abandoned], [[], both]);
 });
 
@@ -136,7 +137,7 @@ test("an earlier release that does not repeat a record loses the name at once, a
   records.verified({ kind: "repeated", address: host, networkIds: ["other"] });
   assert.deepEqual(visible(), both);
   records.verified({ kind: "repeated", address: host, networkIds: ["n"] });
-  await passSeconds(resyncTimeoutMs / 1000 - 11);
+  await passSeconds(70 - 11);
   assert.deepEqual([visible(), abandoned, records.unverified(host)], [["peers a"], [], []]);
   await passSeconds(1);
   assert.deepEqual([visible(), abandoned], [[], both]);
@@ -156,6 +157,7 @@ test("a process that has never synced leaves no snapshot", () => {
 
 test("names come back when a silent host answers again, but not after it was down", async () => {
   const { world, records, pass } = openWithLostHost();
+  await pass(1000);
   const seen: boolean[] = [];
   records.watch("names", "n", (_key, record) => seen.push(record !== undefined));
   for (const change of [{ answers: false }, { answers: true }, { isDown: true }, { isDown: false }]) {
@@ -163,4 +165,16 @@ test("names come back when a silent host answers again, but not after it was dow
     await pass(1000);
   }
   assert.deepEqual(seen, [true, false, true, false]);
+});
+
+test("names stay hidden when a host answers that may have rebooted, until its daemon repeats them", async () => {
+  const { world, records, pass, visible } = openWithLostHost();
+  await pass(1000);
+  for (const answers of [false, false, true, true]) {
+    world.answers = answers;
+    await pass(2500);
+    assert.deepEqual(visible(), ["peers a"]);
+  }
+  records.apply({ ...entry("names", "a"), kind: "put" }, host);
+  assert.deepEqual(visible(), both);
 });
