@@ -1,4 +1,3 @@
-import { EngineError } from "../../base/errors.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
@@ -40,14 +39,16 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function inspect(call: Call, modules: ApiModules): Promise<Reply> {
-  const term = call.params["id"] ?? "";
-  const { nodeId, lostAddress, controlAvailable } = modules.swarm.info();
-  // `docker swarm join-token` prints the address from this response, and the API has no warnings.
-  if (controlAvailable && term === nodeId && lostAddress !== undefined) {
-    throw new EngineError("unavailable", `no node can join this manager: ${lostAddress.what}: ${lostAddress.remedy}`);
-  }
   await modules.swarm.checkRecords(call.gone);
-  return json(nodeJson(await modules.swarm.findNode(term)));
+  const node = await modules.swarm.findNode(call.params["id"] ?? "");
+  const { nodeId, lostAddress } = modules.swarm.info();
+  const { status, managerStatus } = node;
+  if (node.id !== nodeId || lostAddress === undefined || status === undefined || managerStatus === undefined) {
+    return json(nodeJson(node));
+  }
+  // `docker swarm join-token` prints this address. An error would also stop `docker node update` and `docker node ps`.
+  const message = `${lostAddress.what}: ${lostAddress.remedy}`;
+  return json(nodeJson({ ...node, status: { ...status, message }, managerStatus: { ...managerStatus, addr: "" } }));
 }
 
 async function update(call: Call, modules: ApiModules): Promise<Reply> {
