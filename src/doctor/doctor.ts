@@ -135,8 +135,8 @@ export function openDoctor(options: DoctorOptions): Doctor {
  * Whether a second check is needed: a counter of dropped packets may be growing, or a problem may be over in a moment.
  */
 function needsSecondSample(now: Samples[0]): boolean {
-  const { counters, encryption, bypassedPackets = 0n } = now;
-  if (bypassedPackets > 0n) return true;
+  const { counters, encryption, bypassedPackets = 0n, misroutedPackets = 0n } = now;
+  if (bypassedPackets + misroutedPackets > 0n) return true;
   const stopped = encryption.networks.some(({ stoppedOut, stoppedIn }) => stoppedOut + stoppedIn > 0n);
   if (now.underlay?.peers.some(isLost) === true) return true;
   if (now.tables?.some(hasLostPackets) === true) return true;

@@ -19,6 +19,7 @@ export type { EdgeNetworks } from "./edge.ts";
 export { addressGatewayName } from "./egress/choose-gateway.ts";
 export type { BlockedEgress } from "./egress/task-routes.ts";
 export { type FakeNetworksOptions, noPeers, noSwarm, openFakeNetworks } from "./fake.ts";
+export { misroutedCounter } from "./firewall/data-path-guard.ts";
 export { removeForwardRule, withdrawForwardRule } from "./firewall/foreign-firewall.ts";
 export { restoreForwarding } from "./firewall/forwarding.ts";
 export { addressClasses, type FlowEnd, type FlowEvent, maxAliases, probeHopLimit } from "./flows/model.ts";

@@ -383,6 +383,13 @@ describe("diagnoseHost()", () => {
     assert.equal(whats(back(0)).length, 1);
   });
 
+  it("blames no firewall while this host drops overlay traffic for its route, and ignores earlier drops", () => {
+    const before = { ...healthy, misroutedPackets: 5n };
+    const codes = (misroutedPackets: bigint) =>
+      diagnoseHost([before, { ...before, ...back(0), misroutedPackets }]).findings.map(({ code }) => code);
+    assert.deepEqual([codes(6n), codes(5n)], [["WEFT418"], ["WEFT204"]]);
+  });
+
   it("reports each pair of other nodes once, grouped by the host that they share", () => {
     const at = (last: number) => parseIp(`10.40.0.${last}`);
     const paths = (last: number, ...blocked: readonly number[]) => ({

@@ -1,11 +1,17 @@
 import { readdir, readFile, statfs } from "node:fs/promises";
-import type { IpAddress } from "../../base/ip.ts";
+import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip, GossipMember } from "../../gossip/mod.ts";
 import type { LinkInfo } from "../../kernel/mod.ts";
 import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../kernel/mod.ts";
-import type { FirewallReport, NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
+import {
+  type FirewallReport,
+  misroutedCounter,
+  type NetworkInspector,
+  type Networks,
+  type SwarmNetworks,
+} from "../../network/mod.ts";
 import { diskProblemOf, type Swarm } from "../../swarm/mod.ts";
 import { bypassCounter } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
@@ -66,6 +72,7 @@ export async function readHost(
     swarm,
     underlay,
     bypassedPackets: underlay && (await readBypassed(kernel)),
+    misroutedPackets: swarm.dataPath && (await readMisrouted(kernel, swarm.dataPath)),
     edge: options.edge.report(),
     encryption,
     ...firewall,
@@ -99,6 +106,12 @@ export async function readHost(
 async function readBypassed(kernel: Kernel): Promise<bigint | undefined> {
   const counters = await kernel.nftCounters("host", { family: "inet", name: nftTables.underlay.name });
   return counters.get(bypassCounter)?.packets;
+}
+
+async function readMisrouted(kernel: Kernel, dataPath: IpAddress): Promise<bigint | undefined> {
+  const family = familyOf(dataPath) === 4 ? "ip" : "ip6";
+  const counters = await kernel.nftCounters("host", { family, name: nftTables.dataPath.name });
+  return counters.get(misroutedCounter)?.packets;
 }
 
 async function readFirewall(

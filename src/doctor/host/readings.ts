@@ -19,6 +19,8 @@ export interface HostReadings {
   readonly underlay?: HostTunnels | undefined;
   /** How many packets of encrypted networks have left outside of these tunnels. */
   readonly bypassedPackets?: bigint | undefined;
+  /** How many VXLAN packets were dropped because they would have taken the default route of another interface. */
+  readonly misroutedPackets?: bigint | undefined;
   readonly encryption: EncryptionReport;
   readonly firewall: Pick<FirewallReport, "chains">;
   /** Ports that containers or services should have published, but which another program uses. */

@@ -13,7 +13,9 @@ export const tunnelPathCheck: HostCheck = {
     if (!networks.some(({ driver }) => driver === "overlay")) return "there is no overlay network here";
     return { untested: "they are tested on the network ingress, which is not on this host" };
   },
-  find: ([, now]) => {
+  find: ([before, now]) => {
+    const { misroutedPackets = 0n } = now;
+    if (misroutedPackets > (before.misroutedPackets ?? misroutedPackets)) return [misrouted(now), ...tooLarge(now)];
     // Only with an answering manager is it known which hosts are down, so without one, silent hosts are not reported.
     const isCurrent = !now.swarm.isLeaderless && now.swarm.aloneMs === 0;
     return [...(isCurrent ? [...blockedHere(now), ...blockedElsewhere(now)] : []), ...tooLarge(now)];
@@ -40,6 +42,17 @@ function named(hosts: readonly IpAddress[], { swarm, nodePaths = [] }: HostReadi
       return node === undefined ? host : `${node.name} (${host})`;
     })
     .join(", ");
+}
+
+/** This host drops the packets itself, so advice about firewalls would mislead. */
+function misrouted(now: HostReadings): Cause {
+  const { swarm, blockedHosts = [] } = now;
+  return cause("WEFT418", "error", {
+    what: `overlay traffic from ${swarm.dataPath} is dropped here, because it would take the default route of another interface`,
+    evidence: blockedHosts.length === 0 ? [] : [`nothing comes back from ${named(blockedHosts, now)}`],
+    remedy:
+      "if a VPN has lost its routes, restart it; if the default route is the right way, add a route to the other nodes' subnet: ip route add SUBNET via GATEWAY",
+  });
 }
 
 const howToFindDirection = "weft doctor A B, with a container on each host, shows in which direction they get lost";

@@ -21,14 +21,14 @@ function rulesFor(link: { name: string; type?: string } | undefined, ...routes: 
 
 test("dataPathGuard() closes the default route of another interface, and leaves its other routes", () => {
   const routes = ["0.0.0.0/0 eth0", "192.0.2.0/24 eth0", "10.2.0.0/16 wg1", "::/0 eth1"];
-  const expected = ['oifname "eth0" ip daddr != { 192.0.2.0/24 } rt ipsec missing drop'];
+  const expected = ['oifname "eth0" ip daddr != { 192.0.2.0/24 } rt ipsec missing counter name misrouted drop'];
   assert.deepEqual(rulesFor({ name: "vpn0" }, ...routes), expected);
   assert.deepEqual(rulesFor(undefined, ...routes), expected, "while the interface is away");
 });
 
 test("dataPathGuard() closes a second default route, which takes over when the first is lost", () => {
   assert.deepEqual(rulesFor({ name: "vpn0", type: "tun" }, "0.0.0.0/0 vpn0", "0.0.0.0/0 ppp0"), [
-    'oifname "ppp0" rt ipsec missing drop',
+    'oifname "ppp0" rt ipsec missing counter name misrouted drop',
   ]);
 });
 
@@ -41,7 +41,9 @@ test("dataPathGuard() has no rules for an address on the default route's interfa
 test("dataPathGuard() lets the address of a second network card reach other subnets by the first card", () => {
   const routes = ["0.0.0.0/0 eth0", "100.64.0.0/24 eth1"];
   assert.deepEqual(rulesFor({ name: "eth1" }, ...routes), [
-    'oifname "eth0" ip daddr { 100.64.0.0/24 } rt ipsec missing drop',
+    'oifname "eth0" ip daddr { 100.64.0.0/24 } rt ipsec missing counter name misrouted drop',
   ]);
-  assert.deepEqual(rulesFor({ name: "eth1", type: "wireguard" }, ...routes), ['oifname "eth0" rt ipsec missing drop']);
+  assert.deepEqual(rulesFor({ name: "eth1", type: "wireguard" }, ...routes), [
+    'oifname "eth0" rt ipsec missing counter name misrouted drop',
+  ]);
 });

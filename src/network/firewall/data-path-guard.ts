@@ -8,6 +8,9 @@ import type { SwarmNetworks } from "../swarm.ts";
 import { quoted } from "./host-table.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 
+/** Counts the dropped packets, for the doctor. */
+export const misroutedCounter = "misrouted";
+
 export interface HostRoutes {
   readonly links: readonly Pick<LinkInfo, "name" | "type" | "addresses">[];
   readonly routes: readonly Pick<RouteInfo, "destination" | "link">[];
@@ -42,11 +45,12 @@ export function dataPathGuard(
       ...(isCardInUse ? [`${ip} daddr { ${ownSubnets.join(", ")} }`] : []),
       ...(routed.length > 0 ? [`${ip} daddr != { ${routed.join(", ")} }`] : []),
       ...(host.hasIpsec ? ["rt ipsec missing"] : []),
-      "drop",
+      `counter name ${misroutedCounter} drop`,
     ].join(" ");
   });
   if (rules.length === 0) return undefined;
-  return { family: ip, name: nftTables.dataPath.name, body: baseChain(nftTables.dataPath, "leaving", rules) };
+  const body = `counter ${misroutedCounter} { }\n${baseChain(nftTables.dataPath, "leaving", rules)}`;
+  return { family: ip, name: nftTables.dataPath.name, body };
 }
 
 function subnetsOf(routes: HostRoutes["routes"]): readonly string[] {

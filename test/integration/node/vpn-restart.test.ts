@@ -65,6 +65,7 @@ async function checkVpn(t: test.TestContext, lab: TestLab): Promise<void> {
       await sh(3, lose);
       assert.notEqual((await lab.docker(3, "exec", "c3", "ping", "-c1", "-W1", c1)).code, 0);
       assert.match(await sh(3, "nft list table inet leaks"), /counter packets 0 /);
+      assert.match(await reported(lab, 3, "WEFT418"), /if a VPN has lost its routes/);
       await sh(3, restore);
       await eventually("containers reach each other", isWhole);
     };
@@ -83,11 +84,13 @@ async function checkVpn(t: test.TestContext, lab: TestLab): Promise<void> {
     await eventually("containers reach each other", isWhole);
   });
 
-  await t.test("a manager that runs without its address prints no command to join there", async () => {
+  await t.test("a manager that runs without its address prints none to join, and can still be managed", async () => {
     await stopVpn(1);
-    const { stdout, stderr } = await lab.docker(1, "swarm", "join-token", "worker");
-    assert.equal(stdout, "");
-    assert.match(stderr, /no node can join this manager: .*--force-new-cluster --advertise-addr NEW/);
+    assert.match(await docker(1, "swarm join-token worker"), /--token SWMTKN\S+$/);
+    const message = await docker(1, "node inspect self -f {{.Status.Message}}");
+    assert.match(message, /--force-new-cluster --advertise-addr NEW/);
+    await docker(1, `node update --label-add a=b ${await info(1, "NodeID")}`);
+    await docker(1, "node ps");
     assert.match(await docker(1, "swarm join-token -q worker"), /^SWMTKN/);
     await startVpn(1, vpn(9));
     await eventually("containers reach each other", isWhole);
