@@ -32,10 +32,13 @@ test("the packages' HAProxy passes pushes and uploads", async (t) => {
     git init -q -b main; head -c 12000000 /dev/urandom >large; git config core.compression 0
     git config http.sslVerify false; git config http.version HTTP/2; git config http.extraHeader 'Cookie: session=ann'
     git add large; git -c user.name=ann -c user.email=ann@git.example commit -qm large`);
+  // Over HTTP/2, Debian 12's git sends a block twice if its socket is full, also to servers without a proxy.
+  await host.ok("echo 4096 16777216 16777216 >/proc/sys/net/ipv4/tcp_wmem");
   await host.until(`curl -sk -m 5 -o /dev/null -w '%{http_code}' ${origin}/upload`, "401");
   const [commit, hash] = [await host.ok("git rev-parse main"), await host.ok("sha256sum <large | cut -d' ' -f1")];
   const push = `rm -rf /srv/repository; git init -q --bare /srv/repository
-    GIT_TRACE_CURL=1 GIT_TRACE_CURL_NO_DATA=1 timeout 60 git push -q ${origin}/repository main 2>trace || tail -n 3 trace
+    GIT_TRACE_CURL=1 GIT_TRACE_CURL_NO_DATA=1 timeout 60 git push -q ${origin}/repository main 2>trace ||
+      { grep -v 'http\\.c:' trace; docker service logs git 2>&1; docker service logs weft-http 2>&1; docker service ps git; }
     echo $(grep -o 'Recv header: HTTP/[0-9.]*' trace | sort -u) $(git -C /srv/repository rev-parse main)`;
   const pushed = `Recv header: HTTP/2 ${commit}`;
   // From a pipe, curl sends no length.

@@ -22,7 +22,8 @@ createServer(async (request, response) => {
     if (isFirst) response.write("001f# service=git-receive-pack\n0000");
     const words = ["receive-pack", "--stateless-rpc", ...(isFirst ? ["--advertise-refs"] : []), "/srv/repository"];
     const git = spawn("git", words, { stdio: ["pipe", "pipe", "inherit"] });
-    request.pipe(git.stdin);
+    // git exits early on a damaged pack, and reports that itself.
+    request.pipe(git.stdin).on("error", (error) => console.error(error.message));
     git.stdout.pipe(response);
   }
 }).listen(80);
