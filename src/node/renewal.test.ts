@@ -57,11 +57,17 @@ class RenewingNode {
   private constructor(
     directory: string,
     validityMs: number,
-    parts: { authority: Authority; credentials: NodeCredentials },
+    parts: { authority: Authority; credentials: NodeCredentials; isManager: boolean },
   ) {
     this.validityMs = validityMs;
     const { authority, credentials } = parts;
     const transport = managerOf(authority, this);
+    const signOwn = async () => {
+      const { csrPem, keyPem } = await createCertificateRequest();
+      const sources = { clock: this.clock, random: systemRandom };
+      const chainPem = await signNodeCertificate(authority, { csrPem, identity, validityMs }, sources);
+      return { ...credentials, keyPem, chainPem };
+    };
     this.renewal = new Renewal({
       credentials,
       certificates: new CertificateStore({ directory, seal: aesSeal(new Uint8Array(32)) }),
@@ -69,6 +75,7 @@ class RenewingNode {
         this.asked += 1;
         return this.isManagerThere ? { transport, close: () => {} } : undefined;
       },
+      signOwn: parts.isManager ? signOwn : undefined,
       onChange: () => {},
       clock: this.clock,
       random: systemRandom,
@@ -77,13 +84,15 @@ class RenewingNode {
     this.#running = this.renewal.run(this.#stop.signal).catch(() => {});
   }
 
-  static async open(directory: string, validityMs: number): Promise<RenewingNode> {
+  static async open(directory: string, validityMs: number, { isManager = false } = {}): Promise<RenewingNode> {
     const sources = { clock: new ManualTestClock(), random: systemRandom };
+    sources.clock.backMs = 1000 * hourMs;
     const authority = await createAuthority(sources);
+    sources.clock.backMs = 0;
     const { csrPem, keyPem } = await createCertificateRequest();
     const chainPem = await signNodeCertificate(authority, { csrPem, identity, validityMs }, sources);
     const credentials = { keyPem, chainPem, rootPem: authority.certificatePem };
-    return new RenewingNode(directory, validityMs, { authority, credentials });
+    return new RenewingNode(directory, validityMs, { authority, credentials, isManager });
   }
 
   get lifeMs(): number {
@@ -216,6 +225,18 @@ describe("Renewal", () => {
     node.clock.backMs = 0;
     assert.equal(await until(node, () => node.asked === 2), 2 * hourMs);
     assert.equal(node.lifeMs, 1000 * hourMs);
+  });
+
+  it("gives a manager a valid certificate soon after its clock, which was behind, has been set", async () => {
+    await using node = await RenewingNode.open(directory, 10 * hourMs, { isManager: true });
+    await node.settle();
+    node.isManagerThere = false;
+    node.clock.backMs = 100 * hourMs;
+    const setAt = await until(node, () => node.asked === 8);
+    node.clock.backMs = 0;
+    assert.ok(node.renewal.isExpired, "it has signed one by the wrong clock");
+    const validAt = await until(node, () => !node.renewal.isExpired || node.clock.now() > setAt + hourMs);
+    assert.ok(validAt - setAt <= minuteMs, `${validAt - setAt} ms`);
   });
 
   it("comes within the hour after a clock was set ahead, or the host slept; an expired one is reported", async () => {

@@ -16,11 +16,13 @@ import { renewCertificate } from "./agent/enrolment.ts";
 const forcedRenewalPauseMs = 500;
 const renewalRetryMs = 5000;
 const maxRenewalRetryMs = 3_600_000;
+/** A manager's failure may come from its clock, and no event says when that has been set. */
+const maxManagerRetryMs = 30_000;
 /** The pause after a renewal that has not helped. It is a small part of the shortest life of a certificate. */
 const renewalGapMs = 300_000;
 /** The longest time between two checks, because timers stop while a host sleeps and ignore changes of the clock. */
 const recheckMs = 3_600_000;
-/** The same for a manager, which nobody accepts while its certificate is not valid yet. */
+/** The same for a manager, which nobody accepts while its certificate is not valid. */
 const managerRecheckMs = 5000;
 
 export interface RenewalOptions {
@@ -111,6 +113,7 @@ export class Renewal {
   async run(signal: AbortSignal): Promise<void> {
     const { signOwn, clock, log } = this.#options;
     const maxWaitMs = signOwn === undefined ? recheckMs : managerRecheckMs;
+    const maxRetryMs = signOwn === undefined ? maxRenewalRetryMs : maxManagerRetryMs;
     let retries = 0;
     for (;;) {
       const waitMs = this.#untilDueMs();
@@ -128,8 +131,8 @@ export class Renewal {
       } catch (error) {
         if (signal.aborted) return;
         log.warn("cannot renew the certificate, trying again", { error });
-        await this.#replaceEarly(signal);
-        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: maxRenewalRetryMs }, retries++);
+        await this.#replaceUntimely(signal);
+        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: maxRetryMs }, retries++);
         await this.#wakeup.waitAtMost(pauseMs, clock, signal);
       }
     }
@@ -144,20 +147,21 @@ export class Renewal {
   }
 
   /**
-   * Replaces a certificate that a manager made while its clock was ahead. The others refuse it, so they cannot renew
-   * it. Never rejects.
+   * Replaces a certificate that a manager made while its clock was ahead or behind. The others refuse it, so they
+   * cannot renew it. Never rejects.
    */
-  async #replaceEarly(signal: AbortSignal): Promise<void> {
+  async #replaceUntimely(signal: AbortSignal): Promise<void> {
     const { signOwn, clock, log } = this.#options;
     const [leaf] = parseBundle(this.#credentials.chainPem);
-    if (signOwn === undefined || leaf === undefined || leaf.validFromDate <= clock.wall()) return;
+    if (signOwn === undefined || leaf === undefined) return;
+    if (leaf.validFromDate <= clock.wall() && !this.isExpired) return;
     try {
       await this.#adopt(await signOwn(this.#credentials, signal));
-      log.info("this manager has replaced its certificate, which was not valid yet");
+      log.info("this manager has replaced its certificate, which was not valid at this time");
       // The leader's renewal puts the node's key into the swarm's records.
       this.#isForced = true;
     } catch (error) {
-      log.debug("cannot replace a certificate that is not valid yet", { error });
+      log.debug("cannot replace a certificate that is not valid at this time", { error });
     }
   }
 
