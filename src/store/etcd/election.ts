@@ -31,7 +31,7 @@ export interface ElectionOptions {
   readonly name: string;
   /** The address of this host, which the others learn from here. */
   readonly address: string;
-  /** Whether this host may lead. Called whenever there is no leader. */
+  /** Whether this host may lead. Called whenever there is no leader, or this host leads. */
   readonly isCandidate: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
@@ -175,12 +175,15 @@ export class Election {
 
   /** Acts on the election's entries. */
   async #heed(signal: AbortSignal): Promise<void> {
-    const { client, clock } = this.#options;
+    const { client, isCandidate, clock } = this.#options;
     this.#publish();
     const entry = this.#entries.get(leaderKey);
     if (entry === undefined) await this.#stand(signal);
     else if (this.#isOutlived(entry)) {
       await hedged({ clock }, (call) => client.lease.leaseRevoke({ ID: entry.lease }, call), signal);
+    } else if (!isCandidate()) {
+      // It may have stopped being a candidate while it stood, when `resign` had nothing to give up yet.
+      await this.resign();
     }
   }
 

@@ -1,0 +1,47 @@
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { create } from "@bufbuild/protobuf";
+import { systemClock } from "../../base/clock.ts";
+import { silentLog } from "../../base/log.ts";
+import { EventSchema } from "../../wire/gen/etcd_pb.ts";
+import { type EtcdClient, encode } from "./client.ts";
+import { Election, leaderKey } from "./election.ts";
+
+/** Runs an election until this host has heard that it has won. @returns whether it has given up its lease by then. */
+async function resignsAfterWinning({ staysCandidate }: { readonly staysCandidate: boolean }): Promise<boolean> {
+  const [leased, heard] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>()];
+  const stop = new AbortController();
+  let [isCandidate, isRevoked] = [true, false];
+  const client = {
+    kv: { txn: async () => leased.resolve() },
+    lease: {
+      leaseGrant: async () => ({ ID: 7n }),
+      async leaseRevoke() {
+        isRevoked = true;
+      },
+    },
+    renewLease: async () => 30n,
+    list: () => leased.promise.then(() => ({ revision: 1n, entries: [] })),
+    async *watch() {
+      isCandidate = staysCandidate;
+      await election.resign();
+      assert.equal(isRevoked, false);
+      yield [create(EventSchema, { kv: { key: encode(leaderKey), value: encode("a"), lease: 7n } })];
+      heard.resolve(isRevoked);
+      await once(stop.signal, "abort");
+    },
+  } as unknown as EtcdClient;
+  const options = { name: "a", address: "", isCandidate: () => isCandidate, clock: systemClock, log: silentLog };
+  const election = new Election({ ...options, client });
+  const running = election.run(stop.signal);
+  const result = await heard.promise;
+  stop.abort();
+  await running;
+  return result;
+}
+
+test("a host that stops being a candidate while it stands gives up the lead that it wins", async () => {
+  assert.equal(await resignsAfterWinning({ staysCandidate: true }), false);
+  assert.equal(await resignsAfterWinning({ staysCandidate: false }), true);
+});
