@@ -27,6 +27,7 @@ import type { ManagerProtocol } from "../control/server.ts";
 import { chosenId, type EtcdRecord, etcdId, etcdRecordsIn } from "./etcd-record.ts";
 import { LeaderHistory } from "./leader-history.ts";
 import { afterElection, asLeader, hasKnownLeader, type LeaderState, ledSince } from "./leader-state.ts";
+import { nodeOf, removeMember } from "./members.ts";
 import { alignEtcdLeader, monitorPeers } from "./peer-monitor.ts";
 import { Tunnel, voterSocket } from "./tunnel.ts";
 
@@ -448,27 +449,21 @@ export class Quorum implements Leadership, AsyncDisposable {
     using others = new EtcdClient(() => shared.member.socketOf(voterSocket));
     const options = { signal: shared.scope.signal, timeoutMs: memberCallMs };
     try {
-      const { members } = await others.cluster.memberList({}, options);
-      const own = members.find(({ peerURLs }) => nodeOf(peerURLs) === nodeId);
-      if (own !== undefined) await others.cluster.memberRemove({ ID: own.ID }, options);
+      await removeMember(others, nodeId, options);
     } catch (error) {
       log.warn("this manager's etcd is damaged, and the other managers cannot replace it now", { error });
       return false;
     }
     log.warn("this manager's etcd is damaged, and gets its data from the other managers again");
     await this.#onMemberRemoved();
-    return true;
+    // If the disk has refused the record, the member starts again, and so this is repeated.
+    return this.#etcd?.seat === undefined;
   }
 
   async #save(etcd: EtcdRecord): Promise<void> {
     await this.#records.put(etcdId, etcd);
     if (this.#storage.kind !== "local") this.#storage = { ...this.#storage, etcd };
   }
-}
-
-/** The node whose member has these addresses, `unix://<node id>:1`. */
-export function nodeOf(peerUrls: readonly string[]): string {
-  return /^unix:\/\/([^:]+):1$/.exec(peerUrls[0] ?? "")?.[1] ?? "";
 }
 
 async function elected(election: Election, name: string, signal: AbortSignal): Promise<Elected> {

@@ -7,7 +7,8 @@ import type { EtcdClient } from "../../store/etcd/mod.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { ManagerStatusSchema, NodeRole } from "../../wire/gen/swarm_types_pb.ts";
-import { nodeOf, type Quorum } from "./quorum.ts";
+import { nodeOf } from "./members.ts";
+import type { Quorum } from "./quorum.ts";
 import { type EtcdMemberInfo, keepsMajority, nextVoterStep, type VoterStep } from "./voters.ts";
 
 const checkIntervalMs = 2000;
