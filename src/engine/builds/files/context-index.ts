@@ -45,18 +45,29 @@ export function isSame(one: Described, other: Described): boolean {
 /** After a power cut the index may be there and its files not, so it only counts until the machine stops. */
 const boot = () => readFileSync("/proc/sys/kernel/random/boot_id", "utf8");
 
+/** Each step of a build that copies files reads the index, and parsing it takes longer than reading it. */
+let lastRead: WeakRef<{ readonly text: string; readonly index: Index }> | undefined;
+
 /** The files by their paths; undefined if the directory is new, or was not finished. */
 export function readIndex(path: string): Index | undefined {
   try {
-    const found = parseStored(indexSchema, readFileSync(path, "utf8"), path);
-    return found.boot === boot() ? new Map(found.files) : undefined;
+    const text = readFileSync(path, "utf8");
+    const last = lastRead?.deref();
+    if (last?.text === text) return last.index;
+    const found = parseStored(indexSchema, text, path);
+    if (found.boot !== boot()) return undefined;
+    const index = new Map(found.files);
+    lastRead = new WeakRef({ text, index });
+    return index;
   } catch {
     return undefined;
   }
 }
 
 export function writeIndex(path: string, files: Index): void {
-  writeFileAtomicSync(path, JSON.stringify({ boot: boot(), files: [...files] }), { flush: false });
+  const text = JSON.stringify({ boot: boot(), files: [...files] });
+  writeFileAtomicSync(path, text, { flush: false });
+  lastRead = new WeakRef({ text, index: new Map(files) });
 }
 
 /** The digests of a file's parts. */
