@@ -148,7 +148,10 @@ export interface Images {
   openAddress(url: string, signal: AbortSignal): Promise<FetchedContent>;
   /** Asks a registry what it has for a name, without pulling it. */
   distribution(reference: string, auth: RegistryAuth | undefined, signal: AbortSignal): Promise<DistributionInfo>;
-  /** Reads a part of an image for another host's `receive`. @throws {EngineError} `not-found` */
+  /**
+   * Reads a part of an image for another host's `receive`. A chunk is overwritten when the next one is requested.
+   * @throws {EngineError} `not-found`
+   */
   readPart(id: string, part: ImagePart, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Stores another host's image without a name, and checks it against its id. */
   receive(id: string, read: ImageReader, signal: AbortSignal): Promise<void>;

@@ -7,7 +7,6 @@ import type { Member } from "../swarm/membership.ts";
 import { addressOf, managersOf } from "../swarm/other-managers.ts";
 import type { ManagerPeer } from "../swarm/remotes.ts";
 import type { ServiceControl } from "../swarm/swarm.ts";
-import { ServiceImages } from "../wire/gen/images_pb.ts";
 import { Leader } from "../wire/gen/leader_pb.ts";
 import { type EpochRequest, Managers } from "../wire/gen/managers_pb.ts";
 import { adoptKeys } from "./adopt-keys.ts";
@@ -124,13 +123,13 @@ export async function openRunningManager(
           else if (protocol === "weft-calls-relay") acceptCalls(socket, undefined);
           else quorum.accept(socket, protocol);
         },
+        images: options.images && imageService(objects, options.images),
         checkNewManager: (etcd) => quorum.checkNewManager(etcd, ended.signal),
         routes: (router, lead) => {
           const reportEpoch = (question: EpochRequest, context: HandlerContext) => {
             return epochs.respond({ ...question, nodeId: context.values.get(callerKey).identity?.nodeId ?? "" });
           };
           router.service(Leader, leaderService({ handlers, lead, objects }));
-          if (options.images !== undefined) router.service(ServiceImages, imageService(objects, options.images));
           router.service(Managers, { ...lead.serving(Managers, () => managers), tellEpoch: reportEpoch });
         },
       },

@@ -1,6 +1,6 @@
 import type { X509Certificate } from "node:crypto";
 import { once } from "node:events";
-import type { SecureClientSessionOptions } from "node:http2";
+import type { Http2Session, SecureClientSessionOptions } from "node:http2";
 import { isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import type { Interceptor, Transport } from "@connectrpc/connect";
@@ -61,13 +61,41 @@ export function dialManager(address: string, trust: Trust): ManagerConnection {
 }
 
 const downloadWindowBytes = 8 * 1024 * 1024;
+/** The window of a download for each millisecond of a round trip, which allows about 250 MB/s. */
+const windowBytesPerMs = 256 * 1024;
 
 /** Like `dialManager`, for large responses. */
 export function dialManagerForDownloads(address: string, trust: Trust): ManagerConnection {
-  const sessionManager = downloadSessions(address, trust, downloadWindowBytes);
+  const sessions = downloadSessions(address, trust, windowBytesPerMs);
+  const fitWindow = windowFitter();
+  const request: typeof sessions.request = async (...words) => {
+    const stream = await sessions.request(...words);
+    if (stream.session !== undefined) fitWindow(stream.session);
+    return stream;
+  };
+  const sessionManager = { ...sessions, request };
   // With gzip, the manager would need a tenth of a second of CPU for each megabyte.
   const transport = createGrpcTransport({ baseUrl: sessionManager.authority, sessionManager, acceptCompression: [] });
   return { transport, close: sessionManager.abort };
+}
+
+/**
+ * Sets the window by the shortest round trip so far. If the receiver is slower than the network, a whole window waits
+ * in its memory. Megabytes would wait for so long that only collections of the whole heap could free them.
+ */
+function windowFitter(): (session: Http2Session) => void {
+  let shortestMs = Number.POSITIVE_INFINITY;
+  let isMeasuring = false;
+  return (session) => {
+    if (isMeasuring || session.destroyed) return;
+    isMeasuring = true;
+    session.ping((error, roundTripMs) => {
+      isMeasuring = false;
+      if (error !== null || session.destroyed) return;
+      shortestMs = Math.min(shortestMs, Math.max(1, Math.round(roundTripMs)));
+      session.settings({ initialWindowSize: Math.min(shortestMs * windowBytesPerMs, downloadWindowBytes) });
+    });
+  };
 }
 
 /**

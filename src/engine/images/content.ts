@@ -264,9 +264,18 @@ export function blobFileIn(contentRoot: string, digest: string): string {
  * Yields content from its start. It is read from containerd's file, which takes a fraction of the time of its API, unless
  * that containerd has its files elsewhere. Fails with containerd's error if the content does not exist.
  */
-export async function* streamBlob(
+export function streamBlob(containerd: Containerd, digest: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+  const nextBuffer = (leftBytes: number) => {
+    countSpentBytes(chunkBytes);
+    return Buffer.allocUnsafe(Math.min(chunkBytes, leftBytes));
+  };
+  return streamBlobThrough(containerd, { digest, nextBuffer }, signal);
+}
+
+/** Like `streamBlob`, with the caller's memory for each chunk of the file. */
+export async function* streamBlobThrough(
   containerd: Containerd,
-  digest: string,
+  { digest, nextBuffer }: { readonly digest: string; readonly nextBuffer: (leftBytes: number) => Buffer },
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   // containerd refuses a digest that is not one, so the path cannot lead elsewhere.
@@ -280,8 +289,7 @@ export async function* streamBlob(
   }
   for (let at = 0; at < sizeBytes; ) {
     signal.throwIfAborted();
-    countSpentBytes(chunkBytes);
-    const { buffer, bytesRead } = await file.read(Buffer.allocUnsafe(Math.min(chunkBytes, sizeBytes - at)));
+    const { buffer, bytesRead } = await file.read(nextBuffer(sizeBytes - at));
     if (bytesRead === 0) throw new Error(`the content of ${digest} ends after ${at} of ${sizeBytes} bytes`);
     at += bytesRead;
     yield buffer.subarray(0, bytesRead);

@@ -8,7 +8,7 @@ import { storeDocuments } from "./assemble.ts";
 import { bringLayers, type LayerDeps } from "./bring-layers.ts";
 import type { Catalog } from "./catalog.ts";
 import { decodeConfig, decodeManifest, maxConfigBytes, maxManifestBytes } from "./codec.ts";
-import { findBlob, streamBlob } from "./content.ts";
+import { findBlob, streamBlobThrough } from "./content.ts";
 import { type BlobSource, downloadDocument } from "./download.ts";
 import type { WorkLease } from "./lease.ts";
 import { ensureArchives } from "./linked-layers.ts";
@@ -18,6 +18,9 @@ interface PartsDeps extends LayerDeps {
   readonly lease: WorkLease;
   readonly snapshotter: string;
 }
+
+/** The receiver holds a few whole chunks of each layer. Larger ones would outlive its collections of young objects. */
+const chunkBytes = 128 << 10;
 
 /** @throws {EngineError} `not-found` unless the digest is a part of this image. */
 export async function* readPart(
@@ -35,8 +38,9 @@ export async function* readPart(
     // Images from a take-over have only unpacked layers. The manifest keeps the archives once they are made.
     await lease.run((leased) => ensureArchives(leased, { diffIds: document.diffIds, layers }, deps, signal));
   }
+  const buffer = Buffer.allocUnsafe(chunkBytes);
   let position = 0;
-  for await (const chunk of streamBlob(containerd, wanted, signal)) {
+  for await (const chunk of streamBlobThrough(containerd, { digest: wanted, nextBuffer: () => buffer }, signal)) {
     if (position + chunk.length > offset) yield chunk.subarray(Math.max(offset - position, 0));
     position += chunk.length;
   }

@@ -1,4 +1,4 @@
-import { Code, ConnectError, type ServiceImpl } from "@connectrpc/connect";
+import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError } from "../../base/errors.ts";
 import type { Images } from "../../engine/mod.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
@@ -6,34 +6,34 @@ import { keptImagesOf } from "../../swarm/resources/release-images.ts";
 import { localImagesOf, localImagesOfTask } from "../../swarm/state/local-image.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { isUndecided, movesOf } from "../../swarm/volumes/moves.ts";
-import type { ServiceImages } from "../../wire/gen/images_pb.ts";
+import type { ReadImageRequest } from "../../wire/gen/images_pb.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { successorsOf } from "../volume-moves/group.ts";
-import { callerKey } from "./authorization.ts";
+
+/** A chunk may be overwritten when the next one is requested. */
+export type ImageService = (
+  request: ReadImageRequest,
+  identity: Identity,
+  signal: AbortSignal,
+) => AsyncIterable<Uint8Array>;
 
 /** Serves this manager's images to the nodes that need them. It goes by its own records, so it needs no leader. */
-export function imageService(
-  objects: ObjectStore,
-  images: Pick<Images, "readPart">,
-): ServiceImpl<typeof ServiceImages> {
-  return {
-    async *read({ imageId, digest, offset }, { values, signal }) {
-      const { identity } = values.get(callerKey);
-      const arriving = movesOf(objects)
-        .filter(isUndecided)
-        .flatMap((move) => successorsOf(objects, move));
-      const records = { services: objects.list("service"), tasks: [...objects.list("task"), ...arriving] };
-      const isKept = identity?.role === "manager" && keptImagesOf(objects).has(imageId);
-      if (identity === undefined || !(isKept || mayRead(records, identity, imageId))) {
-        throw new ConnectError("no task of this node has the image", Code.PermissionDenied);
-      }
-      try {
-        for await (const data of images.readPart(imageId, { digest, offset: Number(offset) }, signal)) yield { data };
-      } catch (error) {
-        throw error instanceof EngineError ? new ConnectError(error.message, Code.NotFound) : error;
-      }
-    },
+export function imageService(objects: ObjectStore, images: Pick<Images, "readPart">): ImageService {
+  return async function* ({ imageId, digest, offset }, identity, signal) {
+    const arriving = movesOf(objects)
+      .filter(isUndecided)
+      .flatMap((move) => successorsOf(objects, move));
+    const records = { services: objects.list("service"), tasks: [...objects.list("task"), ...arriving] };
+    const isKept = identity.role === "manager" && keptImagesOf(objects).has(imageId);
+    if (!(isKept || mayRead(records, identity, imageId))) {
+      throw new ConnectError("no task of this node has the image", Code.PermissionDenied);
+    }
+    try {
+      yield* images.readPart(imageId, { digest, offset: Number(offset) }, signal);
+    } catch (error) {
+      throw error instanceof EngineError ? new ConnectError(error.message, Code.NotFound) : error;
+    }
   };
 }
 

@@ -58,6 +58,7 @@ interface ManagerOptions {
   /** Adds the services that managers offer each other. */
   readonly routes?: (router: ConnectRouter, lead: LeaderRouter<LeaderDependencies>) => void;
   readonly onManagerSocket?: ServerOptions["onManagerSocket"];
+  readonly images?: ServerOptions["images"];
   readonly checkNewManager?: CertificatesOptions["checkNewManager"];
   readonly clock: Clock;
   readonly random: Random;
@@ -217,6 +218,7 @@ export class Manager implements AsyncDisposable {
         clock,
         records: () => this.#records(),
         dispatcher: () => this.#lead.here?.dispatcher,
+        images: this.#options.images,
         ...(onManagerSocket === undefined ? {} : { onManagerSocket }),
         routes: (router) => {
           registerServices(router, { objects, lead: this.#lead });

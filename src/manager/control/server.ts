@@ -18,7 +18,9 @@ import { identityOf, isIssuedBy, parseBundle } from "../../swarm/ca/chain.ts";
 import type { Identity, NodeCredentials } from "../../swarm/ca/model.ts";
 import { hasRequestStream } from "../../swarm/calls/channel.ts";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
+import { ImageChunkSchema, ServiceImages } from "../../wire/gen/images_pb.ts";
 import { type GrpcHandler, grpcHandler } from "../../wire/http/grpc.ts";
+import { serveDownload } from "../../wire/http/grpc-download.ts";
 import { serveExchange } from "../../wire/http/grpc-exchange.ts";
 import type { Dispatcher } from "../dispatcher/dispatcher.ts";
 import {
@@ -31,6 +33,7 @@ import {
   hasLostRights,
   pathOf,
 } from "./authorization.ts";
+import type { ImageService } from "./image-service.ts";
 import { UnauthenticatedConnections } from "./unauthenticated-connections.ts";
 
 /** The largest message from nodes (reference: swarm-control-plane 5). */
@@ -60,6 +63,7 @@ export interface ServerOptions {
   readonly routes: (router: ConnectRouter) => void;
   /** The dispatcher, while this manager leads. */
   readonly dispatcher?: () => Pick<Dispatcher, "heartbeat"> | undefined;
+  readonly images?: ImageService | undefined;
   /** Called when another node has opened a connection that speaks one of `managerProtocols`. */
   readonly onManagerSocket?: (socket: TLSSocket, protocol: ManagerProtocol, identity: Identity) => void;
 }
@@ -187,7 +191,8 @@ export class ManagerServer implements AsyncDisposable {
       else if (caller.identity === undefined) handlers.stranger(request, response);
       else if (!takeHeartbeats(request, response, { identity: caller.identity, dispatcher: options.dispatcher?.() })) {
         if (!streamed.has(request.url)) endUnlessSent(request, options.clock);
-        handlers.node(request, response);
+        if (!takeImageRead(request, response, { identity: caller.identity, images: options.images }))
+          handlers.node(request, response);
       }
     });
     // Failed handshakes (scanners, nodes of other swarms) are not our errors.
@@ -302,6 +307,23 @@ function takeHeartbeats(
   serveExchange(request, response, {
     method,
     respond: ({ sessionId }) => dispatcher.heartbeat(identity.nodeId, sessionId),
+  });
+  return true;
+}
+
+/** Serves a part of an image. Returns false for other requests. */
+function takeImageRead(
+  request: Http2ServerRequest,
+  response: Http2ServerResponse,
+  { identity, images }: { readonly identity: Identity; readonly images: ImageService | undefined },
+): boolean {
+  const method = ServiceImages.method.read;
+  if (images === undefined || request.url !== `/${pathOf(method)}`) return false;
+  // The client gets the errors.
+  void serveDownload(request, response, {
+    input: method.input,
+    field: ImageChunkSchema.field.data,
+    read: (part, signal) => images(part, identity, signal),
   });
   return true;
 }

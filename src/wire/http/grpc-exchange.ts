@@ -5,7 +5,7 @@ import { Code, ConnectError } from "@connectrpc/connect";
 //   offset  size  what (gRPC over HTTP/2, "Length-Prefixed-Message")
 //   0       1     1 if the message is compressed
 //   1       4     its length, big-endian
-const prefixBytes = 5;
+export const prefixBytes = 5;
 const maxMessageBytes = 1024;
 
 export interface Exchange<Input extends DescMessage, Output extends DescMessage> {
@@ -24,13 +24,9 @@ export function serveExchange<Input extends DescMessage, Output extends DescMess
   { method, respond }: Exchange<Input, Output>,
 ): void {
   let unread: Buffer = Buffer.alloc(0);
-  const end = (status: { readonly code: number; readonly rawMessage: string }) => {
+  const end = (status: Status) => {
     request.off("data", onData).off("end", onEnd);
-    const message = encodeURIComponent(status.rawMessage.toWellFormed());
-    response.addTrailers({ "grpc-status": status.code, "grpc-message": message });
-    // The client may go on sending. The reset must follow the trailers, which Node sends in an immediate.
-    request.stream.once("wantTrailers", () => setImmediate(() => request.stream.close(constants.NGHTTP2_NO_ERROR)));
-    response.end();
+    endCall(response, status);
   };
   const onData = (chunk: Buffer) => {
     unread = unread.length === 0 ? chunk : Buffer.concat([unread, chunk]);
@@ -52,8 +48,21 @@ export function serveExchange<Input extends DescMessage, Output extends DescMess
   request.on("data", onData).on("end", onEnd);
 }
 
+interface Status {
+  readonly code: number;
+  readonly rawMessage: string;
+}
+
+export function endCall(response: Http2ServerResponse, { code, rawMessage }: Status): void {
+  const { stream } = response;
+  response.addTrailers({ "grpc-status": code, "grpc-message": encodeURIComponent(rawMessage.toWellFormed()) });
+  // The client may go on sending. The reset must follow the trailers, which Node sends in an immediate.
+  stream.once("wantTrailers", () => setImmediate(() => stream.close(constants.NGHTTP2_NO_ERROR)));
+  response.end();
+}
+
 /** Undefined while it is incomplete. */
-function firstMessage(bytes: Buffer): Buffer | undefined {
+export function firstMessage(bytes: Buffer): Buffer | undefined {
   if (bytes.length < prefixBytes) return undefined;
   if (bytes[0] !== 0) throw new ConnectError("compressed messages are not accepted here", Code.Unimplemented);
   const length = bytes.readUInt32BE(1);
@@ -66,7 +75,7 @@ function firstMessage(bytes: Buffer): Buffer | undefined {
   return bytes.length < prefixBytes + length ? undefined : bytes.subarray(prefixBytes, prefixBytes + length);
 }
 
-function withPrefix(message: Uint8Array): Buffer {
+export function withPrefix(message: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(prefixBytes + message.length);
   bytes.writeUInt8(0);
   bytes.writeUInt32BE(message.length, 1);
