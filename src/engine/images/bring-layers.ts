@@ -15,7 +15,7 @@ export interface LayerDeps {
   readonly unpacker: Unpacker;
   /** The downloads in progress by digest, which all pulls share. */
   readonly layers: SharedWork<void, Progress>;
-  readonly slots: Slots;
+  readonly slots: Pick<Slots, "full" | "run">;
   readonly maxAttempts: number;
 }
 
