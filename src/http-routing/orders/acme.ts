@@ -23,10 +23,12 @@ type Problem = z.output<typeof problemSchema>;
 /** The authority refuses one of several names that were ordered together. */
 export class NameRefusal extends Error {
   readonly refused: string;
+  readonly retryAfterMs: number;
 
-  constructor(refused: string, reason: string) {
+  constructor(refused: string, reason: string, retryAfterMs = 0) {
     super(reason);
     this.refused = refused;
+    this.retryAfterMs = retryAfterMs;
   }
 }
 
@@ -38,6 +40,11 @@ export class TemporaryRefusal extends Error {
     super(reason);
     this.retryAfterMs = retryAfterMs;
   }
+}
+
+/** The pause that the authority has demanded with an error; 0 if none. */
+export function retryAfterOf(error: unknown): number {
+  return error instanceof TemporaryRefusal || error instanceof NameRefusal ? error.retryAfterMs : 0;
 }
 
 /** Let's Encrypt's longest limits last a week. */
@@ -127,8 +134,8 @@ export class AcmeClient {
       const [about] = problem.subproblems ?? [];
       const reason = `the authority refuses: ${about?.detail ?? problem.detail ?? `status ${response.status}`}`;
       const refused = about?.identifier?.value;
-      if (refused !== undefined) throw new NameRefusal(refused, reason);
       const retryAfterMs = parseRetryAfter(String(response.headers["retry-after"]), systemClock.wall().getTime());
+      if (refused !== undefined) throw new NameRefusal(refused, reason, retryAfterMs);
       throw retryAfterMs === 0 ? new Error(reason) : new TemporaryRefusal(retryAfterMs, reason);
     }
   }

@@ -9,7 +9,7 @@ import type { ProxyEnvironment } from "../../base/proxy-variables.ts";
 import { backoffMs } from "../../base/retry.ts";
 import type { Secret } from "../../base/secret.ts";
 import { thumbprintOf } from "./account-key.ts";
-import { type AccountBinding, AcmeClient, NameRefusal, TemporaryRefusal } from "./acme.ts";
+import { type AccountBinding, AcmeClient, NameRefusal, retryAfterOf, TemporaryRefusal } from "./acme.ts";
 import { addRecord, type DnsRecord, recordFor, removeRecord } from "./dns-record.ts";
 import { type DnsProvider, orderWithLego } from "./lego.ts";
 
@@ -151,7 +151,7 @@ async function orderDirectly(
   for (const { url, name } of requested) {
     await settled(() => read(url), until).catch((error: unknown) => {
       until.throwIfAborted();
-      throw new NameRefusal(name, messageOf(error));
+      throw new NameRefusal(name, messageOf(error), retryAfterOf(error));
     });
   }
   await client.post(order.finalize ?? "", { csr }, until);

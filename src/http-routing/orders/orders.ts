@@ -4,7 +4,7 @@ import type { Log } from "../../base/log.ts";
 import { type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
-import { NameRefusal, TemporaryRefusal } from "./acme.ts";
+import { NameRefusal, retryAfterOf } from "./acme.ts";
 import { type AcmeAccount, type CertificateRequest, usesDns } from "./authority.ts";
 import { afterLookup, dnsCheckMs, hasLongPause } from "./dns-changes.ts";
 import type { RenewalWindow } from "./renewal-info.ts";
@@ -173,7 +173,7 @@ async function orderNext(options: OrdersOptions, { closedSince, renewals }: Memo
   if (next.atMs > nowMs) return Math.min(next.atMs - nowMs, renewals.waitMs());
   const fail = async (name: string, cause: unknown, count: number) => {
     const reason = messageOf(cause);
-    const retryAfterMs = cause instanceof TemporaryRefusal ? cause.retryAfterMs : 0;
+    const retryAfterMs = retryAfterOf(cause);
     log.warn("cannot get a certificate", { name, reason });
     await swarm.recordFailure(name, {
       ...failures.get(name),
