@@ -88,7 +88,7 @@ export const causes = {
   WEFT630: "HTTP routes are served without Traefik's settings",
   WEFT631: "some closed HTTP routes could be served",
   WEFT632: "an HTTP route does not reach its tasks",
-  WEFT633: "an HTTP route is closed because of its labels",
+  WEFT633: "an HTTP route is not served because of its labels",
   WEFT634: "a certificate has expired or cannot be ordered",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts have no path to each other",

@@ -7,8 +7,12 @@ import { proxyService } from "./proxy-service.ts";
 import { reportRoutes } from "./report.ts";
 import { swarmFacts } from "./swarm-facts.ts";
 
-/** The status of each route while one set of proxies runs and reaches all tasks. */
-function statusOf(cluster: string, labelled: Readonly<Record<string, Readonly<Record<string, string>>>>) {
+/** The status of each route with one set of proxies, which reaches all tasks if it runs. */
+function statusOf(
+  cluster: string,
+  labelled: Readonly<Record<string, Readonly<Record<string, string>>>>,
+  running = [cluster],
+) {
   const services = [
     create(ServiceSchema, { id: "proxies", spec: proxyService({ ...defaultSettings, cluster }) }),
     ...Object.entries(labelled).map(([name, labels]) => {
@@ -26,7 +30,7 @@ function statusOf(cluster: string, labelled: Readonly<Record<string, Readonly<Re
     ),
     refusal: undefined,
     isRunning: () => true,
-    seen: { reports, runningSets: new Set([cluster]), listeners: new Map(), nameOf: String },
+    seen: { reports, runningSets: new Set(running), listeners: new Map(), nameOf: String },
     certificates: { known: [], failures: undefined, nowMs: 0 },
   });
   return rows.map(({ route, service, faultCode }) => `${route} ${service} ${faultCode || "served"}`);
@@ -46,4 +50,10 @@ test("a name whose requests another service gets is not served, although the ser
 
 test("a route of the first set is not served while only another set exists", () => {
   assert.deepEqual(statusOf("inner", { web: site }), ["a.example/ web no-proxy"]);
+});
+
+test("a redirect is not served while no proxy runs", () => {
+  const web = { ...site, "com.docker.lb.redirects": "http://a.example/old,https://b.example" };
+  assert.deepEqual(statusOf("", { web }), ["a.example/ web served", "a.example/old web served"]);
+  assert.deepEqual(statusOf("", { web }, []), ["a.example/ web no-proxy", "a.example/old web no-proxy"]);
 });

@@ -128,7 +128,7 @@ function validRoutes(
     if (proxies === undefined && facts.proxySets().length > 0) {
       return { code: "no-proxy", reason: "only proxies with a name run: weft http enable" };
     }
-    if (leading.has(route)) return undefined;
+    if (leading.has(route)) return proxies && observedFault({ serviceId, cluster, entries: [] }, seen);
     const entries = entriesAt(route, host);
     if (!hasDefault && !entries.some(isForPlain) && !certificates.known.some((one) => covers(one, host))) {
       return { code: "no-certificate", reason: withoutCertificate };

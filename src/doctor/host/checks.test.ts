@@ -149,6 +149,7 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT630", pendingRoute("closes"), /without Traefik's settings/],
   ["WEFT632", httpRoute({ faultCode: "unreachable" }), /is not served/],
   ["WEFT633", httpRoute({ faultCode: "invalid-labels" }), /is not served/],
+  ["WEFT633", httpRoute({ faultCode: "shadowed" }), /is not served/],
   ["WEFT634", httpRoute({ hasCertificateFault: true }), /cannot be ordered/],
   ["WEFT631", pendingRoute("opens"), /could be served/],
   [

@@ -43,9 +43,13 @@ export async function readHttpRoutes(
 }
 
 function faultOf({ route, service, fault, faultCode }: RouteReport): Cause | undefined {
-  // The check of services reports missing tasks, and the others are what the user has set up.
-  if (["", "no-task", "excluded", "shadowed"].includes(faultCode)) return undefined;
+  // The check of services reports missing tasks, and the user has chosen what is excluded.
+  if (["", "no-task", "excluded"].includes(faultCode)) return undefined;
   const found = { what: `HTTP route ${route} of ${service} is not served`, evidence: [fault] };
+  if (faultCode === "shadowed") {
+    const remedy = "find the other route with weft http status, and remove one or change their priorities";
+    return cause("WEFT633", "warning", { ...found, remedy });
+  }
   return faultCode === "invalid-labels" || faultCode === "unknown-entry-point"
     ? cause("WEFT633", "warning", { ...found, remedy: `correct the labels of ${service}` })
     : cause("WEFT632", "error", { ...found, remedy: "correct the cause, and check the route with: weft http status" });
