@@ -10,6 +10,7 @@ export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/s
 export { KnownCertificates } from "./known-certificates.ts";
 export { drainLabel, drainMsOf } from "./labels/weft.ts";
 export type { RoutedService } from "./model.ts";
+export { entryMessage } from "./node-messages.ts";
 export {
   type AuthorityChoice,
   accountSecret,

@@ -74,7 +74,7 @@ const matchFields = {
   byTls: z.enum(["never", "last"]).exactOptional(),
 };
 
-const entry = messageOf<Entry>({
+export const entryMessage = messageOf<Entry>({
   ...matchFields,
   network: z.string(),
   port: portField,
@@ -105,11 +105,11 @@ const serviceMessage = messageOf<ServiceMessage>({
   id: z.string(),
   name: z.string(),
   createdMs: z.number().default(0),
-  entries: z.array(entry).default([]),
+  entries: z.array(entryMessage).default([]),
   // Release 0.1.0 would serve these to all clients, so they are in a field that it does not know.
-  limitedEntries: z.array(entry).exactOptional(),
+  limitedEntries: z.array(entryMessage).exactOptional(),
   // Where this is set, the two lists above are only for releases up to 0.2.0, which know no middlewares.
-  allEntries: z.array(entry).exactOptional(),
+  allEntries: z.array(entryMessage).exactOptional(),
   closed: z.array(messageOf<Match>(matchFields)).exactOptional(),
   redirects: z.array(redirect).exactOptional(),
   cluster: z.string().exactOptional(),

@@ -38,6 +38,11 @@ test("no other stack inherits an alias", () => {
   assert.throws(() => signInOf("shop_web", { blog_auth: "near" }, { auth: "" }), /of a service, which is gone/);
 });
 
+test("an alias with a dot is not looked up in DNS after its service is gone", () => {
+  const web = caller("shop_web", {}, { "auth.internal": "shop" });
+  assert.throws(() => parseCalled("label", "http://auth.internal", web), /of the stack shop, which is gone/);
+});
+
 test("HTTPS is verified unless the labels say otherwise, which a service of the swarm needs", () => {
   const web = caller("web", { auth: "near" });
   assert.deepEqual(parseCalled("label", " https://sso.example?a=b ", web), {

@@ -88,7 +88,8 @@ function peerNamed(
   const own = stackOf(facts.labels) === "" ? [] : inStack(stackOf(facts.labels));
   const bound = getOwn(facts.aliasStacks, name);
   const all = own.length > 0 ? own : bound === undefined ? named : inStack(bound);
-  if (all.length === 0 && named.length > 0) {
+  // A name with a dot would otherwise be looked up in DNS.
+  if (all.length === 0 && bound !== undefined && (named.length > 0 || name.includes("."))) {
     const former = bound === "" ? "a service" : `a service of the stack ${bound}`;
     throw new LabelError(label, `${name} was the alias of ${former}, which is gone: restore it, or use another name`);
   }

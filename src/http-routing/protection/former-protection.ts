@@ -1,11 +1,25 @@
 // A route can lose its protection in two changes, of which the first only closes it. A lock keeps what it had before.
-import type { RequestedGuards, ServiceAccess } from "./access.ts";
+import { isProtected } from "../middlewares.ts";
+import type { Entry } from "../model.ts";
+import { ownerOf, type RequestedGuards, type RouteAccess, type ServiceAccess } from "./access.ts";
+import { aliasStacksOf } from "./sign-in-aliases.ts";
+
+/** The facts that decide which requests a route got. */
+interface FormerRoute extends Pick<RouteAccess, "isServed" | "guards"> {
+  /** Without its middlewares, which can hold credentials and long lists. */
+  readonly entry: Entry;
+  /** A protected route wins over another of the same priority. */
+  readonly isProtected: boolean;
+}
 
 /** The protection that a service had before it was removed or suspended. */
 export interface FormerProtection {
   readonly routers: readonly RequestedGuards[];
   /** The names of its sign-in services. */
   readonly signIns: readonly string[];
+  /** The stack of each sign-in that it called by an alias. */
+  readonly aliasStacks: Readonly<Record<string, string>>;
+  readonly routes: readonly FormerRoute[];
 }
 
 /** Whether the service has no served route, or lacks a middleware. Its labels then do not show what protected it. */
@@ -16,8 +30,37 @@ export function isSuspended({ routes, requested }: ServiceAccess): boolean {
 }
 
 /** Undefined if nothing protects the service. */
-export function protectionOf({ routes, requested }: ServiceAccess): FormerProtection | undefined {
+export function protectionOf(access: ServiceAccess): FormerProtection | undefined {
+  const { routes, requested } = access;
   if (requested.every(({ guards }) => guards.length === 0)) return undefined;
   const signIns = routes.flatMap((route) => route.signIns.map(({ name }) => name));
-  return { routers: requested, signIns: [...new Set(signIns)] };
+  return {
+    routers: requested,
+    signIns: [...new Set(signIns)],
+    aliasStacks: aliasStacksOf(access),
+    routes: routes.map(formerRouteOf),
+  };
+}
+
+function formerRouteOf({ entry: { middlewares, ...entry }, isServed, guards }: RouteAccess): FormerRoute {
+  const { isPlain, passesTls } = entry.options;
+  const options = { ...(isPlain && { isPlain }), ...(passesTls && { passesTls }) };
+  return { entry: { ...entry, options }, isServed, guards, isProtected: isProtected(middlewares) };
+}
+
+/** The service with the routes that it had, for comparing their guards with the present ones. */
+export function withFormerRoutes(present: ServiceAccess, { routes, routers }: FormerProtection): ServiceAccess {
+  const { service, cluster } = present;
+  const common = { owner: ownerOf(service), id: service.id, createdMs: 0, cluster, signIns: [] };
+  return {
+    ...present,
+    requested: routers,
+    routes: routes.map(({ entry, isServed, guards, isProtected: winsTies }, index) => ({
+      ...common,
+      key: `former ${index}`,
+      entry: winsTies ? { ...entry, middlewares: [{ kind: "closed" }] } : entry,
+      isServed,
+      guards,
+    })),
+  };
 }

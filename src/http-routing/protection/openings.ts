@@ -4,7 +4,7 @@ import { valueFor } from "../../base/groups.ts";
 import { routesOf } from "../model.ts";
 import { isSameStack, type Owner, ownerOf, type RouteAccess, type RoutingState, type ServiceAccess } from "./access.ts";
 import { readAllAccess } from "./access-cache.ts";
-import { type FormerProtection, isSuspended, protectionOf } from "./former-protection.ts";
+import { type FormerProtection, isSuspended, protectionOf, withFormerRoutes } from "./former-protection.ts";
 import { type Guard, lostGuards } from "./guards.ts";
 import { diversionsOf } from "./redirects.ts";
 import { isSameService, type Rerouting, reroutingsOf } from "./rerouting.ts";
@@ -82,22 +82,26 @@ function routesByHost(all: ReadonlyMap<string, ServiceAccess>): (host: string) =
   };
 }
 
-/** A recreated service may find another stack's sign-in by an alias until its own is back, which has its own warning. */
+/** Compares a service that is created again, or is served again, with the protection that it had. */
 function openedOnReturn(
-  { routers, signIns }: FormerProtection,
+  former: FormerProtection,
   { old, next }: { readonly old: ServiceAccess | undefined; readonly next: ServiceAccess },
 ): readonly Opening[] {
   const owner = ownerOf(next.service);
+  const { routers, signIns } = former;
   const routes = old?.routes ?? [];
   const lost = openedInLabels({ owner, requested: routers, routes }, next);
-  if (old === undefined) return lost;
   const returned = next.routes.filter(({ isServed, key }) => isServed && !routes.some((one) => one.key === key));
-  if (returned.length === 0) return [];
+  if (old !== undefined && returned.length === 0) return [];
   if (lost.length > 0) return lost;
-  return returned.flatMap((route) => {
+  const moved = returned.flatMap((route) => {
     const effect = signInChange({ owner, signIns }, route);
     return effect === undefined ? [] : { route: nameOf(route), owner, effect };
   });
+  const before = withFormerRoutes(next, former);
+  const rerouted = reroutingsOf(new Map([[owner.name, before]]), new Map([[owner.name, next]]));
+  const ofRequests = rerouted.flatMap((one) => openedByRerouting(one) ?? []);
+  return [...moved, ...(ofRequests.length > 0 ? ofRequests : exposedTasks(before, next))];
 }
 
 /** A sign-in service needs a path of its own below the site, such as `/oauth2`. */
@@ -149,18 +153,24 @@ function transfer({ from, to, isContested }: Rerouting): string | undefined {
 /** Finds what no single request shows: tasks that are exposed by a new name, or by a route that was not served. */
 function openedInService(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
   const owner = ownerOf(old.service);
+  const exposed = exposedTasks(old, next);
+  const labelsOf = ({ service }: ServiceAccess) => service.spec?.annotations?.labels;
+  const namesOf = ({ routes }: ServiceAccess) => new Set(routes.map(nameOf));
+  const isComparable = old.faulty.length + next.faulty.length === 0 && namesOf(next).isSubsetOf(namesOf(old));
+  if (exposed.length > 0 || isComparable || isDeepStrictEqual(labelsOf(old), labelsOf(next))) return exposed;
+  return openedInLabels({ owner, requested: old.requested, routes: old.routes }, next);
+}
+
+/** Finds routes that protect less than all earlier ones of the service, and new names that lack a protected path. */
+function exposedTasks(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
+  const owner = ownerOf(old.service);
   const served = old.routes.filter(({ isServed }) => isServed);
   const exposed = next.routes.flatMap((route) => {
     const effects = served.map((one) => weakening(one, route));
     const [effect] = effects;
     return effect === undefined || effects.includes(undefined) ? [] : { route: nameOf(route), owner, effect };
   });
-  if (exposed.length === 0) exposed.push(...openedUnderNewNames(old, next));
-  const labelsOf = ({ service }: ServiceAccess) => service.spec?.annotations?.labels;
-  const namesOf = ({ routes }: ServiceAccess) => new Set(routes.map(nameOf));
-  const isComparable = old.faulty.length + next.faulty.length === 0 && namesOf(next).isSubsetOf(namesOf(old));
-  if (exposed.length > 0 || isComparable || isDeepStrictEqual(labelsOf(old), labelsOf(next))) return exposed;
-  return openedInLabels({ owner, requested: old.requested, routes: old.routes }, next);
+  return exposed.length > 0 ? exposed : openedUnderNewNames(old, next);
 }
 
 /** Finds protected paths that an open route of the same tasks serves under a name that it has gained. */

@@ -23,6 +23,12 @@ export function withBoundAliases(state: RoutingState, callees: readonly Owner[])
   });
 }
 
+/** The stack in which each of a service's aliases finds its sign-in, or found it last. */
+export function aliasStacksOf(access: ServiceAccess): Readonly<Record<string, string>> {
+  const found = aliasedSignIns(access).map(({ calledAs, stack }) => [calledAs, stack] as const);
+  return { ...Object.fromEntries(found), ...access.service.weftAliasStacks };
+}
+
 /** One warning for each alias that leads to the sign-in of another stack. */
 export function foreignAliasWarnings(access: ServiceAccess): readonly string[] {
   const warnings = aliasedSignIns(access)

@@ -206,6 +206,58 @@ test("a service of a locked stack that has given up its route gets it back only 
   await change("prod_web", closedSite);
 });
 
+test("a locked stack returns only with its protected path", async () => {
+  await change("prod_web", withAdmin("a"));
+  await lock();
+  for (const gone of ["remove", {}] as const) {
+    await change("prod_web", gone);
+    const oldFile = router("Host(`a.example`)", "", "site");
+    const outranked = { ...withAdmin("a"), "traefik.http.routers.site.priority": "200" };
+    for (const file of [oldFile, outranked, withAdmin("a", "b")])
+      await assert.rejects(change("prod_web", file), /example\/admin of prod_web loses its password/);
+    await change("prod_web", withAdmin("a"));
+  }
+  await change("prod_web", "remove");
+  await change("prod_web", {
+    ...router("Host(`a.example`)", "", "site"),
+    ...router("Host(`a.example`) && PathPrefix(`/admin`)", "m"),
+  });
+  await change("prod_shared", basicAuth);
+});
+
+test("a locked stack returns with its redirect to HTTPS, but not with a further open router", async () => {
+  const file = {
+    ...traefik,
+    "traefik.http.routers.r.tls": "true",
+    ...router("Host(`a.example`)", "https", "plain"),
+    "traefik.http.middlewares.https.redirectscheme.scheme": "https",
+  };
+  await change("prod_web", file);
+  await lock();
+  await change("prod_web", "remove");
+  const withApi = { ...file, ...router("Host(`a.example`) && PathPrefix(`/api`)", "", "api") };
+  await assert.rejects(change("prod_web", withApi), /a.example\/api of prod_web loses its password/);
+  await change("prod_web", file);
+});
+
+test("a locked stack that is created again is closed until its own sign-in is back", async () => {
+  await lock();
+  await change("test_auth", {});
+  for (const name of ["prod_auth", "prod_web"]) await change(name, name === "prod_web" ? { ...site, ...signIn } : {});
+  for (const order of [
+    ["prod_web", "prod_auth"],
+    ["prod_auth", "prod_web"],
+  ]) {
+    for (const name of order) await change(name, "remove");
+    const foreign = { ...site, "weft.http.auth": "http://test_auth/" };
+    await assert.rejects(change("prod_web", foreign), /from test_auth instead of prod_auth/);
+    await change("prod_web", { ...site, ...signIn });
+    assert.deepEqual(visit()[0]?.reached, []);
+    await change("prod_auth", {});
+    assert.deepEqual(visit()[0]?.checks, ["prod_auth"]);
+  }
+});
+
 test("a middleware that a locked stack has lost returns only with its protection", async () => {
   const forwardAuth = (name: string) => ({ "traefik.http.middlewares.m.forwardauth.address": `http://${name}/` });
   for (const name of ["test_auth", "prod_auth"]) await change(name, {});

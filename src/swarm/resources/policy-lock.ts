@@ -49,8 +49,8 @@ export function formerGuards(
   lock: PolicyLock | undefined,
   { name }: Pick<Owner, "name">,
 ): FormerProtection | undefined {
-  const { routers, signIns = [] } = lock?.removed.find((one) => one.name === name) ?? {};
-  return routers && { routers, signIns };
+  const { routers, signIns = [], aliasStacks = {}, routes = [] } = lock?.removed.find((one) => one.name === name) ?? {};
+  return routers && { routers, signIns, aliasStacks, routes };
 }
 
 interface RouteVerdict {

@@ -1,18 +1,25 @@
 import * as z from "zod";
-import { guardKinds } from "../../http-routing/mod.ts";
+import { entryMessage, guardKinds } from "../../http-routing/mod.ts";
 import { sides } from "../../network/mod.ts";
 import { textMap } from "../../wire/json/fields.ts";
 import type { ResourceKind } from "./kind.ts";
+
+const guards = z.array(z.enum(guardKinds)).readonly();
 
 const removedSchema = z.object({
   name: z.string(),
   closed: z.array(z.enum(sides)).readonly(),
   /** The guards of its HTTP routes. */
   routers: z
-    .array(z.object({ router: z.string(), guards: z.array(z.enum(guardKinds)).readonly() }))
+    .array(z.object({ router: z.string(), guards }))
     .readonly()
     .optional(),
   signIns: z.array(z.string()).readonly().optional(),
+  aliasStacks: z.record(z.string(), z.string()).optional(),
+  routes: z
+    .array(z.object({ entry: entryMessage, isServed: z.boolean(), isProtected: z.boolean(), guards }))
+    .readonly()
+    .optional(),
 });
 
 const lockSchema = z.object({

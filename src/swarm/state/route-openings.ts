@@ -65,6 +65,13 @@ interface RouteImpact {
 
 const noImpact: RouteImpact = { openings: [], suspensions: [], callers: [] };
 
+/** A service that is created again looks for its sign-in in the same stack as before. Undefined for all others. */
+function withFormerAliases({ formerly }: EditedSwarm, { before, after }: ServiceEdit): Service | undefined {
+  if (before !== undefined || after === undefined) return undefined;
+  const weftAliasStacks = formerly?.(ownerOf(after))?.aliasStacks ?? {};
+  return Object.keys(weftAliasStacks).length === 0 ? undefined : { ...after, weftAliasStacks };
+}
+
 /** Pure. Cheap for edits that leave labels, networks and ports alone. */
 export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): RouteImpact {
   if (!edits.some(({ before, after }) => affectsRoutes(before, after))) return noImpact;
@@ -72,13 +79,14 @@ export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): 
   const hasRoutes = [...edits.flatMap(({ before, after }) => [before, after]), ...services].some(
     (one) => one !== undefined && isRouted(one),
   );
-  if (!hasRoutes) return noImpact;
+  const recreated = edits.flatMap((edit) => withFormerAliases(swarm, edit) ?? []);
+  if (!hasRoutes) return { ...noImpact, callers: recreated };
   const before = routingState(swarm, servicesAt("before", { services, edits }));
   const bound = withBoundAliases(
     before,
     edits.flatMap((edit) => (edit.before === undefined ? [] : ownerOf(edit.before))),
   );
-  const aliases = new Map(bound.map(({ id, weftAliasStacks }) => [id, weftAliasStacks]));
+  const aliases = new Map([...bound, ...recreated].map(({ id, weftAliasStacks }) => [id, weftAliasStacks]));
   const next = servicesAt("after", { services, edits }).map((one) => {
     const weftAliasStacks = aliases.get(one.id);
     return weftAliasStacks === undefined ? one : { ...one, weftAliasStacks };
