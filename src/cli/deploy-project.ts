@@ -43,7 +43,7 @@ export async function openProject(given: ParsedArguments, named: readonly string
   return {
     name: project.name,
     compose,
-    async translate(api: DockerApi) {
+    async translate(api: DockerApi, { isOneOff = false } = {}) {
       const swarm = await deploy.observeSwarm(api, project.name);
       const hasOthers = swarm.services.some(
         ({ Spec }) => !project.services.has(Spec.Name.slice(project.name.length + 1)),
@@ -52,6 +52,7 @@ export async function openProject(given: ParsedArguments, named: readonly string
         project,
         swarm,
         overwrite: given.values("overwrite"),
+        isOneOff,
         allServices: hasOthers ? await deploy.listAllServices(compose, signal) : [],
       });
       return { swarm, stack };

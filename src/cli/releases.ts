@@ -68,7 +68,7 @@ release. The data in volumes does not go back.`,
       number === undefined ? undefined : Number(number),
     );
     const swarm = await deploy.observeSwarm(api, name);
-    const stack = deploy.stackOfRelease(release.content, swarm);
+    const stack = await deploy.checkReleasedFolders(api, deploy.stackOfRelease(release.content, swarm), swarm);
     const selected = new Set(
       stack.services.flatMap(({ name, spec }) => (has("no-jobs") && deploy.isJob(spec) ? [] : name)),
     );

@@ -90,7 +90,7 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
   const project = await openProject(given, [service], signal);
   await checkManagers(signal);
   const select = async () => {
-    const { stack, swarm } = await project.translate(dockerApi(signal));
+    const { stack, swarm } = await project.translate(dockerApi(signal), { isOneOff: true });
     return { stack, swarm, ...deploy.selectForOneOff(stack, { service, swarm, hasDependencies: !has("no-deps") }) };
   };
   const first = await select();
@@ -105,14 +105,14 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
   ]);
   const built = await deploy.servicesToBuild(api, part, { isForced: has("build") });
   if (built.length > 0) await deploy.buildImages(built, project.compose, signal);
-  const folders = { services: part.services, swarm, overwrite: [], isDryRun: false, report };
+  const folders = { services: part.services, swarm, overwrite: [], isOneOff: true, isDryRun: false, report };
   const stack = await deploy.sendFolders(api, translated, folders);
   const deployment = await deploy.prepareDeployment(api, { stack, selected, shouldPull: false, shouldPrune: false });
   const openings = await checkPlan(api, deployment, given);
-  if (selected.size > 1) {
-    for (const note of deployment.stack.notes) report(`Note: ${formatFinding(note)}`);
-    process.stderr.write(deploy.formatRouteOpenings(openings));
+  for (const note of deployment.stack.notes) {
+    if (selected.size > 1 || note.owner.startsWith("folder ")) report(`Note: ${formatFinding(note)}`);
   }
+  if (selected.size > 1) process.stderr.write(deploy.formatRouteOpenings(openings));
   for (const unmount of deployment.unmounts) report(formatUnmount(unmount, swarm));
   for (const { action, name, fields = [] } of deployment.changes) {
     if (action === "update")

@@ -8,7 +8,7 @@ export { readCommit, readProfiles } from "./compose/project-facts.ts";
 export { listAddresses } from "./rollout/addresses.ts";
 export { type ChangedValue, withChangedValues } from "./rollout/changed-values.ts";
 export type { DockerApi } from "./rollout/docker-api.ts";
-export { checkFoldersArrived, sendFolders, translateForSwarm } from "./rollout/folders.ts";
+export { checkFoldersArrived, checkReleasedFolders, sendFolders, translateForSwarm } from "./rollout/folders.ts";
 export { checkHandovers } from "./rollout/handovers.ts";
 export { lockStack } from "./rollout/lock.ts";
 export { checkAtManager } from "./rollout/manager-check.ts";

@@ -11,7 +11,7 @@ type Situation = Partial<Parameters<typeof planFolder>[1]> & { readonly hasLocal
 
 function plan(copy: Partial<ContentComparison> | undefined, { hasLocalFiles = true, ...more }: Situation = {}) {
   const copies = { found: copy === undefined ? [] : [{ ...clean, entries, ...copy }], error: undefined };
-  const usual = { entries, errors: [], overwrite: [], copies, isDeployed: copy !== undefined };
+  const usual = { entries, errors: [], overwrite: [], copies, isDeployed: copy !== undefined, isOneOff: false };
   return planFolder({ ...folder, hasLocalFiles }, { ...usual, ...more });
 }
 
@@ -43,6 +43,12 @@ test("a node that is down does not stop the deployment of other changes", () => 
   const copies = { found: [], error: "host2: down" };
   assert.partialDeepStrictEqual(plan({}, { copies }), { kind: "keep" });
   assert.equal(plan({}, { copies, isDeployed: false }).kind, "refuse");
+});
+
+test("a one-off command changes no folder of a deployed service", () => {
+  const edited = { changed: ["a"], conflicts: ["a"] };
+  assert.match(JSON.stringify(plan(edited, { isOneOff: true })), /"keep".*lacks your changes to .\/conf\/a/);
+  assert.equal(plan({ changed: ["a"] }, { isOneOff: true, isDeployed: false }).kind, "send");
 });
 
 test("paths of --overwrite are matched with whole names", () => {

@@ -23,9 +23,13 @@ interface Situation {
   readonly overwrite: readonly string[];
   readonly copies: Copies;
   readonly isDeployed: boolean;
+  readonly isOneOff: boolean;
 }
 
-export function planFolder(folder: Folder, { entries, errors, overwrite, copies, isDeployed }: Situation): FolderPlan {
+export function planFolder(
+  folder: Folder,
+  { entries, errors, overwrite, copies, isDeployed, isOneOff }: Situation,
+): FolderPlan {
   const refuse = (reason: string) => ({ kind: "refuse", reason, notes: [] }) as const;
   const [copy] = copies.found;
   const [error] = errors;
@@ -36,6 +40,11 @@ export function planFolder(folder: Folder, { entries, errors, overwrite, copies,
     const problem = `cannot compare it with the volume ${folder.volume} on ${copies.error}`;
     if (!isDeployed || overwrite.length > 0) return refuse(problem);
     return { kind: "keep", notes: [`${problem}; changes are not sent`] };
+  }
+  if (isOneOff && isDeployed) {
+    const changed = copy?.changed ?? [];
+    const note = `the volume lacks your changes to ${listPaths(folder, changed)}: weft deploy sends them`;
+    return { kind: "keep", notes: changed.length === 0 ? [] : [note] };
   }
   if (error !== undefined && (!copy?.image || overwrite.length > 0))
     return refuse(`cannot read all of it: ${error}${error.startsWith("EACCES") ? ". Deploy as a user who can" : ""}`);

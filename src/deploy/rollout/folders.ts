@@ -26,6 +26,8 @@ interface FolderOptions {
   readonly swarm: SwarmState;
   /** The paths of `--overwrite`, relative to the project. */
   readonly overwrite: readonly string[];
+  /** Set for `weft run`. It has no lock and makes no release, so it leaves the volumes of services as they are. */
+  readonly isOneOff?: boolean;
 }
 
 /** Translates the project. A volume that began empty gives way to this computer's files if it is still empty. */
@@ -35,6 +37,7 @@ export async function translateForSwarm(
     project,
     swarm,
     overwrite,
+    isOneOff = false,
     allServices,
   }: FolderOptions & { readonly project: Project; readonly allServices: readonly string[] },
 ): Promise<Stack> {
@@ -44,7 +47,7 @@ export async function translateForSwarm(
   const stack = translate(known);
   const replaced = new Set<string>();
   for (const { relative, volume, isUnsent } of stack.services.flatMap(({ projectMounts }) => projectMounts)) {
-    if (isUnsent !== true) continue;
+    if (isUnsent !== true || isOneOff) continue;
     const isEmpty = async () => {
       // Without a task, it may be empty because it waits for a restore.
       if (nodesUsing(volume, swarm).length === 0) return false;
@@ -109,7 +112,11 @@ async function isSupported(api: DockerApi): Promise<boolean> {
 }
 
 /** @param mounts those of one folder. */
-async function observeFolder(api: DockerApi, mounts: readonly Folder[], { swarm, ...options }: FolderOptions) {
+async function observeFolder(
+  api: DockerApi,
+  mounts: readonly Folder[],
+  { swarm, isOneOff = false, ...options }: FolderOptions,
+) {
   const [folder] = mounts as readonly [Folder];
   const { volume } = folder;
   const local = folder.hasLocalFiles ? await readLocalContent(folder.source) : { entries: [], errors: [] };
@@ -122,7 +129,7 @@ async function observeFolder(api: DockerApi, mounts: readonly Folder[], { swarm,
     .flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate))
     .flatMap((mount) => (volume !== undefined && mount.Source === volume ? (contentImageOf(mount) ?? []) : []));
   const situation = { entries: withMounted(entries, mounted), errors: local.errors, overwrite, copies };
-  const plan = planFolder(folder, { ...situation, isDeployed: deployed !== undefined });
+  const plan = planFolder(folder, { ...situation, isOneOff, isDeployed: deployed !== undefined });
   return { folder, plan, entries: local.entries, current: copies.found[0]?.image || (deployed ?? "") };
 }
 
@@ -133,8 +140,7 @@ type Upload = Extract<FolderPlan, { kind: "send" }> & {
 
 async function ensureImage(api: DockerApi, options: Upload & SendOptions): Promise<string> {
   const { folder, entries, manifest, applied, isDryRun, report } = options;
-  if (applied !== undefined && !((await orRefusal(api.call("GET", `/images/${applied}/json`))) instanceof EngineError))
-    return applied;
+  if (applied !== undefined && (await hasImage(api, applied))) return applied;
   const label = `${contentLabel}=${digestOf(manifest)}`;
   const found = await api.call<readonly { readonly Id: string }[]>(
     "GET",
@@ -190,6 +196,28 @@ function withImages(
   return { ...service, spec: withMounts(service.spec, mounts) };
 }
 
+/** For a rollback: notes the volumes whose files go back, and refuses the folders whose images this manager lacks. */
+export async function checkReleasedFolders(api: DockerApi, stack: Stack, swarm: SwarmState): Promise<Stack> {
+  const [notes, refusals] = [[...stack.notes], [...stack.refusals]];
+  for (const { name, spec, projectMounts } of stack.services) {
+    const templates = [findService(swarm, spec.Name)?.Spec.TaskTemplate, spec.TaskTemplate];
+    for (const { relative, target, folder } of projectMounts) {
+      const [old, image] = templates.map((template) => contentImageOf(mountAt(template, target)));
+      if (image === undefined || image === old) continue;
+      const finding = (text: string) => ({ owner: `service ${name}`, key: "volumes", text });
+      if (!(await hasImage(api, image)))
+        refusals.push(finding(`this manager lacks that release's files of ${relative}: deploy its sources instead`));
+      else if (folder?.volume !== undefined)
+        notes.push(finding(`the files of ${relative} go back too, unless a container has changed one of them`));
+    }
+  }
+  return { ...stack, notes, refusals };
+}
+
+async function hasImage(api: DockerApi, id: string): Promise<boolean> {
+  return !((await orRefusal(api.call("GET", `/images/${id}/json`))) instanceof EngineError);
+}
+
 /**
  * A container may change a file after the plan was made, for example while it stops.
  * @throws {EngineError} `conflict` if a volume has therefore not got its files.
@@ -208,7 +236,7 @@ export async function checkFoldersArrived(
   for (const [volume, image] of images) {
     const { found } = await compareCopies(api, { volume, listing: noFiles, swarm });
     if (found.some(({ refusedImage }) => refusedImage === image)) {
-      const text = `the services run, but the volume ${volume} keeps its files, because a container has changed one that would be replaced. weft deploy --dry-run shows which`;
+      const text = `the services run, but the volume ${volume} keeps its files, because a container has changed one that would be replaced. docker service ps --no-trunc shows which`;
       throw new EngineError("conflict", text);
     }
   }

@@ -4,7 +4,7 @@ import type { Stack } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
 import type { StoredFile } from "./docker-api.ts";
 import { withPlacement } from "./placement.ts";
-import { planChanges } from "./plan.ts";
+import { planChanges, specFor } from "./plan.ts";
 import {
   chooseRelease,
   deployedLabel,
@@ -26,10 +26,21 @@ const project = (version: string, more = {}) =>
     secrets: { key: { name: "key", content: "hunter2" } },
   });
 
-function record(whole: Stack, number: number, { earlier = [] as StoredFile[], only = "", isDeployed = true } = {}) {
+function record(
+  whole: Stack,
+  number: number,
+  { earlier = [] as StoredFile[], only = "", isDeployed = true, running = 1 } = {},
+) {
   const stack = selectServices(whole, only === "" ? undefined : new Set([only]));
-  const images = new Map(stack.services.map(({ name }) => [name, { reference: `${name}@${name}${number}`, platform }]));
-  const swarm = { ...swarmOf(whole), files: { secret: [], config: earlier } };
+  const imagesOf = ({ services }: Stack, version: number) =>
+    new Map(services.map(({ name }) => [name, { reference: `${name}@${name}${version}`, platform }]));
+  const images = imagesOf(stack, number);
+  const services = whole.services.map((one) => ({
+    ID: one.name,
+    Version: { Index: 1 },
+    Spec: specFor(one, { swarm: swarmOf(), images: imagesOf(whole, running) }),
+  }));
+  const swarm = { ...swarmOf(), services, files: { secret: [], config: earlier } };
   const origin = { by: "ann", commit: "1a2b3c4", note: "" };
   const Spec = encodeRelease(releaseContentOf(whole, { stack, images, swarm }), { number, origin });
   return { ID: String(number), Spec: { ...Spec, Labels: { ...Spec.Labels, [deployedLabel]: String(isDeployed) } } };
@@ -58,6 +69,11 @@ test("a release of one service has the others of the release before, and names t
   const labels = new Map(Object.entries(partial.Spec.Labels));
   assert.deepEqual([labels.get("weft.release.images"), labels.get("weft.release.built")], ["db1,web2", "web2"]);
   assert.deepEqual(restored(record(project("2"), 1, { only: "web" })).inactive, ["shop_db"]);
+});
+
+test("a release of one service does not claim an image that another has left behind", () => {
+  const partial = restored(record(project("2"), 3, { earlier: [record(project("1"), 1)], only: "web", running: 2 }));
+  assert.deepEqual([partial.services.map(({ name }) => name), partial.inactive], [["web"], ["shop_db"]]);
 });
 
 test("five complete releases and the newest stay", () => {

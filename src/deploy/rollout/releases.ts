@@ -96,6 +96,7 @@ export function encodeRelease(
 
 /**
  * A release describes the whole project, so services that a deployment leaves out are taken from the release before.
+ * One that has got another image since, as in a failed deployment, is left out: a rollback would downgrade it.
  * @param whole the translated project.
  * @param plan has the services that are deployed now.
  */
@@ -105,9 +106,10 @@ export function releaseContentOf(
 ): ReleaseContent {
   const { stack, swarm } = plan;
   const previous = releasesIn(swarm.files.config, stack.name).findLast(({ isDeployed }) => isDeployed)?.content;
-  const carried = (previous?.stack.services ?? []).filter(
-    ({ spec }) => stack.inactive.includes(spec.Name) && findService(swarm, spec.Name) !== undefined,
-  );
+  const carried = (previous?.stack.services ?? []).filter(({ name, spec }) => {
+    const image = findService(swarm, spec.Name)?.Spec.TaskTemplate.ContainerSpec.Image;
+    return stack.inactive.includes(spec.Name) && image === new Map(previous?.images).get(name)?.reference;
+  });
   const deployed = whole.services.flatMap((service) => {
     const planned = stack.services.find(({ name }) => name === service.name);
     if (planned === undefined) return [];

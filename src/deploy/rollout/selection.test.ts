@@ -43,3 +43,13 @@ test("a volume is not taken from a service that is left out", () => {
     checkSelection(stack({ old: plain, next: db }), { selected: new Set(names), services }).map(({ key }) => key);
   assert.deepEqual([refused("next"), refused("old"), refused("old", "next")], [["volume shop_data"], [], []]);
 });
+
+test("a folder does not get another volume for only some of its services", () => {
+  const app = { image: "a", volumes: [{ type: "bind", source: "./data", target: "/d" }] };
+  const project = { services: { web: app, worker: app } };
+  const filled = stackOf(project, { "/project/data": { kind: "large", isDirectory: true } });
+  const refused = (deployed: typeof filled, ...names: readonly string[]) =>
+    checkSelection(filled, { selected: new Set(names), services: swarmOf(deployed).services }).map(({ text }) => text);
+  assert.match(refused(stackOf(project), "web").join(), /data changes, and worker mounts it as well/);
+  assert.deepEqual([refused(stackOf(project), "web", "worker"), refused(filled, "web")], [[], []]);
+});

@@ -2,9 +2,10 @@
 // aliases and node depend on the others. Pure.
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
-import type { Stack } from "../stack/model.ts";
+import { contentImageOf, isJob, mountAt, type Stack, type StackService } from "../stack/model.ts";
 import type { Service } from "./docker-api.ts";
 import { planHandovers } from "./handovers.ts";
+import { findService } from "./observe.ts";
 
 /** @throws {EngineError} `not-found` for a name that the project lacks. */
 export function findServices(
@@ -55,15 +56,43 @@ export function selectServices(stack: Stack, selected: ReadonlySet<string> | und
   };
 }
 
-/** Refuses to take a volume or port from a service that is left as it is. */
+/** Refuses to take a volume or port from a service that is left as it is, or to change its folder. */
 export function checkSelection(
   stack: Stack,
   { selected, services }: { readonly selected: ReadonlySet<string> | undefined; readonly services: readonly Service[] },
 ): readonly Finding[] {
   const nameOf = (inSwarm: string) => stack.services.find(({ spec }) => spec.Name === inSwarm)?.name;
-  return planHandovers(stack, services).flatMap(({ from, to, resource }) => {
+  const handovers = planHandovers(stack, services).flatMap(({ from, to, resource }) => {
     const [giver, taker = ""] = [nameOf(from), nameOf(to)];
     if (selected === undefined || giver === undefined || selected.has(giver) || !selected.has(taker)) return [];
     return { owner: `service ${taker}`, key: resource, text: `${giver} still has it: deploy that service too` };
+  });
+  return [...handovers, ...checkSharedFolders(stack, { selected, services })];
+}
+
+/** With two images for one volume, a rollback would end with either. With two volumes, the data would fork. */
+function checkSharedFolders(
+  stack: Stack,
+  { selected, services }: Parameters<typeof checkSelection>[1],
+): readonly Finding[] {
+  const changedFolders = ({ name, spec, projectMounts }: StackService) =>
+    projectMounts.flatMap(({ target, folder }) => {
+      const templates = [findService({ services }, spec.Name)?.Spec.TaskTemplate, spec.TaskTemplate];
+      const [old, next] = templates.map((template) => mountAt(template, target));
+      if (
+        folder?.volume === undefined ||
+        (old?.Source === next?.Source && contentImageOf(old) === contentImageOf(next))
+      )
+        return [];
+      return { name, folder, keepsOld: Boolean(old?.Source) && !isJob(spec) };
+    });
+  const { chosen = [], others = [] } = Object.groupBy(stack.services.flatMap(changedFolders), ({ name }) =>
+    (selected?.has(name) ?? true) ? "chosen" : "others",
+  );
+  return others.flatMap(({ name, folder, keepsOld }) => {
+    const changer = chosen.find((one) => one.folder.volume === folder.volume);
+    if (changer === undefined || !keepsOld) return [];
+    const text = `${folder.relative} changes, and ${name} mounts it as well: deploy that service too`;
+    return { owner: `service ${changer.name}`, key: "volumes", text };
   });
 }

@@ -32,13 +32,18 @@ export function projectPathOf(source: string, translation: Translation): Project
   const known = [`${volume}${contentSuffix}`, volume].find((name) => knownVolumes.has(name));
   const hasLocalFiles = found.kind !== "empty" && !(hasOnlyPlaceholders(found) && (isWritten || known !== undefined));
   const content = { kind: "content", source, hasLocalFiles, subpath: "" } as const;
+  const paths = [...project.localPaths.keys()].sort((a, b) => a.length - b.length);
+  const outers = isFile(found) ? [] : paths.filter((other) => isBelow(source, other));
   if (known !== undefined && (isWritten || !hasLocalFiles)) {
+    const [around] = outers.map((other) => project.localPaths.get(other));
+    if (around !== undefined) {
+      const reason = `is the volume ${known}, whose files ${around} would not show: mount the parts of ${around} one by one`;
+      return { kind: "refused", reason };
+    }
     if (known !== volume) return { ...content, volume: known };
     if (hasLocalFiles && !isFile(found)) return { kind: "volume", volume, hasLocalFiles: found.kind !== "unusable" };
   }
   if (found.kind === "file") return { kind: "files", files: [found.file] };
-  const paths = [...project.localPaths.keys()].sort((a, b) => a.length - b.length);
-  const outers = isFile(found) ? [] : paths.filter((other) => isBelow(source, other));
   const writtenOuter = outers.find((other) => isWrittenByAny(other, translation));
   const outer =
     writtenOuter === undefined || known !== undefined ? undefined : projectPathOf(writtenOuter, translation);
@@ -48,7 +53,7 @@ export function projectPathOf(source: string, translation: Translation): Project
   }
   if (found.kind === "unusable") return { kind: "refused", reason: `cannot be sent to the nodes: ${found.reason}` };
   const overlap = hasLocalFiles
-    ? outers.find(() => isWritten)
+    ? outers.find((other) => isWritten || other === writtenOuter)
     : paths.find((other) => isBelow(other, source) || isBelow(source, other));
   if (overlap !== undefined) {
     const reason = `overlaps with ${project.localPaths.get(overlap)}: use a named volume with subpath`;

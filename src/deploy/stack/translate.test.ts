@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { stackOf } from "../testing.ts";
+import { stackOf, swarmOf } from "../testing.ts";
 
 const file = (text: string, name = "") => ({ name, data: Buffer.from(text), isExecutable: false });
 const bind = (source: string, more = {}) => ({ type: "bind", source, target: "/in", ...more });
@@ -97,6 +97,22 @@ test("a writable folder fills a volume, and a large read-only one is an image th
   assert.partialDeepStrictEqual(mounting(inner).spec.UpdateConfig, { Order: "start-first" });
   assert.match(mounting({ ...outer, read_only: true }, { ...inner, read_only: false }).refused, /overlaps/);
   assert.match(web({ volumes: [outer], scale: 2 }, {}, paths).refused, /with :ro everywhere/);
+});
+
+test("no mount shows this computer's files in the place of those in a volume", () => {
+  const found = { kind: "directory", files: [file("a", "a")] } as const;
+  const paths = { "/project/data": found, "/project/data/db": found };
+  const serviceWith = (source: string, more = {}) => ({ image: "a", volumes: [bind(source, more)] });
+  const refused = (db: object, backup: object, before: Parameters<typeof stackOf>[1]) =>
+    JSON.stringify(
+      stackOf({ services: { db, backup } }, paths, swarmOf(stackOf({ services: { db } }, before))).refusals,
+    );
+  for (const before of [paths, {}]) {
+    for (const read_only of [true, false])
+      assert.match(refused(serviceWith("./data/db"), serviceWith("./data", { read_only }), before), /would not show/);
+  }
+  assert.match(refused(serviceWith("./data"), serviceWith("./data/db", { read_only: true }), {}), /overlaps/);
+  assert.equal(refused(serviceWith("./data"), serviceWith("./data/db", { read_only: true }), paths), "[]");
 });
 
 test("different paths of the project give different volumes", () => {

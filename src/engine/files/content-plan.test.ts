@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { type ContentEntry, isAtOrBelow, parentOf } from "../../base/content-manifest.ts";
-import { carryOver, planContent } from "./content-plan.ts";
+import { carryOver, planContent, withKeptEntries } from "./content-plan.ts";
 
 /** Paths with their contents. `/` is a directory, and `>` begins a link. */
 type Tree = Readonly<Record<string, string | Partial<ContentEntry>>>;
@@ -18,17 +18,17 @@ function entriesOf(tree: Tree): readonly ContentEntry[] {
 /** Applies the plan to a model of a disk, which refuses what a real one would. */
 function merge(base: Tree, next: Tree, now: Tree, overwrite: readonly string[] = []) {
   const files = new Map(entriesOf(now).map((entry) => [entry.path, entry]));
-  const hasChildren = (path: string) => files.keys().some((other) => other !== "" && parentOf(other) === path);
+  const childrenOf = (path: string) => [...files.keys()].filter((other) => other !== "" && parentOf(other) === path);
   const disk = { entryAt: (path: string) => files.get(path), valueAt: (path: string) => files.get(path)?.value ?? "" };
   const versions = { base: entriesOf(base), next: entriesOf(next), overwrite };
-  const { steps, conflicts } = planContent(versions, { ...disk, hasChildren });
+  const { steps, conflicts } = planContent(versions, { ...disk, childrenOf });
   for (const step of conflicts.length > 0 ? [] : steps) {
     if ("entry" in step) {
       const { path, kind } = step.entry;
       assert.ok(path === "" || files.get(parentOf(path))?.kind === "directory", path);
       assert.equal((files.get(path)?.kind ?? kind) === "directory", kind === "directory", path);
       files.set(path, step.kind === "put" ? step.entry : { ...step.entry, value: disk.valueAt(path) });
-    } else if (step.kind === "remove" || !hasChildren(step.path)) {
+    } else if (step.kind === "remove" || childrenOf(step.path).length === 0) {
       for (const path of [...files.keys()]) if (isAtOrBelow(path, step.path)) files.delete(path);
     }
   }
@@ -78,9 +78,30 @@ test("only a path that both sides have changed is a conflict", () => {
   assertTree(merge(base, { ...base, a: "2" }, { ...base, a: "3", b: "3" }, ["a"]).files, { ...base, a: "2", b: "3" });
 });
 
-test("a rollback removes the files that were added, unless a container has written to them", () => {
-  const added = { d: "/", "d/a": "1", e: "/", "e/b": "1" };
-  assertTree(merge(added, {}, { ...added, "e/b": "2" }).files, { e: "/", "e/b": "2" });
+test("a rollback removes all files that were added, or none if a container has written among them", () => {
+  const added = { db: "/", "db/a": "1", "db/b": "1", "db/log": "/", empty: "/" };
+  assertTree(merge(added, {}, { ...added, "empty/c": "1", n: "1" }).files, { empty: "/", "empty/c": "1", n: "1" });
+  assert.deepEqual(merge(added, {}, { ...added, "db/b": "2" }).conflicts, ["db/b"]);
+  assert.deepEqual(merge(added, {}, { ...added, "db/log/1": "1" }).conflicts, ["db/log"]);
+});
+
+test("a database and its journal are replaced only together", () => {
+  const [base, next] = [{ db: "1" }, { db: "2" }];
+  const logged = { ...base, "db-wal": "rows" };
+  assert.deepEqual(merge(base, next, logged).conflicts, ["db", "db-wal"]);
+  assert.deepEqual(merge(base, {}, logged).conflicts, ["db", "db-wal"]);
+  assert.deepEqual(merge(base, logged, next).conflicts, ["db-wal", "db"]);
+  assert.deepEqual(merge(base, next, logged, ["db"]).conflicts, ["db-wal"]);
+  assertTree(merge(base, next, logged, ["db", "db-wal"]).files, next);
+});
+
+test("an image deletes only the files that came after it", () => {
+  const uploads = { a: "1", up: "/", "up/photo": "1" };
+  const versions = { base: entriesOf(uploads), next: entriesOf({ a: "1" }), overwrite: [] };
+  const first = withKeptEntries(versions, undefined);
+  assert.deepEqual(first, { entries: versions.base, kept: ["up"] });
+  assert.deepEqual(withKeptEntries({ ...versions, base: entriesOf({ ...uploads, n: "1" }) }, first.kept), first);
+  assert.deepEqual(withKeptEntries({ ...versions, overwrite: ["up"] }, undefined).entries, versions.next);
 });
 
 test("a new mode arrives, and an owner that a container has set stays", () => {

@@ -16,7 +16,8 @@ export interface Disk {
   /** It is only called for paths whose parent is a directory. */
   entryAt(path: string): DiskEntry | undefined;
   valueAt(path: string): string;
-  hasChildren(path: string): boolean;
+  /** The paths of a directory's entries. */
+  childrenOf(path: string): readonly string[];
 }
 
 export type ContentStep =
@@ -29,6 +30,9 @@ interface Versions {
   readonly overwrite: readonly string[];
 }
 
+/** SQLite and DuckDB keep a database's newest rows in a file beside it, whose name has one of these endings. */
+const journalSuffixes = ["-wal", "-journal", ".wal"];
+
 /** The entries to send. Those that the client lacks stay, because its checkout may be incomplete. */
 export function carryOver(base: readonly ContentEntry[], { entries, overwrite, ownUid, mounted }: ContentListing) {
   const [before, local] = [byPath(base), byPath(entries)];
@@ -39,17 +43,38 @@ export function carryOver(base: readonly ContentEntry[], { entries, overwrite, o
     const owner = uid === ownUid && !isWithinAny(path, overwrite) ? (before.get(path) ?? parent ?? entry) : entry;
     next.set(path, { ...entry, uid: owner.uid, gid: owner.gid });
   }
-  const missing: string[] = [];
-  for (const entry of base) {
-    const { path } = entry;
-    const hasParent = path === "" || next.get(parentOf(path))?.kind === "directory";
-    if (next.has(path) || !hasParent || isWithinAny(path, overwrite)) continue;
-    next.set(path, entry);
-    if (local.has(parentOf(path)) && !mounted.some((one) => isAtOrBelow(one, path))) missing.push(path);
-  }
-  const all = withMounted([...next.values()], mounted);
+  const lacking = lackingEntries({ base, next: [...next.values()], overwrite });
+  const missing = lacking
+    .map(({ path }) => path)
+    .filter((path) => local.has(parentOf(path)) && !mounted.some((one) => isAtOrBelow(one, path)));
+  const all = withMounted([...next.values(), ...lacking], mounted);
   const changed = all.filter((entry) => !isSame(entry, before.get(entry.path)));
   return { entries: all, changed: changed.map(({ path }) => path), missing };
+}
+
+/**
+ * An image deletes files only when the volume returns to it. Another one may have been made without knowledge of the
+ * volume, for example before that was restored.
+ * @param kept the paths that the volume had beyond the image when it first got that; undefined if this is the first time.
+ */
+export function withKeptEntries(versions: Versions, kept: readonly string[] | undefined) {
+  const lacking = lackingEntries(versions).filter(({ path }) => kept === undefined || isWithinAny(path, kept));
+  const paths = new Set(lacking.map(({ path }) => path));
+  return {
+    entries: [...versions.next, ...lacking],
+    kept: kept ?? [...paths].filter((one) => !paths.has(parentOf(one))),
+  };
+}
+
+/** The entries of `base` that `next` neither has nor replaces. */
+function lackingEntries({ base, next, overwrite }: Versions): readonly ContentEntry[] {
+  const kinds = new Map(next.map(({ path, kind }) => [path, kind]));
+  return base.filter(({ path, kind }) => {
+    const hasParent = path === "" || kinds.get(parentOf(path)) === "directory";
+    if (kinds.has(path) || !hasParent || isWithinAny(path, overwrite)) return false;
+    kinds.set(path, kind);
+    return true;
+  });
 }
 
 /** With a conflict, none of the steps may be applied: the files of a database only make sense together. */
@@ -58,6 +83,10 @@ export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
   const found = withoutLinkedParents(disk);
   const holds = (entry: ContentEntry) =>
     found(entry.path)?.kind === entry.kind && (entry.kind === "directory" || disk.valueAt(entry.path) === entry.value);
+  const isUntouched = (path: string) => {
+    const old = before.get(path);
+    return old === undefined ? found(path) === undefined : holds(old);
+  };
   const steps: ContentStep[] = overwrite.filter(found).map((path) => ({ kind: "remove", path }));
   const conflicts = new Set<string>();
   const made = new Set<string>();
@@ -72,23 +101,45 @@ export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
       if (now?.kind === sent.kind && !hasSameAttributes(entry, now)) steps.push({ kind: "set-attributes", entry });
       continue;
     }
-    const isUntouched = old === undefined ? now === undefined : holds(old);
     const blocker = pathsTo(path)
       .slice(0, -1)
       .find((one) => !isThere(one));
     if (blocker !== undefined) conflicts.add(blocker);
-    else if (!isForced && (!isUntouched || (now?.kind === "directory" && disk.hasChildren(path)))) conflicts.add(path);
+    else if (!isForced && (!isUntouched(path) || (now?.kind === "directory" && disk.childrenOf(path).length > 0)))
+      conflicts.add(path);
     else {
       if (!isForced && now !== undefined && now.kind !== sent.kind) steps.push({ kind: "remove", path });
       steps.push({ kind: "put", entry });
       if (sent.kind === "directory") made.add(path);
     }
   }
-  for (const old of base.toReversed()) {
-    if (wanted.has(old.path) || isWithinAny(old.path, overwrite) || !holds(old)) continue;
-    steps.push({ kind: old.kind === "directory" ? "remove-if-empty" : "remove", path: old.path });
+  const removed = base.filter(({ path }) => !wanted.has(path) && !isWithinAny(path, overwrite) && found(path));
+  const outermostOf = (path: string) => pathsTo(path).find((one) => !wanted.has(one));
+  const withFiles = new Set(removed.filter(({ kind }) => kind !== "directory").map(({ path }) => outermostOf(path)));
+  for (const { path, kind } of removed.toReversed()) {
+    const isWritten =
+      !isUntouched(path) || (kind === "directory" && disk.childrenOf(path).some((one) => !before.has(one)));
+    if (!isWritten) steps.push({ kind: kind === "directory" ? "remove-if-empty" : "remove", path });
+    else if (withFiles.has(outermostOf(path))) conflicts.add(path);
+  }
+  const replaced = new Set(
+    steps.flatMap((step) => (step.kind === "set-attributes" ? [] : "entry" in step ? step.entry.path : step.path)),
+  );
+  for (const path of replaced) {
+    const written = databaseFilesOf(path).filter(
+      (one) => !replaced.has(one) && !isWithinAny(one, overwrite) && found(one) !== undefined && !isUntouched(one),
+    );
+    if (written.length === 0) continue;
+    for (const one of isWithinAny(path, overwrite) ? written : [path, ...written]) conflicts.add(one);
   }
   return { steps, conflicts: [...conflicts] };
+}
+
+/** The paths that would make up one database with this one. */
+function databaseFilesOf(path: string): readonly string[] {
+  const suffix = journalSuffixes.find((one) => path.endsWith(one)) ?? "";
+  const main = path.slice(0, path.length - suffix.length);
+  return main === "" || main.endsWith("/") ? [] : [main, ...journalSuffixes.map((one) => `${main}${one}`)];
 }
 
 /** An owner or mode that a container has set stays, unless the client has changed it too and overwrites the path. */

@@ -16,7 +16,7 @@ import {
 import { EngineError } from "../../base/errors.ts";
 import { syncFileSystemNow } from "../../kernel/files/mod.ts";
 import { checkFreeSpace } from "../free-space.ts";
-import { type ContentStep, carryOver, type Disk, planContent } from "./content-plan.ts";
+import { type ContentStep, carryOver, type Disk, planContent, withKeptEntries } from "./content-plan.ts";
 import type { ContentOutcome, ContentUse } from "./model.ts";
 
 interface State {
@@ -24,9 +24,12 @@ interface State {
   readonly refusedImage: string;
   /** The image with which each user has last started. */
   readonly users: readonly (readonly [user: string, image: string])[];
+  /** The last images that the volume has got, each with the paths that it kept although the image lacks them. */
+  readonly history: readonly (readonly [image: string, kept: readonly string[]])[];
   readonly entries: readonly ContentEntry[];
 }
 
+const maxHistory = 100;
 const statePath = "/volume/state.json";
 const staged = "/volume/staged";
 const readyPath = `${staged}/ready.json`;
@@ -59,18 +62,23 @@ export function updateContent(use: ContentUse, { hasImage }: { readonly hasImage
   const manifest = readJson<ContentManifest>(`/image/${manifestName}`);
   checkPaths(manifest);
   const base = new Map(state.entries.map((entry) => [entry.path, entry]));
-  const entries = manifest.entries.flatMap((entry) =>
+  const next = manifest.entries.flatMap((entry) =>
     entry.kind !== "file" || fs.existsSync(pathIn("/image", entry.path)) ? entry : (base.get(entry.path) ?? []),
   );
   const overwrite = manifest.versions.includes(versionOf()) ? manifest.overwrite : [];
+  const { entries, kept } = withKeptEntries(
+    { base: state.entries, next, overwrite },
+    new Map(state.history).get(image),
+  );
   const { steps, conflicts } = planContent({ base: state.entries, next: entries, overwrite }, disk);
   const [conflict] = conflicts;
   if (conflict !== undefined) {
     writeState({ ...state, users, refusedImage: image });
     return { kind: "conflict", path: conflict };
   }
+  const history = [...state.history.filter(([one]) => one !== image), [image, kept] as const].slice(-maxHistory);
   try {
-    stage(steps, { image, refusedImage: "", users, entries });
+    stage(steps, { image, refusedImage: "", users, history, entries });
   } finally {
     finishUpdate();
   }
@@ -153,7 +161,7 @@ const disk: Disk = {
     const path = pathIn("/volume", name);
     return fs.lstatSync(path).isSymbolicLink() ? fs.readlinkSync(path) : hashOf(path);
   },
-  hasChildren: (path) => hasChildren(pathIn("/volume", path)),
+  childrenOf: (path) => fs.readdirSync(pathIn("/volume", path)).map((name) => (path === "" ? name : `${path}/${name}`)),
 };
 
 const chunk = Buffer.allocUnsafe(1 << 20);
@@ -181,7 +189,9 @@ function hasChildren(path: string): boolean {
 }
 
 function readState(): State {
-  return fs.existsSync(statePath) ? readJson(statePath) : { image: "", refusedImage: "", users: [], entries: [] };
+  return fs.existsSync(statePath)
+    ? readJson(statePath)
+    : { image: "", refusedImage: "", users: [], history: [], entries: [] };
 }
 
 function writeState(state: State): void {

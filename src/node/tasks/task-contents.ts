@@ -50,7 +50,7 @@ export async function updateContents(
   return remarks;
 }
 
-/** `weft run` may bring newer files than its service has. The service's next restart must not take them back. */
+/** A container of `weft run` must not change the record of the image with which its service has last started. */
 function mountsOf({ spec, serviceAnnotations }: Task): readonly ContentMount[] {
   const suffix = isOneOff(serviceAnnotations) ? " (one-off)" : "";
   return contentMountsOf(spec).map((mount) => ({ ...mount, user: `${mount.user}${suffix}` }));

@@ -94,12 +94,14 @@ test("weft deploy sends folders", { timeout: 1_200_000 }, async (t) => {
       await run("rm", "data/old.conf");
     });
 
-    await t.test("weft run sees the edits, and weft rollback takes them back", async () => {
+    await t.test("weft run leaves the service's files alone, and weft rollback takes edits back", async () => {
       await project.deploy();
       await project.write({ "data/app.conf": "6\n", "site/1": "new\n" });
-      assert.equal(await run(...weft, "run", "app", "cat", "/data/app.conf", "/site/1"), "6\nnew");
+      const { stdout, stderr } = await project.run(...weft, "run", "app", "cat", "/data/app.conf", "/site/1");
+      assert.equal(stdout, "5\nnew\n");
+      assert.match(stderr, /lacks your changes to \S*data\/app.conf/);
       await project.deploy();
-      await run(...weft, "rollback");
+      assert.match(await run(...weft, "rollback"), /the files of \S*data go back too/);
       assert.equal(await inApp("cat /data/app.conf /site/1"), "5\n1");
       await project.write({ "data/app.conf": "7\n" });
     });
