@@ -38,9 +38,11 @@ export {
   describeRouteOpening,
   findOpenings,
   findSuspensions,
+  findWithdrawals,
   type Opening,
   type Suspension,
 } from "./protection/openings.ts";
+export { type PastRoute, type Withdrawal, withWithdrawal } from "./protection/route-history.ts";
 export { foreignAliasWarnings, withBoundAliases } from "./protection/sign-in-aliases.ts";
 export { HttpProxy } from "./proxy.ts";
 export { withSupervisor } from "./proxy-container.ts";

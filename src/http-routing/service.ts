@@ -113,7 +113,7 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
     const requesting = readings.flatMap((reading) => reading.redirects ?? []);
     const redirects = hasNoTls === true ? requesting.map((one) => ({ ...one, hasNoTls })) : requesting;
     const checked = withOwnLabels(requested, { facts, peers }).map(checkedEntry);
-    const closed = closedWithOwnLabels(refused, labels);
+    const closed = [...closedWithOwnLabels(refused, labels), ...checked.flatMap((one) => one.closed ?? [])];
     problems.push(...checked.flatMap(({ fault: problem }) => problem ?? []));
     return {
       entries: checked.flatMap(({ entry }) => entry ?? []),
@@ -151,7 +151,11 @@ function problemOf({ hosts, path }: Entry, reason: string): LabelProblem {
 }
 
 /** The entry without options that have no effect on it, or why it cannot be served. */
-function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: LabelProblem } {
+function checkedEntry(entry: Entry): {
+  readonly entry?: Entry;
+  readonly fault?: LabelProblem;
+  readonly closed?: Match;
+} {
   const { options, path, certificate } = entry;
   if (options.passesTls !== true) return { entry };
   const { sticky, isByVirtualIp, outage } = options;
@@ -164,7 +168,9 @@ function checkedEntry(entry: Entry): { readonly entry?: Entry; readonly fault?: 
     certificate !== undefined && "a certificate in the proxies",
   ].find((one) => one !== false);
   if (requested !== undefined) {
-    return { fault: problemOf(entry, `TLS ends at the tasks, so this is not possible: ${requested}`) };
+    const fault = problemOf(entry, `TLS ends at the tasks, so this is not possible: ${requested}`);
+    const { needsTls: _both, ...closed } = matchOf(entry);
+    return { fault, ...(entry.middlewares !== undefined && { closed }) };
   }
   const kept: EntryOptions = {
     passesTls: true,

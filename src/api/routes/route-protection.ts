@@ -64,6 +64,7 @@ export async function previewOpenings(call: Call, modules: ApiModules) {
       ...swarm,
       networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
       formerly: (owner) => formerGuards(locks.get(lockNameOf(owner)), owner),
+      history: (owner) => locks.get(lockNameOf(owner))?.history ?? [],
     },
     [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))],
   );

@@ -87,7 +87,10 @@ function peerNamed(
   const inStack = (stack: string) => named.filter((peer) => stackOf(peer.facts.labels) === stack);
   const own = stackOf(facts.labels) === "" ? [] : inStack(stackOf(facts.labels));
   const bound = getOwn(facts.aliasStacks, name);
-  const all = own.length > 0 ? own : bound === undefined ? named : inStack(bound);
+  const allowed = named.filter(
+    (peer) => bound === undefined || stackOf(peer.facts.labels) === bound || peer.name.toLowerCase() === name,
+  );
+  const all = own.length > 0 ? own : allowed;
   // A name with a dot would otherwise be looked up in DNS.
   if (all.length === 0 && bound !== undefined && (named.length > 0 || name.includes("."))) {
     const former = bound === "" ? "a service" : `a service of the stack ${bound}`;

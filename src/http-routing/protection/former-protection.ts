@@ -1,11 +1,11 @@
 // A route can lose its protection in two changes, of which the first only closes it. A lock keeps what it had before.
 import { isProtected } from "../middlewares.ts";
 import type { Entry } from "../model.ts";
-import { ownerOf, type RequestedGuards, type RouteAccess, type ServiceAccess } from "./access.ts";
+import type { RequestedGuards, RouteAccess, ServiceAccess } from "./access.ts";
 import { aliasStacksOf } from "./sign-in-aliases.ts";
 
 /** The facts that decide which requests a route got. */
-interface FormerRoute extends Pick<RouteAccess, "isServed" | "guards"> {
+export interface FormerRoute extends Pick<RouteAccess, "isServed" | "guards"> {
   /** Without its middlewares, which can hold credentials and long lists. */
   readonly entry: Entry;
   /** A protected route wins over another of the same priority. */
@@ -42,25 +42,26 @@ export function protectionOf(access: ServiceAccess): FormerProtection | undefine
   };
 }
 
-function formerRouteOf({ entry: { middlewares, ...entry }, isServed, guards }: RouteAccess): FormerRoute {
+export function formerRouteOf({ entry: { middlewares, ...entry }, isServed, guards }: RouteAccess): FormerRoute {
   const { isPlain, passesTls } = entry.options;
   const options = { ...(isPlain && { isPlain }), ...(passesTls && { passesTls }) };
   return { entry: { ...entry, options }, isServed, guards, isProtected: isProtected(middlewares) };
 }
 
-/** The service with the routes that it had, for comparing their guards with the present ones. */
-export function withFormerRoutes(present: ServiceAccess, { routes, routers }: FormerProtection): ServiceAccess {
-  const { service, cluster } = present;
-  const common = { owner: ownerOf(service), id: service.id, createdMs: 0, cluster, signIns: [] };
-  return {
-    ...present,
-    requested: routers,
-    routes: routes.map(({ entry, isServed, guards, isProtected: winsTies }, index) => ({
-      ...common,
-      key: `former ${index}`,
-      entry: winsTies ? { ...entry, middlewares: [{ kind: "closed" }] } : entry,
-      isServed,
-      guards,
-    })),
-  };
+/** Former routes as those of a present service, for comparing their guards with the present ones. */
+export function restoredRoutes(
+  routes: readonly (FormerRoute & { readonly signIns?: readonly string[] })[],
+  { owner, cluster }: Pick<RouteAccess, "owner" | "cluster">,
+): readonly RouteAccess[] {
+  return routes.map(({ entry, isServed, guards, isProtected: winsTies, signIns = [] }, index) => ({
+    key: `former ${index}`,
+    owner,
+    id: "",
+    createdMs: 0,
+    cluster,
+    entry: winsTies ? { ...entry, middlewares: [{ kind: "closed" }] } : entry,
+    isServed,
+    guards,
+    signIns: signIns.map((name) => ({ name, stack: "", calledAs: name })),
+  }));
 }

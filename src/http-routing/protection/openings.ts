@@ -1,13 +1,22 @@
 // Decides whether a change opens a route. Warnings, events, locks and the plan of a deployment all use this.
 import { isDeepStrictEqual } from "node:util";
 import { valueFor } from "../../base/groups.ts";
-import { routesOf } from "../model.ts";
+import { namesCovering, routesOf } from "../model.ts";
 import { isSameStack, type Owner, ownerOf, type RouteAccess, type RoutingState, type ServiceAccess } from "./access.ts";
 import { readAllAccess } from "./access-cache.ts";
-import { type FormerProtection, isSuspended, protectionOf, withFormerRoutes } from "./former-protection.ts";
+import { type FormerProtection, isSuspended, protectionOf, restoredRoutes } from "./former-protection.ts";
 import { type Guard, lostGuards } from "./guards.ts";
 import { diversionsOf } from "./redirects.ts";
 import { isSameService, type Rerouting, reroutingsOf } from "./rerouting.ts";
+import {
+  matchKey,
+  matchKeys,
+  type PastRoute,
+  servedRoutes,
+  type Withdrawal,
+  wasBeside,
+  withdrawalOf,
+} from "./route-history.ts";
 
 /** A route that has lost protection, or whose requests another stack has taken. */
 export interface Opening {
@@ -28,7 +37,11 @@ interface StateChange {
   readonly after: RoutingState;
   /** The protection that a service had before it was removed or suspended, if that is known. */
   readonly formerly: (owner: Owner) => FormerProtection | undefined;
+  /** The routes that the service's stack has given up, if they are known. */
+  readonly history?: ((owner: Owner) => readonly PastRoute[]) | undefined;
 }
+
+type RoutesOn = (host: string) => readonly RouteAccess[];
 
 export interface Suspension {
   readonly owner: Owner;
@@ -46,6 +59,12 @@ export function findSuspensions(change: Omit<StateChange, "formerly">): readonly
   });
 }
 
+/** The services that give up a route in a change. Pure. */
+export function findWithdrawals(change: Omit<StateChange, "formerly">): readonly Withdrawal[] {
+  const after = readAllAccess(change.after);
+  return [...readAllAccess(change.before)].flatMap(([name, old]) => withdrawalOf(old, after.get(name)) ?? []);
+}
+
 /** Pure. */
 export function findOpenings(change: StateChange): readonly Opening[] {
   const [before, after] = [readAllAccess(change.before), readAllAccess(change.after)];
@@ -53,24 +72,29 @@ export function findOpenings(change: StateChange): readonly Opening[] {
     .filter((one) => !isSignInPage(one, after))
     .flatMap((one) => openedByRerouting(one) ?? []);
   const changed = [...after].filter(([name, next]) => before.get(name) !== next);
+  const [formerlyOn, routesOn] = [routesByHost(before), routesByHost(after)];
   const ofServices = changed.flatMap(([name, next]) => {
     const old = before.get(name);
     if (ofRequests.some(({ owner }) => owner.name === name)) return [];
     const opened = old === undefined ? [] : openedInService(old, next);
     if (opened.length > 0 || (old !== undefined && !isSuspended(old))) return opened;
     const former = change.formerly(ownerOf(next.service));
-    return former === undefined ? [] : openedOnReturn(former, { old, next });
+    return former === undefined ? [] : openedOnReturn(former, { old, next, routesOn });
   });
-  const routesOn = routesByHost(after);
+  const ofHistory = changed.flatMap(([name, next]) => {
+    if (ofServices.some(({ owner }) => owner.name === name)) return [];
+    const history = change.history?.(ownerOf(next.service)) ?? [];
+    return openedInHistory(history, { old: before.get(name), next, formerlyOn, routesOn });
+  });
   const ofRedirects = changed
     .flatMap(([name, next]) => diversionsOf({ old: before.get(name), next }, routesOn))
     .map(({ route, from, by }) => ({ route, owner: from.owner, effect: `loses requests to ${by}` }));
-  const all = [...ofRequests, ...ofServices, ...ofRedirects];
+  const all = [...ofRequests, ...ofServices, ...ofHistory, ...ofRedirects];
   return [...new Map(all.map((one) => [describeRouteOpening(one), one])).values()];
 }
 
 /** Makes its index on first use. */
-function routesByHost(all: ReadonlyMap<string, ServiceAccess>): (host: string) => readonly RouteAccess[] {
+function routesByHost(all: ReadonlyMap<string, ServiceAccess>): RoutesOn {
   let index: Map<string, RouteAccess[]> | undefined;
   return (host) => {
     if (index === undefined) {
@@ -82,11 +106,61 @@ function routesByHost(all: ReadonlyMap<string, ServiceAccess>): (host: string) =
   };
 }
 
-/** Compares a service that is created again, or is served again, with the protection that it had. */
-function openedOnReturn(
-  former: FormerProtection,
-  { old, next }: { readonly old: ServiceAccess | undefined; readonly next: ServiceAccess },
+interface ServiceChange {
+  readonly old: ServiceAccess | undefined;
+  readonly next: ServiceAccess;
+  /** The routes of all services after the change. */
+  readonly routesOn: RoutesOn;
+}
+
+/** The requests of former routes that the service now gets. Those that other services get are left out. */
+function inheritedRequests(former: readonly RouteAccess[], { next, routesOn }: ServiceChange): readonly Rerouting[] {
+  const hosts = new Set(next.routes.flatMap(({ entry }) => entry.hosts.flatMap(namesCovering)));
+  const present = [...new Set([...hosts].flatMap(routesOn))];
+  return reroutingsOf(new Map([["", { routes: former }]]), new Map([["", { routes: present }]])).filter(({ to }) =>
+    next.routes.includes(to.route),
+  );
+}
+
+/** Compares the routes that a service gains with the protected ones that any service of its stack has given up. */
+function openedInHistory(
+  history: readonly PastRoute[],
+  change: ServiceChange & { readonly formerlyOn: RoutesOn },
 ): readonly Opening[] {
+  const { old, next, formerlyOn } = change;
+  if (history.length === 0) return [];
+  const gained = matchKeys(servedRoutes(next)).difference(matchKeys(servedRoutes(old)));
+  if (gained.size === 0) return [];
+  const { cluster } = next;
+  const { name, stack } = ownerOf(next.service);
+  const hosts = new Set(next.routes.flatMap(({ entry }) => entry.hosts));
+  const related = history.filter((one) => one.cluster === cluster && one.entry.hosts.some((host) => hosts.has(host)));
+  // A route that is back is compared like all present ones.
+  const back = matchKeys(
+    [...hosts].flatMap(formerlyOn).filter(({ isServed, guards }) => isServed && guards.length > 0),
+  );
+  return [...Map.groupBy(related, ({ service }) => service)].flatMap(([service, routes]) => {
+    if (routes.every(({ guards }) => guards.length === 0)) return [];
+    const former = restoredRoutes(routes, { owner: { name: service, stack }, cluster });
+    return inheritedRequests(former, change).flatMap((rerouting) => {
+      const {
+        host,
+        from: { route: from },
+        to: { route: to },
+      } = rerouting;
+      const isNew = from.entry.hosts.includes(host) && to.entry.hosts.includes(host) && gained.has(matchKey(to, host));
+      if (!isNew || back.has(matchKey(from, host)) || wasBeside(related, { host, from, to })) return [];
+      const lost = weakening(from, to);
+      if (lost === undefined) return [];
+      const effect = service === name ? lost : `${lost}, because ${name} gets its requests`;
+      return { route: routeNameOf(rerouting), owner: from.owner, effect };
+    });
+  });
+}
+
+/** Compares a service that is created again, or is served again, with the protection that it had. */
+function openedOnReturn(former: FormerProtection, change: ServiceChange): readonly Opening[] {
+  const { old, next } = change;
   const owner = ownerOf(next.service);
   const { routers, signIns } = former;
   const routes = old?.routes ?? [];
@@ -98,9 +172,8 @@ function openedOnReturn(
     const effect = signInChange({ owner, signIns }, route);
     return effect === undefined ? [] : { route: nameOf(route), owner, effect };
   });
-  const before = withFormerRoutes(next, former);
-  const rerouted = reroutingsOf(new Map([[owner.name, before]]), new Map([[owner.name, next]]));
-  const ofRequests = rerouted.flatMap((one) => openedByRerouting(one) ?? []);
+  const before = { ...next, routes: restoredRoutes(former.routes, { owner, cluster: next.cluster }) };
+  const ofRequests = inheritedRequests(before.routes, change).flatMap((one) => openedByRerouting(one) ?? []);
   return [...moved, ...(ofRequests.length > 0 ? ofRequests : exposedTasks(before, next))];
 }
 
@@ -112,10 +185,14 @@ function isSignInPage({ from, to }: Rerouting, after: ReadonlyMap<string, Servic
 }
 
 function openedByRerouting(rerouting: Rerouting): Opening | undefined {
-  const { host, from, to } = rerouting;
+  const { from, to } = rerouting;
   const effect = isSameService(from, to) ? weakening(from.route, to.route) : transfer(rerouting);
+  return effect === undefined ? undefined : { route: routeNameOf(rerouting), owner: from.route.owner, effect };
+}
+
+function routeNameOf({ host, from, to }: Rerouting): string {
   const [path] = [from, to].map(({ route }) => route.entry.path).sort((a, b) => b.length - a.length);
-  return effect === undefined ? undefined : { route: `${host}${path}`, owner: from.route.owner, effect };
+  return `${host}${path}`;
 }
 
 /** How a route of a service protects less than one that it had. */

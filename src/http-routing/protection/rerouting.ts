@@ -31,7 +31,7 @@ interface Sample {
   readonly isTls: boolean;
 }
 
-type AllAccess = ReadonlyMap<string, ServiceAccess>;
+type AllAccess = ReadonlyMap<string, Pick<ServiceAccess, "routes">>;
 
 /** Compares the services, which are given by their names. Pure. */
 export function reroutingsOf(before: AllAccess, after: AllAccess): readonly Rerouting[] {

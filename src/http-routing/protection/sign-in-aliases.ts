@@ -32,13 +32,16 @@ export function aliasStacksOf(access: ServiceAccess): Readonly<Record<string, st
 /** One warning for each alias that leads to the sign-in of another stack. */
 export function foreignAliasWarnings(access: ServiceAccess): readonly string[] {
   const warnings = aliasedSignIns(access)
-    .filter(({ stack }) => stack !== ownerOf(access.service).stack)
+    .filter(({ name, calledAs, stack }) => name.toLowerCase() !== calledAs && stack !== ownerOf(access.service).stack)
     .map(
       ({ calledAs, name }) => `the sign-in ${calledAs} is ${name} of another stack: if you mean that one, use its name`,
     );
   return [...new Set(warnings)];
 }
 
+/** The name of a service that is in no stack counts too, because a stack may have it as an alias. */
 function aliasedSignIns({ routes }: ServiceAccess) {
-  return routes.flatMap(({ signIns }) => signIns).filter(({ name, calledAs }) => name.toLowerCase() !== calledAs);
+  return routes
+    .flatMap(({ signIns }) => signIns)
+    .filter(({ name, calledAs, stack }) => name.toLowerCase() !== calledAs || (stack === "" && !/[.:]/.test(name)));
 }

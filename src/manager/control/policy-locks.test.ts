@@ -6,7 +6,7 @@ import type { Labels } from "../../network/mod.ts";
 import { from, to } from "../../network/policy/testing.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { policyLockKind } from "../../swarm/resources/policy.ts";
-import { rollbackTarget, routeVerdict } from "../../swarm/resources/policy-lock.ts";
+import { lockOf, rollbackTarget, routeVerdict } from "../../swarm/resources/policy-lock.ts";
 import { writeResource } from "../../swarm/resources/write.ts";
 import { type Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
@@ -90,6 +90,7 @@ describe("the lock of a stack", () => {
         violation: undefined,
         callers: [],
         suspensions: [],
+        withdrawals: [],
       });
       assert.deepEqual(rollbackTarget(draft, closed, spec(from("web"))).spec, spec(from("web")));
     }));
@@ -120,11 +121,59 @@ describe("the lock of a stack with HTTP routes", () => {
       assert.deepEqual(target.spec, routed(draft, { ...office, "my.traefik.version": "1" }).spec);
     }));
 
-  it("requires the password only of the service that had it", () =>
+  const entry = { hosts: ["a.example"], path: "/", network: "net", port: 80, options: {} };
+  const routers = [{ router: "", guards: ["password"] }];
+  const routes = [{ entry, isServed: true, isProtected: true, guards: ["password"] }];
+
+  it("reads the records that have fewer fields", async () => {
+    for (const fields of [
+      {},
+      { routers },
+      { routers, signIns: [] },
+      { routers, signIns: [], aliasStacks: {}, routes },
+    ]) {
+      await withLock(
+        (draft) => {
+          const after = routed(draft, site);
+          assert.throws(() => change(draft, undefined, after), /is locked/);
+          assert.equal(routeVerdict(draft, { before: undefined, after }).violation !== undefined, "routers" in fields);
+        },
+        JSON.stringify({ removed: [{ name: "shop_web", closed: ["from"], ...fields }] }),
+      );
+    }
+  });
+
+  it("stays small, and forgets open routes first", () => {
+    const hosts = Array.from({ length: 50 }, (_, index) => `name${index}.example`);
+    const open = { entry: { ...entry, hosts }, isServed: true, isProtected: false, guards: [] };
+    const removed = Array.from({ length: 1000 }, (_, at) => ({
+      name: `shop_${at}`,
+      closed: ["from"],
+      routers,
+      routes: [open],
+    }));
+    const history = [...routes, ...removed.map(() => open)].map((one) => ({
+      ...one,
+      service: "shop_old",
+      cluster: "",
+      signIns: [],
+    }));
+    return withLock((draft) => {
+      recordRemoval(draft, service({}));
+      assert.ok(JSON.stringify(lockOf(draft, { name: "", stack: "shop" })).length < 600_000);
+      assert.throws(() => change(draft, undefined, service({}, "shop_1")), /is locked/);
+      assert.match(routeVerdict(draft, { before: undefined, after: routed(draft, site) }).violation ?? "", /password/);
+    }, JSON.stringify({ removed, history }));
+  });
+
+  it("requires the password of the service that had it", () =>
     withLock((draft) => {
       recordRemoval(draft, routed(draft, { ...site, ...password }));
       const creating = (name: string) =>
-        routeVerdict(draft, { before: undefined, after: routed(draft, site, name) }).violation;
+        routeVerdict(draft, {
+          before: undefined,
+          after: routed(draft, { ...site, "com.docker.lb.hosts": "b.example" }, name),
+        }).violation;
       assert.match(creating("shop_web") ?? "", /loses its password\. Correct the labels/);
       assert.equal(creating("shop_blog"), undefined);
     }));

@@ -225,6 +225,77 @@ test("a locked stack returns only with its protected path", async () => {
   await change("prod_shared", basicAuth);
 });
 
+const openSite = router("Host(`a.example`)", "", "site");
+const openApi = { ...traefik, ...router("Host(`a.example`) && PathPrefix(`/api`)", "", "api") };
+const renames: readonly (readonly [what: string, older: Labels, newer: Labels])[] = [
+  ["password", site, closedSite],
+  ["address rule", site, { ...site, "weft.http.rule": "ClientIP(`10.0.0.0/8`)" }],
+  ["protected path", openSite, withAdmin("a")],
+  ["password for all paths", openApi, traefik],
+];
+
+for (const [what, older, newer] of renames) {
+  test(`a renamed service of a locked stack returns only with its ${what}`, async () => {
+    await change("prod_old", older);
+    await lock();
+    await change("prod_old", "remove");
+    await change("prod_web", newer);
+    await change("prod_web", "remove");
+    for (const name of ["prod_old", "prod_new"])
+      await assert.rejects(change(name, older), new RegExp(`of prod_web loses its .*, because ${name} gets`));
+    await change("prod_new", newer);
+  });
+}
+
+test("a router of a locked stack returns only with its password", async () => {
+  const other = router("Host(`b.example`)", "", "other");
+  await change("prod_web", { ...other, ...traefik });
+  await lock();
+  await change("prod_web", other);
+  await assert.rejects(change("prod_web", { ...other, ...openSite }), /a.example\/ of prod_web loses its password/);
+  await change("prod_web", { ...other, ...traefik });
+});
+
+test("a protected path of a locked stack may move to another service, and these return in any order", async () => {
+  const files = {
+    prod_admin: { ...router("Host(`a.example`) && PathPrefix(`/admin`)", "m"), ...basicAuth },
+    prod_web: openSite,
+  };
+  await change("prod_web", withAdmin("a"));
+  await lock();
+  await change("prod_web", "remove");
+  for (const order of [Object.entries(files), Object.entries(files).reverse()]) {
+    for (const [name, file] of order) await change(name, file);
+    assert.deepEqual(visit()[2]?.checks, ["passwords"]);
+    for (const name of ["prod_web", "prod_admin"]) await change(name, "remove");
+  }
+  await assert.rejects(change("prod_web", { ...site, "weft.http.priority": "100" }), /admin of prod_admin loses/);
+});
+
+test("a locked stack returns with the pages of its sign-in, in any order", async () => {
+  const files = Object.entries({
+    prod_auth: { ...site, "com.docker.lb.context_root": "/oauth2" },
+    prod_web: { ...site, ...signIn },
+  });
+  await lock();
+  for (const order of [files, files.toReversed(), files, files]) {
+    for (const [name, file] of order) await change(name, file);
+    assert.deepEqual(visit()[0]?.checks, ["prod_auth"]);
+    for (const [name] of order) await change(name, "remove");
+  }
+});
+
+test("another stack's alias does not replace a sign-in that is in no stack", async () => {
+  await services.createService(specOf("auth", { task: { networks: [{ target: "prod" }] } }));
+  await change("test_auth", {});
+  await change("prod_web", { ...site, ...signIn });
+  assert.deepEqual(visit()[0]?.checks, ["auth"]);
+  await services.removeService("auth");
+  assert.deepEqual(visit()[0]?.reached, []);
+  await services.createService(specOf("auth", { task: { networks: [{ target: "prod" }] } }));
+  assert.deepEqual(visit()[0]?.checks, ["auth"]);
+});
+
 test("a locked stack returns with its redirect to HTTPS, but not with a further open router", async () => {
   const file = {
     ...traefik,
@@ -292,7 +363,7 @@ test("another stack does not inherit the sign-in", async () => {
 
 test("a protected route with a mistake keeps its requests, with its priority and on its own proxies", async () => {
   await change("prod_web", { ...site, "weft.http.priority": "90" });
-  for (const mistake of [invalid, signIn]) {
+  for (const mistake of [invalid, signIn, { "com.docker.lb.ssl_passthrough": "true" }]) {
     const labels = { ...closedSite, ...mistake, "weft.http.priority": "100" };
     await change("prod_admin", labels);
     assert.deepEqual(visit()[0]?.reached, []);

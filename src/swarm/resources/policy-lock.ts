@@ -1,7 +1,15 @@
 // The lock of a stack: no change may open a side or an HTTP route of its services.
 
 import { shell } from "../../base/foreign-text.ts";
-import { describeRouteOpening, type FormerProtection, type Owner, type Suspension } from "../../http-routing/mod.ts";
+import { valueFor } from "../../base/groups.ts";
+import {
+  describeRouteOpening,
+  type FormerProtection,
+  type Owner,
+  type Suspension,
+  type Withdrawal,
+  withWithdrawal,
+} from "../../http-routing/mod.ts";
 import { closedSides, describeOpening, type Identity, openedSides, type Participant } from "../../network/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -59,13 +67,17 @@ interface RouteVerdict {
   /** The services that must be written with it. */
   readonly callers: readonly Service[];
   readonly suspensions: readonly Suspension[];
+  readonly withdrawals: readonly Withdrawal[];
 }
 
 /** The lock that counts is that of the stack which has the route, whichever service changes. */
 export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
-  const formerly = (owner: Owner) => formerGuards(lockOf(view, owner), owner);
-  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), formerly }, [edit]);
-  const opening = openings.find(({ owner }) => lockOf(view, owner) !== undefined);
+  const locks = new Map<string, PolicyLock | undefined>();
+  const lockFor = (owner: Owner) => valueFor(locks, lockNameOf(owner), () => lockOf(view, owner));
+  const formerly = (owner: Owner) => formerGuards(lockFor(owner), owner);
+  const history = (owner: Owner) => lockFor(owner)?.history ?? [];
+  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), formerly, history }, [edit]);
+  const opening = openings.find(({ owner }) => lockFor(owner) !== undefined);
   if (opening === undefined) return { violation: undefined, ...writes };
   const name = lockNameOf(opening.owner);
   const remedy = edit.after === undefined ? "Remove the service that would take over first" : "Correct the labels";
@@ -75,9 +87,11 @@ export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit
 
 /** Limits the size of a lock whose stack gives each job a new name. */
 const maxRemoved = 1000;
+/** Limits the JSON of the routes in each of a lock's two lists. Every node gets the lock whenever it changes. */
+const maxRoutesLength = 256 * 1024;
 
 /** Writes what must be stored with a change of a service, so that later changes open no route. */
-export function applyRouteVerdict(draft: Draft, { callers, suspensions }: RouteVerdict): void {
+export function applyRouteVerdict(draft: Draft, { callers, suspensions, withdrawals }: RouteVerdict): void {
   for (const caller of callers) draft.put("service", caller);
   for (const [name, ofStack] of Map.groupBy(suspensions, ({ owner }) => lockNameOf(owner))) {
     const lock = ofStack[0] && lockOf(draft, ofStack[0].owner);
@@ -85,6 +99,11 @@ export function applyRouteVerdict(draft: Draft, { callers, suspensions }: RouteV
       .filter(({ owner, protection }) => (protection ?? formerGuards(lock, owner)) !== undefined)
       .map(({ owner, protection }) => ({ name: owner.name, closed: [], ...protection }));
     if (lock !== undefined && entries.length > 0) addToLock(draft, { name, lock }, entries);
+  }
+  for (const [name, ofStack] of Map.groupBy(withdrawals, ({ owner }) => lockNameOf(owner))) {
+    const lock = ofStack[0] && lockOf(draft, ofStack[0].owner);
+    if (lock !== undefined)
+      writeLock(draft, name, { ...lock, history: ofStack.reduce(withWithdrawal, lock.history ?? []) });
   }
 }
 
@@ -95,10 +114,31 @@ export function addToLock(
   entries: PolicyLock["removed"],
 ): void {
   const names = new Set(entries.map((one) => one.name));
+  writeLock(draft, name, { ...lock, removed: [...lock.removed.filter((one) => !names.has(one.name)), ...entries] });
+}
+
+/** Leaves out what exceeds the limits: the oldest first, and open routes before protected ones. */
+function writeLock(draft: Draft, name: string, { removed, history = [] }: PolicyLock): void {
+  const last = removed.slice(-maxRemoved);
+  const whole = lastThatFit(last.filter(({ routers }) => routers !== undefined));
+  const routes = lastThatFit(history.toSorted((a, b) => Math.sign(a.guards.length) - Math.sign(b.guards.length)));
   const next: PolicyLock = {
-    removed: [...lock.removed.filter((one) => !names.has(one.name)), ...entries].slice(-maxRemoved),
+    removed: last.map((one) => (whole.has(one) ? one : { name: one.name, closed: one.closed })),
+    history: history.filter((one) => routes.has(one)),
   };
   writeResource(draft, { kind: policyLockKind.name, name, json: JSON.stringify(next) });
+}
+
+function lastThatFit<T>(all: readonly T[]): ReadonlySet<T> {
+  const fitting = new Set<T>();
+  let free = maxRoutesLength;
+  for (const one of all.toReversed()) {
+    const { length } = JSON.stringify(one);
+    if (length > free) continue;
+    fitting.add(one);
+    free -= length;
+  }
+  return fitting;
 }
 
 /** The labels that a rollback keeps if it must: first only those of the sign-in, then all of HTTP routing. */

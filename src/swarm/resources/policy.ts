@@ -6,6 +6,8 @@ import type { ResourceKind } from "./kind.ts";
 
 const guards = z.array(z.enum(guardKinds)).readonly();
 
+const routeSchema = z.object({ entry: entryMessage, isServed: z.boolean(), isProtected: z.boolean(), guards });
+
 const removedSchema = z.object({
   name: z.string(),
   closed: z.array(z.enum(sides)).readonly(),
@@ -16,10 +18,7 @@ const removedSchema = z.object({
     .optional(),
   signIns: z.array(z.string()).readonly().optional(),
   aliasStacks: z.record(z.string(), z.string()).optional(),
-  routes: z
-    .array(z.object({ entry: entryMessage, isServed: z.boolean(), isProtected: z.boolean(), guards }))
-    .readonly()
-    .optional(),
+  routes: z.array(routeSchema).readonly().optional(),
 });
 
 const lockSchema = z.object({
@@ -28,6 +27,11 @@ const lockSchema = z.object({
    * return with the same protection.
    */
   removed: z.array(removedSchema).default([]),
+  /** The HTTP routes that its services have given up, the oldest first. */
+  history: z
+    .array(routeSchema.extend({ service: z.string(), cluster: z.string(), signIns: z.array(z.string()).readonly() }))
+    .readonly()
+    .optional(),
 });
 
 export type PolicyLock = z.infer<typeof lockSchema>;

@@ -4,14 +4,17 @@ import {
   type FormerProtection,
   findOpenings,
   findSuspensions,
+  findWithdrawals,
   isRouted,
   type Opening,
   type Owner,
   ownerOf,
+  type PastRoute,
   type RoutingState,
   type Suspension,
   type SwarmObjects,
   swarmFacts,
+  type Withdrawal,
   withBoundAliases,
 } from "../../http-routing/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -27,6 +30,7 @@ export interface ServiceEdit {
 /** A swarm in which the edits may or may not have been made. */
 export type EditedSwarm = Pick<SwarmObjects, "services" | "secrets" | "networkOf"> & {
   readonly formerly?: (owner: Owner) => FormerProtection | undefined;
+  readonly history?: (owner: Owner) => readonly PastRoute[];
 };
 
 export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects {
@@ -59,11 +63,12 @@ export function servicesAt(
 interface RouteImpact {
   readonly openings: readonly Opening[];
   readonly suspensions: readonly Suspension[];
+  readonly withdrawals: readonly Withdrawal[];
   /** The services that must be written with the edits, so that their sign-in stays in its stack. */
   readonly callers: readonly Service[];
 }
 
-const noImpact: RouteImpact = { openings: [], suspensions: [], callers: [] };
+const noImpact: RouteImpact = { openings: [], suspensions: [], withdrawals: [], callers: [] };
 
 /** A service that is created again looks for its sign-in in the same stack as before. Undefined for all others. */
 function withFormerAliases({ formerly }: EditedSwarm, { before, after }: ServiceEdit): Service | undefined {
@@ -93,8 +98,9 @@ export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): 
   });
   const after = routingState(swarm, next);
   return {
-    openings: findOpenings({ before, after, formerly: (owner) => swarm.formerly?.(owner) }),
+    openings: findOpenings({ before, after, formerly: (owner) => swarm.formerly?.(owner), history: swarm.history }),
     suspensions: findSuspensions({ before, after }),
+    withdrawals: findWithdrawals({ before, after }),
     callers: next.filter(({ id }) => aliases.has(id)),
   };
 }
