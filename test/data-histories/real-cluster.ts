@@ -181,7 +181,6 @@ export class RealCluster implements Cluster {
 
   async #inProject(name: string, ...words: readonly string[]): Promise<Result> {
     await using project = await openProject(this.#lab, "shop");
-    // With the same name, a later `docker stack deploy` would keep the image's id but drop the label for local images.
     await project.write({ "compose.yaml": this.#file(name, "sqlite:latest") });
     return await project.run(...weft, ...words);
   }

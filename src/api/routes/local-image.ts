@@ -17,7 +17,8 @@ export async function pinLocalImage(
   { before, images }: { readonly before: Service | undefined } & Pick<ApiModules, "images">,
 ): Promise<ServiceSpec> {
   const { task } = spec;
-  if (!wantsLocalImage(spec.annotations) || task?.runtime.case !== "container") return spec;
+  if (task?.runtime.case !== "container") return spec;
+  if (!wantsLocalImage(spec.annotations)) return withInheritedImage(spec, before?.spec);
   const [name = "", digest] = task.runtime.value.image.split("@");
   if (digest !== undefined && before !== undefined && localImagesOf(before).includes(digest)) return spec;
   const find = (term: string) =>
@@ -38,6 +39,26 @@ export async function pinLocalImage(
   return {
     ...spec,
     task: { ...task, runtime, placement: { ...(task.placement ?? create(PlacementSchema)), platforms } },
+  };
+}
+
+/**
+ * Unless it resolves images, `docker stack deploy` copies `NAME@ID` from the service into a new spec, which lacks the
+ * label and the platform. No registry has that id. An update that only removes the label still has the platform.
+ */
+function withInheritedImage(spec: ServiceSpec, before: ServiceSpec | undefined): ServiceSpec {
+  const { task, annotations } = spec;
+  const [image, old] = [task, before?.task].map((one) =>
+    one?.runtime.case === "container" ? one.runtime.value.image : "",
+  );
+  if (task === undefined || annotations === undefined || !wantsLocalImage(before?.annotations)) return spec;
+  if (image !== old || (task.placement?.platforms.length ?? 0) > 0) return spec;
+  const platforms = before?.task?.placement?.platforms ?? [];
+  if (platforms.length === 0) return spec;
+  return {
+    ...spec,
+    annotations: { ...annotations, labels: { ...annotations.labels, [localImageLabel.name]: localImageLabel.value } },
+    task: { ...task, placement: { ...(task.placement ?? create(PlacementSchema)), platforms } },
   };
 }
 
