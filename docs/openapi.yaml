@@ -640,6 +640,9 @@ paths:
                   version:
                     type: string
                     description: It changes when the volume is updated, moved or restored.
+                  comparedAtMs:
+                    type: number
+                    description: The node's time, in milliseconds since 1970.
                   isEmpty:
                     type: boolean
                   image:
@@ -647,7 +650,7 @@ paths:
                     description: The image whose files the volume has got last, if any.
                   refusedImage:
                     type: string
-                    description: A later image that it has not got because of a conflict, if any.
+                    description: A later image that it has refused, for example after a conflict, if any.
                   entries:
                     type: array
                     items:
@@ -695,6 +698,7 @@ paths:
                     description: Changed in the request, and by a container.
                 required:
                   - version
+                  - comparedAtMs
                   - isEmpty
                   - image
                   - refusedImage

@@ -28,6 +28,8 @@ export interface ContentManifest {
   readonly overwrite: readonly string[];
   /** `overwrite` holds only for volumes at these versions, so a rollback or a restore never repeats it. */
   readonly versions: readonly string[];
+  /** Set with `overwrite`: the time of the comparison, by the clock of a node with the volume. */
+  readonly comparedAtMs?: number;
 }
 
 /** A client's files, to compare with a volume. */
@@ -41,10 +43,11 @@ export interface ContentListing extends Pick<ContentManifest, "entries" | "overw
 export interface ContentComparison {
   /** It changes when the volume is updated, moved or restored. */
   readonly version: string;
+  readonly comparedAtMs: number;
   readonly isEmpty: boolean;
   /** The image that the volume has got last; empty if none. */
   readonly image: string;
-  /** A later image that it has not got, because of a conflict; empty if none. */
+  /** A later image that it has refused, for example after a conflict; empty if none. */
   readonly refusedImage: string;
   /** The entries for the next manifest. */
   readonly entries: readonly ContentEntry[];

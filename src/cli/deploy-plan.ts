@@ -75,12 +75,13 @@ interface ReleaseOptions {
   readonly deployment: PreparedDeployment;
   readonly origin: Omit<Origin, "by">;
   readonly before: HttpStatus;
+  readonly isRollback?: boolean;
 }
 
 /** Checks and prints a plan. Unless this is a dry run, it then records a release and rolls it out. */
 export async function deployRelease(options: ReleaseOptions, signal: AbortSignal): Promise<void> {
   const deploy = await loadDeploy();
-  const { api, given, whole, deployment, before } = options;
+  const { api, given, whole, deployment, before, isRollback = false } = options;
   const { stack, swarm, unmounts } = deployment;
   const openings = await checkPlan(api, deployment, given);
   const changes = deploy.withChangedValues(deployment);
@@ -97,11 +98,15 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   if (given.has("dry-run")) return;
 
   const origin = { ...options.origin, by: operatorName() };
-  const onDeployed = await deploy.beginRelease(api, {
+  const markDeployed = await deploy.beginRelease(api, {
     content: deploy.releaseContentOf(whole, deployment),
     origin,
     changes,
   });
+  const onDeployed = async () => {
+    await deploy.checkFoldersArrived(api, { stack, swarm, isRollback });
+    await markDeployed();
+  };
   const timeoutMs = timeoutMsOf(given);
   const shouldRollBack = !given.has("no-rollback");
   const routes = {
@@ -115,7 +120,6 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun go on. Run the command again to finish");
     });
-  await deploy.checkFoldersArrived(api, deployment);
   const services = stack.services.map(({ spec }) => spec.Name);
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));
   const isWhole = services.length === whole.services.length;

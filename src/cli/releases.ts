@@ -85,7 +85,7 @@ release. The data in volumes does not go back.`,
     const deployment = { ...prepared, unmounts: prepared.unmounts.map(deploy.withRollbackObjection) };
     if (!has("json")) report(`Returning to release ${release.number}`);
     const origin = { commit: release.origin.commit, note: `rollback to ${release.number}` };
-    await deployRelease({ api, given, whole: stack, deployment, origin, before }, signal);
+    await deployRelease({ api, given, whole: stack, deployment, origin, before, isRollback: true }, signal);
     return 0;
   },
 };

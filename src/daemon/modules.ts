@@ -176,7 +176,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     containers,
     images: withProxyImage(images),
     volumes,
-    contents: new VolumeContents({ volumes, images, execRoot }),
+    contents: new VolumeContents({ volumes, images, containers, execRoot }),
     filesDirectory: join(execRoot, "tasks"),
     defaults: () => containerDefaults(config()),
   });

@@ -65,9 +65,10 @@ export const deployOperations = {
     query: z.object({ name: z.string().describe("The volume."), node: z.string().describe("A node name or ID.") }),
     response: z.object({
       version: z.string().describe("It changes when the volume is updated, moved or restored."),
+      comparedAtMs: z.number().describe("The node's time, in milliseconds since 1970."),
       isEmpty: z.boolean(),
       image: z.string().describe("The image whose files the volume has got last, if any."),
-      refusedImage: z.string().describe("A later image that it has not got because of a conflict, if any."),
+      refusedImage: z.string().describe("A later image that it has refused, for example after a conflict, if any."),
       entries: z.array(contentEntry).describe("The entries to send."),
       changed: paths,
       missing: paths.describe("Sent before, and not in the request."),

@@ -5,14 +5,23 @@ import { pathsIn, planFolder } from "./folder-plan.ts";
 
 const folder = { source: "/project/conf", relative: "./conf", volume: "shop_conf", hasLocalFiles: true, subpath: "" };
 const entries = [{ path: "", kind: "directory", value: "", mode: 0o755, uid: 0, gid: 0 }] as const;
-const clean = { version: "1", isEmpty: false, image: "old", refusedImage: "", changed: [], missing: [], conflicts: [] };
+const clean = {
+  version: "1",
+  comparedAtMs: 5,
+  isEmpty: false,
+  image: "old",
+  refusedImage: "",
+  changed: [],
+  missing: [],
+  conflicts: [],
+};
 
 type Situation = Partial<Parameters<typeof planFolder>[1]> & { readonly hasLocalFiles?: boolean };
 
 function plan(copy: Partial<ContentComparison> | undefined, { hasLocalFiles = true, ...more }: Situation = {}) {
   const copies = { found: copy === undefined ? [] : [{ ...clean, entries, ...copy }], error: undefined };
   const usual = { entries, errors: [], overwrite: [], copies, isDeployed: copy !== undefined, isOneOff: false };
-  return planFolder({ ...folder, hasLocalFiles }, { ...usual, ...more });
+  return planFolder({ ...folder, hasLocalFiles }, { ...usual, writers: [], ...more });
 }
 
 test("a folder keeps its image until a file changes", () => {
@@ -55,4 +64,12 @@ test("paths of --overwrite are matched with whole names", () => {
   assert.deepEqual(pathsIn(folder, ["conf/a/", "./conf/a/b", "./conf2", "conf/../x", "conf\\c"]), ["a", "c"]);
   assert.deepEqual(pathsIn(folder, ["conf", "conf/a"]), [""]);
   assert.deepEqual(pathsIn({ relative: "." }, ["./a", "../b", "/c"]), ["a"]);
+});
+
+test("a folder is overwritten only if its volume was compared, and nothing else writes to it", () => {
+  const [overwrite, writers] = [["db"], ["shop_db", "shop_backup"]];
+  assert.match(JSON.stringify(plan({}, { overwrite, writers })), /"refuse".*scale shop_db=0 shop_backup=0/);
+  assert.equal(plan({ changed: ["a"] }, { writers }).kind, "send");
+  assert.equal(plan(undefined, { overwrite, isDeployed: true }).kind, "refuse");
+  assert.partialDeepStrictEqual(plan({}, { overwrite }), { manifest: { comparedAtMs: 5 } });
 });

@@ -24,11 +24,13 @@ interface Situation {
   readonly copies: Copies;
   readonly isDeployed: boolean;
   readonly isOneOff: boolean;
+  /** The services that could still write to the volume when another task changes it. */
+  readonly writers: readonly string[];
 }
 
 export function planFolder(
   folder: Folder,
-  { entries, errors, overwrite, copies, isDeployed, isOneOff }: Situation,
+  { entries, errors, overwrite, copies, isDeployed, isOneOff, writers }: Situation,
 ): FolderPlan {
   const refuse = (reason: string) => ({ kind: "refuse", reason, notes: [] }) as const;
   const [copy] = copies.found;
@@ -41,6 +43,16 @@ export function planFolder(
     if (!isDeployed || overwrite.length > 0) return refuse(problem);
     return { kind: "keep", notes: [`${problem}; changes are not sent`] };
   }
+  if (overwrite.length > 0 && writers.length > 0) {
+    const command = `docker service scale ${writers.map((name) => `${name}=0`).join(" ")}`;
+    return refuse(
+      `several tasks mount it, so --overwrite would replace files that are in use. First stop the services that write to it: ${command}`,
+    );
+  }
+  if (overwrite.length > 0 && isDeployed && copy === undefined)
+    return refuse(
+      `no node is known to have the volume ${folder.volume}, so it cannot be overwritten: start a task that mounts it`,
+    );
   if (isOneOff && isDeployed) {
     const changed = copy?.changed ?? [];
     const note = `the volume lacks your changes to ${listPaths(folder, changed)}: weft deploy sends them`;
@@ -66,7 +78,13 @@ export function planFolder(
     notes.push(`replaces ${listPaths(folder, overwrite)}, with all that containers wrote there`);
   if (copy?.image && copy.changed.length > 0) notes.push(`updates ${listPaths(folder, copy.changed)}`);
   const versions = copies.found.map(({ version }) => version);
-  return { kind: "send", manifest: { entries: copy?.entries ?? entries, overwrite, versions }, applied, notes };
+  const time = overwrite.length > 0 && copy !== undefined && { comparedAtMs: copy.comparedAtMs };
+  return {
+    kind: "send",
+    manifest: { entries: copy?.entries ?? entries, overwrite, versions, ...time },
+    applied,
+    notes,
+  };
 }
 
 export function digestOf(manifest: ContentManifest): string {

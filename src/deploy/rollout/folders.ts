@@ -13,14 +13,15 @@ import {
   mountsOf,
   type Stack,
   type StackService,
+  withContentImage,
   withMounts,
 } from "../stack/model.ts";
 import { translateProject } from "../stack/translate.ts";
 import { type DockerApi, orRefusal, withFilters } from "./docker-api.ts";
 import { compareCopies, nodesUsing, noFiles } from "./folder-copies.ts";
 import { digestOf, type FolderPlan, pathsIn, planFolder } from "./folder-plan.ts";
+import { concurrentWriters, expectedImages, hasArrived } from "./folder-users.ts";
 import { findService, knownVolumesOf, observeSwarm, type SwarmState } from "./observe.ts";
-import type { Change } from "./plan.ts";
 
 interface FolderOptions {
   readonly swarm: SwarmState;
@@ -115,7 +116,7 @@ async function isSupported(api: DockerApi): Promise<boolean> {
 async function observeFolder(
   api: DockerApi,
   mounts: readonly Folder[],
-  { swarm, isOneOff = false, ...options }: FolderOptions,
+  { swarm, services, isOneOff = false, ...options }: SendOptions,
 ) {
   const [folder] = mounts as readonly [Folder];
   const { volume } = folder;
@@ -129,7 +130,8 @@ async function observeFolder(
     .flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate))
     .flatMap((mount) => (volume !== undefined && mount.Source === volume ? (contentImageOf(mount) ?? []) : []));
   const situation = { entries: withMounted(entries, mounted), errors: local.errors, overwrite, copies };
-  const plan = planFolder(folder, { ...situation, isOneOff, isDeployed: deployed !== undefined });
+  const writers = volume === undefined ? [] : concurrentWriters(volume, { planned: services, swarm });
+  const plan = planFolder(folder, { ...situation, writers, isOneOff, isDeployed: deployed !== undefined });
   return { folder, plan, entries: local.entries, current: copies.found[0]?.image || (deployed ?? "") };
 }
 
@@ -190,8 +192,7 @@ function withImages(
     if (image === undefined) return mount;
     const old = mountAt(deployed, path);
     const id = (image.isKept && old?.Source === mount.Source && contentImageOf(old)) || image.id;
-    const Labels = { ...mount.VolumeOptions?.Labels, [contentLabel]: id };
-    return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
+    return withContentImage(mount, id);
   });
   return { ...service, spec: withMounts(service.spec, mounts) };
 }
@@ -224,20 +225,18 @@ async function hasImage(api: DockerApi, id: string): Promise<boolean> {
  */
 export async function checkFoldersArrived(
   api: DockerApi,
-  { stack, changes }: { readonly stack: Stack; readonly changes: readonly Change[] },
+  { stack, ...before }: { readonly stack: Stack; readonly swarm: SwarmState; readonly isRollback: boolean },
 ): Promise<void> {
-  const updated = stack.services.filter(({ spec }) => changes.some(({ name }) => name === spec.Name));
-  const mounts = updated.flatMap(({ spec }) => mountsOf(spec.TaskTemplate));
-  const images = new Map(
-    mounts.flatMap((one) => (one.Source && contentImageOf(one) ? [[one.Source, contentImageOf(one)]] : [])),
-  );
-  if (images.size === 0) return;
+  const expected = expectedImages(stack.services, before);
+  if (expected.size === 0) return;
   const swarm = await observeSwarm(api, stack.name);
-  for (const [volume, image] of images) {
+  for (const [volume, images] of expected) {
     const { found } = await compareCopies(api, { volume, listing: noFiles, swarm });
-    if (found.some(({ refusedImage }) => refusedImage === image)) {
-      const text = `the services run, but the volume ${volume} keeps its files, because a container has changed one that would be replaced. docker service ps --no-trunc shows which`;
-      throw new EngineError("conflict", text);
-    }
+    if (hasArrived(images, found)) continue;
+    const reason = found.some(({ refusedImage }) => images.includes(refusedImage))
+      ? "docker service ps --no-trunc shows why"
+      : "They came with another service";
+    const text = `the services run, but the volume ${volume} keeps its files. ${reason}. To change them, deploy the files that you want`;
+    throw new EngineError("conflict", text);
   }
 }

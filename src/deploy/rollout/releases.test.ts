@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Stack } from "../stack/model.ts";
+import { mountsOf, type Stack, withContentImage, withMounts } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
 import type { StoredFile } from "./docker-api.ts";
+import { volumeImagesOf } from "./folder-users.ts";
 import { withPlacement } from "./placement.ts";
 import { planChanges, specFor } from "./plan.ts";
 import {
@@ -74,6 +75,26 @@ test("a release of one service has the others of the release before, and names t
 test("a release of one service does not claim an image that another has left behind", () => {
   const partial = restored(record(project("2"), 3, { earlier: [record(project("1"), 1)], only: "web", running: 2 }));
   assert.deepEqual([partial.services.map(({ name }) => name), partial.inactive], [["web"], ["shop_db"]]);
+});
+
+test("a release of one service has one image for a folder that it shares", () => {
+  const app = { image: "a", volumes: [{ type: "bind", source: "./data", target: "/d" }] };
+  const stack = stackOf(
+    { services: { job: app, web: app } },
+    { "/project/data": { kind: "large", isDirectory: true } },
+  );
+  const filled = (image: string) => ({
+    ...stack,
+    services: stack.services.map((one) => {
+      const mounts = mountsOf(one.spec.TaskTemplate).map((mount) => withContentImage(mount, image));
+      return { ...one, spec: withMounts(one.spec, mounts) };
+    }),
+  });
+  const { services } = restored(record(filled("new"), 2, { earlier: [record(filled("old"), 1)], only: "web" }));
+  assert.deepEqual(
+    services.flatMap(({ spec }) => [...volumeImagesOf(spec).values()]),
+    ["new", "new"],
+  );
 });
 
 test("five complete releases and the newest stay", () => {

@@ -5,8 +5,18 @@ import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
-import { contentImageOf, type FileKind, mountsOf, type Stack, stackLabel, swarmName } from "../stack/model.ts";
+import {
+  contentImageOf,
+  type FileKind,
+  mountsOf,
+  type Stack,
+  stackLabel,
+  swarmName,
+  withContentImage,
+  withMounts,
+} from "../stack/model.ts";
 import type { StoredFile } from "./docker-api.ts";
+import { volumeImagesOf } from "./folder-users.ts";
 import { findService, type SwarmState } from "./observe.ts";
 import type { Images, ResolvedImage } from "./resolve-images.ts";
 import type { Unmount } from "./unmounts.ts";
@@ -116,7 +126,16 @@ export function releaseContentOf(
     const formerConstraints = service.isBoundToHost ? planned.spec.TaskTemplate.Placement?.Constraints : undefined;
     return { ...service, formerConstraints };
   });
-  const services = [...deployed, ...carried];
+  // With two images for one volume, a rollback would end with either.
+  const folders = new Map(deployed.flatMap(({ spec }) => [...volumeImagesOf(spec)]));
+  const updated = carried.map((service) => {
+    const mounts = mountsOf(service.spec.TaskTemplate).map((mount) => {
+      const image = contentImageOf(mount) && folders.get(mount.Source ?? "");
+      return image ? withContentImage(mount, image) : mount;
+    });
+    return { ...service, spec: withMounts(service.spec, mounts) };
+  });
+  const services = [...deployed, ...updated];
   const images = new Map([...(previous?.images ?? []), ...plan.images]);
   const earlier = carried.length > 0 ? previous?.stack : undefined;
   const unique = <T>(all: readonly T[], keyOf: (one: T) => string) => [

@@ -53,3 +53,15 @@ test("a folder does not get another volume for only some of its services", () =>
   assert.match(refused(stackOf(project), "web").join(), /data changes, and worker mounts it as well/);
   assert.deepEqual([refused(stackOf(project), "web", "worker"), refused(filled, "web")], [[], []]);
 });
+
+test("a folder does not get another volume without the services of inactive profiles", () => {
+  const app = { image: "a", volumes: [{ type: "bind", source: "./data", target: "/d" }] };
+  const paths = { "/project/data": { kind: "large", isDirectory: true } } as const;
+  const stack = { ...stackOf({ services: { web: app } }, paths), inactive: ["shop_backup"] };
+  const refused = (deployed: Parameters<typeof stackOf>[1]) => {
+    const { services } = swarmOf(stackOf({ services: { web: app, backup: app } }, deployed));
+    return checkSelection(stack, { selected: undefined, services }).map(({ text }) => text);
+  };
+  assert.match(refused({}).join(), /shop_backup would keep the old one/);
+  assert.deepEqual(refused(paths), []);
+});

@@ -2,7 +2,8 @@
 // aliases and node depend on the others. Pure.
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
-import { contentImageOf, isJob, mountAt, type Stack, type StackService } from "../stack/model.ts";
+import { contentImageOf, isJob, mountAt, mountsOf, type Stack, type StackService } from "../stack/model.ts";
+import { contentSuffix } from "../stack/project-paths.ts";
 import type { Service } from "./docker-api.ts";
 import { planHandovers } from "./handovers.ts";
 import { findService } from "./observe.ts";
@@ -89,10 +90,19 @@ function checkSharedFolders(
   const { chosen = [], others = [] } = Object.groupBy(stack.services.flatMap(changedFolders), ({ name }) =>
     (selected?.has(name) ?? true) ? "chosen" : "others",
   );
-  return others.flatMap(({ name, folder, keepsOld }) => {
+  const unselected = others.flatMap(({ name, folder, keepsOld }) => {
     const changer = chosen.find((one) => one.folder.volume === folder.volume);
     if (changer === undefined || !keepsOld) return [];
     const text = `${folder.relative} changes, and ${name} mounts it as well: deploy that service too`;
     return { owner: `service ${changer.name}`, key: "volumes", text };
   });
+  const inactive = services.flatMap(({ Spec }) => {
+    if (!stack.inactive.includes(Spec.Name) || isJob(Spec)) return [];
+    const successors = mountsOf(Spec.TaskTemplate).map(({ Source }) => `${Source}${contentSuffix}`);
+    const changer = chosen.find(({ folder }) => successors.includes(folder.volume ?? ""));
+    if (changer === undefined) return [];
+    const text = `${changer.folder.relative} becomes another volume, and ${Spec.Name} would keep the old one: add its --profile`;
+    return { owner: `service ${changer.name}`, key: "volumes", text };
+  });
+  return [...unselected, ...inactive];
 }

@@ -201,6 +201,11 @@ export function contentImageOf(mount: Mount | undefined): string | undefined {
   return getOwn(mount?.VolumeOptions?.Labels, contentLabel);
 }
 
+export function withContentImage(mount: Mount, image: string): Mount {
+  const Labels = { ...mount.VolumeOptions?.Labels, [contentLabel]: image };
+  return { ...mount, VolumeOptions: { ...mount.VolumeOptions, Labels } };
+}
+
 export function cleanPath(path: string): string {
   return posix.resolve("/", path);
 }

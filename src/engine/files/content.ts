@@ -16,16 +16,11 @@ import {
 import { EngineError } from "../../base/errors.ts";
 import { syncFileSystemNow } from "../../kernel/files/mod.ts";
 import { checkFreeSpace } from "../free-space.ts";
+import { type ContentHistory, isUpdateDue, planOverwrite } from "./content-history.ts";
 import { type ContentStep, carryOver, type Disk, planContent, withKeptEntries } from "./content-plan.ts";
 import type { ContentOutcome, ContentUse } from "./model.ts";
 
-interface State {
-  readonly image: string;
-  readonly refusedImage: string;
-  /** The image with which each user has last started. */
-  readonly users: readonly (readonly [user: string, image: string])[];
-  /** The last images that the volume has got, each with the paths that it kept although the image lacks them. */
-  readonly history: readonly (readonly [image: string, kept: readonly string[]])[];
+interface State extends ContentHistory {
   readonly entries: readonly ContentEntry[];
 }
 
@@ -39,22 +34,25 @@ export function compareContent(listing: ContentListing): ContentComparison {
   const { image, refusedImage, entries: base } = readState();
   const carried = carryOver(base, listing);
   const { conflicts } = planContent({ base, next: carried.entries, overwrite: listing.overwrite }, disk);
-  return { ...carried, conflicts, image, refusedImage, version: versionOf(), isEmpty: !hasChildren("/volume") };
+  const now = { version: versionOf(), comparedAtMs: Date.now(), isEmpty: !hasChildren("/volume") };
+  return { ...carried, ...now, conflicts, image, refusedImage };
 }
 
-export function needsImage({ image, user }: ContentUse): boolean {
-  const state = readState();
-  return state.image !== image && new Map(state.users).get(user) !== image;
+export function needsImage(use: ContentUse): boolean {
+  return isUpdateDue(readState(), use);
 }
 
-/** Brings the volume to the image, unless its user has started with that before. It can be repeated after a crash. */
-export function updateContent(use: ContentUse, { hasImage }: { readonly hasImage: boolean }): ContentOutcome {
+/** Brings the volume to the image, if that is due. It can be repeated after a crash. */
+export function updateContent(
+  use: ContentUse,
+  { hasImage, isInUse }: { readonly hasImage: boolean; readonly isInUse: boolean },
+): ContentOutcome {
   finishUpdate();
   const { image, user } = use;
   const state = readState();
   if (new Map(state.users).get(user) === image) return { kind: "done" };
   const users = [...new Map(state.users).set(user, image)];
-  if (state.image === image) {
+  if (!isUpdateDue(state, use)) {
     writeState({ ...state, users });
     return { kind: "done" };
   }
@@ -65,17 +63,20 @@ export function updateContent(use: ContentUse, { hasImage }: { readonly hasImage
   const next = manifest.entries.flatMap((entry) =>
     entry.kind !== "file" || fs.existsSync(pathIn("/image", entry.path)) ? entry : (base.get(entry.path) ?? []),
   );
-  const overwrite = manifest.versions.includes(versionOf()) ? manifest.overwrite : [];
+  const refuse = (reason: string): ContentOutcome => {
+    writeState({ ...state, users, refusedImage: image });
+    return { kind: "refused", reason };
+  };
+  const planned = planOverwrite(state, manifest, { image, version: versionOf(), nowMs: Date.now(), isInUse });
+  if ("refusal" in planned) return refuse(planned.refusal);
+  const overwrite = planned.paths;
   const { entries, kept } = withKeptEntries(
     { base: state.entries, next, overwrite },
     new Map(state.history).get(image),
   );
   const { steps, conflicts } = planContent({ base: state.entries, next: entries, overwrite }, disk);
   const [conflict] = conflicts;
-  if (conflict !== undefined) {
-    writeState({ ...state, users, refusedImage: image });
-    return { kind: "conflict", path: conflict };
-  }
+  if (conflict !== undefined) return refuse(`a container has changed ${conflict || "it"}`);
   const history = [...state.history.filter(([one]) => one !== image), [image, kept] as const].slice(-maxHistory);
   try {
     stage(steps, { image, refusedImage: "", users, history, entries });

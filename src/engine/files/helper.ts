@@ -83,7 +83,8 @@ function perform(task: FilesTask, scratch: string): void {
 function workOnContent({ volumePath, work }: Extract<FilesTask, { kind: "content" }>, scratch: string): unknown {
   enterVolume(volumePath, scratch, work.kind === "update" ? work.layers : []);
   if (work.kind === "compare") return compareContent(JSON.parse(readFileSync(0, "utf8")));
-  return work.kind === "update" ? updateContent(work.use, { hasImage: work.layers.length > 0 }) : needsImage(work.use);
+  if (work.kind === "needs-image") return needsImage(work.use);
+  return updateContent(work.use, { hasImage: work.layers.length > 0, isInUse: work.isInUse });
 }
 
 function archive(path: string): void {

@@ -54,7 +54,7 @@ export interface ContentUse {
 
 export type ContentOutcome =
   | { readonly kind: "done" | "needs-image" }
-  | { readonly kind: "conflict"; readonly path: string };
+  | { readonly kind: "refused"; readonly reason: string };
 
 export type FilesTask =
   | { readonly kind: "stat"; readonly view: View; readonly path: string }
@@ -84,7 +84,12 @@ export type FilesTask =
       readonly work:
         | { readonly kind: "compare" }
         | { readonly kind: "needs-image"; readonly use: ContentUse }
-        | { readonly kind: "update"; readonly use: ContentUse; readonly layers: readonly string[] };
+        | {
+            readonly kind: "update";
+            readonly use: ContentUse;
+            readonly layers: readonly string[];
+            readonly isInUse: boolean;
+          };
     }
   | {
       readonly kind: "fill";

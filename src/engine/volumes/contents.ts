@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { json } from "node:stream/consumers";
 import { KeyedMutex } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
+import type { ContainerList } from "../container-api.ts";
 import type { Images } from "../engine.ts";
 import type { ContentOutcome, ContentUse, FilesTask } from "../files/model.ts";
 import { startHelper } from "../files/process.ts";
@@ -13,6 +14,7 @@ import type { HostVolumes } from "./host-volumes.ts";
 interface ContentsOptions {
   readonly volumes: Pick<HostVolumes, "find">;
   readonly images: Pick<Images, "openLayers">;
+  readonly containers: Pick<ContainerList, "list">;
   readonly execRoot: string;
 }
 
@@ -39,12 +41,14 @@ export class VolumeContents {
   /**
    * Gives the volume the image's files, all or none. It cannot be cancelled, because other containers may use them.
    * @param ensureImage is called only if the volume lacks them.
-   * @returns the path of a conflict, if it has got none.
+   * @returns why it has got none, if so.
    */
   update(name: string, use: ContentUse, ensureImage: () => Promise<void>): Promise<string | undefined> {
     const { signal } = new AbortController();
-    const run = async (layers: readonly string[]) =>
-      (await json(await this.#start({ name, work: { kind: "update", use, layers } }, signal))) as ContentOutcome;
+    const run = async (layers: readonly string[]) => {
+      const work = { kind: "update", use, layers, isInUse: this.#hasWriter(name) } as const;
+      return (await json(await this.#start({ name, work }, signal))) as ContentOutcome;
+    };
     return this.#mutex.run(name, async () => {
       let outcome = await run([]);
       if (outcome.kind === "needs-image") {
@@ -53,8 +57,16 @@ export class VolumeContents {
         outcome = await run(layers.directories);
       }
       if (outcome.kind === "needs-image") throw new EngineError("invalid", `the image ${use.image} has no files`);
-      return outcome.kind === "conflict" ? outcome.path : undefined;
+      return outcome.kind === "refused" ? outcome.reason : undefined;
     });
+  }
+
+  #hasWriter(name: string): boolean {
+    return this.#options.containers
+      .list()
+      .some(
+        ({ state, mounts }) => state.kind === "running" && mounts.some((one) => one.name === name && !one.readonly),
+      );
   }
 
   async #start(

@@ -43,9 +43,8 @@ export async function updateContents(
   for (const { volume, ...use } of mountsOf(task).filter((mount) => mount.volume !== "")) {
     const { contents } = await context.engine();
     const update = contents.update(volume, use, () => context.ensureLocalImage(use.image, signal));
-    const conflict = await withSignal(update, signal);
-    if (conflict !== undefined)
-      remarks.push(`volume "${volume}" keeps its files, because a container has changed ${conflict || "it"}`);
+    const refusal = await withSignal(update, signal);
+    if (refusal !== undefined) remarks.push(`volume "${volume}" keeps its files, because ${refusal}`);
   }
   return remarks;
 }

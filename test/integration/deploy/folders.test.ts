@@ -91,6 +91,7 @@ test("weft deploy sends folders", { timeout: 1_200_000 }, async (t) => {
       await project.define({ app: { ...app, deploy: {} } });
       await project.fails(/the services run, but the volume shop_\.data-content keeps its files/);
       assert.equal(await inApp("cat /data/old.conf /data/app.conf"), "saved\n3");
+      assert.match(await run(...weft, "releases"), /^RELEASE.*\n\d+ +incomplete/);
       await run("rm", "data/old.conf");
     });
 

@@ -1,0 +1,76 @@
+// Finds the services that write to a folder's volume, and the files that they expect there. Pure.
+import type { ContentComparison } from "../../base/content-manifest.ts";
+import { contentImageOf, mountsOf, type ServiceSpec, type StackService, type TaskTemplate } from "../stack/model.ts";
+import { findService, type StackState } from "./observe.ts";
+
+/**
+ * The services whose tasks may still write to the volume when another task starts on it. A single task is not among them,
+ * because it stops before its successor starts.
+ * @param planned the services that are deployed.
+ */
+export function concurrentWriters(
+  volume: string,
+  { planned, swarm }: { readonly planned: readonly StackService[]; readonly swarm: StackState },
+): readonly string[] {
+  const mountsIn = (template: TaskTemplate) => mountsOf(template).filter(({ Source }) => Source === volume);
+  const users = planned.filter(({ spec }) => mountsIn(spec.TaskTemplate).length > 0).map(({ spec }) => spec.Name);
+  // A task on a node that is down keeps the state that it last reported.
+  const down = new Set(swarm.nodes.flatMap(({ ID, Status }) => (Status?.State === "down" ? ID : [])));
+  return swarm.services.flatMap(({ ID, Spec: { Name } }) => {
+    const writing = swarm.tasks.filter(
+      ({ ServiceID, NodeID = "", Spec, Status }) =>
+        ServiceID === ID &&
+        !down.has(NodeID) &&
+        ["starting", "running"].includes(Status.State) &&
+        mountsIn(Spec).some(({ ReadOnly }) => ReadOnly !== true),
+    );
+    const sharesNode = new Set(writing.map(({ NodeID }) => NodeID)).size < writing.length;
+    return writing.length > 0 && (sharesNode || users.some((other) => other !== Name)) ? Name : [];
+  });
+}
+
+/**
+ * The images that each volume may have after a rollout. A deployment has compared the volumes whose images stay, or has
+ * said that it leaves them. A rollback has not.
+ * @param options.swarm from before the rollout.
+ */
+export function expectedImages(
+  services: readonly StackService[],
+  { swarm, isRollback }: { readonly swarm: StackState; readonly isRollback: boolean },
+): ReadonlyMap<string, readonly string[]> {
+  const uses = services
+    .filter(({ spec: { Mode } }) => (Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions) !== 0)
+    .flatMap(({ spec }) => {
+      const before = volumeImagesOf(findService(swarm, spec.Name)?.Spec);
+      return [...volumeImagesOf(spec)].map(([volume, image]) => ({
+        volume,
+        image,
+        isNew: before.get(volume) !== image,
+      }));
+    });
+  return new Map(
+    [...Map.groupBy(uses, ({ volume }) => volume)]
+      .filter(([, group]) => isRollback || group.some(({ isNew }) => isNew))
+      .map(([volume, group]) => [volume, group.map(({ image }) => image)]),
+  );
+}
+
+/** A copy that was never offered the images may belong to a service that was left out, so another one is enough. */
+export function hasArrived(
+  images: readonly string[],
+  copies: readonly Pick<ContentComparison, "image" | "refusedImage">[],
+): boolean {
+  const behind = copies.filter(({ image }) => !images.includes(image));
+  if (behind.length === 0) return true;
+  return behind.length < copies.length && !behind.some(({ refusedImage }) => images.includes(refusedImage));
+}
+
+/** The image for each of the service's volumes with content. */
+export function volumeImagesOf(spec: ServiceSpec | undefined): ReadonlyMap<string, string> {
+  return new Map(
+    mountsOf(spec?.TaskTemplate).flatMap((mount) => {
+      const image = contentImageOf(mount);
+      return mount.Source && image ? [[mount.Source, image] as const] : [];
+    }),
+  );
+}
