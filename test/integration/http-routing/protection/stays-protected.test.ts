@@ -41,7 +41,8 @@ test("a password is not lost in silence", { skip: process.getuid?.() === 0 ? fal
     assert.match(await project.deploy("--dry-run"), warning);
     assert.match(await rollBack(), warning);
     await answers("shop 200");
-    const events = await lab.ok(1, "events", "--since", "1h", "--until", "0s", "--filter", "label=http.opened");
+    const now = String(Date.now() / 1000);
+    const events = await lab.ok(1, "events", "--since", "1h", "--until", now, "--filter", "label=http.opened");
     assert.match(events, /^.* service update .*http.opened=shop.example\/.*$/);
 
     await rollBack();

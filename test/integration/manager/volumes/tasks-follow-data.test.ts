@@ -79,7 +79,8 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
       for (const host of [2, 3]) await set(host, "active");
       assert.deepEqual(await nextTask(lab, () => update("--force")), [3, "orders"]);
       assert.doesNotMatch(await taskOf(lab), /volume/);
-      const events = await lab.ok(2, "events", "--since", "1h", "--until", "0s", "--filter", "type=volume");
+      const now = String(Date.now() / 1000);
+      const events = await lab.ok(2, "events", "--since", "1h", "--until", now, "--filter", "type=volume");
       assert.match(
         events,
         /displace data \(empty=true.*node.copy=host1, node.data=host3, service=db\)\n.* return data/,
