@@ -111,8 +111,9 @@ test("Ubuntu's docker command comes from its own archive", () => {
   assert.deepEqual(asked(step, []), ["unpack here docker-cli docker.io"]);
 });
 
-test("the first tier needs no virtual machine, one dockerd and an etcd", () => {
-  const lines = asked("setup_first_tests", []);
+test("the first tier needs no virtual machine, one dockerd, an etcd and HAProxy", () => {
+  const lines = asked("node=echo; setup_first_tests", []);
+  assert.ok(lines.some((line) => line.endsWith("/tools/package/haproxy.ts")));
   assert.deepEqual(
     lines.filter((line) => line.startsWith("unpack")),
     ["unpack bookworm docker-20 docker.io", "unpack here etcd etcd-server"],
