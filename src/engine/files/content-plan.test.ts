@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { type ContentEntry, isAtOrBelow, parentOf } from "../../base/content-manifest.ts";
-import { carryOver, planContent, withKeptEntries } from "./content-plan.ts";
+import { adoptedAfter, baseForReturn, carryOver, planContent, withKeptEntries } from "./content-plan.ts";
 
 /** Paths with their contents. `/` is a directory, and `>` begins a link. */
 type Tree = Readonly<Record<string, string | Partial<ContentEntry>>>;
@@ -17,11 +17,14 @@ function entriesOf(tree: Tree): readonly ContentEntry[] {
 
 /** Applies the plan to a model of a disk, which refuses what a real one would. */
 function merge(base: Tree, next: Tree, now: Tree, overwrite: readonly string[] = []) {
+  return apply({ base: entriesOf(base), next: entriesOf(next), overwrite }, now);
+}
+
+function apply(versions: Parameters<typeof planContent>[0], now: Tree) {
   const files = new Map(entriesOf(now).map((entry) => [entry.path, entry]));
   const childrenOf = (path: string) => [...files.keys()].filter((other) => other !== "" && parentOf(other) === path);
   const disk = { entryAt: (path: string) => files.get(path), valueAt: (path: string) => files.get(path)?.value ?? "" };
-  const versions = { base: entriesOf(base), next: entriesOf(next), overwrite };
-  const { steps, conflicts } = planContent(versions, { ...disk, childrenOf });
+  const { steps, conflicts, adopted } = planContent(versions, { ...disk, childrenOf });
   for (const step of conflicts.length > 0 ? [] : steps) {
     if ("entry" in step) {
       const { path, kind } = step.entry;
@@ -32,7 +35,7 @@ function merge(base: Tree, next: Tree, now: Tree, overwrite: readonly string[] =
       for (const path of [...files.keys()]) if (isAtOrBelow(path, step.path)) files.delete(path);
     }
   }
-  return { files, conflicts };
+  return { files, conflicts, steps, adopted };
 }
 
 function assertTree(files: ReadonlyMap<string, ContentEntry>, tree: Tree): void {
@@ -83,6 +86,35 @@ test("a rollback removes all files that were added, or none if a container has w
   assertTree(merge(added, {}, { ...added, "empty/c": "1", n: "1" }).files, { empty: "/", "empty/c": "1", n: "1" });
   assert.deepEqual(merge(added, {}, { ...added, "db/b": "2" }).conflicts, ["db/b"]);
   assert.deepEqual(merge(added, {}, { ...added, "db/log/1": "1" }).conflicts, ["db/log"]);
+});
+
+test("a rollback leaves what a container wrote, although the client has sent a copy of it", () => {
+  const first = { conf: "1", db: "1" };
+  const written = { ...first, db: "rows", up: "/", "up/photo": "1" };
+  const second = { ...written, conf: "2", "up/logo": "1" };
+  const adopted = adoptedAfter([], merge(first, second, written));
+  assert.deepEqual(adopted, ["db", "up", "up/photo"]);
+  const next = entriesOf(first);
+  const base = baseForReturn({ base: entriesOf(second), next }, adopted);
+  assertTree(apply({ base, next, overwrite: [] }, second).files, written);
+  assert.deepEqual(adoptedAfter(adopted, merge(second, { ...second, db: "edited" }, second)), ["up", "up/photo"]);
+  assert.deepEqual(adoptedAfter(adopted, merge(second, second, second, ["up"])), ["db"]);
+});
+
+test("an update and its rollback leave each file as it was", () => {
+  fc.assert(
+    fc.property(tree, tree, tree, (first, second, now) => {
+      const update = merge(first, second, now);
+      if (update.conflicts.length > 0) return;
+      const next = entriesOf(first);
+      const base = baseForReturn({ base: entriesOf(second), next }, adoptedAfter([], update));
+      const updated = [...update.files].map(([path, { kind, value }]) => [path, kind === "directory" ? "/" : value]);
+      const { files, conflicts } = apply({ base, next, overwrite: [] }, Object.fromEntries(updated));
+      if (conflicts.length > 0) return;
+      for (const entry of entriesOf(now)) assert.deepEqual(files.get(entry.path), entry);
+    }),
+    { numRuns: 2000, seed: 1 },
+  );
 });
 
 test("a database and its journal are replaced only together", () => {

@@ -66,6 +66,28 @@ export function withKeptEntries(versions: Versions, kept: readonly string[] | un
   };
 }
 
+/**
+ * The base for a return to an earlier image. It shows no edit at the adopted paths, so the container's files stay.
+ * @param adopted the paths at which the client has only sent a copy of what a container had written.
+ */
+export function baseForReturn({ base, next }: Omit<Versions, "overwrite">, adopted: readonly string[]) {
+  const [wanted, paths] = [byPath(next), new Set(adopted)];
+  return base.flatMap((entry) => (paths.has(entry.path) ? (wanted.get(entry.path) ?? []) : entry));
+}
+
+/** The adopted paths after a plan. One that a step replaces has the client's file again. */
+export function adoptedAfter(
+  earlier: readonly string[],
+  { steps, adopted }: { readonly steps: readonly ContentStep[]; readonly adopted: readonly string[] },
+): readonly string[] {
+  const replaced = new Set(steps.flatMap(replacedPathOf));
+  return [...new Set([...earlier, ...adopted])].filter((path) => !pathsTo(path).some((one) => replaced.has(one)));
+}
+
+function replacedPathOf(step: ContentStep): string | readonly string[] {
+  return step.kind === "set-attributes" ? [] : "entry" in step ? step.entry.path : step.path;
+}
+
 /** The entries of `base` that `next` neither has nor replaces. */
 function lackingEntries({ base, next, overwrite }: Versions): readonly ContentEntry[] {
   const kinds = new Map(next.map(({ path, kind }) => [path, kind]));
@@ -90,6 +112,7 @@ export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
   const steps: ContentStep[] = overwrite.filter(found).map((path) => ({ kind: "remove", path }));
   const conflicts = new Set<string>();
   const made = new Set<string>();
+  const adopted: string[] = [];
   const isThere = (path: string) => made.has(path) || found(path)?.kind === "directory";
   for (const sent of next) {
     const { path } = sent;
@@ -98,6 +121,7 @@ export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
     const now = found(path);
     const entry = withAttributes(sent, { old, now, isForced });
     if (!isForced && (hasSameData(sent, old) || holds(sent))) {
+      if (!hasSameData(sent, old)) adopted.push(path);
       if (now?.kind === sent.kind && !hasSameAttributes(entry, now)) steps.push({ kind: "set-attributes", entry });
       continue;
     }
@@ -122,9 +146,7 @@ export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
     if (!isWritten) steps.push({ kind: kind === "directory" ? "remove-if-empty" : "remove", path });
     else if (withFiles.has(outermostOf(path))) conflicts.add(path);
   }
-  const replaced = new Set(
-    steps.flatMap((step) => (step.kind === "set-attributes" ? [] : "entry" in step ? step.entry.path : step.path)),
-  );
+  const replaced = new Set(steps.flatMap(replacedPathOf));
   for (const path of replaced) {
     const written = databaseFilesOf(path).filter(
       (one) => !replaced.has(one) && !isWithinAny(one, overwrite) && found(one) !== undefined && !isUntouched(one),
@@ -132,7 +154,7 @@ export function planContent({ base, next, overwrite }: Versions, disk: Disk) {
     if (written.length === 0) continue;
     for (const one of isWithinAny(path, overwrite) ? written : [path, ...written]) conflicts.add(one);
   }
-  return { steps, conflicts: [...conflicts] };
+  return { steps, conflicts: [...conflicts], adopted };
 }
 
 /** The paths that would make up one database with this one. */

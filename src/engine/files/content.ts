@@ -17,11 +17,21 @@ import { EngineError } from "../../base/errors.ts";
 import { syncFileSystemNow } from "../../kernel/files/mod.ts";
 import { checkFreeSpace } from "../free-space.ts";
 import { type ContentHistory, isUpdateDue, planOverwrite } from "./content-history.ts";
-import { type ContentStep, carryOver, type Disk, planContent, withKeptEntries } from "./content-plan.ts";
+import {
+  adoptedAfter,
+  baseForReturn,
+  type ContentStep,
+  carryOver,
+  type Disk,
+  planContent,
+  withKeptEntries,
+} from "./content-plan.ts";
 import type { ContentOutcome, ContentUse } from "./model.ts";
 
 interface State extends ContentHistory {
   readonly entries: readonly ContentEntry[];
+  /** The paths at which a container had already written what the client then sent. */
+  readonly adopted?: readonly string[];
 }
 
 const maxHistory = 100;
@@ -70,16 +80,17 @@ export function updateContent(
   const planned = planOverwrite(state, manifest, { image, version: versionOf(), nowMs: Date.now(), isInUse });
   if ("refusal" in planned) return refuse(planned.refusal);
   const overwrite = planned.paths;
-  const { entries, kept } = withKeptEntries(
-    { base: state.entries, next, overwrite },
-    new Map(state.history).get(image),
-  );
-  const { steps, conflicts } = planContent({ base: state.entries, next: entries, overwrite }, disk);
-  const [conflict] = conflicts;
+  const keptBefore = new Map(state.history).get(image);
+  const { entries, kept } = withKeptEntries({ base: state.entries, next, overwrite }, keptBefore);
+  const { adopted = [] } = state;
+  const from =
+    keptBefore === undefined ? state.entries : baseForReturn({ base: state.entries, next: entries }, adopted);
+  const plan = planContent({ base: from, next: entries, overwrite }, disk);
+  const [conflict] = plan.conflicts;
   if (conflict !== undefined) return refuse(`a container has changed ${conflict || "it"}`);
   const history = [...state.history.filter(([one]) => one !== image), [image, kept] as const].slice(-maxHistory);
   try {
-    stage(steps, { image, refusedImage: "", users, history, entries });
+    stage(plan.steps, { image, refusedImage: "", users, history, entries, adopted: adoptedAfter(adopted, plan) });
   } finally {
     finishUpdate();
   }
