@@ -104,7 +104,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
     changes,
   });
   const onDeployed = async () => {
-    await deploy.checkFoldersArrived(api, { stack, swarm, isRollback });
+    await deploy.checkFoldersArrived(api, { stack, swarm, isRollback, overwrite: given.values("overwrite") });
     await markDeployed();
   };
   const timeoutMs = timeoutMsOf(given);

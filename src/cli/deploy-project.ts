@@ -1,5 +1,6 @@
 // The steps that the commands for Compose projects share before they plan.
 import { hostname } from "node:os";
+import { visible } from "../base/foreign-text.ts";
 import type { ComposeOptions, DockerApi } from "../deploy/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { dockerApi } from "./docker-api.ts";
@@ -43,6 +44,12 @@ export async function openProject(given: ParsedArguments, named: readonly string
   return {
     name: project.name,
     compose,
+    /** A build changes what the images' names mean, so it must not overlap with somebody else's deployment. */
+    async build(services: readonly string[], { isLocked }: { readonly isLocked: boolean }) {
+      if (services.length === 0) return;
+      await using _lock = isLocked ? undefined : await lockStack(project.name, reportToStderr, signal);
+      await deploy.buildImages(services, compose, signal);
+    },
     async translate(api: DockerApi, { isOneOff = false } = {}) {
       const swarm = await deploy.observeSwarm(api, project.name);
       const hasOthers = swarm.services.some(
@@ -58,6 +65,11 @@ export async function openProject(given: ParsedArguments, named: readonly string
       return { swarm, stack };
     },
   };
+}
+
+/** For commands whose standard output is data. */
+export function reportToStderr(line: string): void {
+  process.stderr.write(`${visible(line)}\n`);
 }
 
 export function operatorName(): string {

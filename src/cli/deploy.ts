@@ -53,7 +53,7 @@ Services with data are rolled back only if they have failed.`,
       note: selected ? `only ${[...selected].join(", ")}` : "",
     };
     const built = part.services.filter(({ image }) => image.source === "build").map(({ name }) => name);
-    if (built.length > 0 && !has("no-build")) await deploy.buildImages(built, project.compose, signal);
+    if (!has("no-build")) await project.build(built, { isLocked: locked !== undefined });
 
     const folders = {
       services: part.services,

@@ -5,7 +5,14 @@ import { getOwn } from "../base/records.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { upgradeAtDaemon } from "./daemon.ts";
 import { checkPlan, formatFinding, formatUnmount, planOptions, refuse, timeoutMsOf } from "./deploy-plan.ts";
-import { cleanUpApi, loadDeploy, lockStack, openProject, projectOptions } from "./deploy-project.ts";
+import {
+  cleanUpApi,
+  loadDeploy,
+  lockStack,
+  openProject,
+  projectOptions,
+  reportToStderr as report,
+} from "./deploy-project.ts";
 import { dockerApi } from "./docker-api.ts";
 import { hasTerminal, openTerminal, relay, terminalOptions } from "./terminal.ts";
 import { callWeft } from "./weft-api.ts";
@@ -74,11 +81,6 @@ Dependencies that are not deployed yet are deployed first. weft run returns the 
   },
 };
 
-/** The command's output has standard output to itself. */
-function report(line: string): void {
-  process.stderr.write(`${visible(line)}\n`);
-}
-
 /** Creates the one-off service, and adds it to the resources. The stack is locked only while a part of it is deployed. */
 async function start(given: ParsedArguments, resources: AsyncDisposableStack, signal: AbortSignal) {
   const deploy = await loadDeploy();
@@ -104,7 +106,7 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
     ...part.services.flatMap((one) => (one.name === service ? deploy.checkOneOff(one, swarm) : [])),
   ]);
   const built = await deploy.servicesToBuild(api, part, { isForced: has("build") });
-  if (built.length > 0) await deploy.buildImages(built, project.compose, signal);
+  await project.build(built, { isLocked: locked !== undefined });
   const folders = { services: part.services, swarm, overwrite: [], isOneOff: true, isDryRun: false, report };
   const stack = await deploy.sendFolders(api, translated, folders);
   const deployment = await deploy.prepareDeployment(api, { stack, selected, shouldPull: false, shouldPrune: false });

@@ -39,6 +39,12 @@ test("a repeated rollback still expects its files, and a deployment only those t
   assert.deepEqual([expected("1"), expected("2", { scale: 0 })], [undefined, undefined]);
 });
 
+test("a deployment that finishes an interrupted one expects its files", () => {
+  const next = project({ db }, "2");
+  const swarm = { ...swarmOf(next), tasks: swarmOf(project({ db })).tasks };
+  assert.deepEqual(expectedImages(next.services, { swarm, isRollback: false }).get(volume), ["2"]);
+});
+
 test("files have not arrived if a copy has refused them, or none has them", () => {
   const [updated, stale] = [
     { image: "2", refusedImage: "" },

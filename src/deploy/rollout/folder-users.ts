@@ -1,7 +1,8 @@
 // Finds the services that write to a folder's volume, and the files that they expect there. Pure.
 import type { ContentComparison } from "../../base/content-manifest.ts";
 import { contentImageOf, mountsOf, type ServiceSpec, type StackService, type TaskTemplate } from "../stack/model.ts";
-import { findService, type StackState } from "./observe.ts";
+import { contentSuffix } from "../stack/project-paths.ts";
+import { findService, type StackState, type SwarmState } from "./observe.ts";
 
 /**
  * The services whose tasks may still write to the volume when another task starts on it. A single task is not among them,
@@ -41,11 +42,16 @@ export function expectedImages(
   const uses = services
     .filter(({ spec: { Mode } }) => (Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions) !== 0)
     .flatMap(({ spec }) => {
-      const before = volumeImagesOf(findService(swarm, spec.Name)?.Spec);
+      const deployed = findService(swarm, spec.Name);
+      // After an interrupted deployment, tasks may still run with an earlier image than their service's.
+      const running = swarm.tasks.filter(
+        ({ ServiceID, Status }) => ServiceID === deployed?.ID && Status.State === "running",
+      );
+      const before = [deployed?.Spec, ...running.map(({ Spec }) => ({ TaskTemplate: Spec }))].map(volumeImagesOf);
       return [...volumeImagesOf(spec)].map(([volume, image]) => ({
         volume,
         image,
-        isNew: before.get(volume) !== image,
+        isNew: before.some((images) => images.get(volume) !== image),
       }));
     });
   return new Map(
@@ -65,8 +71,36 @@ export function hasArrived(
   return behind.length < copies.length && !behind.some(({ refusedImage }) => images.includes(refusedImage));
 }
 
+/** The images that the changes have given to volumes in place of earlier ones, by volume. */
+export function replacingImages(
+  changes: readonly { readonly before: ServiceSpec | undefined; readonly after: ServiceSpec | undefined }[],
+): ReadonlyMap<string, string> {
+  const earlier = new Map(changes.flatMap(({ before }) => [...volumeImagesOf(before)]));
+  const later = changes.flatMap(({ after }) => [...volumeImagesOf(after)]);
+  return new Map(later.filter(([volume, image]) => (earlier.get(volume) ?? image) !== image));
+}
+
+/**
+ * The folders that get a volume with content, although the swarm still has the volume with which they began empty.
+ * If no service mounts either, nothing says which of the two is current.
+ */
+export function formerVolumes(services: readonly StackService[], swarm: Pick<SwarmState, "services" | "volumes">) {
+  const mounted = new Set(
+    swarm.services.flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate).map(({ Source }) => Source)),
+  );
+  return services.flatMap(({ name: service, projectMounts }) =>
+    projectMounts.flatMap(({ folder }) => {
+      if (folder?.volume === undefined || mounted.has(folder.volume)) return [];
+      const volume = folder.volume.slice(0, -contentSuffix.length);
+      const isMounted = mounted.has(volume);
+      const hasBoth = [volume, folder.volume].every((one) => swarm.volumes.some(({ name }) => name === one));
+      return isMounted || hasBoth ? { service, folder, volume, isMounted } : [];
+    }),
+  );
+}
+
 /** The image for each of the service's volumes with content. */
-export function volumeImagesOf(spec: ServiceSpec | undefined): ReadonlyMap<string, string> {
+export function volumeImagesOf(spec: Pick<ServiceSpec, "TaskTemplate"> | undefined): ReadonlyMap<string, string> {
   return new Map(
     mountsOf(spec?.TaskTemplate).flatMap((mount) => {
       const image = contentImageOf(mount);

@@ -20,7 +20,7 @@ import { translateProject } from "../stack/translate.ts";
 import { type DockerApi, orRefusal, withFilters } from "./docker-api.ts";
 import { compareCopies, nodesUsing, noFiles } from "./folder-copies.ts";
 import { digestOf, type FolderPlan, pathsIn, planFolder } from "./folder-plan.ts";
-import { concurrentWriters, expectedImages, hasArrived } from "./folder-users.ts";
+import { concurrentWriters, expectedImages, formerVolumes, hasArrived } from "./folder-users.ts";
 import { findService, knownVolumesOf, observeSwarm, type SwarmState } from "./observe.ts";
 
 interface FolderOptions {
@@ -57,7 +57,25 @@ export async function translateForSwarm(
     };
     if (pathsIn({ relative }, overwrite).includes("") || (await isEmpty())) replaced.add(volume);
   }
-  return replaced.size === 0 ? stack : translate(known.difference(replaced));
+  const result = replaced.size === 0 ? stack : translate(known.difference(replaced));
+  return { ...result, refusals: [...result.refusals, ...(await checkFormerVolumes(api, result.services, swarm))] };
+}
+
+/** A rollback may have returned a folder to the volume that began empty, before its services were removed. */
+export async function checkFormerVolumes(
+  api: DockerApi,
+  services: readonly StackService[],
+  swarm: SwarmState,
+): Promise<readonly Finding[]> {
+  const refusals: Finding[] = [];
+  for (const { service, folder, volume, isMounted } of formerVolumes(services, swarm)) {
+    if (isMounted) continue;
+    const { found, error } = await compareCopies(api, { volume, listing: noFiles, swarm });
+    if (error === undefined && found.every(({ isEmpty }) => isEmpty)) continue;
+    const text = `${folder.relative} has two volumes, ${volume} and ${folder.volume}, and either may have its newest files: remove the outdated one with docker volume rm on its node`;
+    refusals.push({ owner: `service ${service}`, key: "volumes", text });
+  }
+  return refusals;
 }
 
 interface SendOptions extends FolderOptions {
@@ -221,12 +239,19 @@ async function hasImage(api: DockerApi, id: string): Promise<boolean> {
 
 /**
  * A container may change a file after the plan was made, for example while it stops.
- * @throws {EngineError} `conflict` if a volume has therefore not got its files.
+ * @throws {EngineError} `conflict` if a volume has therefore not got its files, or was replaced with files in it.
  */
 export async function checkFoldersArrived(
   api: DockerApi,
-  { stack, ...before }: { readonly stack: Stack; readonly swarm: SwarmState; readonly isRollback: boolean },
+  { stack, overwrite, ...before }: FolderOptions & { readonly stack: Stack; readonly isRollback: boolean },
 ): Promise<void> {
+  for (const { folder, volume, isMounted } of before.isRollback ? [] : formerVolumes(stack.services, before.swarm)) {
+    if (!isMounted || pathsIn(folder, overwrite).includes("")) continue;
+    const { found } = await compareCopies(api, { volume, listing: noFiles, swarm: before.swarm });
+    if (found.every(({ isEmpty }) => isEmpty)) continue;
+    const text = `the services run, but a container has written to ${folder.relative} during the deployment. Those files are in the volume ${volume}, which is no longer mounted: copy what you need to ${folder.relative}, and deploy again`;
+    throw new EngineError("conflict", text);
+  }
   const expected = expectedImages(stack.services, before);
   if (expected.size === 0) return;
   const swarm = await observeSwarm(api, stack.name);

@@ -40,9 +40,9 @@ export async function prepareDeployment(api: DockerApi, options: PrepareOptions)
   );
   const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes] };
   const whole = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
-  const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services })];
-  const stack = selectServices({ ...whole, refusals }, selected);
   const { shouldPrune } = options;
+  const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services, shouldPrune })];
+  const stack = selectServices({ ...whole, refusals }, selected);
   const changes = planChanges({ stack, images, shouldPrune }, swarm);
   const unmounts = planUnmounts({ stack, changes }, observed).map(
     async (unmount): Promise<Unmount> => ({

@@ -8,6 +8,8 @@ import type { Containers } from "./containers.ts";
 import { type ConvergeOptions, converge, type Step } from "./converge.ts";
 import { describeFailure } from "./describe-failure.ts";
 import type { DockerApi } from "./docker-api.ts";
+import { compareCopies, noFiles } from "./folder-copies.ts";
+import { replacingImages } from "./folder-users.ts";
 import { planHandovers, prerequisitesOf } from "./handovers.ts";
 import { rollbackSpec } from "./image-volumes.ts";
 import { findService, observeSwarm } from "./observe.ts";
@@ -92,8 +94,9 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     const outcome = options.shouldRollBack
       ? await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal)
       : "nothing was rolled back; weft rollback returns to the last release";
+    const changed = options.shouldRollBack ? await describeChangedFolders(api, applied, stack.name) : "";
     await removeUnusedFiles(api, stack.name);
-    return outcome;
+    return `${outcome}${changed}`;
   };
   if (result.kind === "failed")
     throw new EngineError("conflict", `the deployment failed at ${result.failure.name}; ${await undo(result.failed)}`);
@@ -142,6 +145,8 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
         const refusal =
           holder === undefined ? await putService(undo.spec, options, signal) : `${holder} has replaced it`;
         if (refusal !== undefined) throw new EngineError("conflict", refusal);
+        const repeated = undo.isWrittenTwice ? await putService(undo.spec, options, signal) : undefined;
+        if (repeated !== undefined) report(`${name}: warning: its previous spec is still the failed one: ${repeated}`);
         steps.push({ name, dependencies: [], strictDependencies: [], isChanged: true, apply: async () => undefined });
       }
     } catch (error) {
@@ -156,6 +161,24 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
   const left = plan.flatMap(({ kind, name }) => (kind === "leave" ? name : []));
   if (left.length === plan.length) return "nothing was rolled back";
   return left.length === 0 ? "it was rolled back" : `it was rolled back, except for ${left.join(", ")}`;
+}
+
+/** @returns a clause for each volume that has the files of the failed deployment after its rollback. */
+export async function describeChangedFolders(
+  api: DockerApi,
+  applied: readonly Applied[],
+  stack: string,
+): Promise<string> {
+  const images = replacingImages(applied);
+  if (images.size === 0) return "";
+  const swarm = await observeSwarm(api, stack);
+  let text = "";
+  for (const [volume, image] of images) {
+    const { found, error } = await compareCopies(api, { volume, listing: noFiles, swarm });
+    if (found.some((copy) => copy.image === image)) text += `; the volume ${volume} keeps the files of this deployment`;
+    else if (error !== undefined) text += `; the files of the volume ${volume} could not be checked on ${error}`;
+  }
+  return text;
 }
 
 /** Those of the previous specs and of releases stay, so that `docker service rollback` and `weft rollback` work. */

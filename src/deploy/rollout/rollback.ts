@@ -1,6 +1,7 @@
 // Decides what a failed deployment undoes. Pure.
 import { holdsData, isJob, mountsOf, type ServiceSpec } from "../stack/model.ts";
 import { hasSameTasks } from "./differences.ts";
+import { volumeImagesOf } from "./folder-users.ts";
 import type { Handover } from "./handovers.ts";
 
 /** A change of one service. A spec is undefined where the service does not exist. */
@@ -12,8 +13,15 @@ export interface Applied {
 
 export type Undo =
   | { readonly kind: "remove"; readonly name: string }
-  /** The services in `after` must have been undone, because they took something over from this one. */
-  | { readonly kind: "restore"; readonly name: string; readonly spec: ServiceSpec; readonly after: readonly string[] }
+  | {
+      readonly kind: "restore";
+      readonly name: string;
+      readonly spec: ServiceSpec;
+      /** The services that must have been undone, because they took something over from this one. */
+      readonly after: readonly string[];
+      /** Set if the failed spec must not stay the previous one: `docker service rollback` could overwrite a folder. */
+      readonly isWrittenTwice: boolean;
+    }
   | { readonly kind: "leave"; readonly name: string; readonly reason: string };
 
 interface Outcome {
@@ -43,10 +51,13 @@ export function planRollback(
     else if (isSound && mountsOf(after.TaskTemplate).some(holdsData)) left.set(name, "it has data, and has not failed");
     else if (isSound && before === undefined && needed.has(name)) left.set(name, `${needed.get(name)} depends on it`);
     const reason = left.get(name);
+    const isWrittenTwice = [...volumeImagesOf(after)].some(
+      ([volume, image]) => volumeImagesOf(before).get(volume) !== image,
+    );
     if (reason === undefined)
       return before === undefined
         ? { kind: "remove", name }
-        : { kind: "restore", name, spec: before, after: given.map(({ to }) => to) };
+        : { kind: "restore", name, spec: before, after: given.map(({ to }) => to), isWrittenTwice };
     if (isSound) for (const other of prerequisites.get(name) ?? []) needed.set(other, name);
     return { kind: "leave", name, reason };
   });

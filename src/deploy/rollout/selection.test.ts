@@ -65,3 +65,13 @@ test("a folder does not get another volume without the services of inactive prof
   assert.match(refused({}).join(), /shop_backup would keep the old one/);
   assert.deepEqual(refused(paths), []);
 });
+
+test("a folder does not get another volume while a service that has left the project keeps the old one", () => {
+  const app = { image: "a", volumes: [{ type: "bind", source: "./data", target: "/d" }] };
+  const stack = stackOf({ services: { web: app } }, { "/project/data": { kind: "large", isDirectory: true } });
+  const { services } = swarmOf(stackOf({ services: { old: app } }));
+  const refused = (shouldPrune: boolean) =>
+    checkSelection(stack, { selected: undefined, services, shouldPrune }).map(({ text }) => text);
+  assert.match(refused(false).join(), /shop_old would keep the old one: add --prune/);
+  assert.deepEqual(refused(true), []);
+});

@@ -60,21 +60,26 @@ export function selectServices(stack: Stack, selected: ReadonlySet<string> | und
 /** Refuses to take a volume or port from a service that is left as it is, or to change its folder. */
 export function checkSelection(
   stack: Stack,
-  { selected, services }: { readonly selected: ReadonlySet<string> | undefined; readonly services: readonly Service[] },
+  options: {
+    readonly selected: ReadonlySet<string> | undefined;
+    readonly services: readonly Service[];
+    readonly shouldPrune?: boolean;
+  },
 ): readonly Finding[] {
+  const { selected, services } = options;
   const nameOf = (inSwarm: string) => stack.services.find(({ spec }) => spec.Name === inSwarm)?.name;
   const handovers = planHandovers(stack, services).flatMap(({ from, to, resource }) => {
     const [giver, taker = ""] = [nameOf(from), nameOf(to)];
     if (selected === undefined || giver === undefined || selected.has(giver) || !selected.has(taker)) return [];
     return { owner: `service ${taker}`, key: resource, text: `${giver} still has it: deploy that service too` };
   });
-  return [...handovers, ...checkSharedFolders(stack, { selected, services })];
+  return [...handovers, ...checkSharedFolders(stack, options)];
 }
 
 /** With two images for one volume, a rollback would end with either. With two volumes, the data would fork. */
 function checkSharedFolders(
   stack: Stack,
-  { selected, services }: Parameters<typeof checkSelection>[1],
+  { selected, services, shouldPrune = false }: Parameters<typeof checkSelection>[1],
 ): readonly Finding[] {
   const changedFolders = ({ name, spec, projectMounts }: StackService) =>
     projectMounts.flatMap(({ target, folder }) => {
@@ -96,13 +101,15 @@ function checkSharedFolders(
     const text = `${folder.relative} changes, and ${name} mounts it as well: deploy that service too`;
     return { owner: `service ${changer.name}`, key: "volumes", text };
   });
-  const inactive = services.flatMap(({ Spec }) => {
-    if (!stack.inactive.includes(Spec.Name) || isJob(Spec)) return [];
+  const unlisted = services.flatMap(({ Spec }) => {
+    const isInactive = stack.inactive.includes(Spec.Name);
+    const isListed = stack.services.some(({ spec }) => spec.Name === Spec.Name);
+    if (isListed || isJob(Spec) || (shouldPrune && !isInactive)) return [];
     const successors = mountsOf(Spec.TaskTemplate).map(({ Source }) => `${Source}${contentSuffix}`);
     const changer = chosen.find(({ folder }) => successors.includes(folder.volume ?? ""));
     if (changer === undefined) return [];
-    const text = `${changer.folder.relative} becomes another volume, and ${Spec.Name} would keep the old one: add its --profile`;
+    const text = `${changer.folder.relative} becomes another volume, and ${Spec.Name} would keep the old one: add ${isInactive ? "its --profile" : "--prune"}`;
     return { owner: `service ${changer.name}`, key: "volumes", text };
   });
-  return [...unselected, ...inactive];
+  return [...unselected, ...unlisted];
 }
