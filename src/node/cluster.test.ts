@@ -5,7 +5,7 @@ import { after, before, describe, it } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { hasCode } from "../base/errors.ts";
 import { parseIp } from "../base/ip.ts";
-import { ClusterSpecSchema, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
+import { ClusterSpecSchema, NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { type CAConfigSchema, ExternalCASchema, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { eventually, initRequest, joinRequest, openTestNode, overlay, type TestNode } from "./testing.ts";
 
@@ -265,9 +265,10 @@ describe("a swarm of two of our nodes over real TLS", () => {
 
     const node = await manager.swarm.findNode(`host-${workerIp}`);
     assert.ok(node.spec);
-    await manager.swarm.updateNode(node.id, node.meta?.version?.index as bigint, { ...node.spec, availability: 2 });
-    const drained = await manager.swarm.findNode(node.id);
-    assert.equal(drained.spec?.availability, 2);
+    // A drained worker asks its engine before it leaves, and this one has none.
+    const availability = NodeSpec_Availability.PAUSE;
+    await manager.swarm.updateNode(node.id, node.meta?.version?.index as bigint, { ...node.spec, availability });
+    assert.equal((await manager.swarm.findNode(node.id)).spec?.availability, availability);
   });
 
   it("removes nodes: not a ready one without force, never the manager; and a removed one is locked out", async () => {

@@ -1,4 +1,5 @@
 import { rmSync } from "node:fs";
+import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
@@ -54,8 +55,8 @@ export function refusalToLeave(own: LocalManager): EngineError {
 }
 
 /** For a drained node, which runs no task during the last pass of a move. Docker's API has no warnings for leaving. */
-export async function checkHasNoKeptData({ engine, hostname }: SwarmOptions): Promise<void> {
-  const { volumes } = await engine();
+export async function checkHasNoKeptData({ engine, hostname }: SwarmOptions, signal: AbortSignal): Promise<void> {
+  const { volumes } = await withSignal(engine(), signal);
   const kept = (await volumes.list()).filter(({ name, identity }) => identity !== undefined && volumes.isKept(name));
   if (kept.length === 0) return;
   const found = `this node's drain has not finished: it still has the data of services in ${kept.map(({ name }) => name).join(", ")}`;

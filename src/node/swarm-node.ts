@@ -228,7 +228,7 @@ export class SwarmNode implements Swarm {
       if (this.#member.record === undefined) throw refusal("notMember");
       const role = this.#role();
       if (role === "manager" && !force) throw this.#own.isLocked ? refusal("leavingLocked") : refusalToLeave(this.#own);
-      if (!force && this.#member.runtime.node?.isDrained) await checkHasNoKeptData(this.#options);
+      if (!force && this.#member.runtime.node?.isDrained) await checkHasNoKeptData(this.#options, signal);
       if (role === "manager") await stepDown(this.#own, this.#administration, this.#options, signal);
       try {
         await this.#member.runtime.clear(role, signal);
