@@ -8,9 +8,9 @@ import { EventSchema } from "../../wire/gen/etcd_pb.ts";
 import { type EtcdClient, encode } from "./client.ts";
 import { Election, leaderKey } from "./election.ts";
 
-/** Runs an election until this host has heard that it has won. @returns whether it has given up its lease by then. */
+/** Runs an election until this host has learnt that it has won. @returns whether it has given up its lease by then. */
 async function resignsAfterWinning({ staysCandidate }: { readonly staysCandidate: boolean }): Promise<boolean> {
-  const [leased, heard] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>()];
+  const [leased, won] = [Promise.withResolvers<void>(), Promise.withResolvers<boolean>()];
   const stop = new AbortController();
   let [isCandidate, isRevoked] = [true, false];
   const client = {
@@ -28,14 +28,14 @@ async function resignsAfterWinning({ staysCandidate }: { readonly staysCandidate
       await election.resign();
       assert.equal(isRevoked, false);
       yield [create(EventSchema, { kv: { key: encode(leaderKey), value: encode("a"), lease: 7n } })];
-      heard.resolve(isRevoked);
+      won.resolve(isRevoked);
       await once(stop.signal, "abort");
     },
   } as unknown as EtcdClient;
   const options = { name: "a", address: "", isCandidate: () => isCandidate, clock: systemClock, log: silentLog };
   const election = new Election({ ...options, client });
   const running = election.run(stop.signal);
-  const result = await heard.promise;
+  const result = await won.promise;
   stop.abort();
   await running;
   return result;

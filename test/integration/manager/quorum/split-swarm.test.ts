@@ -23,7 +23,7 @@ test("a manager that restarts or loses its leader during a split is not made a w
     await reports(alone, "The swarm does not have a leader");
     await lab.ok(leader, "config", "create", "acknowledged", "/etc/hostname");
     await lab.ok(alone, "swarm", "init", "--force-new-cluster", "--advertise-addr", lab.host(alone).address);
-    // Both restart before they have heard of it, and one again afterwards.
+    // Both restart before they have learnt of it, and one again afterwards.
     await Promise.all([restart(lab, leader), restart(lab, follower)]);
     await plug(alone, "up");
     for (const number of [leader, follower]) await reports(number, "The swarm has split in two");
