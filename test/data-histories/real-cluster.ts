@@ -116,6 +116,8 @@ export class RealCluster implements Cluster {
           "--no-resolve-image",
           "--image",
           "127.0.0.1:1/mistyped",
+          // With the label, docker stack deploy would take the mistyped image for the resolved form of its own.
+          "--label-rm=com.docker.stack.image",
           service,
         );
       case "rollback":
