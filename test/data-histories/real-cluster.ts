@@ -89,7 +89,12 @@ export class RealCluster implements Cluster {
   async service(): ReturnType<Cluster["service"]> {
     const [name, replicas] = await this.#listed();
     if (name === "") return undefined;
-    return { replicas, reason: await this.#wantedTasks(name, "{{.Error}}") };
+    // A task with a mistyped image is replaced every second, and the new one has no error at first.
+    const reason = await eventually("a task with the mistyped image is rejected", async () => {
+      const error = await this.#wantedTasks(name, "{{.Error}}");
+      return (error !== "" || !(await this.#wantedTasks(name, "{{.Image}}")).includes("mistyped")) && error;
+    });
+    return { replicas, reason };
   }
 
   async #run(step: Step): Promise<Result> {
