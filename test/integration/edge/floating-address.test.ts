@@ -290,9 +290,13 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       const holder = await settled();
       let next = 0;
       await onTheWire(lab, [`iifname p${holder}`, `oifname p${holder}`], async () => {
-        next = await eventually("a second node holds it", async () =>
-          (await holdersOf(lab, address)).find((host) => host !== holder),
-        );
+        // If the first standby is late, both take the address for a moment.
+        next = await eventually("the other nodes agree on a new holder", async () => {
+          const others = [1, 2, 3].filter((host) => host !== holder);
+          const views = (await Promise.all(others.map((host) => addressesOn(lab, host)))).flat();
+          const holders = await holdersOf(lab, address);
+          return others.find((host) => holders.includes(host) && views.every((view) => view.holder === `host${host}`));
+        });
       });
       assert.equal(await untilHeld(lab, address), next);
       assert.equal(await settled(), next);
