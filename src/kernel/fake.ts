@@ -283,6 +283,12 @@ class InMemoryKernel implements FakeKernel {
     if (this.#world.namespaces.get(nsKey(ns))?.links.has(link)) this.#announced.push(`${link} ${ip} ${mac}`);
   }
 
+  sendFrames(): void {}
+
+  linkIndex(ns: Netns, name: string): number | undefined {
+    return this.links(ns).find((link) => link.name === name)?.index;
+  }
+
   get announced(): readonly string[] {
     return this.#announced;
   }

@@ -58,6 +58,8 @@ export interface Kernel {
 
   /** Reads the links of a namespace. */
   links(ns: Netns): readonly LinkInfo[];
+  /** Undefined if there is no such link. */
+  linkIndex(ns: Netns, name: string): number | undefined;
   /** Reads the permanent neighbours of a namespace, and the hosts behind its tunnels. */
   peers(ns: Netns): readonly PeerInfo[];
   /** Unicast routes of the main table. */
@@ -129,6 +131,8 @@ export interface Kernel {
   ensureDnsChains(ns: Netns, chains: DnsChains): void;
   /** Sends one gratuitous ARP (IPv4) or unsolicited neighbour advertisement (IPv6). Best effort. */
   announce(ns: Netns, link: string, ip: IpAddress, mac: MacAddress): void;
+  /** Sends whole Ethernet frames. Best effort. */
+  sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void;
 }
 
 /**
@@ -170,6 +174,8 @@ export interface LinkInfo {
   readonly vni: number | undefined;
   /** UDP port of a vxlan device. */
   readonly tunnelPort: number | undefined;
+  /** The mode of a bond, as in linux/if_bonding.h. */
+  readonly bondMode?: number;
 }
 
 export interface TcpConnection {

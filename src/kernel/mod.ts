@@ -20,6 +20,7 @@ export { moduleRemedy } from "./modules.ts";
 export { mainTable } from "./netlink/route.ts";
 export type { ForeignChainName, ForeignChains } from "./nftables/foreign.ts";
 export { dropUnlessReady, readyMarker, returnIfReady } from "./nftables/ready-marker.ts";
+export { loadRevision, revisionChain } from "./nftables/revision.ts";
 export { notifyServiceManager } from "./notify.ts";
 export { type HostKernel, openKernel } from "./open.ts";
 export { type KernelOperations, kernelOperations } from "./operations.ts";

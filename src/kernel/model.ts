@@ -215,7 +215,7 @@ export const learntSetPrefix = "learnt";
  * Elements of its named sets and maps are objects of their own and survive the replacement.
  */
 export interface NftTable {
-  readonly family: "ip" | "ip6" | "inet" | "bridge";
+  readonly family: "ip" | "ip6" | "inet" | "bridge" | "netdev";
   readonly name: string;
   /** Text between the braces of `table FAMILY NAME { … }`. */
   readonly body: string;
@@ -233,7 +233,12 @@ export interface NftTable {
    * its elements change (nftables/ready-marker.ts).
    */
   readonly readyAfter?: "replacement" | "change";
+  /** Set if the body has `revisionChain`. */
+  readonly hasRevision?: boolean;
 }
+
+/** A set whose elements come from packets and expire can be read only if its declared size is at most this. */
+export const maxReadableSetSize = 1024;
 
 /** The names of our tables begin with this. */
 export const tablePrefix = "weft";

@@ -29,6 +29,7 @@ export function observeLinks(socket: NetlinkSocket): readonly LinkInfo[] {
     addresses: addresses.get(link.index) ?? [],
     vni: link.vxlan?.vni,
     tunnelPort: link.vxlan?.portHostOrder,
+    ...(link.bondMode !== undefined && { bondMode: link.bondMode }),
   }));
 }
 

@@ -3,6 +3,7 @@ import { type Clock, systemClock } from "../base/clock.ts";
 import type { IpAddress, IpFamily, MacAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
+import { announcement } from "./announce/codec.ts";
 import { kernelAppliers } from "./apply.ts";
 import { type ConntrackMatch, flushConnections } from "./conntrack/flush.ts";
 import { observeConnections, observeUsage } from "./conntrack/observe.ts";
@@ -179,6 +180,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return observeLinks(this.#namespaces.get(ns).route());
   }
 
+  linkIndex(ns: Netns, name: string): number | undefined {
+    return findLink(this.#namespaces.get(ns).route(), name)?.index;
+  }
+
   peers(ns: Netns): readonly PeerInfo[] {
     return observePeers(this.#namespaces.get(ns).route());
   }
@@ -246,10 +251,19 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     try {
       const namespace = this.#namespaces.get(ns);
       const found = findLink(namespace.route(), link);
-      if (found !== undefined) namespace.announcer().send(found.index, ip, mac);
+      if (found !== undefined) namespace.announcer().send(found.index, announcement(ip, mac));
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
       this.#log.debug("an announcement was not sent", { link, ip, error });
+    }
+  }
+
+  sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void {
+    try {
+      for (const frame of frames) this.#namespaces.get(ns).announcer().send(linkIndex, frame);
+    } catch (error) {
+      if (!(error instanceof KernelError)) throw error;
+      this.#log.debug("a frame was not sent", { linkIndex, error });
     }
   }
 

@@ -241,7 +241,7 @@ function sweepTables({ nft, units }: World, ns: Netns): Promise<readonly KernelO
 }
 
 function ourTables(listing: string): readonly NftTable[] {
-  return [...listing.matchAll(/^table (ip|ip6|inet|bridge) (\S+)$/gm)]
+  return [...listing.matchAll(/^table (ip|ip6|inet|bridge|netdev) (\S+)$/gm)]
     .map(([, family, name]) => ({ family: family as NftTable["family"], name: name as string, body: "" }))
     .filter(({ name }) => name.startsWith(tablePrefix) && name !== anchorName && !isCopy(name));
 }

@@ -119,6 +119,8 @@ function withSockets(kernel: Kernel): Kernel {
     openUnbound: () => openSync("/dev/null", "r"),
     flushConntrack: () => 0,
     ensureDnsChains: (ns, chains) => kernel.ensureDnsChains(ns, chains),
+    linkIndex: (ns, name) => kernel.linkIndex(ns, name),
+    sendFrames: (ns, linkIndex, frames) => kernel.sendFrames(ns, linkIndex, frames),
     announce: (ns, link, ip, mac) => kernel.announce(ns, link, ip, mac),
   };
 }

@@ -93,6 +93,8 @@ export class WeftProcess {
       openUnbound: (ns, type) => real.openUnbound(ns, type),
       flushConntrack: (ns, match) => withReal(() => real.flushConntrack(ns, match), 0),
       ensureDnsChains: (ns, chains) => withReal(() => real.ensureDnsChains(ns, chains), undefined),
+      linkIndex: (ns, name) => real.linkIndex(ns, name),
+      sendFrames: (ns, linkIndex, frames) => withReal(() => real.sendFrames(ns, linkIndex, frames), undefined),
       announce: (ns, link, ip, mac) => withReal(() => real.announce(ns, link, ip, mac), undefined),
     };
   }

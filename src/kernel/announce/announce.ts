@@ -1,10 +1,8 @@
-import { familyOf, type IpAddress, type MacAddress, macToBytes } from "../../base/ip.ts";
 import { closeAside, raiseDescriptor } from "../ffi/descriptors.ts";
 import { AF, openSocketFd, SOCK, sendBytesTo } from "../ffi/libc.ts";
-import { announcement } from "./codec.ts";
 
 /**
- * Sends announcements from links of one namespace. The socket stays open, because closing takes long; it receives
+ * Sends Ethernet frames from links of one namespace. The socket stays open, because closing takes long; it receives
  * nothing.
  */
 export class Announcer implements AsyncDisposable {
@@ -12,12 +10,12 @@ export class Announcer implements AsyncDisposable {
 
   /** Uses the thread's current namespace; call it inside `inNamespace`. */
   constructor() {
-    this.#fd = raiseDescriptor(openSocketFd("open packet socket", AF.packet, SOCK.raw, 0));
+    this.#fd = raiseDescriptor(openSocketFd("open packet socket", AF.packet, SOCK.raw | SOCK.nonBlocking, 0));
   }
 
   /** @throws {KernelError} */
-  send(linkIndex: number, ip: IpAddress, mac: MacAddress): void {
-    sendBytesTo(`announce ${ip}`, this.#fd, announcement(ip, mac), linkLayerAddress(linkIndex, familyOf(ip), mac));
+  send(linkIndex: number, frame: Uint8Array): void {
+    sendBytesTo("send a frame", this.#fd, frame, linkLayerAddress(linkIndex, frame));
   }
 
   /** Closes the socket on a thread of the pool, because the kernel waits for an RCU grace period. */
@@ -30,13 +28,13 @@ export class Announcer implements AsyncDisposable {
  * struct sockaddr_ll: u16 family, u16 protocol (network order), i32 link index, u16 type, u8 packet type, u8 length, 8
  * bytes.
  */
-function linkLayerAddress(linkIndex: number, family: 4 | 6, mac: MacAddress): Uint8Array {
+function linkLayerAddress(linkIndex: number, frame: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(20);
   const view = new DataView(bytes.buffer);
   view.setUint16(0, AF.packet, true);
-  view.setUint16(2, family === 4 ? 0x0806 : 0x86dd, false);
+  bytes.set(frame.subarray(12, 14), 2);
   view.setInt32(4, linkIndex, true);
   bytes[11] = 6;
-  bytes.set(macToBytes(mac), 12);
+  bytes.set(frame.subarray(0, 6), 12);
   return bytes;
 }

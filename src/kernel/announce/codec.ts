@@ -1,3 +1,4 @@
+import { internetChecksum } from "../../base/checksum.ts";
 import { familyOf, type IpAddress, ipToBytes, type MacAddress, macToBytes } from "../../base/ip.ts";
 
 /**
@@ -45,17 +46,8 @@ function advertisement(ip: Uint8Array, mac: Uint8Array): Uint8Array {
   frame.set(ip, 62);
   frame.set([2, 1], 78);
   frame.set(mac, 80);
-  const checksum = icmpv6Checksum(frame.subarray(22, 54), frame.subarray(54));
+  // The pseudo-header has the length, the next header and both addresses (RFC 4443 s2.3).
+  const checksum = internetChecksum(Uint8Array.of(0, 32, 0, 58), frame.subarray(22));
   frame.set([checksum >> 8, checksum & 0xff], 56);
   return frame;
-}
-
-/** The checksum (RFC 4443 s2.3) is over the pseudo-header (addresses, length, next header 58) and the message. */
-function icmpv6Checksum(addresses: Uint8Array, message: Uint8Array): number {
-  let sum = message.length + 58;
-  for (const part of [addresses, message]) {
-    for (let i = 0; i < part.length; i += 2) sum += ((part[i] as number) << 8) | (part[i + 1] as number);
-  }
-  while (sum > 0xffff) sum = (sum & 0xffff) + (sum >>> 16);
-  return ~sum & 0xffff;
 }

@@ -69,7 +69,7 @@ export const sourceRanges = {
 /** The NFLOG group of the flow log: "we" in ASCII. */
 export const flowLogGroup = 0x7765;
 
-export type Hook = "prerouting" | "input" | "forward" | "output" | "postrouting";
+export type Hook = "ingress" | "prerouting" | "input" | "forward" | "output" | "postrouting";
 
 export interface BaseChain {
   /** The chain's type; `filter` if none is given. */
@@ -187,6 +187,14 @@ export const nftTables = {
   arp: { name: "weft-arp", where: ["overlay"], isBridge: true, when: "with multicast", chains: {
     prerouting: { hook: "prerouting", priority: -400, purpose: "Restores ARP from other hosts" },
     postrouting: { hook: "postrouting", priority: 0, purpose: "Carries ARP past the VXLAN device" },
+  } },
+  direct: { name: "weft-direct", where: ["overlay"], isBridge: true, when: "with `weft.direct`", chains: {
+    choosing: { hook: "prerouting", priority: -280, purpose: "Chooses between VXLAN and the direct path, and answers probes" },
+    leaving: { hook: "postrouting", priority: -10, purpose: "Keeps other frames off the direct path" },
+  } },
+  directHost: { name: "weft-direct-", where: ["host"], when: "with `weft.direct`", chains: {
+    sending: { hook: "ingress", priority: filter, purpose: "Forwards from the overlay's veth to the data path's interface" },
+    receiving: { hook: "ingress", priority: afterOthers, purpose: "Forwards other nodes' packets from that interface to the veth" },
   } },
   audit: { name: "weft-audit", where: ["container"], when: "with `weft.policy=audit`", chains: {
     input: { hook: "input", priority: filter + 1, purpose: "Reports connections to the container's own addresses, and the multicast that it receives" },

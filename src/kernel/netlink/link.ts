@@ -23,6 +23,7 @@ const IFLA = {
 const INFO = { KIND: 1, DATA: 2, SLAVE_KIND: 4, SLAVE_DATA: 5 } as const;
 const VETH_INFO_PEER = 1;
 /** VLAN filtering is left out, because kernels without it refuse the attribute. */
+const BOND = { MODE: 1 } as const;
 const BR = { FORWARD_DELAY: 1, STP_STATE: 5, NF_CALL_IPTABLES: 36, NF_CALL_IP6TABLES: 37 } as const;
 const BRPORT = { MODE: 4, LEARNING: 8, ISOLATED: 33 } as const;
 const VXLAN = {
@@ -91,6 +92,7 @@ export interface LinkRecord {
   readonly alias: string | undefined;
   readonly group: number;
   readonly port: PortFlags | undefined;
+  readonly bondMode?: number | undefined;
   readonly vxlan:
     | {
         readonly vni: number;
@@ -369,6 +371,7 @@ export function decodeLink(message: NetlinkMessage): LinkRecord {
       hairpin: port.u8(BRPORT.MODE) === 1,
       learns: port.u8(BRPORT.LEARNING) === 1,
     },
+    ...(kind === "bond" && { bondMode: info?.nested(INFO.DATA)?.u8(BOND.MODE) }),
     vxlan: vxlan && {
       vni: vxlan.u32(VXLAN.ID) ?? 0,
       portHostOrder: vxlan.u16be(VXLAN.PORT) ?? 0,

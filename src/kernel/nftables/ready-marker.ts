@@ -10,6 +10,7 @@ import { KernelError } from "../kernel.ts";
 import type { NftElement, NftTable } from "../model.ts";
 import type { NftStep } from "../ops.ts";
 import type { NftContext } from "./context.ts";
+import { nextRevision } from "./revision.ts";
 import { tableId, tableIdOf } from "./script.ts";
 
 /** It is a map, because the elements of maps also vanish for a packet that is inside a table when it is deleted. */
@@ -29,7 +30,7 @@ export const dropUnlessReady = "jump dropUnlessReady";
 
 export type Changes = Pick<NftStep, "removeElements" | "ensureTables" | "ensureElements">;
 
-/** Runs `apply`, which makes the changes, while the tables that they concern have no marker. */
+/** Runs `apply`, which makes the changes, while the tables that they concern have no marker. Then revises them. */
 export async function whileUnready(
   nft: NftContext,
   { changes, tables }: { readonly changes: Changes; readonly tables: readonly NftTable[] },
@@ -38,11 +39,17 @@ export async function whileUnready(
   const created = changes.ensureTables.filter(({ readyAfter }) => readyAfter !== undefined);
   const isCreated = (table: NftTable) => created.some((one) => tableId(one) === tableId(table));
   const changed = tables.filter((one) => one.readyAfter === "change" && !isCreated(one) && !isAtomic(changes, one));
+  const isChanged = (table: NftTable) =>
+    [changes.removeElements, changes.ensureElements].some((all) =>
+      all.some((one) => tableIdOf(one) === tableId(table)),
+    );
+  const revised = tables.filter((one) => one.hasRevision === true && isChanged(one));
   try {
     for (const table of changed) await setMarker(nft, table, false);
     await apply();
   } finally {
     for (const table of [...created, ...changed]) await setMarker(nft, table, true);
+    for (const table of revised) await changeIfThere(nft, `revise ${tableId(table)}`, nextRevision(table));
   }
 }
 
@@ -62,7 +69,11 @@ async function setMarker(nft: NftContext, table: NftTable, isReady: boolean): Pr
     `add element ${map} { ip : return, ip6 : return }`,
     !isReady && `delete element ${map} { ip, ip6 }`,
   ]);
-  const run = () => nft.run(`change the map ${map}`, script);
+  await changeIfThere(nft, `change the map ${map}`, script);
+}
+
+async function changeIfThere(nft: NftContext, step: string, script: string): Promise<void> {
+  const run = () => nft.run(step, script);
   try {
     // A signal may interrupt libnftables while it waits for the response.
     await run().catch(run);

@@ -4,13 +4,13 @@
  *
  *   tables, chains      visible, without their user data
  *   sets, counters      visible in our tables, with the user data that all versions can read
- *   sets of flows       hidden: no command of ours needs them, and a million elements take long to read
+ *   sets of flows       hidden unless they are small: a million elements take long to read
  *   rules, flowtables   hidden: no command of ours needs them
  *
  * The library requests elements only for the sets that it has seen.
  */
 import { DecodeError } from "../../base/errors.ts";
-import { tablePrefix } from "../model.ts";
+import { maxReadableSetSize, tablePrefix } from "../model.ts";
 import { type Attributes, decodeMessages, type NetlinkMessage, splitPayload } from "../netlink/codec.ts";
 import { decodeUserData } from "./user-data.ts";
 
@@ -18,7 +18,8 @@ import { decodeUserData } from "./user-data.ts";
 const NFT_MSG_NEW = { TABLE: 0xa00, CHAIN: 0xa03, RULE: 0xa06, SET: 0xa09, OBJ: 0xa12, FLOWTABLE: 0xa16 } as const;
 const NFTA_TABLE = { NAME: 1, USERDATA: 6 } as const;
 const NFTA_CHAIN = { NAME: 3, USERDATA: 12 } as const;
-const NFTA_SET = { NAME: 2, FLAGS: 3, USERDATA: 13, EXPR: 17, EXPRESSIONS: 18 } as const;
+const NFTA_SET = { NAME: 2, FLAGS: 3, DESC: 9, USERDATA: 13, EXPR: 17, EXPRESSIONS: 18 } as const;
+const NFTA_SET_DESC_SIZE = 1;
 const NFTA_OBJ = { NAME: 2, USERDATA: 8 } as const;
 /** NFT_SET_TIMEOUT and NFT_SET_EVAL, in the last byte of the flags. */
 const filledByPackets = 0x30;
@@ -99,7 +100,9 @@ const typeofEntries: ReadonlySet<number> = new Set([3, 4]);
 
 /** Another version of nft may have written a set in our table, for example by restoring a saved ruleset. */
 function filterSet(set: Attributes): boolean {
-  if (((set.bytes(NFTA_SET.FLAGS)?.[3] ?? 0) & filledByPackets) === filledByPackets) return false;
+  const size = set.nested(NFTA_SET.DESC)?.sized(NFTA_SET_DESC_SIZE, 4);
+  const isSmall = size !== undefined && Buffer.from(size).readUInt32BE() <= maxReadableSetSize;
+  if (((set.bytes(NFTA_SET.FLAGS)?.[3] ?? 0) & filledByPackets) === filledByPackets && !isSmall) return false;
   for (const { type, value } of decodeUserData(set.bytes(NFTA_SET.USERDATA))) {
     const isReadable = typeofEntries.has(type)
       ? isReadableTypeof(value)
