@@ -24,11 +24,13 @@ import {
   nftTables,
   readyMarker,
   returnIfReady,
+  revisionChain,
 } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import { firstEphemeralPort } from "../flows/open-connections.ts";
 import { flowReportRules, silentReportRules } from "../flows/report-rules.ts";
 import { portProtocols, type Side, sides } from "./rules.ts";
+import { verdictCache } from "./verdict-cache.ts";
 
 export const policyTableName = nftTables.policy.name;
 
@@ -54,6 +56,7 @@ export function filterTable(kind: TableKind, { writesHeaders }: HeaderWrites): N
       body: `${flowReportRules}\n${rules}`,
       isWhole: true,
       readyAfter: "change",
+      hasRevision: kind === "overlay",
       ...(kind === "host" && { isGuard: true, copyBody: `${silentReportRules}\n${rules}` }),
     };
   });
@@ -62,9 +65,12 @@ export function filterTable(kind: TableKind, { writesHeaders }: HeaderWrites): N
 function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
   const multicastFamilies = writesHeaders ? families : [];
   const usedSides = kind === "host" ? sides : (["to", "from"] as const);
+  // On the host, a verdict also depends on interfaces and on the addresses before translation.
+  const established = kind === "host" ? "tracked" : "cached";
   return [
     ...sets(kind),
     readyMarker,
+    ...(kind === "overlay" ? [revisionChain] : []),
     chain("clearUnlessReady", [returnIfReady, "meta priority set none"]),
     ...tuples.map(portsChain),
     ...[...usedSides, "multicast" as const].flatMap((side) => verdictChains(kind, side)),
@@ -76,7 +82,7 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
       ]),
       trackedChain(family),
       ...(writesHeaders ? multicastChains(kind, family) : []),
-      ...(kind === "host" ? hostChains(family) : []),
+      ...(kind === "host" ? hostChains(family) : verdictCache(family, `tracked${family}`)),
     ]),
     chain("stateless", [
       // Neighbour discovery cannot be routed: a router would have lowered the hop limit.
@@ -99,7 +105,7 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
     baseChain(nftTables.policy, "forward", [
       ...(kind === "host" ? families.flatMap(unrelatedForwardRules) : []),
       // Most packets are of this kind, for which the rules in between do nothing.
-      ...byFamily((family) => `meta l4proto tcp ct state established meta pkttype host goto tracked${family}`),
+      ...byFamily((family) => `meta l4proto tcp ct state established meta pkttype host goto ${established}${family}`),
       ...hookRules,
       "meta pkttype { broadcast, multicast } ct direction original jump multicast",
       "ct state new tcp flags & syn == 0 jump pickUp",

@@ -6,7 +6,7 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { eventually } from "../../../support/lab.ts";
 import { inOwnMachine, shell } from "../../../support/network-world.ts";
-import { type Member, openPolicyWorld, outside, serve } from "../../../support/policy-world.ts";
+import { connect, echoes, type Member, openPolicyWorld, outside, serve } from "../../../support/policy-world.ts";
 
 const rounds = 10;
 
@@ -67,6 +67,25 @@ inOwnMachine(import.meta.filename, () => {
       const verdicts = () => new Set(world.flows.flatMap((event) => ("verdict" in event ? event.verdict : [])));
       await eventually("the connection is logged", () => verdicts().has("allowed"));
       assert.deepEqual([...verdicts()], ["allowed"]);
+    });
+  }
+
+  for (const [change, before, after] of [
+    ["a removed rule", { "weft.allow.from": "api:80" }, { "weft.allow.from": "api:81" }],
+    ["a first rule", {}, { "weft.allow.from": "none" }],
+    ["the end of an audit", { "weft.allow.from": "none", "weft.policy": "audit" }, { "weft.allow.from": "none" }],
+  ] as const) {
+    test(`no packet of a busy connection on an overlay passes after ${change}`, async () => {
+      await using world = await openPolicyWorld();
+      await world.network("overlay", "net", 1);
+      await world.setServices({ api: { "weft.allow.to": "db" }, db: before });
+      const [api, db] = [await world.task("api", "net"), await world.task("db", "net")];
+      using _server = await serve(world.kernel, db, { ports: [80] });
+      const socket = await connect(world.kernel, api, db.ip, 80);
+      using _socket = { [Symbol.dispose]: () => void socket?.destroy() };
+      for (let count = 0; count < 200; count++) assert.equal(await echoes(socket), true);
+      await world.setServices({ db: after });
+      assert.equal(await echoes(socket), false);
     });
   }
 
