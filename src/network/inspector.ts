@@ -8,6 +8,7 @@ import { queryOverUdp } from "./dns/exchange.ts";
 import { hostNameServers, type NameServer } from "./dns/host-resolv-conf.ts";
 import { resolverAddress } from "./dns/server.ts";
 import { overlayNamespace } from "./drivers/overlay/desired.ts";
+import type { DirectPathReport } from "./drivers/overlay/direct/mod.ts";
 import type { OverlayDriver } from "./drivers/overlay/driver.ts";
 import { parseOverlayOptions } from "./drivers/overlay/options.ts";
 import type { Sandbox } from "./model.ts";
@@ -24,6 +25,11 @@ export interface NetworkInspector {
     networkId: string,
     address: IpAddress,
   ): { readonly mac: MacAddress | undefined; readonly vtep: IpAddress | undefined } | undefined;
+  /** Whether TCP between two containers goes without VXLAN. Undefined if the network is no overlay of a swarm. */
+  directPath(
+    networkId: string,
+    ends: Readonly<Record<"from" | "to" | "host", IpAddress>>,
+  ): Promise<DirectPathReport | undefined>;
   /** Who has which address on a network: endpoints of this host, and those that other hosts announced. */
   claims(networkId: string): readonly Claim[];
   /**
@@ -60,6 +66,7 @@ interface ExaminerDeps {
   readonly kernel: Kernel;
   readonly catalogue: Catalogue;
   readonly remotePeers: OverlayDriver["remotePeers"];
+  readonly direct: OverlayDriver["direct"];
   readonly blockedHosts: NetworkInspector["blockedHosts"];
   readonly netnsDirectory: string;
   readonly sandbox: (id: string) => Pick<Sandbox, "netnsPath"> | undefined;
@@ -83,6 +90,11 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
       const mac = peers.find((peer) => peer.kind === "neighbour" && peer.ip === address)?.mac;
       const entry = peers.find((peer) => peer.kind === "fdb" && peer.mac === mac);
       return { mac, vtep: entry?.kind === "fdb" ? entry.vtep : undefined };
+    },
+    directPath: async (networkId, ends) => {
+      const network = catalogue.network(networkId);
+      const isOverlay = network?.spec.driver === "overlay" && network.scope === "swarm";
+      return isOverlay ? await deps.direct.report(network, ends) : undefined;
     },
     claims: (networkId) => [
       ...catalogue.endpointsOn(networkId).flatMap(({ id, ipv4, mac, containerName }): Claim[] => {

@@ -10,7 +10,7 @@ import type { NetworksConfig } from "./config.ts";
 import { checkConfiningLabels } from "./confining-labels.ts";
 import type { Driver } from "./drivers/driver.ts";
 import type { EncryptionReport } from "./drivers/overlay/encryption/model.ts";
-import { checkMulticastOption } from "./drivers/overlay/mod.ts";
+import { checkOverlaySwitches } from "./drivers/overlay/mod.ts";
 import { checkSourceGuardOption, type SourceGuard } from "./firewall/source-guard.ts";
 import { checkSpec, predefinedNames } from "./local/check-spec.ts";
 import { withConfigFrom } from "./local/config-from.ts";
@@ -151,7 +151,7 @@ export class HostNetworks implements Networks {
       throw new EngineError("invalid", "IPv4 or IPv6 must be enabled");
     checkAdvertising(requested);
     checkSourceGuardOption(requested);
-    checkMulticastOption(requested);
+    checkOverlaySwitches(requested);
     checkNetworkPolicy(requested);
     checkConfiningLabels(requested.labels);
     return mutex.run(this.#turn(requested), async () => {

@@ -15,6 +15,8 @@ export interface SwarmNetworks {
   readonly isLocked?: boolean;
   /** The node's data-path address and UDP port; undefined outside a swarm. */
   readonly dataPath: { readonly address: IpAddress; readonly portHostOrder: number } | undefined;
+  /** Whether the hosts are connected by WireGuard tunnels, or are about to be. */
+  readonly hasTunnels?: boolean;
   /** Every network of the cluster, except the predefined ones. Only managers know them. */
   list(): readonly Network[];
   /** `bridge` and `host`, as services name them. Only managers know them. */
@@ -55,6 +57,8 @@ export interface OverlayPeer {
   readonly isWeft?: boolean;
   /** Whether this is a Weft node's own endpoint on ingress, where connections from outside enter. */
   readonly isEntry?: boolean;
+  /** Set if its host takes packets for it without VXLAN, at this hardware address. */
+  readonly hostMac?: MacAddress;
   /** Whose endpoint it is, for network policy. Other engines and earlier releases do not say. */
   readonly owner?: Owner;
   /** Set for an entry, from the release with network policy on. */

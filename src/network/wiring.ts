@@ -394,6 +394,7 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     random,
     netnsDirectory,
     remotePeers: (networkId) => overlay.remotePeers(networkId),
+    direct: overlay.direct,
     blockedHosts: () => earlier.dataPath.blockedHosts(),
     sandbox: (id) => sandboxes.sandbox(id),
   });

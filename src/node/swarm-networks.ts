@@ -26,6 +26,7 @@ export interface SwarmNetworksOptions {
   /** The membership of a node that is locked or could not begin its work. Its containers keep their networks. */
   readonly waiting?: () => Member | undefined;
   readonly isLocked?: () => boolean;
+  readonly hasTunnels?: () => boolean;
   readonly clock: Clock;
   readonly log: Log;
 }
@@ -46,6 +47,10 @@ export class ClusterNetworks implements SwarmNetworks {
 
   get isLocked(): boolean {
     return this.#options.isLocked?.() === true;
+  }
+
+  get hasTunnels(): boolean {
+    return this.#options.hasTunnels?.() === true;
   }
 
   get dataPath(): SwarmNetworks["dataPath"] {

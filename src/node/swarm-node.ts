@@ -117,6 +117,7 @@ export class SwarmNode implements Swarm {
       node: () => runtime.node,
       managing: () => this.#own.managing,
       isLocked: () => this.#own.isLocked,
+      hasTunnels: () => this.#member.underlay.isEnabled,
       waiting: () => (this.#own.isLocked || this.#member.error !== "" ? this.#member.joined : undefined),
     });
   }

@@ -103,3 +103,10 @@ export function isLogged(path: Path, scenario: Scenario): boolean {
   if (scenario.combination.kernel === "user namespace" && path.via === "multicast") return false;
   return scenario.combination.policy !== "none" && path.via !== "HTTP route" && !isClosed(path, scenario);
 }
+
+/** Whether TCP between the hosts' containers goes without VXLAN. Containers have an MTU of 1450. */
+export function usesDirectPath({ directPath, tunnels, encryption, kernel, hostMtu }: Scenario["combination"]): boolean {
+  return (
+    directPath === "on" && tunnels === "off" && encryption === undefined && kernel === undefined && hostMtu >= 1450
+  );
+}

@@ -5,7 +5,7 @@ import { ofThisMachine } from "../support/doctor.ts";
 import type { Deployment } from "./deployment.ts";
 import { nodesOf, request } from "./hosts.ts";
 import { partnerName } from "./layout.ts";
-import { isLogged, verdictOf } from "./model.ts";
+import { isLogged, usesDirectPath, verdictOf } from "./model.ts";
 import { isHairpin, type Path, pathsOf, protocolsOf } from "./paths.ts";
 
 /** The paths' connections by the names that users know them by, each once. */
@@ -68,7 +68,10 @@ export async function compareDoctor(deployment: Deployment): Promise<readonly st
       to: server.containerId,
       port: `${port}`,
     });
-    const { findings } = await request<PathReport>(hosts.manager, `/weft/doctor/path?${query}`);
+    const { findings, checks } = await request<PathReport>(hosts.manager, `/weft/doctor/path?${query}`);
+    const used = checks.find(({ name }) => name === "path of TCP")?.detail;
+    if (used !== undefined && used.startsWith("direct") !== usesDirectPath(deployment.combination))
+      return [`weft doctor, client/${from.host} -> server:${port}: unexpected path: ${used}`];
     const expected = verdictOf(path, deployment) === "refused" ? "WEFT216" : "";
     if (findings.map(({ code }) => code).join() === expected) return [];
     const found = findings.map(({ code, what }) => `${code} ${what}`).join("; ");

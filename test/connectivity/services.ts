@@ -33,6 +33,7 @@ export async function createServices(hosts: Hosts, { combination, layout }: Setu
     ...["network", "create", "--driver=overlay", `--subnet=${overlay[4]}`],
     ...when(combination.ipv6 === "direct", "--ipv6", `--subnet=${overlay[6]}`),
     ...when(combination.multicast === "on", "--opt=weft.multicast=true"),
+    ...when(combination.directPath === "on", "--opt=weft.direct=true"),
     ...when(combination.encryption === "on", "--opt=encrypted"),
     names.network,
   );

@@ -76,6 +76,12 @@ export const networkFaults: readonly Fault[] = [
     ),
     forMs: 30_000,
   },
+  atSwitch(
+    "containers' addresses dropped",
+    (port) =>
+      `nft 'table bridge checked_${port} { chain in { type filter hook prerouting priority -200; iifname ${port} ip saddr 10.0.0.0/16 drop; }; }'`,
+    (port) => `nft delete table bridge checked_${port}`,
+  ),
   filtered("UDP 4789 blocked", () => "udp dport 4789 drop"),
   filtered("deaf to one other host", (victim) => `ip saddr ${otherHost(victim)} drop`),
   inHost(

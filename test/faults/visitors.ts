@@ -40,7 +40,7 @@ export interface ClientResults {
 
 /** Starts the two sites and the containers of visitors. */
 export async function openSites(lab: TestLab): Promise<void> {
-  await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", street);
+  await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "-o", "weft.direct=true", street);
   const common = ["service", "create", "-d", "--no-resolve-image", "--network", street, "--replicas", "2"];
   for (const [site, port] of Object.entries(sites)) {
     const serve = `mkdir /w; echo ${site} >/w/index.html; exec httpd -f -p 80 -h /w`;

@@ -173,8 +173,9 @@ export function carries(path: Path): Step {
   const loss = lossOf(path, smallProbeBytes);
   if (loss === undefined) return ok(name, "arrive, and answers come back");
   const { a, b, sent, came } = loss;
+  const areHostsConnected = came !== 0 || trip.reach.direct?.state === "used";
   // Without probes, only a cut between the hosts can be told from an application that does not answer.
-  if (trip.reach.sent.length === 0 && came !== 0 && loss.refused.undecrypted === 0) {
+  if (trip.reach.sent.length === 0 && areHostsConnected && loss.refused.undecrypted === 0) {
     return bad(name, "WEFT213", {
       what: `connections from ${from.container.name} to ${to.container.name} get no answer, though network policy allows them`,
       evidence: ["only TCP was tried, because network policy allows nothing else"],

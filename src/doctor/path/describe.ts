@@ -49,13 +49,15 @@ export async function describeHost(options: DescribeOptions, term: string): Prom
   const [filters, vendor] = await Promise.all(
     ["/proc/sys/net/bridge/bridge-nf-call-iptables", "/sys/class/dmi/id/sys_vendor"].map(readOr),
   );
+  const links = kernel.links("host");
   return {
     node,
     member: gossip()?.nodeName ?? "",
     dataPath: address,
     dataPort,
     clockMs: clock.wall().getTime(),
-    addresses: kernel.links("host").flatMap((link) => link.addresses.map((own) => own.address)),
+    linkMtuBytes: links.find((link) => link.addresses.some((own) => own.address === address))?.mtuBytes,
+    addresses: links.flatMap((link) => link.addresses.map((own) => own.address)),
     filtersBridged: filters?.trim() === "1",
     vendor: vendor?.trim() ?? "",
     underlay: options.swarm.underlay.here(),

@@ -3,6 +3,7 @@ import type { Check, Finding } from "../model.ts";
 import { balances, hasSourcePorts, listens } from "./check-application.ts";
 import { findsName, knowsAll, queriesDirectly } from "./check-names.ts";
 import { isAllowedByPolicy } from "./check-policy.ts";
+import { describeSpeed } from "./check-speed.ts";
 import {
   carries,
   carriesLarge,
@@ -40,6 +41,7 @@ export function diagnosePath(path: Path): { readonly findings: readonly Finding[
     keepsAddress(path),
     carries(path),
     carriesLarge(path),
+    ...describeSpeed(path),
     hasSourcePorts(path),
     listens(path),
     balances(path),

@@ -145,6 +145,8 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
       return {
         lookup: resolved === undefined ? undefined : { isAnswered: resolved !== null, addresses: resolved ?? [] },
         way: path === undefined ? null : { mac: path.mac ?? null, host: path.vtep ?? null },
+        direct:
+          peer && (await examiner.directPath(checked.network, { from: endpoint.address, to: address, host: peer })),
         sealFault: seal === undefined || seal.isEncrypted ? null : (seal.reason ?? "not encrypted"),
         sent: sizes,
         answered: [...answered],

@@ -65,6 +65,8 @@ export const descriptionSchema = z.object({
   filtersBridged: z.boolean().default(false),
   /** The maker of the machine, as its firmware names it. */
   vendor: shortText.default(""),
+  /** The MTU of the interface with the data path address. Releases up to 0.3.0 do not send it. */
+  linkMtuBytes: z.int().optional(),
   /** Missing if the host has no WireGuard tunnels. */
   underlay: hostTunnelsMessage.optional(),
 });
@@ -96,6 +98,8 @@ export const reachSchema = z.object({
   lookup: z.object({ isAnswered: z.boolean(), addresses: z.array(ip) }).optional(),
   /** For overlays: what the kernel knows about the way to the other container. */
   way: orNull(z.object({ mac: orNull(shortText), host: orNull(ip) })),
+  /** For overlays between two hosts. Releases up to 0.3.0 do not send it. */
+  direct: z.object({ state: z.enum(["used", "possible", "unused"]), reason: z.string() }).optional(),
   /** For encrypted networks: the reason why nothing is sent to the other host. */
   sealFault: orNull(shortText),
   /** The sizes of the probes that were sent and answered, in bytes of the whole packet. */

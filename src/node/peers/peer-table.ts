@@ -389,6 +389,7 @@ export function encodePeer(peer: OverlayPeer): Uint8Array {
       tunnelEndpointIp: peer.vtep,
       weft: peer.isWeft === true ? weftRecordVersion : 0,
       weftEntry: peer.isEntry === true,
+      weftHostMac: peer.hostMac ?? "",
       ...encodePolicyFields(peer),
     }),
   );
@@ -404,6 +405,7 @@ export function decodePeer(endpointId: string, record: PeerRecord): OverlayPeer 
     vtep: parseIp(record.tunnelEndpointIp),
     isWeft: record.weft > 0,
     ...(record.weftEntry && { isEntry: true }),
+    ...(record.weftHostMac !== "" && { hostMac: parseMac(record.weftHostMac) }),
     ...decodePolicyFields(endpointId, record),
   };
 }

@@ -84,6 +84,11 @@ export class NodeUnderlay implements AsyncDisposable {
     return this.#open?.tunnels.report();
   }
 
+  /** True from the moment at which the managers ask for tunnels, whether those work or not. */
+  get isEnabled(): boolean {
+    return this.#open !== undefined || this.#pendingDirectory?.settings !== undefined;
+  }
+
   get problem(): string {
     return this.#open?.tunnels.fault ?? "";
   }

@@ -13,7 +13,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file overlay.proto.
  */
 export const file_overlay: GenFile = /*@__PURE__*/
-  fileDesc("Cg1vdmVybGF5LnByb3RvEgdvdmVybGF5IoICCgpQZWVyUmVjb3JkEhMKC2VuZHBvaW50X2lwGAEgASgJEhQKDGVuZHBvaW50X21hYxgCIAEoCRIaChJ0dW5uZWxfZW5kcG9pbnRfaXAYAyABKAkSDQoEd2VmdBjpByABKA0SEwoKd2VmdF9lbnRyeRjqByABKAgSGAoPd2VmdF9zZXJ2aWNlX2lkGOsHIAEoCRIvCg53ZWZ0X2NvbnRhaW5lchjsByABKAsyFi5vdmVybGF5LldlZnRDb250YWluZXISJQoJd2VmdF9ob3N0GO0HIAEoCzIRLm92ZXJsYXkuV2VmdEhvc3QSFwoOd2VmdF9oYXNfcnVsZXMY7gcgASgIIlQKDVdlZnRDb250YWluZXISDAoEbmFtZRgBIAEoCRINCgVzdGFjaxgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEhUKDWxhYmVsX2RpZ2VzdHMYBCADKAkiUQoIV2VmdEhvc3QSEQoJYWRkcmVzc2VzGAEgAygJEhYKDmp1ZGdlc19jbGllbnRzGAIgASgIEhoKEnNlbmRzX3Byb3h5X2hlYWRlchgDIAEoCGIGcHJvdG8z");
+  fileDesc("Cg1vdmVybGF5LnByb3RvEgdvdmVybGF5IpoCCgpQZWVyUmVjb3JkEhMKC2VuZHBvaW50X2lwGAEgASgJEhQKDGVuZHBvaW50X21hYxgCIAEoCRIaChJ0dW5uZWxfZW5kcG9pbnRfaXAYAyABKAkSDQoEd2VmdBjpByABKA0SEwoKd2VmdF9lbnRyeRjqByABKAgSGAoPd2VmdF9zZXJ2aWNlX2lkGOsHIAEoCRIvCg53ZWZ0X2NvbnRhaW5lchjsByABKAsyFi5vdmVybGF5LldlZnRDb250YWluZXISJQoJd2VmdF9ob3N0GO0HIAEoCzIRLm92ZXJsYXkuV2VmdEhvc3QSFwoOd2VmdF9oYXNfcnVsZXMY7gcgASgIEhYKDXdlZnRfaG9zdF9tYWMY7wcgASgJIlQKDVdlZnRDb250YWluZXISDAoEbmFtZRgBIAEoCRINCgVzdGFjaxgCIAEoCRIPCgdzZXJ2aWNlGAMgASgJEhUKDWxhYmVsX2RpZ2VzdHMYBCADKAkiUQoIV2VmdEhvc3QSEQoJYWRkcmVzc2VzGAEgAygJEhYKDmp1ZGdlc19jbGllbnRzGAIgASgIEhoKEnNlbmRzX3Byb3h5X2hlYWRlchgDIAEoCGIGcHJvdG8z");
 
 /**
  * @generated from message overlay.PeerRecord
@@ -77,6 +77,13 @@ export type PeerRecord = Message<"overlay.PeerRecord"> & {
    * @generated from field: bool weft_has_rules = 1006;
    */
   weftHasRules: boolean;
+
+  /**
+   * ours: where the host takes the endpoint's packets without VXLAN
+   *
+   * @generated from field: string weft_host_mac = 1007;
+   */
+  weftHostMac: string;
 };
 
 /**

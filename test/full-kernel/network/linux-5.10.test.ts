@@ -11,13 +11,17 @@ const onlyInTunnels = `table ip wire {
   chain out { type filter hook postrouting priority 0; oifname "eth0" meta l4proto esp drop; }
 }`;
 
-test("encrypted overlays in tunnels follow the model on Linux 5.10", async (t) => {
+test("direct overlays, and encrypted ones in tunnels, follow the model on Linux 5.10", async (t) => {
   assert.match(release(), /^5\.10\./);
   await withLab("woldlinux", 2, async (lab) => {
     const hosts = hostsOfLab(lab);
     for (const { namespace } of [hosts.manager, hosts.worker]) await runIn(namespace, "nft", onlyInTunnels);
     await initSwarm(lab.ok.bind(lab, 1), hosts.manager.address);
     await joinSwarm(lab.ok.bind(lab, 2), lab.ok.bind(lab, 1), hosts.manager.address);
-    await testCombinations(t, hosts, [{ ...mostFeatures, event: "none", httpRoute: "off", encryption: "on" }]);
+    const features = { ...mostFeatures, event: "none", httpRoute: "off" } as const;
+    await testCombinations(t, hosts, [
+      { ...features, tunnels: "off", peer: "off" },
+      { ...features, encryption: "on" },
+    ]);
   });
 });

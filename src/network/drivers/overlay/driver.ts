@@ -4,11 +4,10 @@ import { KeyedMutex } from "../../../base/async.ts";
 import type { Clock } from "../../../base/clock.ts";
 import { crashPoint } from "../../../base/crash-point.ts";
 import { EngineError } from "../../../base/errors.ts";
-import { familyOf, formatCidr, isMulticast, isUnspecified, macToBytes } from "../../../base/ip.ts";
+import { familyOf, formatCidr } from "../../../base/ip.ts";
 import type { Log } from "../../../base/log.ts";
 import { rateLimitedWarn } from "../../../base/rate-limited-warn.ts";
 import type { Kernel } from "../../../kernel/mod.ts";
-import { floodMac } from "../../../kernel/mod.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
 import type { InheritedState } from "../../inherited-state.ts";
 import type { Endpoint, Network } from "../../model.ts";
@@ -22,16 +21,16 @@ import {
   type OverlayHost,
   overlayNamespace,
   peerObjects,
-  type Subnet,
-  subnetFor,
   subnetsOf,
 } from "./desired.ts";
+import { DirectPaths } from "./direct/mod.ts";
 import { Encryption, type NetworkSecurity } from "./encryption/mod.ts";
 import type { EncryptionKey, EncryptionReport } from "./encryption/model.ts";
 import { arpTable, hasMulticast } from "./multicast.ts";
 import { overlayOptionKeys, parseOverlayOptions } from "./options.ts";
+import { peerProblem } from "./peer-problem.ts";
 import { PeerProgrammer } from "./peer-programmer.ts";
-import { PeerSet } from "./peer-set.ts";
+import { type PeerKey, PeerSet } from "./peer-set.ts";
 import type { OverlayPolicy } from "./policy.ts";
 import { tuningObjects } from "./tuning.ts";
 
@@ -43,7 +42,7 @@ export interface OverlayDeps {
   /** Called when a remote endpoint comes or changes; with undefined when it goes, or its network does. */
   readonly onPeer?: (network: Network, endpointId: string, peer: OverlayPeer | undefined) => void;
   readonly inherited: Pick<InheritedState, "whenSweepable">;
-  readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
+  readonly swarm: () => Pick<SwarmNetworks, "dataPath" | "hasTunnels">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
   readonly netnsDirectory: string;
   readonly clock: Clock;
@@ -55,6 +54,7 @@ export interface OverlayDeps {
  * `join` and removed with the last `leave`. Both also publish or withdraw the endpoint's peer record.
  */
 export interface OverlayDriver extends Driver, AsyncDisposable {
+  readonly direct: Pick<DirectPaths, "report">;
   /** Sets all keys of encrypted networks. Existing tunnels change to them without a gap. */
   setKeys(keys: readonly EncryptionKey[]): void;
   encryption(): Promise<EncryptionReport>;
@@ -78,7 +78,7 @@ interface Installed {
   readonly programmer: PeerProgrammer;
   readonly watch: Disposable;
   readonly announcing: Map<string, Disposable>;
-  /** Records of this host's endpoints, as published. */
+  /** Records of this host's endpoints, as published but without `hostMac`. */
   readonly published: Map<string, OverlayPeer>;
   /** Whether this process has created its namespace. */
   isUp: boolean;
@@ -95,6 +95,7 @@ interface Installed {
 class Overlays implements OverlayDriver {
   readonly name = "overlay";
   readonly addresses = true;
+  readonly direct: DirectPaths;
   readonly #deps: OverlayDeps;
   readonly #installed = new Map<string, Installed>();
   /** Allows only one change of a network's namespace at a time. */
@@ -107,6 +108,7 @@ class Overlays implements OverlayDriver {
 
   constructor(deps: OverlayDeps) {
     this.#deps = deps;
+    this.direct = new DirectPaths(deps);
     const dataPath = () => deps.swarm().dataPath;
     this.#encryption = new Encryption({ ...deps, dataPath }, () => this.#secured());
   }
@@ -132,8 +134,9 @@ class Overlays implements OverlayDriver {
     return this.#encryption.report();
   }
 
-  recovered(): Promise<void> {
-    return this.#encryption.recovered();
+  async recovered(): Promise<void> {
+    await this.#encryption.recovered();
+    await this.direct.recovered();
   }
 
   #secured() {
@@ -186,7 +189,13 @@ class Overlays implements OverlayDriver {
 
   #publish({ network, published }: Installed, peer: OverlayPeer): void {
     published.set(peer.endpointId, peer);
-    this.#deps.peers.publishPeer(network.id, peer);
+    const hostMac = this.direct.hostMac(network.id);
+    this.#deps.peers.publishPeer(network.id, { ...peer, ...(hostMac !== undefined && { hostMac }) });
+  }
+
+  #mark({ network, programmer }: Pick<Installed, "network" | "programmer">, keys: readonly PeerKey[]): void {
+    programmer.mark(keys);
+    this.direct.mark(network.id, keys);
   }
 
   #install(network: Network): Installed {
@@ -210,7 +219,7 @@ class Overlays implements OverlayDriver {
       const changed = peers.put(endpointId, usable);
       security?.record(endpointId, usable?.vtep);
       this.#deps.policy?.setPeer(network, endpointId, usable);
-      programmer.mark(changed);
+      this.#mark({ network, programmer }, changed);
       this.#deps.onPeer?.(network, endpointId, usable);
     });
     const sweeping = new DisposableStack();
@@ -263,7 +272,7 @@ class Overlays implements OverlayDriver {
   #usable(network: Network, peer: OverlayPeer, warn: Log["warn"]): OverlayPeer | undefined {
     const own = this.#deps.swarm().dataPath?.address;
     if (peer.vtep === own) return undefined;
-    const problem = problemOf(subnetsOf(network), peer, own === undefined ? undefined : familyOf(own));
+    const problem = peerProblem(subnetsOf(network), peer, own === undefined ? undefined : familyOf(own));
     if (problem === undefined) return peer;
     warn("ignoring a peer record", {
       fault: problem,
@@ -323,15 +332,16 @@ class Overlays implements OverlayDriver {
       this.#publish(installed, { endpointId: endpoint.id, address: ipv4, mac, vtep: dataPath.address, ...own });
       crashPoint("overlay.publish");
       const local = { endpointId: endpoint.id, address: ipv4, mac };
-      const changed = installed.peers.putLocal(local);
-      installed.programmer.mark(changed);
+      this.#mark(installed, installed.peers.putLocal(local));
       installed.announcing.get(endpoint.id)?.[Symbol.dispose]();
       installed.announcing.set(endpoint.id, this.#announce(endpoint, namespacePath));
+      await this.direct.settle(network.id);
     });
   }
 
   leave(network: Network, endpoint: Endpoint, signal: AbortSignal): Promise<void> {
     return this.#mutex.run(network.id, async () => {
+      this.#installed.get(network.id)?.published.delete(endpoint.id);
       this.#deps.peers.withdrawPeer(network.id, endpoint.id);
       crashPoint("overlay.withdraw");
       await this.#deps.kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
@@ -339,10 +349,9 @@ class Overlays implements OverlayDriver {
       crashPoint("overlay.endpoint");
       const installed = this.#installed.get(network.id);
       if (installed === undefined) return;
-      installed.published.delete(endpoint.id);
       installed.announcing.get(endpoint.id)?.[Symbol.dispose]();
       installed.announcing.delete(endpoint.id);
-      installed.programmer.mark(installed.peers.deleteLocal(endpoint.id));
+      this.#mark(installed, installed.peers.deleteLocal(endpoint.id));
       if (installed.peers.localCount === 0) await this.#takeDown(installed, signal);
     });
   }
@@ -380,6 +389,10 @@ class Overlays implements OverlayDriver {
     if (installed.dataPath === undefined) {
       await installed.security?.start();
       installed.programmer.start(installed.peers.keys());
+      const onHostMac = () => {
+        for (const peer of installed.published.values()) this.#publish(installed, peer);
+      };
+      this.direct.open(network, { peers: installed.peers, onHostMac });
     }
     installed.isUp = true;
     installed.dataPath = dataPath;
@@ -387,6 +400,7 @@ class Overlays implements OverlayDriver {
 
   async #stopTunnels(installed: Installed, signal: AbortSignal): Promise<void> {
     installed.dataPath = undefined;
+    await this.direct.close(installed.network.id, signal);
     await installed.programmer.clear(signal);
     crashPoint("overlay.peer");
     await installed.security?.stop();
@@ -455,6 +469,7 @@ class Overlays implements OverlayDriver {
       installed.sweeping.dispose();
       await installed.programmer.stop();
     }
+    await this.direct[Symbol.asyncDispose]();
     await this.#encryption[Symbol.asyncDispose]();
     this.#installed.clear();
   }
@@ -466,13 +481,3 @@ const announcementsMs = [20, 200];
 const sweepRetryMs = 15_000;
 
 type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
-
-/** Why a peer's record cannot be programmed; undefined if it can. */
-function problemOf(subnets: readonly Subnet[], peer: OverlayPeer, family: 4 | 6 | undefined): string | undefined {
-  if (subnetFor(subnets, peer.address) === undefined) return "its address is in none of the network's subnets";
-  if (peer.mac === floodMac || ((macToBytes(peer.mac)[0] as number) & 1) !== 0)
-    return "its hardware address is a group address";
-  if (isUnspecified(peer.vtep) || isMulticast(peer.vtep)) return "its tunnel endpoint is no host's address";
-  if (family !== undefined && familyOf(peer.vtep) !== family) return "its tunnel endpoint is of another address family";
-  return undefined;
-}

@@ -1,28 +1,12 @@
 // Multicast and broadcast on an overlay: each frame is copied to every host that has an endpoint on the network.
-import { EngineError } from "../../../base/errors.ts";
 import { parseGoBool } from "../../../base/go-values.ts";
 import { type IpAddress, parseCidr } from "../../../base/ip.ts";
 import { baseChain, type KernelObject, type Netns, type NftTable, nftLines, nftTables } from "../../../kernel/mod.ts";
 import type { NetworkSpec } from "../../model.ts";
-
-const optionKey = "weft.multicast";
+import { overlayOptionKeys } from "./options.ts";
 
 export function hasMulticast({ driver, options }: Pick<NetworkSpec, "driver" | "options">): boolean {
-  return driver === "overlay" && parseGoBool(options[optionKey] ?? "") === true;
-}
-
-/** @throws {EngineError} `invalid` if a new network's option is malformed, or would have no effect. */
-export function checkMulticastOption({ driver, options, ingress }: NetworkSpec): void {
-  const value = options[optionKey];
-  if (value === undefined) return;
-  const isOn = parseGoBool(value);
-  if (isOn === undefined) {
-    throw new EngineError("invalid", `invalid ${optionKey} value ${JSON.stringify(value)}: expected true or false`);
-  }
-  if (isOn && (driver !== "overlay" || ingress)) {
-    const found = ingress ? "the ingress network" : `the driver ${JSON.stringify(driver)}`;
-    throw new EngineError("invalid", `${optionKey} is for overlay networks of containers, not for ${found}`);
-  }
+  return driver === "overlay" && parseGoBool(options[overlayOptionKeys.multicast] ?? "") === true;
 }
 
 /** Without these routes, IPv4 groups and broadcasts would leave by the container's default route. */

@@ -1,11 +1,15 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../base/errors.ts";
+import { parseGoBool } from "../../../base/go-values.ts";
+import type { NetworkSpec } from "../../model.ts";
 
 /** Option keys, as the API and the manager spell them (reference: network-data-plane 2.2). */
 export const overlayOptionKeys = {
   vniList: "com.docker.network.driver.overlay.vxlanid_list",
   mtu: "com.docker.network.driver.mtu",
   encrypted: "encrypted",
+  multicast: "weft.multicast",
+  direct: "weft.direct",
 } as const;
 
 interface OverlayOptions {
@@ -47,4 +51,28 @@ function parseMtu(text: string): number {
     throw new EngineError("invalid", `invalid MTU value: ${mtuBytes}`);
   }
   return mtuBytes;
+}
+
+/**
+ * Whether the network asks for the direct path and may have it. The option can be a default of all overlays, so it is
+ * no error where it does not apply.
+ */
+export function hasDirectPath({ options, ingress }: Pick<NetworkSpec, "options" | "ingress">): boolean {
+  const isOn = parseGoBool(options[overlayOptionKeys.direct] ?? "") === true;
+  return isOn && !ingress && !parseOverlayOptions(options).encrypted;
+}
+
+/** @throws {EngineError} `invalid` if one of Weft's options for overlays is malformed, or on another kind of network. */
+export function checkOverlaySwitches({ driver, options, ingress }: NetworkSpec): void {
+  for (const key of [overlayOptionKeys.multicast, overlayOptionKeys.direct]) {
+    const value = options[key];
+    const isOn = parseGoBool(value ?? "false");
+    if (isOn === undefined) {
+      throw new EngineError("invalid", `invalid ${key} value ${JSON.stringify(value)}: expected true or false`);
+    }
+    if (isOn && (driver !== "overlay" || (ingress && key === overlayOptionKeys.multicast))) {
+      const found = ingress ? "the ingress network" : `the driver ${JSON.stringify(driver)}`;
+      throw new EngineError("invalid", `${key} is for overlay networks of containers, not for ${found}`);
+    }
+  }
 }

@@ -86,10 +86,19 @@ export class PeerSet {
 
   /** The hardware address to answer for an IP address; undefined if no remote endpoint has it, or a local one does. */
   macOf(address: OverlayPeer["address"]): MacAddress | undefined {
-    for (const local of this.#local.values()) {
-      if (local.address.address === address.address) return undefined;
-    }
-    return this.#first(this.#byIp.get(formatCidr(address)))?.mac;
+    return this.localMacOf(address.address) === undefined ? this.remoteAt(address)?.mac : undefined;
+  }
+
+  localMacOf(ip: IpAddress): MacAddress | undefined {
+    return this.#local.values().find(({ address }) => address.address === ip)?.mac;
+  }
+
+  remoteAt(address: OverlayPeer["address"]): OverlayPeer | undefined {
+    return this.#first(this.#byIp.get(formatCidr(address)));
+  }
+
+  localKeys(): readonly PeerKey[] {
+    return keysOf(...this.#local.values());
   }
 
   /** The peer to which frames for a hardware address are sent. */
@@ -123,5 +132,7 @@ function keysOf(...peers: readonly (LocalPeer | undefined)[]): PeerKey[] {
 }
 
 function isSame(a: OverlayPeer, b: OverlayPeer): boolean {
-  return formatCidr(a.address) === formatCidr(b.address) && a.mac === b.mac && a.vtep === b.vtep;
+  return (
+    formatCidr(a.address) === formatCidr(b.address) && a.mac === b.mac && a.vtep === b.vtep && a.hostMac === b.hostMac
+  );
 }

@@ -1,0 +1,53 @@
+// Decides whether this host can send a network's packets without VXLAN, and to which hosts. Pure.
+import { type Cidr, contains, formatCidr, type IpAddress, type MacAddress, overlaps } from "../../../../base/ip.ts";
+import type { LinkInfo, RouteInfo } from "../../../../kernel/mod.ts";
+
+/** The interface with the node's data path address. */
+export interface Uplink {
+  readonly name: string;
+  readonly index: number;
+  readonly mac: MacAddress;
+}
+
+export type UplinkChoice =
+  | { readonly kind: "found"; readonly uplink: Uplink }
+  | { readonly kind: "none"; readonly reason: string };
+
+export interface HostState {
+  readonly address: IpAddress | undefined;
+  readonly hasTunnels: boolean;
+  readonly links: readonly Pick<LinkInfo, "name" | "index" | "mac" | "mtuBytes" | "addresses" | "bondMode">[];
+  /** The subnets of this host's other networks with the option. Only its addresses tell a packet's network. */
+  readonly otherSubnets: readonly Cidr[];
+}
+
+/** balance-tlb and balance-alb (linux/if_bonding.h). A probe would show only one of their hardware addresses. */
+const modesWithSeveralMacs: ReadonlySet<number | undefined> = new Set([5, 6]);
+
+export function chooseUplink(
+  { subnet, mtuBytes }: { readonly subnet: Cidr; readonly mtuBytes: number },
+  { address, hasTunnels, links, otherSubnets }: HostState,
+): UplinkChoice {
+  const none = (reason: string) => ({ kind: "none", reason }) as const;
+  if (hasTunnels) return none("the swarm uses WireGuard tunnels");
+  const link = links.find(({ addresses }) => addresses.some((one) => one.address === address));
+  if (link?.mac === undefined || link.name === "lo") return none("no Ethernet interface has the data path address");
+  const { name, index, mac } = link;
+  if (link.mtuBytes < mtuBytes)
+    return none(`${name} has the MTU ${link.mtuBytes}, and the containers have ${mtuBytes}`);
+  if (links.some(({ bondMode }) => modesWithSeveralMacs.has(bondMode)))
+    return none("the host has a bond in the mode balance-tlb or balance-alb");
+  const taken = [...links.flatMap(({ addresses }) => addresses), ...otherSubnets].find((one) => overlaps(one, subnet));
+  if (taken !== undefined) return none(`the subnet overlaps ${formatCidr(taken)}, which the host uses too`);
+  return { kind: "found", uplink: { name, index, mac } };
+}
+
+/** Whether the best route to a host has no gateway. A route into a VPN must not be bypassed. */
+export function isOnLink(
+  host: IpAddress,
+  { uplink, routes }: { readonly uplink: Uplink; readonly routes: readonly RouteInfo[] },
+): boolean {
+  const matching = routes.filter(({ destination }) => contains(destination, host));
+  const [best] = matching.toSorted((a, b) => b.destination.prefix - a.destination.prefix);
+  return best?.link === uplink.name && best.gateway === undefined;
+}
