@@ -4,8 +4,8 @@ import { docker, type Engine, joinHosts, openWeft } from "./engines.ts";
 import { quantile } from "./figures.ts";
 import { timed } from "./measure.ts";
 import {
+  bareHosts,
   type Ends,
-  inNamespace,
   openTraffic,
   ports,
   printTable,
@@ -44,11 +44,6 @@ async function startPair(engine: Engine, index: number, { from, to }: Condition)
   const serving = await startTask(engine, { name: server, host: 1, network, flags: label("from", client, from) });
   const calling = await startTask(engine, { name: client, host: 0, network, flags: label("to", server, to) });
   return { client: calling.inside, server: serving.inside, address: serving.address };
-}
-
-function bareHosts({ hosts: [client, server] }: Engine): Ends {
-  if (client === undefined || server === undefined) throw new RangeError("expected two hosts");
-  return { client: inNamespace(client.namespace), server: inNamespace(server.namespace), address: server.address };
 }
 
 /** The time of `docker service update`, which returns when both hosts enforce the change. */

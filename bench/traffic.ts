@@ -1,4 +1,4 @@
-// Throughput and new connections between a client and a server, and their ratios to another pair's.
+// Throughput, requests and new connections between a client and a server, and their ratios to another pair's.
 import { spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
 import { eventually } from "../test/support/lab.ts";
@@ -6,7 +6,8 @@ import { docker, type Engine, home, must } from "./engines.ts";
 import { quantile } from "./figures.ts";
 import { inContainer } from "./measure.ts";
 
-export const ports = { throughput: 5201, connections: 5202 } as const;
+export const ports = { throughput: 5201, connections: 5202, control: 5203, requests: 5204 } as const;
+export const portRange = `${ports.throughput}-${ports.requests}`;
 const seconds = 1;
 
 export interface Ends {
@@ -25,8 +26,9 @@ interface Rates {
   readonly cpu: number;
 }
 
-const kinds = ["throughput", "connections"] as const;
-type Kind = (typeof kinds)[number];
+/** `requests`: one byte there and back on an open connection. It needs the server's own port numbers. */
+export type Kind = "throughput" | "requests" | "connections";
+const usualKinds: readonly Kind[] = ["throughput", "connections"];
 
 /** A client and its running servers, with what was measured so far. */
 export interface Traffic extends Disposable {
@@ -48,15 +50,31 @@ export async function openTraffic({ client, server, address, portOffset = 0 }: E
   const iperf = ["iperf3", "-t", `${seconds}`, "-f", "g", "-p", `${ports.throughput + portOffset}`, "-c", address];
   const url = `http://${address}:${ports.connections + portOffset}/`;
   const wrk = ["wrk", "-t", "1", "-c", "32", "-d", `${seconds}`, "-H", "Connection: close", url];
-  const measure = (kind: Kind) =>
-    kind === "throughput"
-      ? run(iperfPid, [...client, ...iperf], (output) => Number(/([\d.]+) Gbits\/sec\s+receiver/.exec(output)?.[1]))
-      : run(httpPid, [...client, ...wrk], (output) => Number(/Requests\/sec:\s*([\d.]+)/.exec(output)?.[1]) / 1000);
+  const qperfPid = await serve(ports.control, ["qperf", "-lp"]);
+  const qperf = ["qperf", address, "-lp", `${ports.control}`, "-ip", `${ports.requests}`, "-t", `${seconds}`];
+  const measure = (kind: Kind) => {
+    switch (kind) {
+      case "throughput":
+        return run(iperfPid, [...client, ...iperf], (text) => Number(/([\d.]+) Gbits\/sec\s+receiver/.exec(text)?.[1]));
+      case "requests":
+        return run(
+          qperfPid,
+          [...client, ...qperf, "-uu", "tcp_lat"],
+          (text) => 5e5 / Number(/(\d+) ns/.exec(text)?.[1]),
+        );
+      case "connections":
+        return run(httpPid, [...client, ...wrk], (text) => Number(/Requests\/sec:\s*([\d.]+)/.exec(text)?.[1]) / 1000);
+    }
+  };
   await must([...client, "curl", "-sS", "--retry", "30", "--retry-delay", "1", "--retry-all-errors", "-m", "2", url]);
   // The server's code is not compiled yet in the first run, which would hide the kernel's share.
   await measure("connections");
   const servers = stack.move();
-  return { samples: { throughput: [], connections: [] }, measure, [Symbol.dispose]: () => servers.dispose() };
+  return {
+    samples: { throughput: [], requests: [], connections: [] },
+    measure,
+    [Symbol.dispose]: () => servers.dispose(),
+  };
 }
 
 /**
@@ -64,17 +82,24 @@ export async function openTraffic({ client, server, address, portOffset = 0 }: E
  * them, so the second rate also holds on a machine that has other work.
  */
 async function run(pid: number, client: readonly string[], rateIn: (output: string) => number): Promise<Rates> {
-  const serverSeconds = async () => Number((await readFile(`/proc/${pid}/schedstat`, "utf8")).split(" ")[0]) / 1e9;
-  const before = await serverSeconds();
+  const before = await cpuSeconds(pid);
   const output = await must(["bash", "-c", 'TIMEFORMAT="cpu %U %S"; { time "$@"; } 2>&1', "-", ...client]);
   const [, user, system] = /^cpu (\S+) (\S+)$/m.exec(output) ?? [];
-  const spent = Number(user) + Number(system) + (await serverSeconds()) - before;
+  const spent = Number(user) + Number(system) + (await cpuSeconds(pid)) - before;
   const wall = rateIn(output);
   return { wall, cpu: (wall * seconds) / spent };
 }
 
+/** The CPU time of a process and its children, once those have ended. qperf has one for each client. */
+async function cpuSeconds(pid: number): Promise<number> {
+  const fields = async (file: string) => (await readFile(`/proc/${pid}/${file}`, "utf8")).split(" ");
+  await eventually("the server's children have ended", async () => (await fields(`task/${pid}/children`))[0] === "");
+  const [[ownNs], stat] = [await fields("schedstat"), await fields("stat")];
+  return Number(ownNs) / 1e9 + (Number(stat[15]) + Number(stat[16])) / 100;
+}
+
 /** Takes one more sample of each. Every run begins with another one. */
-export async function sampleInTurn(all: readonly Traffic[], runIndex: number): Promise<void> {
+export async function sampleInTurn(all: readonly Traffic[], runIndex: number, kinds = usualKinds): Promise<void> {
   const first = runIndex % all.length;
   for (const kind of kinds) {
     for (const one of [...all.slice(first), ...all.slice(0, first)]) one.samples[kind].push(await one.measure(kind));
@@ -84,15 +109,34 @@ export async function sampleInTurn(all: readonly Traffic[], runIndex: number): P
 const shares = ["of none", "by CPU time"];
 export const trafficHead = ["Gbit/s", ...shares, "1,000 new connections/s", ...shares];
 
-/** The cells below `trafficHead`. Neighbours in time meet the same load, so each ratio is taken within one run. */
-export function trafficCells({ samples }: Traffic, none: Traffic): readonly string[] {
-  const median = (values: readonly number[]) => quantile(values, 0.5);
-  return kinds.flatMap((kind) => [
-    median(samples[kind].map(({ wall }) => wall)).toPrecision(3),
-    ...(["wall", "cpu"] as const).map((by) =>
-      median(samples[kind].map((one, at) => one[by] / (none.samples[kind][at]?.[by] ?? Number.NaN))).toFixed(2),
-    ),
+/** The cells below `trafficHead`. */
+export function trafficCells(traffic: Traffic, none: Traffic): readonly string[] {
+  return usualKinds.flatMap((kind) => [
+    median(traffic.samples[kind].map(({ wall }) => wall)).toPrecision(3),
+    ...(["wall", "cpu"] as const).map((by) => medianShare(traffic, { of: none, kind, by })),
   ]);
+}
+
+/** Neighbours in time meet the same load, so each ratio is taken within one run. */
+export function medianShare(
+  { samples }: Traffic,
+  { of, kind, by }: { of: Traffic; kind: Kind; by: keyof Rates },
+): string {
+  return median(samples[kind].map((one, at) => one[by] / (of.samples[kind][at]?.[by] ?? Number.NaN))).toFixed(2);
+}
+
+function median(values: readonly number[]): number {
+  return quantile(values, 0.5);
+}
+
+export interface Hosts {
+  readonly hosts: readonly { readonly namespace: string; readonly address: string }[];
+  readonly switchNamespace: string;
+}
+
+export function bareHosts({ hosts: [client, server] }: Hosts): Ends {
+  if (client === undefined || server === undefined) throw new RangeError("expected two hosts");
+  return { client: inNamespace(client.namespace), server: inNamespace(server.namespace), address: server.address };
 }
 
 export function printTable(head: readonly string[], lines: readonly (readonly string[])[]): void {

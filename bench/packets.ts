@@ -1,0 +1,140 @@
+// Measures the CPU cost of each path between two hosts, as a share of what the hosts themselves reach: ./weft bench RUNS
+// packets. Client and server share one core, and all paths are measured in turn.
+import { docker, type Engine, home, joinHosts, makeSwarm, must, openDocker, openWeft } from "./engines.ts";
+import { inContainer } from "./measure.ts";
+import {
+  bareHosts,
+  type Ends,
+  type Hosts,
+  inNamespace,
+  type Kind,
+  medianShare,
+  openTraffic,
+  portRange,
+  printTable,
+  sampleInTurn,
+  startTask,
+  type Traffic,
+} from "./traffic.ts";
+
+/** The hosts' veths imitate network cards. Each has the settings of the one before too. Small packets are not segmented. */
+const cards: readonly { readonly name: string; readonly settings: string; readonly kinds: readonly Kind[] }[] = [
+  { name: "all offloads", settings: "tso on", kinds: ["throughput", "requests", "connections"] },
+  {
+    name: "no tunnel offload",
+    settings: "tx-udp_tnl-segmentation off tx-udp_tnl-csum-segmentation off",
+    kinds: ["throughput"],
+  },
+  { name: "only GRO", settings: "tso off gro on", kinds: ["throughput"] },
+];
+
+async function imitateCard({ hosts, switchNamespace }: Hosts, settings: string): Promise<void> {
+  const ethtool = (namespace: string, link: string, words: string) =>
+    must([...inNamespace(namespace), `${home}/.weft/tools/ethtool/sbin/ethtool`, "-K", link, ...words.split(" ")]);
+  for (const { namespace } of hosts) await ethtool(namespace, "eth0", settings);
+  if (!settings.includes("gro on")) return;
+  // A veth uses GRO only if its other end does not segment.
+  const listing = await must(["ip", "-n", switchNamespace, "-j", "link", "show", "type", "veth"]);
+  for (const { ifname } of JSON.parse(listing) as { ifname: string }[])
+    await ethtool(switchNamespace, ifname, "tso off");
+}
+
+interface Variant {
+  readonly isDirect?: boolean;
+  readonly hasPolicy?: boolean;
+  readonly via?: "virtual IP" | "mesh";
+}
+
+const variants: Readonly<Record<string, Variant>> = {
+  overlay: {},
+  "virtual IP": { via: "virtual IP" },
+  "routing mesh": { via: "mesh" },
+  "overlay with policy at both ends": { hasPolicy: true },
+  "direct overlay": { isDirect: true },
+  "direct virtual IP": { isDirect: true, via: "virtual IP" },
+  "direct overlay with policy at both ends": { isDirect: true, hasPolicy: true },
+};
+
+async function startPair(engine: Engine, index: number, { isDirect = false, hasPolicy, via }: Variant): Promise<Ends> {
+  const [network, server, client] = [`net${index}`, `s${index}`, `c${index}`];
+  await docker(engine, 0, "network", "create", "-d", "overlay", "-o", `weft.direct=${isDirect}`, network);
+  const rule = (side: string, peer: string) => (hasPolicy ? [`--label=weft.allow.${side}=${peer}:${portRange}`] : []);
+  const flags = via === "mesh" ? [`--publish=${portRange}:${portRange}`] : rule("from", client);
+  const serving = await startTask(engine, { name: server, host: 1, network, flags });
+  if (via === "mesh") {
+    const address = engine.hosts[0]?.address ?? "";
+    return { client: inNamespace(engine.switchNamespace), server: serving.inside, address };
+  }
+  const calling = await startTask(engine, { name: client, host: 0, network, flags: rule("to", server) });
+  const virtual = await docker(
+    engine,
+    0,
+    "service",
+    "inspect",
+    "-f",
+    "{{(index .Endpoint.VirtualIPs 0).Addr}}",
+    server,
+  );
+  const address = via === undefined ? serving.address : virtual.replace(/\/.*/, "");
+  return { client: calling.inside, server: serving.inside, address };
+}
+
+/** dockerd gets plain containers, because its services need IPVS. */
+async function startContainers(engine: Engine): Promise<Ends> {
+  await makeSwarm(engine);
+  for (const host of [0, 1])
+    await docker(engine, host, "run", "-d", "--name=end", "--network=bench", "toolbox", "sleep", "100000");
+  const address = await docker(engine, 1, "inspect", "-f", "{{.NetworkSettings.Networks.bench.IPAddress}}", "end");
+  return { client: await inContainer(engine, 0, "end"), server: await inContainer(engine, 1, "end"), address };
+}
+
+export async function benchPackets(runs: number): Promise<void> {
+  await using weft = await openWeft();
+  await using dockerd = await openDocker();
+  await using plain = await openPlainHosts();
+  await joinHosts(weft);
+  using servers = new DisposableStack();
+  const onOneCore = async ({ client, server, address }: Ends) => {
+    const pinned = ["taskset", "-c", "0"];
+    return servers.use(await openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], address }));
+  };
+  const hosts = await onOneCore(bareHosts(plain));
+  const paths = new Map<string, Traffic>([["Docker 28, overlay", await onOneCore(await startContainers(dockerd))]]);
+  for (const [index, [name, variant]] of Object.entries(variants).entries())
+    paths.set(name, await onOneCore(await startPair(weft, index, variant)));
+
+  const all = [hosts, ...paths.values()];
+  const lines = [...paths].map(([name, traffic]) => ({ traffic, cells: [name] }));
+  for (const { settings, kinds } of cards) {
+    for (const engine of [weft, dockerd, plain]) await imitateCard(engine, settings);
+    for (const { samples } of all) samples.throughput.length = 0;
+    for (let run = 0; run < runs; run++) await sampleInTurn(all, run, kinds);
+    for (const { traffic, cells } of lines)
+      cells.push(...kinds.map((kind) => medianShare(traffic, { of: hosts, kind, by: "cpu" })));
+  }
+  const head = cards.flatMap(({ name, kinds }) => kinds.map((kind) => `${kind}, ${name}`));
+  printTable(
+    ["path", ...head],
+    lines.map(({ cells }) => cells),
+  );
+}
+
+/** Two hosts on a switch, without an engine's rules and connection tracking. */
+async function openPlainHosts(): Promise<Hosts & AsyncDisposable> {
+  const switchNamespace = "wplainsw";
+  const hosts = [1, 2].map((number) => ({ namespace: `wplain${number}`, address: `192.0.2.${number}` }));
+  await using stack = new AsyncDisposableStack();
+  for (const name of [switchNamespace, ...hosts.map(({ namespace }) => namespace)]) {
+    await must(["ip", "netns", "add", name]);
+    stack.defer(async () => void (await must(["ip", "netns", "delete", name])));
+  }
+  const ip = (namespace: string, ...lines: string[]) =>
+    must(["ip", "-n", namespace, "-batch", "-"], { input: lines.join("\n") });
+  await ip(switchNamespace, "link add br0 up type bridge");
+  for (const { namespace, address } of hosts) {
+    await ip(switchNamespace, `link add ${namespace} up master br0 type veth peer eth0 netns ${namespace}`);
+    await ip(namespace, `address add ${address}/24 dev eth0`, "link set eth0 up");
+  }
+  const namespaces = stack.move();
+  return { hosts, switchNamespace, [Symbol.asyncDispose]: () => namespaces.disposeAsync() };
+}
