@@ -247,6 +247,7 @@ export type PeerInfo =
   | { readonly kind: "neighbour"; readonly ip: IpAddress; readonly mac: MacAddress }
   | { readonly kind: "fdb"; readonly mac: MacAddress; readonly vtep: IpAddress };
 
+/** A multipath route is one of these for each next hop. */
 export interface RouteInfo {
   readonly destination: Cidr;
   readonly gateway: IpAddress | undefined;

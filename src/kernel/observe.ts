@@ -41,10 +41,15 @@ export function observePeers(socket: NetlinkSocket): readonly PeerInfo[] {
 
 export function observeRoutes(socket: NetlinkSocket): readonly RouteInfo[] {
   const names = new Map(allLinks(socket).map((link) => [link.index, link.name]));
-  return allRoutes(socket).flatMap((route) => {
-    const link = names.get(route.linkIndex ?? -1);
-    if (link === undefined || route.table !== mainTable) return [];
-    return [{ destination: route.destination, gateway: route.gateway, link, isConnected: route.isConnected }];
+  return allRoutes(socket).flatMap((route) => (route.table === mainTable ? routeInfosOf(route, names) : []));
+}
+
+/** One entry for each next hop. @param names the links' names by their indexes. */
+export function routeInfosOf(route: RouteRecord, names: ReadonlyMap<number, string>): readonly RouteInfo[] {
+  const { destination, isConnected, nextHops = [route] } = route;
+  return nextHops.flatMap(({ gateway, linkIndex }) => {
+    const link = names.get(linkIndex ?? -1);
+    return link === undefined ? [] : [{ destination, gateway, link, isConnected }];
   });
 }
 

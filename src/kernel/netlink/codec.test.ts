@@ -154,6 +154,20 @@ test("what is encoded decodes to the same", () => {
   );
 });
 
+test("a multipath route decodes with its metric and each next hop", () => {
+  const decode = (hops: string) => {
+    const route = new MessageBuilder(24, 0).raw(Buffer.from("02000000fe03000100000000", "hex")).u32(6, 100);
+    return decodeRoute(only(route.bytes(9, Buffer.from(hops.replaceAll(" ", ""), "hex")).finish(1)));
+  };
+  const route = decode("10000000 02000000 08000500 0a010001 08000000 03000000");
+  assert.equal(route?.metric, 100);
+  assert.deepEqual(route.nextHops, [
+    { linkIndex: 2, gateway: "10.1.0.1" },
+    { linkIndex: 3, gateway: undefined },
+  ]);
+  for (const hops of ["08", "00000000 02000000", "10000000 02000000"]) assert.throws(() => decode(hops), DecodeError);
+});
+
 test("a refusal carries the kernel's words", () => {
   const request = deleteLink(7).finish(3);
   const capped = new MessageBuilder(2, 0x300)

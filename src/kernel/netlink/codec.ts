@@ -16,7 +16,7 @@ const NLM_F_ACK = 4;
 
 const textDecoder = new TextDecoder();
 
-const pad4 = (length: number) => (length + 3) & ~3;
+export const pad4 = (length: number) => (length + 3) & ~3;
 
 export interface NetlinkMessage {
   readonly type: number;

@@ -1,5 +1,6 @@
+import { DecodeError } from "../../base/errors.ts";
 import { type Cidr, familyOf, type IpAddress, ipFromBytes, ipToBytes } from "../../base/ip.ts";
-import { MessageBuilder, type NetlinkMessage, splitPayload } from "./codec.ts";
+import { decodeAttributes, MessageBuilder, type NetlinkMessage, pad4, splitPayload } from "./codec.ts";
 import { flags } from "./socket.ts";
 
 export const RTM_NEWROUTE = 24;
@@ -7,7 +8,7 @@ const RTM_DELROUTE = 25;
 const RTM_GETROUTE = 26;
 
 /** linux/rtnetlink.h */
-const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, METRICS: 8, TABLE: 15 } as const;
+const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, METRICS: 8, MULTIPATH: 9, TABLE: 15 } as const;
 const RTAX_MTU = 2;
 export const RTPROT_KERNEL = 2;
 const RTPROT_BOOT = 3;
@@ -21,11 +22,18 @@ const RTM_F_CLONED = 0x200;
 export const mainTable = 254;
 const AF_INET = 2;
 const AF_INET6 = 10;
+const nextHopBytes = 8;
 
-export interface RouteRecord {
-  readonly destination: Cidr;
+interface NextHop {
   readonly gateway: IpAddress | undefined;
   readonly linkIndex: number | undefined;
+}
+
+export interface RouteRecord extends NextHop {
+  readonly destination: Cidr;
+  /** Set for a multipath route, which has no gateway or link of its own. */
+  readonly nextHops?: readonly NextHop[];
+  readonly metric?: number;
   readonly table: number;
   /** Whether a program added the route. The kernel adds others with addresses or from advertisements. */
   readonly manual: boolean;
@@ -109,6 +117,8 @@ export function decodeRoute(message: NetlinkMessage): RouteRecord | undefined {
   if (fixed.getUint8(7) !== RTN_UNICAST || (fixed.getUint32(8, true) & RTM_F_CLONED) !== 0) return undefined;
   const length = family === AF_INET ? 4 : 16;
   const gateway = attributes.sized(RTA.GATEWAY, length);
+  const multipath = attributes.bytes(RTA.MULTIPATH);
+  const metric = attributes.u32(RTA.PRIORITY);
   return {
     destination: {
       address: ipFromBytes(attributes.sized(RTA.DST, length) ?? new Uint8Array(length)),
@@ -116,8 +126,28 @@ export function decodeRoute(message: NetlinkMessage): RouteRecord | undefined {
     },
     gateway: gateway && ipFromBytes(gateway),
     linkIndex: attributes.u32(RTA.OIF),
+    ...(multipath !== undefined && { nextHops: decodeNextHops(multipath, length) }),
+    ...(metric !== undefined && { metric }),
     table: attributes.u32(RTA.TABLE) ?? fixed.getUint8(4),
     manual: fixed.getUint8(5) === RTPROT_BOOT,
     isConnected: fixed.getUint8(5) === RTPROT_KERNEL,
   };
+}
+
+/** A list of struct rtnexthop: 0 u16 length, 2 u8 flags, 3 u8 weight, 4 i32 link index, 8 attributes. */
+function decodeNextHops(bytes: Uint8Array, addressBytes: number): readonly NextHop[] {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const hops: NextHop[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const left = bytes.length - at;
+    const length = left < nextHopBytes ? 0 : view.getUint16(at, true);
+    if (length < nextHopBytes || length > left) {
+      throw new DecodeError("rtnexthop length", at, `${length} with ${left} bytes left`);
+    }
+    const start = at + nextHopBytes;
+    const gateway = decodeAttributes(bytes.subarray(start, at + length), start).sized(RTA.GATEWAY, addressBytes);
+    hops.push({ gateway: gateway && ipFromBytes(gateway), linkIndex: view.getInt32(at + 4, true) });
+    at += pad4(length);
+  }
+  return hops;
 }

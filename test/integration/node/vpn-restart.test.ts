@@ -71,6 +71,15 @@ async function checkVpn(t: test.TestContext, lab: TestLab): Promise<void> {
     };
     await losesRoute(`ip route delete ${vpn(0)}/24`, `ip route add ${vpn(0)}/24 dev vpn0`);
     await losesRoute("ip link set vpn0 down", "ip link set vpn0 up");
+
+    const hop = /via \S+ dev eth0/.exec(await sh(3, "ip route show default"))?.[0];
+    await sh(3, `ip route add default metric 9 nexthop ${hop} nexthop ${hop}; ip route delete default`);
+    await sh(3, "ip route add 198.51.100.0/24 dev eth0");
+    await eventually("the guard has followed the routes", async () =>
+      (await sh(3, "nft list table ip weft-data-path")).includes("198.51.100.0/24"),
+    );
+    await losesRoute("ip link set vpn0 down", "ip link set vpn0 up");
+    await sh(3, `ip route replace default metric 9 ${hop}`);
   });
 
   await t.test("one command brings workers back to the only manager at its new address", async () => {
