@@ -47,3 +47,11 @@ test("dataPathGuard() lets the address of a second network card reach other subn
     'oifname "eth0" rt ipsec missing counter name misrouted drop',
   ]);
 });
+
+test("dataPathGuard() takes the interface of a route-based IPsec tunnel for a VPN", () => {
+  for (const type of ["xfrm", "vti", "vti6"]) {
+    assert.deepEqual(rulesFor({ name: "ipsec0", type }, "0.0.0.0/0 eth0", "100.64.0.0/30 ipsec0"), [
+      'oifname "eth0" rt ipsec missing counter name misrouted drop',
+    ]);
+  }
+});

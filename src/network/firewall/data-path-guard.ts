@@ -18,7 +18,15 @@ export interface HostRoutes {
   readonly hasIpsec: boolean;
 }
 
-const vpnLinkTypes: ReadonlySet<string | undefined> = new Set(["wireguard", "tun", "ovpn", "ovpn-dco"]);
+const vpnLinkTypes: ReadonlySet<string | undefined> = new Set([
+  "wireguard",
+  "tun",
+  "ovpn",
+  "ovpn-dco",
+  "xfrm",
+  "vti",
+  "vti6",
+]);
 
 /** Undefined if no other interface has a default route. A route to a host or subnet is the administrator's choice. */
 export function dataPathGuard(
