@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { Socket } from "node:dgram";
 import { test } from "node:test";
 import { parseCidr, parseIp } from "../base/ip.ts";
 import type { Member, SwarmAddresses } from "../swarm/membership.ts";
@@ -13,7 +14,7 @@ const lastSeen = { ...parseCidr(`${lost}/24`), link: "vpn0" };
 const advertise = { address: lost, portHostOrder: 2377, isOnHost: true } as const;
 
 /** The addresses of a node whose host has only the routed one. With `advertise` it is one of several managers. */
-async function advertised(stored: Partial<SwarmAddresses>, name: string, prefix: number) {
+async function advertised(stored: Partial<SwarmAddresses>, name: string, prefix: number, address = routed) {
   const listen = { address: parseIp("0.0.0.0"), portHostOrder: 2377 };
   const member: Member = {
     kind: "member",
@@ -23,7 +24,7 @@ async function advertised(stored: Partial<SwarmAddresses>, name: string, prefix:
     addresses: { listen, advertise: undefined, dataPath: undefined, ...stored },
   };
   const objects = stored.advertise && ({ list: () => [] } as unknown as ObjectStore);
-  const addresses = await currentAddresses(member, objects, [link(name, `${routed}/${prefix}`)]);
+  const addresses = await currentAddresses(member, objects, [link(name, `${address}/${prefix}`)]);
   return await advertisedAddresses({ ...member, addresses });
 }
 
@@ -33,6 +34,14 @@ test("a node takes a new address only on its interface or in its subnet", async 
     assert.equal((await advertised(stored, "renamed0", 24)).advertiseAddress, routed);
     assert.equal((await advertised(stored, "eth0", 30)).advertiseAddress, lost);
     assert.equal((await advertised(stored, "eth0", 8)).advertiseAddress, lost, "a wider subnet is another network");
+  }
+});
+
+test("a node does not take the link-local address that its host has while DHCP fails", async (t) => {
+  const address = "169.254.7.7";
+  t.mock.method(Socket.prototype, "address", () => ({ address }));
+  for (const stored of [{ lastSeen }, { lastSeen, advertise }]) {
+    assert.equal((await advertised(stored, "vpn0", 16, address)).advertiseAddress, lost);
   }
 });
 

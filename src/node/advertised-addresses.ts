@@ -1,5 +1,5 @@
 import type { Clock } from "../base/clock.ts";
-import { contains, type IpAddress } from "../base/ip.ts";
+import { contains, type IpAddress, isLinkLocal } from "../base/ip.ts";
 import type { LinkInfo } from "../kernel/mod.ts";
 import { localAddressTowards } from "../swarm/local-address.ts";
 import type { LinkAddress, Member, SwarmAddresses } from "../swarm/membership.ts";
@@ -129,6 +129,8 @@ async function replacementOf(
   if (lost === undefined) return undefined;
   const found = findAddress(links, await localAddressTowards(managers[0]?.address ?? ""));
   if (found === undefined) return undefined;
+  // A host gives itself such an address while DHCP fails, and may keep it when the lease is back.
+  if (isLinkLocal(found.address) && !isLinkLocal(lost)) return undefined;
   // Releases up to 0.3.0 stored neither the interface nor the prefix.
   const { link, prefix = found.prefix } = addresses.lastSeen ?? {};
   return found.link === link || (found.prefix === prefix && contains(found, lost)) ? found : undefined;
