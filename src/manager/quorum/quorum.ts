@@ -393,7 +393,7 @@ export class Quorum implements Leadership, AsyncDisposable {
       programs,
       directory,
       name: nodeId,
-      onRemoved: () => void this.#onMemberRemoved(), // logs its failure
+      onRemoved: () => this.#onMemberRemoved(),
       replace: () => this.#replaceMember(),
       clock,
       log,
@@ -424,10 +424,11 @@ export class Quorum implements Leadership, AsyncDisposable {
   /**
    * Called when this manager's member of etcd was removed. The manager stands by until the leader gives it a place
    * again, or until it is no manager any more.
+   * @returns false if the disk has refused the record. The member then starts and ends again, and so this is repeated.
    */
-  async #onMemberRemoved(): Promise<void> {
+  async #onMemberRemoved(): Promise<boolean> {
     const [etcd, shared] = [this.#etcd, this.#shared];
-    if (etcd === undefined || shared === undefined) return;
+    if (etcd === undefined || shared === undefined) return true;
     this.#options.log.info("this manager has no vote any more");
     try {
       await this.#save({ token: etcd.token });
@@ -436,6 +437,7 @@ export class Quorum implements Leadership, AsyncDisposable {
     } catch (error) {
       this.#options.log.error("cannot store that this manager has no vote", { error });
     }
+    return this.#etcd?.seat === undefined;
   }
 
   /**
@@ -455,9 +457,7 @@ export class Quorum implements Leadership, AsyncDisposable {
       return false;
     }
     log.warn("this manager's etcd is damaged, and gets its data from the other managers again");
-    await this.#onMemberRemoved();
-    // If the disk has refused the record, the member starts again, and so this is repeated.
-    return this.#etcd?.seat === undefined;
+    return await this.#onMemberRemoved();
   }
 
   async #save(etcd: EtcdRecord): Promise<void> {

@@ -19,7 +19,7 @@ test("a member is not started by an etcd that would misread its data, and says s
       programs: [program],
       directory,
       name: "one",
-      onRemoved: () => {},
+      onRemoved: async () => true,
       clock: systemClock,
       log: silentLog,
     };

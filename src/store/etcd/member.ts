@@ -34,8 +34,8 @@ export interface EtcdMemberOptions {
   readonly quotaBytes?: number;
   /** How long it keeps earlier values, written as for etcd; by default 10 minutes. */
   readonly history?: string;
-  /** Called when the member was removed from its cluster. It does not start again. */
-  readonly onRemoved: () => void;
+  /** Called when the member was removed from its cluster. It starts again unless the result is true. Never rejects. */
+  readonly onRemoved: () => Promise<boolean>;
   /** Called while the member keeps ending because of its data. It starts again unless the result is true. Never rejects. */
   readonly replace?: () => Promise<boolean>;
   readonly clock: Clock;
@@ -215,7 +215,7 @@ export class EtcdMember implements AsyncDisposable {
   }
 
   #spawn(program: string, cluster: EtcdCluster): void {
-    const { directory, name, log, onRemoved, quotaBytes = 2 ** 31, history = "10m" } = this.#options;
+    const { directory, name, log, quotaBytes = 2 ** 31, history = "10m" } = this.#options;
     const data = join(directory, "data");
     mkdirSync(data, { recursive: true, mode: 0o700 });
     // Removes the sockets of a killed member, because etcd cannot listen on them again.
@@ -248,7 +248,7 @@ export class EtcdMember implements AsyncDisposable {
         if (this.#isEnding) return;
         // compat: etcd ends with this code when it learns that it was removed from the cluster, and at each start after
         // that.
-        if (code === 0) return onRemoved();
+        if (code === 0) return void this.#retryUnless(this.#options.onRemoved(), cluster); // never rejects
         log.error("etcd has ended; starting it again", { code, reason, words: this.#lastLines });
         this.#crash = reason ?? this.#lastLines.at(-1) ?? "it says nothing";
         // Without a code, something else has killed it.
@@ -261,8 +261,12 @@ export class EtcdMember implements AsyncDisposable {
   }
 
   async #replaceOrRetry(cluster: EtcdCluster, reason: string | undefined): Promise<void> {
-    const isReplaced = reason !== undefined && isDataDamaged(reason) && (await this.#options.replace?.());
-    if (isReplaced !== true && !this.#isEnding) this.#beginAfter(slowRetryMs, cluster);
+    const isDamaged = reason !== undefined && isDataDamaged(reason);
+    await this.#retryUnless(isDamaged ? this.#options.replace?.() : undefined, cluster);
+  }
+
+  async #retryUnless(isGivenUp: Promise<boolean> | undefined, cluster: EtcdCluster): Promise<void> {
+    if ((await isGivenUp) !== true && !this.#isEnding) this.#beginAfter(slowRetryMs, cluster);
   }
 
   #record(line: string): void {
