@@ -7,6 +7,8 @@
 export const contentLabel = "weft.content";
 /** The label of a mount that names its service. A volume changes only when one of its users gets another image. */
 export const contentUserLabel = "weft.content.user";
+/** The label of a service that lists the images whose `overwrite` its tasks may apply. It lasts for one update. */
+export const overwriteLabel = "weft.content.overwrite";
 export const contentName = "content";
 export const manifestName = "manifest.json";
 
@@ -24,9 +26,9 @@ export interface ContentEntry {
 export interface ContentManifest {
   /** Parents come first. The image lacks the files that only an earlier one has brought. */
   readonly entries: readonly ContentEntry[];
-  /** The paths that are replaced even if a container has written there. */
+  /** The paths that are replaced even if a container has written there. This needs `overwriteLabel`. */
   readonly overwrite: readonly string[];
-  /** `overwrite` holds only for volumes at these versions, so a rollback or a restore never repeats it. */
+  /** `overwrite` holds only for volumes at these versions, so a restore never repeats it. */
   readonly versions: readonly string[];
   /** Set with `overwrite`: the time of the comparison, by the clock of a node with the volume. */
   readonly comparedAtMs?: number;

@@ -1,5 +1,5 @@
 // Finds the services that write to a folder's volume, and the files that they expect there. Pure.
-import type { ContentComparison } from "../../base/content-manifest.ts";
+import { type ContentComparison, overwriteLabel } from "../../base/content-manifest.ts";
 import { contentImageOf, mountsOf, type ServiceSpec, type StackService, type TaskTemplate } from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
 import { findService, type StackState, type SwarmState } from "./observe.ts";
@@ -97,6 +97,12 @@ export function formerVolumes(services: readonly StackService[], swarm: Pick<Swa
       return isMounted || hasBoth ? { service, folder, volume, isMounted } : [];
     }),
   );
+}
+
+/** Lets the service's next tasks overwrite its volumes with those of the images that it mounts. */
+export function withOverwrite(spec: ServiceSpec, images: readonly string[] = []): ServiceSpec {
+  const mounted = [...volumeImagesOf(spec).values()].filter((image) => images.includes(image));
+  return mounted.length === 0 ? spec : { ...spec, Labels: { ...spec.Labels, [overwriteLabel]: mounted.join() } };
 }
 
 /** The image for each of the service's volumes with content. */

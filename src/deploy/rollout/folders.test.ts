@@ -4,9 +4,11 @@ import type { ContentComparison } from "../../base/content-manifest.ts";
 import { mountsOf, withContentImage, withMounts } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
 import type { DockerApi } from "./docker-api.ts";
+import { withOverwrite } from "./folder-users.ts";
 import { checkFoldersArrived, checkFormerVolumes } from "./folders.ts";
+import { observeStack } from "./observe.ts";
+import { releaseContentOf } from "./releases.ts";
 import { describeChangedFolders } from "./roll-out.ts";
-import { planRollback } from "./rollback.ts";
 
 const project = { services: { db: { image: "a", volumes: [{ type: "bind", source: "./data", target: "/d" }] } } };
 const stack = stackOf(project, { "/project/data": { kind: "large", isDirectory: true } });
@@ -64,8 +66,19 @@ test("a rollback names the volume that keeps the new files", async () => {
   assert.deepEqual([await describe("1"), await describe("1", change("1", "1"))], ["", ""]);
 });
 
-test("a rollback leaves no previous spec that could still overwrite a folder", () => {
-  const outcome = { failed: new Set(["shop_db"]), handovers: [], prerequisites: new Map() };
-  assert.partialDeepStrictEqual(planRollback([change("1", "2")], outcome), [{ isWrittenTwice: true }]);
-  assert.partialDeepStrictEqual(planRollback([change("1", "1")], outcome), [{ isWrittenTwice: false }]);
+test("a service gets the permission to overwrite only for its own images", () => {
+  const spec = change("1").before ?? assert.fail();
+  assert.deepEqual(withOverwrite(spec, ["1", "2"]).Labels, { ...spec.Labels, "weft.content.overwrite": "1" });
+  assert.equal(withOverwrite(spec, ["2"]), spec);
+});
+
+test("neither a later deployment nor a release gets the permission to overwrite", async () => {
+  const spec = change("1").before ?? assert.fail();
+  const call = async <Response>(_method: string, path: string) =>
+    (path.startsWith("/services") ? [{ Spec: withOverwrite(spec, ["1"]) }] : []) as Response;
+  assert.deepEqual((await observeStack({ ...apiWith({}), call }, "shop")).services, [{ Spec: spec }]);
+  const [permitted, plain] = [{ ...stack, overwritingImages: ["1"] }, stack].map((one) =>
+    releaseContentOf(one, { stack: one, images: new Map(), swarm: swarmOf() }),
+  );
+  assert.deepEqual(permitted, plain);
 });

@@ -106,12 +106,15 @@ export async function sendFolders(api: DockerApi, stack: Stack, options: SendOpt
   );
   if (refusals.length > 0) return { ...stack, refusals: [...stack.refusals, ...refusals] };
   const images = new Map<string, { readonly id: string; readonly isKept: boolean }>();
+  const overwritingImages: string[] = [];
   for (const { folder, plan, entries, current } of planned) {
     const id = plan.kind === "send" ? await ensureImage(api, { ...options, ...plan, folder, entries }) : current;
     images.set(folder.source, { id, isKept: plan.kind === "keep" });
+    if (plan.kind === "send" && plan.manifest.overwrite.length > 0) overwritingImages.push(id);
   }
   return {
     ...stack,
+    overwritingImages,
     services: stack.services.map((service) => withImages(service, { images, swarm })),
     notes: [
       ...stack.notes,

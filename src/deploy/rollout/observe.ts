@@ -1,4 +1,5 @@
 import type { VolumeStatus } from "../../api/contract/mod.ts";
+import { overwriteLabel } from "../../base/content-manifest.ts";
 import { getOwn } from "../../base/records.ts";
 import { type FileKind, mountsOf, oneOffLabel, stackLabel } from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
@@ -48,8 +49,14 @@ export async function observeStack(api: DockerApi, stack: string): Promise<Stack
   ]);
   // The containers of `weft run` are no part of a plan.
   const oneOffs = new Set(all.flatMap(({ ID, Spec }) => (getOwn(Spec.Labels, oneOffLabel) ? ID : [])));
-  const services = all.filter(({ ID }) => !oneOffs.has(ID));
+  const services = all.filter(({ ID }) => !oneOffs.has(ID)).map(withoutOverwrite);
   return { services, tasks: tasks.filter(({ ServiceID }) => !oneOffs.has(ServiceID)), nodes };
+}
+
+/** An earlier deployment's permission is no difference in a plan, and a rollback must not write it again. */
+function withoutOverwrite(service: Service): Service {
+  const { [overwriteLabel]: _, ...Labels } = service.Spec.Labels;
+  return { ...service, Spec: { ...service.Spec, Labels } };
 }
 
 export function findService({ services }: Pick<StackState, "services">, name: string): Service | undefined {

@@ -9,7 +9,7 @@ import { type ConvergeOptions, converge, type Step } from "./converge.ts";
 import { describeFailure } from "./describe-failure.ts";
 import type { DockerApi } from "./docker-api.ts";
 import { compareCopies, noFiles } from "./folder-copies.ts";
-import { replacingImages } from "./folder-users.ts";
+import { replacingImages, withOverwrite } from "./folder-users.ts";
 import { planHandovers, prerequisitesOf } from "./handovers.ts";
 import { rollbackSpec } from "./image-volumes.ts";
 import { findService, observeSwarm } from "./observe.ts";
@@ -83,7 +83,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
       dependencies: prerequisites.get(spec.Name) ?? [],
       strictDependencies: service.strictDependencies.map((name) => swarmName(stack.name, name)),
       isChanged: action === "create" || action === "update",
-      apply: action && (() => apply(first ?? next)),
+      apply: action && (() => apply(withOverwrite(first ?? next, stack.overwritingImages))),
     };
   });
   const result = await converge(steps, context, signal);
@@ -145,8 +145,6 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
         const refusal =
           holder === undefined ? await putService(undo.spec, options, signal) : `${holder} has replaced it`;
         if (refusal !== undefined) throw new EngineError("conflict", refusal);
-        const repeated = undo.isWrittenTwice ? await putService(undo.spec, options, signal) : undefined;
-        if (repeated !== undefined) report(`${name}: warning: its previous spec is still the failed one: ${repeated}`);
         steps.push({ name, dependencies: [], strictDependencies: [], isChanged: true, apply: async () => undefined });
       }
     } catch (error) {

@@ -54,7 +54,7 @@ test("a restore names only its own successors, and a dependency is undone if it 
   const handovers = ["old", "other"].map((from) => ({ from, to: `${from}2`, resource: "volume data" }));
   const outcome = { failed: new Set<string>(), handovers, prerequisites: new Map() };
   assert.deepEqual(planRollback([{ name: "old", before: db, after: undefined }], outcome), [
-    { kind: "restore", name: "old", spec: db, after: ["old2"], isWrittenTwice: false },
+    { kind: "restore", name: "old", spec: db, after: ["old2"] },
   ]);
 });
 

@@ -1,7 +1,6 @@
 // Decides what a failed deployment undoes. Pure.
 import { holdsData, isJob, mountsOf, type ServiceSpec } from "../stack/model.ts";
 import { hasSameTasks } from "./differences.ts";
-import { volumeImagesOf } from "./folder-users.ts";
 import type { Handover } from "./handovers.ts";
 
 /** A change of one service. A spec is undefined where the service does not exist. */
@@ -19,8 +18,6 @@ export type Undo =
       readonly spec: ServiceSpec;
       /** The services that must have been undone, because they took something over from this one. */
       readonly after: readonly string[];
-      /** Set if the failed spec must not stay the previous one: `docker service rollback` could overwrite a folder. */
-      readonly isWrittenTwice: boolean;
     }
   | { readonly kind: "leave"; readonly name: string; readonly reason: string };
 
@@ -51,13 +48,10 @@ export function planRollback(
     else if (isSound && mountsOf(after.TaskTemplate).some(holdsData)) left.set(name, "it has data, and has not failed");
     else if (isSound && before === undefined && needed.has(name)) left.set(name, `${needed.get(name)} depends on it`);
     const reason = left.get(name);
-    const isWrittenTwice = [...volumeImagesOf(after)].some(
-      ([volume, image]) => volumeImagesOf(before).get(volume) !== image,
-    );
     if (reason === undefined)
       return before === undefined
         ? { kind: "remove", name }
-        : { kind: "restore", name, spec: before, after: given.map(({ to }) => to), isWrittenTwice };
+        : { kind: "restore", name, spec: before, after: given.map(({ to }) => to) };
     if (isSound) for (const other of prerequisites.get(name) ?? []) needed.set(other, name);
     return { kind: "leave", name, reason };
   });

@@ -157,6 +157,8 @@ export interface Stack {
   readonly networks: readonly StackNetwork[];
   readonly files: readonly StackFile[];
   readonly externals: readonly { readonly kind: FileKind | "network"; readonly name: string }[];
+  /** The images of folders for which this command was given `--overwrite`. A release does not store them. */
+  readonly overwritingImages?: readonly string[];
   /** Keys that work in another way than with compose. */
   readonly notes: readonly Finding[];
   readonly refusals: readonly Finding[];

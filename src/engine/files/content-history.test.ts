@@ -18,11 +18,13 @@ test("a service that has missed updates takes no edits back", () => {
   assert.deepEqual(due("2", { refusedImage: "1" }), ["web", "backup", "refused"]);
 });
 
-test("paths are overwritten once, within six hours, and never under a running container", () => {
+test("paths are overwritten once, with permission, within six hours, and never under a running container", () => {
   const manifest = { overwrite: ["db"], versions: ["a"], comparedAtMs: 1000 };
-  const usual = { image: "4", version: "a", nowMs: 1000 + 6 * 3_600_000, isInUse: false };
+  const usual = { image: "4", canOverwrite: true, version: "a", nowMs: 1000 + 6 * 3_600_000, isInUse: false };
   const plan = (more = {}, from = state) => planOverwrite(from, manifest, { ...usual, ...more });
   assert.deepEqual(plan(), { paths: ["db"] });
+  assert.match(JSON.stringify(plan({ canOverwrite: false })), /earlier deployment/);
+  assert.deepEqual(plan({ canOverwrite: false }, { ...state, image: "", history: [] }), { paths: [] });
   assert.match(JSON.stringify(plan({ isInUse: true })), /another container/);
   assert.match(JSON.stringify(plan({ version: "restored" })), /earlier state/);
   assert.match(JSON.stringify(plan({ nowMs: usual.nowMs + 1 })), /earlier state/);

@@ -1,6 +1,6 @@
 // Decides from a volume's record whether an image may change the volume. Pure.
 import type { ContentManifest } from "../../base/content-manifest.ts";
-import type { ContentUse } from "./model.ts";
+import type { ContentRequest, ContentUse } from "./model.ts";
 
 export interface ContentHistory {
   readonly image: string;
@@ -11,7 +11,7 @@ export interface ContentHistory {
   readonly history: readonly (readonly [image: string, kept: readonly string[]])[];
 }
 
-/** A failed deployment leaves its image in the previous spec, and containers go on writing. */
+/** A deployment's task may wait for long, for example for a node that is cut off, while containers go on writing. */
 const overwriteLifetimeMs = 6 * 3_600_000;
 
 /** A volume returns to an earlier image only for a user that had the present one. Other users have missed updates. */
@@ -22,8 +22,7 @@ export function isUpdateDue(state: ContentHistory, { image, user }: ContentUse):
   return last !== undefined && (last === state.image || last === state.refusedImage || !hasHad(state, last));
 }
 
-interface OverwriteSituation {
-  readonly image: string;
+interface OverwriteSituation extends Omit<ContentRequest, "user"> {
   readonly version: string;
   readonly nowMs: number;
   /** Whether a running container can write to the volume. */
@@ -34,11 +33,12 @@ interface OverwriteSituation {
 export function planOverwrite(
   state: ContentHistory,
   { overwrite, versions, comparedAtMs = 0 }: Omit<ContentManifest, "entries">,
-  { image, version, nowMs, isInUse }: OverwriteSituation,
+  { image, canOverwrite, version, nowMs, isInUse }: OverwriteSituation,
 ): { readonly paths: readonly string[] } | { readonly refusal: string } {
   if (overwrite.length === 0 || hasHad(state, image)) return { paths: [] };
-  const isCurrent = versions.includes(version) && nowMs - comparedAtMs <= overwriteLifetimeMs;
+  const isCurrent = canOverwrite && versions.includes(version) && nowMs - comparedAtMs <= overwriteLifetimeMs;
   if (!isCurrent && state.image === "") return { paths: [] };
+  if (!canOverwrite) return { refusal: "--overwrite was given only for an earlier deployment" };
   if (isInUse) return { refusal: "another container is using it, and --overwrite needs it alone" };
   return isCurrent ? { paths: overwrite } : { refusal: "--overwrite was given for an earlier state of it" };
 }

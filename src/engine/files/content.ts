@@ -26,7 +26,7 @@ import {
   planContent,
   withKeptEntries,
 } from "./content-plan.ts";
-import type { ContentOutcome, ContentUse } from "./model.ts";
+import type { ContentOutcome, ContentRequest, ContentUse } from "./model.ts";
 
 interface State extends ContentHistory {
   readonly entries: readonly ContentEntry[];
@@ -54,7 +54,7 @@ export function needsImage(use: ContentUse): boolean {
 
 /** Brings the volume to the image, if that is due. It can be repeated after a crash. */
 export function updateContent(
-  use: ContentUse,
+  use: ContentRequest,
   { hasImage, isInUse }: { readonly hasImage: boolean; readonly isInUse: boolean },
 ): ContentOutcome {
   finishUpdate();
@@ -77,7 +77,7 @@ export function updateContent(
     writeState({ ...state, users, refusedImage: image });
     return { kind: "refused", reason };
   };
-  const planned = planOverwrite(state, manifest, { image, version: versionOf(), nowMs: Date.now(), isInUse });
+  const planned = planOverwrite(state, manifest, { ...use, version: versionOf(), nowMs: Date.now(), isInUse });
   if ("refusal" in planned) return refuse(planned.refusal);
   const overwrite = planned.paths;
   const keptBefore = new Map(state.history).get(image);

@@ -52,6 +52,11 @@ export interface ContentUse {
   readonly user: string;
 }
 
+export interface ContentRequest extends ContentUse {
+  /** Whether the task belongs to the deployment that was given `--overwrite` for this image. */
+  readonly canOverwrite: boolean;
+}
+
 export type ContentOutcome =
   | { readonly kind: "done" | "needs-image" }
   | { readonly kind: "refused"; readonly reason: string };
@@ -86,7 +91,7 @@ export type FilesTask =
         | { readonly kind: "needs-image"; readonly use: ContentUse }
         | {
             readonly kind: "update";
-            readonly use: ContentUse;
+            readonly use: ContentRequest;
             readonly layers: readonly string[];
             readonly isInUse: boolean;
           };

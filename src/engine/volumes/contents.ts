@@ -5,7 +5,7 @@ import { KeyedMutex } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { ContainerList } from "../container-api.ts";
 import type { Images } from "../engine.ts";
-import type { ContentOutcome, ContentUse, FilesTask } from "../files/model.ts";
+import type { ContentOutcome, ContentRequest, ContentUse, FilesTask } from "../files/model.ts";
 import { startHelper } from "../files/process.ts";
 import { checkDirectory } from "./directories.ts";
 import { isMountedVolume } from "./driver-options.ts";
@@ -43,7 +43,7 @@ export class VolumeContents {
    * @param ensureImage is called only if the volume lacks them.
    * @returns why it has got none, if so.
    */
-  update(name: string, use: ContentUse, ensureImage: () => Promise<void>): Promise<string | undefined> {
+  update(name: string, use: ContentRequest, ensureImage: () => Promise<void>): Promise<string | undefined> {
     const { signal } = new AbortController();
     const run = async (layers: readonly string[]) => {
       const work = { kind: "update", use, layers, isInUse: this.#hasWriter(name) } as const;

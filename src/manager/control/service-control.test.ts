@@ -327,6 +327,23 @@ describe("updating a service", () => {
     assert.deepEqual(objects.get("service", made.id), changed);
   });
 
+  it("keeps the permission to overwrite a folder only until the next update or rollback", async () => {
+    const permitting = (image: string) => {
+      const spec = specOf("web");
+      return {
+        ...spec,
+        annotations: { ...(spec.annotations ?? assert.fail()), labels: { "weft.content.overwrite": image } },
+      };
+    };
+    const permitted = ({ spec, previousSpec }: Service) =>
+      [spec, previousSpec].map((one) => Object.values(one?.annotations?.labels ?? {}).join());
+    await services.createService(permitting("a"));
+    assert.deepEqual(permitted(await change(permitting("b"))), ["b", ""]);
+    assert.deepEqual(permitted(await change(permitting("b"))), ["", ""]);
+    await change(permitting("c"));
+    assert.deepEqual(permitted(await change(permitting("c"), { rollback: "previous" })), ["", ""]);
+  });
+
   it("goes back to the previous spec, and back again", async () => {
     const made = await services.createService(specOf("web"));
     const text = `rpc error: code = FailedPrecondition desc = service ${made.id} does not have a previous spec`;

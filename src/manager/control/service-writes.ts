@@ -11,6 +11,7 @@ import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
 import { effectiveNameOf, isOneOff } from "../../swarm/state/one-off.ts";
+import { withoutOverwrite, withoutRepeatedOverwrite } from "../../swarm/state/overwrite-permission.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
 import { checkVolumesLabel } from "../../swarm/volumes/mounts.ts";
 import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -160,9 +161,9 @@ export function withSpec(service: Service, update: Pick<ServiceUpdate, "spec" | 
   const { updateStatus: _, specVersion, spec: previousSpec, ...rest } = service;
   return {
     ...rest,
-    ...(previousSpec === undefined ? {} : { previousSpec }),
+    ...(previousSpec === undefined ? {} : { previousSpec: withoutOverwrite(previousSpec) }),
     ...(specVersion === undefined ? {} : { previousSpecVersion: specVersion }),
-    spec: update.spec,
+    spec: withoutRepeatedOverwrite(update.spec, previousSpec),
     // Identifies this spec of the service. It is not compared with the object's version.
     specVersion: create(VersionSchema, { index: update.version }),
   };
@@ -176,7 +177,7 @@ function rolledBack(draft: Draft, service: Service, now: Date): Service {
   return {
     ...service,
     spec: rollbackTarget(draft, service, previousSpec).spec,
-    previousSpec: spec as ServiceSpec, // a stored service has one
+    previousSpec: withoutOverwrite(spec as ServiceSpec), // a stored service has one
     specVersion: previousSpecVersion ?? create(VersionSchema),
     previousSpecVersion: specVersion ?? create(VersionSchema),
     updateStatus: create(UpdateStatusSchema, {

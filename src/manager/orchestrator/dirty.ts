@@ -1,5 +1,6 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { keepsFixedAddresses } from "../../swarm/state/fixed-addresses.ts";
+import { overwritingImagesOf } from "../../swarm/state/overwrite-permission.ts";
 import { withSortedLists } from "../../swarm/state/sorted-spec.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -11,9 +12,18 @@ import type { ServiceView } from "./model.ts";
 /** Whether the task differs from what the service wants now (reference: swarm-control-plane 12.7). */
 export function isDirty(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
   const { service } = view;
+  if (hasRevokedOverwrite(service, task)) return true;
   if (service.specVersion !== undefined && service.specVersion.index === task.specVersion?.index) return false;
   const keepsAddresses = keepsFixedAddresses(service.spec?.annotations, task.serviceAnnotations, task.slot);
   return !keepsAddresses || !hasSameEndpoint(service, task) || !matchesSpec(view, task);
+}
+
+/** A task keeps the labels with which it was made, and changes its volumes when it starts. */
+function hasRevokedOverwrite({ spec }: Service, task: Task): boolean {
+  if (stateOf(task) >= TaskState.STARTING) return false;
+  return overwritingImagesOf(task.serviceAnnotations).some(
+    (one) => !overwritingImagesOf(spec?.annotations).includes(one),
+  );
 }
 
 function matchesSpec(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {

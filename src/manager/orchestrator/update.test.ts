@@ -411,3 +411,24 @@ test("tasks that ended for good are updated with the others", async () => {
   await world.run(6000);
   assert.deepEqual(images(world.running(id)), ["v2", "v2"]);
 });
+
+test("a task that has lost its permission to overwrite a folder is replaced, unless it has started", async () => {
+  const labelled = (labels: Record<string, string>) => (spec: ServiceSpec) => ({
+    ...withImage("v2")(spec),
+    annotations: create(AnnotationsSchema, { name: "web", labels }),
+  });
+  const permission = { "weft.content.overwrite": "a" };
+  for (const isWaiting of [true, false]) {
+    const { world, id } = await runningService({ replicas: 1 });
+    world.clings = () => isWaiting;
+    await world.updateService(id, labelled(permission));
+    await world.run(1000);
+    await world.updateService(id, labelled({}));
+    world.clings = () => false;
+    await world.run(10_000);
+    assert.deepEqual(
+      world.running(id).map((task) => task.serviceAnnotations?.labels),
+      [isWaiting ? {} : permission],
+    );
+  }
+});

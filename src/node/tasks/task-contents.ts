@@ -4,6 +4,7 @@ import { hasCode } from "../../base/errors.ts";
 import type { VolumeContents } from "../../engine/mod.ts";
 import { type ContentMount, contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
+import { overwritingImagesOf } from "../../swarm/state/overwrite-permission.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 
 export type TaskContents = Pick<VolumeContents, "needsImage" | "update">;
@@ -42,7 +43,8 @@ export async function updateContents(
   const remarks: string[] = [];
   for (const { volume, ...use } of mountsOf(task).filter((mount) => mount.volume !== "")) {
     const { contents } = await context.engine();
-    const update = contents.update(volume, use, () => context.ensureLocalImage(use.image, signal));
+    const canOverwrite = overwritingImagesOf(task.serviceAnnotations).includes(use.image);
+    const update = contents.update(volume, { ...use, canOverwrite }, () => context.ensureLocalImage(use.image, signal));
     const refusal = await withSignal(update, signal);
     if (refusal !== undefined) remarks.push(`volume "${volume}" keeps its files, because ${refusal}`);
   }

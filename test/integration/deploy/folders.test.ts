@@ -66,11 +66,26 @@ test("weft deploy sends folders", { timeout: 1_200_000 }, async (t) => {
       await project.write({ "data/pg/table": "laptop\n", "data/app.conf": "3\n" });
       await project.fails(/nothing was changed:.*a container have changed \S*data\/pg\/table\./s);
       await project.deploy("--overwrite", "./data/pg/table");
+      assert.match(await project.deploy(), /^Nothing changes\.$/m);
       await inApp("echo row >>/data/pg/table");
       await lab.ok(1, "service", "rollback", "shop_app");
       assert.match(await lab.ok(1, "service", "ps", "--no-trunc", "shop_app"), /a container has changed pg\/table/);
       await lab.ok(1, "service", "rollback", "shop_app");
       assert.equal(await inApp("cat /data/pg/table /data/app.conf"), "laptop\nrow\n3");
+    });
+
+    await t.test("a rollback does not apply the overwrite of a deployment that never started", async () => {
+      const resources = { reservations: { memory: "1000G" } };
+      await project.define({ app: { ...app, deploy: { ...onWorker, resources } } });
+      await project.fails(/nothing was rolled back/, "--overwrite", "data/pg", "--no-rollback", "--timeout", "2s");
+      await lab.ok(1, "service", "rollback", "shop_app");
+      await inApp("echo row >/data/pg/later");
+      await lab.ok(1, "service", "rollback", "--detach", "shop_app");
+      await lab.ok(1, "service", "update", "--reserve-memory", "0", "shop_app");
+      assert.equal(await inApp("cat /data/pg/table /data/pg/later"), "laptop\nrow\nrow");
+      assert.match(await lab.ok(1, "service", "ps", "--no-trunc", "shop_app"), /only for an earlier deployment/);
+      await project.define({ app });
+      await project.deploy();
     });
 
     const checked = { ...app, command: "sh -c 'test ! -e /data/bad && sleep 1000'", deploy: {} };
