@@ -16,25 +16,11 @@ import {
 import { EngineError } from "../../base/errors.ts";
 import { syncFileSystemNow } from "../../kernel/files/mod.ts";
 import { checkFreeSpace } from "../free-space.ts";
-import { type ContentHistory, isUpdateDue, planOverwrite } from "./content-history.ts";
-import {
-  adoptedAfter,
-  baseForReturn,
-  type ContentStep,
-  carryOver,
-  type Disk,
-  planContent,
-  withKeptEntries,
-} from "./content-plan.ts";
+import { isUpdateDue } from "./content-history.ts";
+import { type ContentStep, carryOver, type Disk, planContent } from "./content-plan.ts";
+import { type ContentImage, type ContentState, emptyContentState, planContentUpdate } from "./content-update.ts";
 import type { ContentOutcome, ContentRequest, ContentUse } from "./model.ts";
 
-interface State extends ContentHistory {
-  readonly entries: readonly ContentEntry[];
-  /** The paths at which a container had already written what the client then sent. */
-  readonly adopted?: readonly string[];
-}
-
-const maxHistory = 100;
 const statePath = "/volume/state.json";
 const staged = "/volume/staged";
 const readyPath = `${staged}/ready.json`;
@@ -58,46 +44,26 @@ export function updateContent(
   { hasImage, isInUse }: { readonly hasImage: boolean; readonly isInUse: boolean },
 ): ContentOutcome {
   finishUpdate();
-  const { image, user } = use;
-  const state = readState();
-  if (new Map(state.users).get(user) === image) return { kind: "done" };
-  const users = [...new Map(state.users).set(user, image)];
-  if (!isUpdateDue(state, use)) {
-    writeState({ ...state, users });
-    return { kind: "done" };
-  }
-  if (!hasImage) return { kind: "needs-image" };
-  const manifest = readJson<ContentManifest>(`/image/${manifestName}`);
-  checkPaths(manifest);
-  const base = new Map(state.entries.map((entry) => [entry.path, entry]));
-  const next = manifest.entries.flatMap((entry) =>
-    entry.kind !== "file" || fs.existsSync(pathIn("/image", entry.path)) ? entry : (base.get(entry.path) ?? []),
-  );
-  const refuse = (reason: string): ContentOutcome => {
-    writeState({ ...state, users, refusedImage: image });
-    return { kind: "refused", reason };
-  };
-  const planned = planOverwrite(state, manifest, { ...use, version: versionOf(), nowMs: Date.now(), isInUse });
-  if ("refusal" in planned) return refuse(planned.refusal);
-  const overwrite = planned.paths;
-  const keptBefore = new Map(state.history).get(image);
-  const { entries, kept } = withKeptEntries({ base: state.entries, next, overwrite }, keptBefore);
-  const { adopted = [] } = state;
-  const from =
-    keptBefore === undefined ? state.entries : baseForReturn({ base: state.entries, next: entries }, adopted);
-  const plan = planContent({ base: from, next: entries, overwrite }, disk);
-  const [conflict] = plan.conflicts;
-  if (conflict !== undefined) return refuse(`a container has changed ${conflict || "it"}`);
-  const history = [...state.history.filter(([one]) => one !== image), [image, kept] as const].slice(-maxHistory);
+  const source = hasImage ? readImage() : undefined;
+  const situation = { use, source, disk, version: versionOf(), nowMs: Date.now(), isInUse };
+  const update = planContentUpdate(readState(), situation);
+  if (update.kind === "record") writeState(update.state);
+  if (update.kind !== "apply") return update.outcome;
   try {
-    stage(plan.steps, { image, refusedImage: "", users, history, entries, adopted: adoptedAfter(adopted, plan) });
+    stage(update.steps, update.state);
   } finally {
     finishUpdate();
   }
   return { kind: "done" };
 }
 
-function stage(steps: readonly ContentStep[], state: State): void {
+function readImage(): ContentImage {
+  const manifest = readJson<ContentManifest>(`/image/${manifestName}`);
+  checkPaths(manifest);
+  return { manifest, hasFile: (path) => fs.existsSync(pathIn("/image", path)) };
+}
+
+function stage(steps: readonly ContentStep[], state: ContentState): void {
   fs.mkdirSync(staged, { mode: 0o700 });
   for (const [index, step] of steps.entries()) {
     if (step.kind === "put") create(`${staged}/${index}`, step.entry);
@@ -200,13 +166,11 @@ function hasChildren(path: string): boolean {
   return directory.readSync() !== null;
 }
 
-function readState(): State {
-  return fs.existsSync(statePath)
-    ? readJson(statePath)
-    : { image: "", refusedImage: "", users: [], history: [], entries: [] };
+function readState(): ContentState {
+  return fs.existsSync(statePath) ? readJson(statePath) : emptyContentState;
 }
 
-function writeState(state: State): void {
+function writeState(state: ContentState): void {
   fs.writeFileSync(`${statePath}.new`, JSON.stringify(state), { mode: 0o600, flush: true });
   fs.renameSync(`${statePath}.new`, statePath);
 }
