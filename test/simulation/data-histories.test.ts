@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { folderHistories, playFolderHistory } from "../data-histories/folder-history.ts";
 import { History } from "../data-histories/history.ts";
 import { deploy, knownHistories, on, projectHistory } from "../data-histories/known-histories.ts";
 import { SimulatedCluster } from "../data-histories/simulated-cluster.ts";
@@ -26,6 +27,15 @@ const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 30), Number(process.
 test(`in ${numRuns} generated histories, a kept service has its rows or waits with the reason (SEED=${seed})`, () =>
   fc.assert(fc.asyncProperty(histories(25), fc.noShrink(fc.nat()), play), {
     numRuns,
+    seed,
+    includeErrorInReport: true,
+  }));
+
+const folderRuns = 3 * numRuns;
+
+test(`in ${folderRuns} generated histories of a folder, edits arrive and containers' files stay (SEED=${seed})`, () =>
+  fc.assert(fc.asyncProperty(folderHistories(30), playFolderHistory), {
+    numRuns: folderRuns,
     seed,
     includeErrorInReport: true,
   }));
