@@ -10,8 +10,8 @@ import type {
   TaskContainers,
 } from "../../engine/mod.ts";
 import { FakeVolumes, noContents } from "./fake-volumes.ts";
+import type { RunnerEngine } from "./runner-context.ts";
 import type { TaskFiles } from "./task-files.ts";
-import type { RunnerEngine } from "./task-runner.ts";
 import { testDefaults } from "./testing.ts";
 
 /** An engine whose containers behave as a test wants. */

@@ -1,6 +1,6 @@
 import { hasCode } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
-import type { RunnerEngine } from "./task-runner.ts";
+import type { RunnerEngine } from "./runner-context.ts";
 
 /** Removes containers and files of tasks that are not in `kept`. */
 export async function removeLeftovers(

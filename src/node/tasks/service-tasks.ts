@@ -18,10 +18,11 @@ import type { TaskEngine } from "./engine.ts";
 import { UnreachableRegistries } from "./images.ts";
 import { removeLeftovers } from "./leftovers.ts";
 import { prepareTask } from "./prepare-task.ts";
+import type { RunnerContext, RunnerEngine } from "./runner-context.ts";
 import { StartLimiter } from "./start-limiter.ts";
 import { TaskFiles } from "./task-files.ts";
 import { TaskRecords } from "./task-records.ts";
-import { type RunnerContext, type RunnerEngine, TaskRunner } from "./task-runner.ts";
+import { TaskRunner } from "./task-runner.ts";
 import { isEnd } from "./task-status.ts";
 
 export interface ServiceTasksOptions extends Omit<RunnerContext, "save" | "starts" | "assignedTask"> {

@@ -2,25 +2,12 @@
 
 import { create } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
-import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
-import type { Log } from "../../base/log.ts";
-import {
-  type ContainerDefaults,
-  type ContainerLifecycle,
-  type ContainerRecord,
-  type HostVolumes,
-  type Images,
-  isProbed,
-  lostExit,
-  volumeWarnings,
-} from "../../engine/mod.ts";
-import type { NodeNetworks } from "../../network/mod.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { type ContainerRecord, isProbed, lostExit, volumeWarnings } from "../../engine/mod.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
-import { endedWithHost, startFailure, unblockedMessage } from "../../swarm/state/tasks.ts";
-import type { TaskNode } from "../../swarm/templates/task-scope.ts";
+import { endedWithHost, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   RestartPolicy_RestartCondition,
@@ -28,53 +15,18 @@ import {
   type TaskStatus,
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
-import type { Dependencies } from "./dependencies.ts";
-import type { UnreachableRegistries } from "./images.ts";
+import { findContainer, removeContainer, startContainer, stopContainer } from "./container-actions.ts";
 import { ensureTaskImage } from "./prepare-task.ts";
 import { untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
-import type { StartLimiter } from "./start-limiter.ts";
+import type { RunnerContext, RunnerEngine } from "./runner-context.ts";
 import { taskContainer } from "./task-container.ts";
-import { fetchContents, type TaskContents, updateContents } from "./task-contents.ts";
-import type { TaskFiles } from "./task-files.ts";
+import { fetchContents, updateContents } from "./task-contents.ts";
 import { taskFiles } from "./task-payloads.ts";
 import type { StoredTask } from "./task-records.ts";
 import { isEnd, nextStatus, type StatusFields, statusOfContainer, statusOfPorts } from "./task-status.ts";
 import { claimVolume, untilVolumesReleased } from "./task-volumes.ts";
 
-/** How long to wait for nodes that cannot confirm that they no longer use a stopping task. */
-const drainMs = 2000;
 const retryMs = 1000;
-
-/** The parts of the engine that run tasks. */
-export interface RunnerEngine {
-  readonly containers: ContainerLifecycle;
-  readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
-  readonly volumes: Pick<HostVolumes, "adopt" | "identify" | "hasFiles">;
-  readonly contents: TaskContents;
-  readonly files: TaskFiles;
-  readonly defaults: () => ContainerDefaults;
-}
-
-export interface RunnerContext {
-  readonly engine: () => Promise<RunnerEngine>;
-  readonly networks: () => Pick<NodeNetworks, "introduce" | "activate" | "drain" | "sandbox">;
-  readonly node: () => TaskNode;
-  /** Installs the task's networks. @throws {EngineError} if this node has no address on one. */
-  readonly ensureNetworks: (task: Task, signal: AbortSignal) => Promise<void>;
-  /** @throws {EngineError} if this host cannot join one of the task's networks. */
-  readonly checkAble: (task: Task) => void;
-  /** Gets an image from a manager, unless it is here. */
-  readonly ensureLocalImage: (id: string, signal: AbortSignal) => Promise<void>;
-  /** Another task that the manager assigns to this node. */
-  readonly assignedTask: (id: string) => Task | undefined;
-  readonly dependencies: Dependencies;
-  readonly silent: UnreachableRegistries;
-  readonly starts: StartLimiter;
-  readonly report: (taskId: string, status: TaskStatus) => void;
-  readonly save: (task: Task, status: TaskStatus) => Promise<void>;
-  readonly clock: Clock;
-  readonly log: Log;
-}
 
 /** The end of a run, as it is reported. */
 class TaskExit extends Error {
@@ -193,7 +145,9 @@ export class TaskRunner {
     if (this.#status.state === TaskState.REJECTED)
       await this.#reportUnblocked(AbortSignal.any([signal, this.#halted.signal]));
     await withSignal(this.#removed.promise, signal);
-    await this.#persistently("cannot remove a task's container", signal, () => this.#removeContainer(signal));
+    await this.#persistently("cannot remove a task's container", signal, () =>
+      removeContainer(this.#context, this.#task.id, signal),
+    );
   }
 
   #halt(): void {
@@ -373,7 +327,7 @@ export class TaskRunner {
   /** Stops an unhealthy container. This also continues when the task must stop, because it ends in the same way. */
   async #stopUnhealthy(containerId: string): Promise<void> {
     const { containers } = await this.#context.engine();
-    await this.#stopContainer(containers, containerId, new AbortController().signal);
+    await stopContainer({ ...this.#context, containers }, containerId, new AbortController().signal);
   }
 
   async #finish(container: ContainerRecord | undefined, exitCode: number): Promise<void> {
@@ -417,41 +371,9 @@ export class TaskRunner {
       const { containers } = await withSignal(this.#context.engine(), signal);
       const container = findContainer(containers, this.#task.id);
       if (container === undefined) return;
-      if (this.#isGraceless) await this.#removeContainer(signal);
-      else await this.#stopContainer(containers, container.id, signal);
+      if (this.#isGraceless) await removeContainer(this.#context, this.#task.id, signal);
+      else await stopContainer({ ...this.#context, containers }, container.id, signal);
     });
-  }
-
-  /** Diverts new connections, then stops the container. */
-  async #stopContainer(
-    containers: RunnerEngine["containers"],
-    containerId: string,
-    signal: AbortSignal,
-  ): Promise<void> {
-    try {
-      const { state, sandboxId, spec } = containers.find(containerId);
-      if (state.kind !== "running") return;
-      if (sandboxId !== undefined && spec.endpoints.some(({ task }) => task !== undefined)) {
-        await this.#context.networks().drain(sandboxId, drainMs, signal);
-        crashPoint("task.drained");
-      }
-      await containers.stop(containerId, {}, signal);
-    } catch (error) {
-      if (hasCode(error, "not-found") || hasCode(error, "not-modified")) return;
-      throw error;
-    }
-  }
-
-  async #removeContainer(signal: AbortSignal): Promise<void> {
-    const { containers, files } = await withSignal(this.#context.engine(), signal);
-    const container = findContainer(containers, this.#task.id);
-    if (container !== undefined) {
-      await containers.remove(container.id, { force: true, volumes: true }, signal).catch((error: unknown) => {
-        if (!hasCode(error, "not-found")) throw error;
-      });
-    }
-    files.remove(this.#task.id);
-    crashPoint("task.removed");
   }
 
   async #persistently(act: string, signal: AbortSignal, attempt: () => Promise<void>): Promise<void> {
@@ -489,18 +411,4 @@ export class TaskRunner {
     const sandbox = sandboxId === undefined ? undefined : this.#context.networks().sandbox(sandboxId);
     return statusOfPorts(this.#task, sandbox?.endpoints.flatMap(({ ports }) => ports) ?? []);
   }
-}
-
-async function startContainer(containers: RunnerEngine["containers"], id: string, signal: AbortSignal): Promise<void> {
-  try {
-    await containers.start(id, signal);
-  } catch (error) {
-    if (hasCode(error, "not-modified")) return;
-    signal.throwIfAborted();
-    throw new EngineError("internal", `${startFailure}: ${messageOf(error)}`, { cause: error });
-  }
-}
-
-function findContainer(containers: Pick<ContainerLifecycle, "list">, taskId: string): ContainerRecord | undefined {
-  return containers.list().find(({ spec }) => spec.task?.id === taskId);
 }
