@@ -31,6 +31,19 @@ test(`in ${numRuns} generated histories, a kept service has its rows or waits wi
     includeErrorInReport: true,
   }));
 
+test("no rollback returns to the overwrite of an interrupted deployment", async () => {
+  for (const away of ["service rollback", "weft rollback"] as const) {
+    for (const back of ["service rollback", "weft rollback"] as const) {
+      await playFolderHistory([
+        { kind: "deploy", overwrite: ["db"], isInterrupted: true },
+        { kind: away, isInterrupted: false },
+        { kind: "write", path: "db/table" },
+        { kind: back, isInterrupted: false },
+      ]);
+    }
+  }
+});
+
 const folderRuns = 3 * numRuns;
 
 test(`in ${folderRuns} generated histories of a folder, edits arrive and containers' files stay (SEED=${seed})`, () =>
