@@ -9,6 +9,7 @@ import {
   type NamespaceKind,
   nftTables,
   priorities,
+  redirectPriority,
   routingTables,
   sourceRanges,
   type TableLayout,
@@ -23,7 +24,7 @@ const headings: Readonly<Record<NamespaceKind, string>> = {
   gateway: "An egress gateway",
   peer: "A WireGuard peer's sandbox",
 };
-const hooks: readonly Hook[] = ["ingress", "prerouting", "input", "forward", "output", "postrouting"];
+const hooks: readonly Hook[] = ["prerouting", "input", "forward", "output", "postrouting"];
 
 function table(columns: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
   const line = (cells: readonly (string | number)[]) => `| ${cells.join(" | ")} |`;
@@ -50,7 +51,6 @@ function chainsIn(kind: string): string {
     .filter(({ where }) => where.some((one) => one === kind))
     .sort(
       (a, b) =>
-        Number(b.hook === "ingress") - Number(a.hook === "ingress") ||
         Number(b.isBridge ?? false) - Number(a.isBridge ?? false) ||
         hooks.indexOf(a.hook) - hooks.indexOf(b.hook) ||
         runsAt(a) - runsAt(b) ||
@@ -112,7 +112,7 @@ ${table(["range", "used for"], rangeRows)}
 | from a container to the outside | container, host |
 | to a container's published port | host, container |
 | to a container or virtual IP on another host | container, overlay, host (as VXLAN), other host, overlay, container |
-| the same on the [direct path](networks.md#direct-path-between-hosts) | as above, but both hosts see it only at the hook \`ingress\` |
+| the same on the [direct path](networks.md#direct-path-between-hosts) | as above, but on both hosts it passes only a tc ingress filter of priority ${redirectPriority} |
 | through the routing mesh | host, mesh, overlay \`ingress\`, host (as VXLAN), the task's host, overlay, container |
 
 In each namespace a packet passes \`prerouting\`, and then either \`input\` or \`forward\` and \`postrouting\`. A locally generated

@@ -285,6 +285,16 @@ class InMemoryKernel implements FakeKernel {
 
   sendFrames(): void {}
 
+  ensureRedirect(): void {}
+
+  removeRedirect(): void {}
+
+  neighbourLink(): undefined {}
+
+  watchForwarding(): Disposable {
+    return new DisposableStack();
+  }
+
   linkIndex(ns: Netns, name: string): number | undefined {
     return this.links(ns).find((link) => link.name === name)?.index;
   }

@@ -66,6 +66,8 @@ export interface Kernel {
   routes(ns: Netns): readonly RouteInfo[];
   /** The source address that routing gives a packet to `destination`; undefined if there is no route. */
   sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined;
+  /** The link on which routing, with all its rules, reaches an address without a gateway; undefined if it does not. */
+  neighbourLink(ns: Netns, packet: { readonly source: IpAddress; readonly destination: IpAddress }): number | undefined;
   /** The routing rules that select a table by the source address, and at most by the destination besides. */
   sourceRules(ns: Netns): readonly Rule[];
   /** Reads the entries of connection tracking, except those of closed connections. This takes long if there are many. */
@@ -84,6 +86,8 @@ export interface Kernel {
   watchAddresses(ns: Netns, listener: () => void): Disposable;
   /** Calls `listener` on a later tick when a routing rule was added or removed. */
   watchRules(ns: Netns, listener: () => void): Disposable;
+  /** Calls `listener` on a later tick when any route or routing rule has changed, or a redirect may have been removed. */
+  watchForwarding(ns: Netns, listener: () => void): Disposable;
   /** Calls `listener` on a later tick when a link whose index is wanted may have changed, for example its carrier. */
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable;
   /**
@@ -133,6 +137,27 @@ export interface Kernel {
   announce(ns: Netns, link: string, ip: IpAddress, mac: MacAddress): void;
   /** Sends whole Ethernet frames. Best effort. */
   sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void;
+  /**
+   * Redirects the untagged IPv4 frames that have all `matches`, before the firewall sees them. `sweep` removes the
+   * redirect once its target is gone. Idempotent.
+   * @throws {KernelError}
+   */
+  ensureRedirect(redirect: Redirect, matches: readonly FrameMatch[]): void;
+  /** Idempotent. @throws {KernelError} */
+  removeRedirect(redirect: Redirect): void;
+}
+
+/** The indexes of two links of the host: frames that arrive at the first leave by the second. */
+export interface Redirect {
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Four bytes of an Ethernet frame, read in network order. */
+export interface FrameMatch {
+  readonly offset: number;
+  readonly mask: number;
+  readonly value: number;
 }
 
 /**

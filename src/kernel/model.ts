@@ -215,7 +215,7 @@ export const learntSetPrefix = "learnt";
  * Elements of its named sets and maps are objects of their own and survive the replacement.
  */
 export interface NftTable {
-  readonly family: "ip" | "ip6" | "inet" | "bridge" | "netdev";
+  readonly family: "ip" | "ip6" | "inet" | "bridge";
   readonly name: string;
   /** Text between the braces of `table FAMILY NAME { … }`. */
   readonly body: string;

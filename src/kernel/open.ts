@@ -13,11 +13,13 @@ import { LowDescriptors, preventInheritance } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
 import {
   type ConntrackUsage,
+  type FrameMatch,
   type Kernel,
   KernelError,
   type LinkInfo,
   type PacketLogListener,
   type PeerInfo,
+  type Redirect,
   type RouteInfo,
   type SecurityAssociation,
   type TcpConnection,
@@ -27,10 +29,11 @@ import {
 import { findLink } from "./links.ts";
 import type { DnsChains, KernelObject, Netns, NftTable, Rule } from "./model.ts";
 import { listenToPacketLog } from "./netlink/nflog.ts";
+import { decodeNeighbourLink, getRoute } from "./netlink/route.ts";
 import { decodeRule, dumpRules, isSourceRule } from "./netlink/rule.ts";
 import { openNetlink } from "./netlink/socket.ts";
 import { decodeTcp, dumpTcp } from "./netlink/tcp.ts";
-import { watchAddressChanges, watchLinkChanges, watchRuleChanges } from "./netlink/watcher.ts";
+import { watchAddressChanges, watchForwardingChanges, watchLinkChanges, watchRuleChanges } from "./netlink/watcher.ts";
 import { Namespaces } from "./netns/namespaces.ts";
 import { lowDescriptorsNeeded, NftContexts } from "./nftables/contexts.ts";
 import { type CounterValue, countersOf } from "./nftables/counters.ts";
@@ -42,6 +45,7 @@ import { tableComment, tableId } from "./nftables/script.ts";
 import { commentOf, ownedTables } from "./nftables/tables.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { Reconciler } from "./reconciler.ts";
+import { ensureRedirect, removeRedirect } from "./redirects.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
 import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
@@ -193,6 +197,16 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return observeRoutes(this.#namespaces.get(ns).route());
   }
 
+  neighbourLink(ns: Netns, packet: Parameters<typeof getRoute>[0]): number | undefined {
+    try {
+      return decodeNeighbourLink(this.#namespaces.get(ns).route().get("look up a route", getRoute(packet)));
+    } catch (error) {
+      // Each kind of route that leads nowhere has its own error.
+      if (error instanceof KernelError) return undefined;
+      throw error;
+    }
+  }
+
   sourceRules(ns: Netns): readonly Rule[] {
     return this.#namespaces.get(ns).route().dump("list rules", dumpRules).filter(isSourceRule).map(decodeRule);
   }
@@ -216,6 +230,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   watchRules(ns: Netns, listener: () => void): Disposable {
     return this.#inside(ns, () => watchRuleChanges(listener));
+  }
+
+  watchForwarding(ns: Netns, listener: () => void): Disposable {
+    return this.#inside(ns, () => watchForwardingChanges(listener));
   }
 
   watchLinks(ns: Netns, isWanted: (index: number) => boolean, listener: () => void): Disposable {
@@ -256,6 +274,14 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
       if (!(error instanceof KernelError)) throw error;
       this.#log.debug("an announcement was not sent", { link, ip, error });
     }
+  }
+
+  ensureRedirect(redirect: Redirect, matches: readonly FrameMatch[]): void {
+    ensureRedirect(this.#namespaces.get("host").route(), redirect, matches);
+  }
+
+  removeRedirect(redirect: Redirect): void {
+    removeRedirect(this.#namespaces.get("host").route(), redirect);
   }
 
   sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void {

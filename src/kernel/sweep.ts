@@ -27,6 +27,7 @@ import { isCopy } from "./nftables/guard-copies.ts";
 import { elementsInListing } from "./nftables/listing.ts";
 import { elementId, tableId, transaction } from "./nftables/script.ts";
 import type { Reconciler } from "./reconciler.ts";
+import { sweepRedirects } from "./redirects.ts";
 
 interface World {
   readonly namespaces: Namespaces;
@@ -56,6 +57,7 @@ export async function sweep(world: World, directory: string, signal: AbortSignal
     removed.push(...sweepLinkState(world, ns));
     removed.push(...(await sweepTables(world, ns)));
   }
+  sweepRedirects(world.namespaces.get("host").route());
   return [...removed, ...sweepHostRules(world)];
 }
 
@@ -241,7 +243,7 @@ function sweepTables({ nft, units }: World, ns: Netns): Promise<readonly KernelO
 }
 
 function ourTables(listing: string): readonly NftTable[] {
-  return [...listing.matchAll(/^table (ip|ip6|inet|bridge|netdev) (\S+)$/gm)]
+  return [...listing.matchAll(/^table (ip|ip6|inet|bridge) (\S+)$/gm)]
     .map(([, family, name]) => ({ family: family as NftTable["family"], name: name as string, body: "" }))
     .filter(({ name }) => name.startsWith(tablePrefix) && name !== anchorName && !isCopy(name));
 }

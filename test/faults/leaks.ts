@@ -64,7 +64,6 @@ export async function findLeaks(lab: TestLab, host: LabHost): Promise<readonly s
     ["namespace", readdirSync(`${host.execRoot}/netns`).join("\n"), /^(?:1-|lb_)?([0-9a-z]{9,12})$/gm, living],
     ["link", await inHost("ip", "-o", "link"), /weft:\w+\/(\w+)/g, living],
     ["rule", await inHost("nft", "list", "ruleset"), /br-([0-9a-f]{12})/g, living],
-    ["table", await inHost("nft", "list", "tables"), /weft-direct-([0-9a-z]{10})/g, living],
     ["mount", ownLines(readFileSync("/proc/mounts", "utf8")).join("\n"), long, living],
     ["process", ownLines((await command(["ps", "-eo", "args"])).stdout).join("\n"), long, living],
     ["task of containerd", tasks, long, living],

@@ -69,7 +69,10 @@ export const sourceRanges = {
 /** The NFLOG group of the flow log: "we" in ASCII. */
 export const flowLogGroup = 0x7765;
 
-export type Hook = "ingress" | "prerouting" | "input" | "forward" | "output" | "postrouting";
+/** The priority of the tc filters of `Kernel.ensureRedirect`. */
+export const redirectPriority = 0x7765;
+
+export type Hook = "prerouting" | "input" | "forward" | "output" | "postrouting";
 
 export interface BaseChain {
   /** The chain's type; `filter` if none is given. */
@@ -190,11 +193,8 @@ export const nftTables = {
   } },
   direct: { name: "weft-direct", where: ["overlay"], isBridge: true, when: "with `weft.direct`", chains: {
     choosing: { hook: "prerouting", priority: -280, purpose: "Chooses between VXLAN and the direct path, and answers probes" },
-    leaving: { hook: "postrouting", priority: -10, purpose: "Keeps other frames off the direct path" },
-  } },
-  directHost: { name: "weft-direct-", where: ["host"], when: "with `weft.direct`", chains: {
-    sending: { hook: "ingress", priority: filter, purpose: "Forwards from the overlay's veth to the data path's interface" },
-    receiving: { hook: "ingress", priority: afterOthers, purpose: "Forwards other nodes' packets from that interface to the veth" },
+    passing: { hook: "forward", priority: -280, purpose: "Lets policy's resets return by the direct path" },
+    leaving: { hook: "postrouting", priority: -10, purpose: "Sets the hardware addresses of direct packets" },
   } },
   audit: { name: "weft-audit", where: ["container"], when: "with `weft.policy=audit`", chains: {
     input: { hook: "input", priority: filter + 1, purpose: "Reports connections to the container's own addresses, and the multicast that it receives" },

@@ -18,16 +18,6 @@ export function baseChain<Name extends string>(table: TableLayout<Name>, name: N
   return chain(name, [hookOf(table.chains[name]), ...rules]);
 }
 
-/** A base chain of the family netdev. `device` is a quoted name, and must exist. */
-export function deviceChain<Name extends string>(
-  table: TableLayout<Name>,
-  { name, device }: { readonly name: NoInfer<Name>; readonly device: string },
-  rules: NftLines,
-): string {
-  const { hook, priority } = table.chains[name];
-  return chain(name, [`type filter hook ${hook} device ${device} priority ${priority}; policy accept;`, ...rules]);
-}
-
 /** The declaration with which a base chain begins. */
 export function hookOf({ type, hook, priority, policy }: BaseChain): string {
   return `type ${type ?? "filter"} hook ${hook} priority ${priority}; policy ${policy ?? "accept"};`;

@@ -135,7 +135,6 @@ const deletions: ReadonlySet<number> = new Set([2, 5, 8, 11, 14]);
 const families: ReadonlyMap<number, NftTable["family"]> = new Map([
   [1, "inet"],
   [2, "ip"],
-  [5, "netdev"],
   [7, "bridge"],
   [10, "ip6"],
 ]);

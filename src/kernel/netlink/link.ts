@@ -22,8 +22,8 @@ const IFLA = {
 } as const;
 const INFO = { KIND: 1, DATA: 2, SLAVE_KIND: 4, SLAVE_DATA: 5 } as const;
 const VETH_INFO_PEER = 1;
-/** VLAN filtering is left out, because kernels without it refuse the attribute. */
 const BOND = { MODE: 1 } as const;
+/** VLAN filtering is left out, because kernels without it refuse the attribute. */
 const BR = { FORWARD_DELAY: 1, STP_STATE: 5, NF_CALL_IPTABLES: 36, NF_CALL_IP6TABLES: 37 } as const;
 const BRPORT = { MODE: 4, LEARNING: 8, ISOLATED: 33 } as const;
 const VXLAN = {

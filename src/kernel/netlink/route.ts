@@ -8,7 +8,18 @@ const RTM_DELROUTE = 25;
 const RTM_GETROUTE = 26;
 
 /** linux/rtnetlink.h */
-const RTA = { DST: 1, OIF: 4, GATEWAY: 5, PRIORITY: 6, PREFSRC: 7, METRICS: 8, MULTIPATH: 9, TABLE: 15 } as const;
+const RTA = {
+  DST: 1,
+  SRC: 2,
+  OIF: 4,
+  GATEWAY: 5,
+  PRIORITY: 6,
+  PREFSRC: 7,
+  METRICS: 8,
+  MULTIPATH: 9,
+  TABLE: 15,
+  VIA: 18,
+} as const;
 const RTAX_MTU = 2;
 export const RTPROT_KERNEL = 2;
 const RTPROT_BOOT = 3;
@@ -107,6 +118,29 @@ export function dumpRoutes(family: 4 | 6): MessageBuilder {
   return new MessageBuilder(RTM_GETROUTE, flags.request | flags.dump).raw(
     routeHeader({ family: family === 4 ? AF_INET : AF_INET6, prefix: 0, table: 0, protocol: 0, scope: 0, type: 0 }),
   );
+}
+
+/** Asks for the route that a packet of this host would take. */
+export function getRoute({
+  source,
+  destination,
+}: {
+  readonly source: IpAddress;
+  readonly destination: IpAddress;
+}): MessageBuilder {
+  const [family, bits] = familyOf(destination) === 4 ? [AF_INET, 32] : [AF_INET6, 128];
+  const header = new Uint8Array(12);
+  header.set([family, bits, bits]);
+  return new MessageBuilder(RTM_GETROUTE, flags.request)
+    .raw(header)
+    .bytes(RTA.DST, ipToBytes(destination))
+    .bytes(RTA.SRC, ipToBytes(source));
+}
+
+/** The link in the response to `getRoute`; undefined if the route has a gateway. @throws {DecodeError} */
+export function decodeNeighbourLink(message: NetlinkMessage): number | undefined {
+  const { attributes } = splitPayload(message, "rtmsg", 12);
+  return attributes.has(RTA.GATEWAY) || attributes.has(RTA.VIA) ? undefined : attributes.u32(RTA.OIF);
 }
 
 /** Undefined for anything but unicast routes. @throws {DecodeError} */

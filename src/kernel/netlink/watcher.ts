@@ -8,12 +8,14 @@ import { RTM_DELADDR, RTM_NEWADDR } from "./address.ts";
 import { decodeMessages, type NetlinkMessage } from "./codec.ts";
 import { mainTable, RTM_NEWROUTE, RTPROT_KERNEL } from "./route.ts";
 import { netlinkAddress, type Protocol, protocols } from "./socket.ts";
+import { RTM_NEWQDISC, RTM_NEWTFILTER } from "./tc.ts";
 
 /** linux/rtnetlink.h: addresses and routes, RTMGRP_IPV4_IFADDR, _IPV4_ROUTE, _IPV6_IFADDR and _IPV6_ROUTE. */
 const addressGroups = 0x10 | 0x40 | 0x100 | 0x400;
 /** RTNLGRP_IPV4_RULE and RTNLGRP_IPV6_RULE, as bits. */
 export const ruleGroups = (1 << 7) | (1 << 18);
 const RTMGRP_LINK = 1;
+const RTMGRP_TC = 8;
 /** Addresses of this scope and above lead no further than the link. */
 const RT_SCOPE_LINK = 253;
 const receiveBytes = 16 * 1024;
@@ -30,6 +32,13 @@ export function watchAddressChanges(listener: () => void): Disposable {
 /** Like `watchAddressChanges`, for routing rules. */
 export function watchRuleChanges(listener: () => void): Disposable {
   return watchGroups({ step: "watch rules", protocol: "route", groups: ruleGroups }, () => true, listener);
+}
+
+/** Like `watchAddressChanges`, for the routes of all tables, routing rules, and deletions in traffic control. */
+export function watchForwardingChanges(listener: () => void): Disposable {
+  const source = { step: "watch routes", protocol: "route", groups: addressGroups | ruleGroups | RTMGRP_TC } as const;
+  const matters = ({ type }: NetlinkMessage) => type !== RTM_NEWQDISC && type !== RTM_NEWTFILTER;
+  return watchGroups(source, (datagram) => decodeMessages(datagram).some(matters), listener);
 }
 
 /** Like `watchAddressChanges`, for some links. struct ifinfomsg: 4 i32 link index. */

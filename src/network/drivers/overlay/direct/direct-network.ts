@@ -1,24 +1,14 @@
+import { valueFor } from "../../../../base/groups.ts";
 import { contains, type IpAddress, type MacAddress } from "../../../../base/ip.ts";
-import type { Kernel, KernelObject, NftElement } from "../../../../kernel/mod.ts";
+import { type Kernel, type KernelObject, type NftElement, nftTables, type Redirect } from "../../../../kernel/mod.ts";
 import type { PeerKey, PeerSet } from "../peer-set.ts";
-import {
-  bridgeTable,
-  hostTable,
-  type Layout,
-  linkObjects,
-  type Member,
-  type MemberElements,
-  memberElements,
-  nodeElements,
-  tableObjects,
-  vethMac,
-  workingSet,
-} from "./desired.ts";
+import { incomingFrames, type Layout, linkObjects, outgoingFrames, vethMac } from "./links.ts";
 import { ipv4Frame, probePacket } from "./probe.ts";
-import { isOnLink, type Uplink } from "./uplink.ts";
+import { type Member, memberElements, nodeElements, tableObjects, workingSet } from "./table.ts";
+import { distinctHosts, isOnLink, type Uplink } from "./uplink.ts";
 
 interface DirectNetworkOptions {
-  readonly kernel: Pick<Kernel, "reconcile" | "linkIndex" | "routes" | "sendFrames" | "nftCounters">;
+  readonly kernel: Kernel;
   readonly id: string;
   readonly layout: Layout;
   readonly peers: PeerSet;
@@ -27,17 +17,22 @@ interface DirectNetworkOptions {
 /** Keeps the kernel objects of one network's direct path in step with its peers. */
 export class DirectNetwork {
   readonly #options: DirectNetworkOptions;
-  readonly #members = new Map<IpAddress, Member & MemberElements>();
-  /** Undefined unless all objects are in the kernel. */
-  #applied: { readonly vethIndex: number; readonly probes: ReadonlyMap<MacAddress, Uint8Array> } | undefined;
+  readonly #packet: Uint8Array;
+  readonly #members = new Map<IpAddress, Member & { readonly elements: readonly NftElement[] }>();
+  /** The results of route lookups, by host. */
+  readonly #isOnLink = new Map<IpAddress, boolean>();
+  /** Undefined while the host takes no direct packets. */
+  #incoming: Redirect | undefined;
+  #probed: readonly MacAddress[] = [];
 
   constructor(options: DirectNetworkOptions) {
     this.#options = options;
+    this.#packet = probePacket(options.layout);
     this.update([...options.peers.keys(), ...options.peers.localKeys()]);
   }
 
   get vethIndex(): number | undefined {
-    return this.#applied?.vethIndex;
+    return this.#incoming?.to;
   }
 
   member(ip: IpAddress): Member | undefined {
@@ -45,12 +40,11 @@ export class DirectNetwork {
   }
 
   update(keys: readonly PeerKey[]): void {
-    const { layout } = this.#options;
     for (const key of keys) {
-      if (key.kind !== "ip" || !contains(layout.subnet, key.ip)) continue;
+      if (key.kind !== "ip" || !contains(this.#options.layout.subnet, key.ip)) continue;
       const member = this.#findMember(key.ip);
       if (member === undefined) this.#members.delete(key.ip);
-      else this.#members.set(key.ip, { ...member, ...memberElements(layout, member) });
+      else this.#members.set(key.ip, { ...member, elements: memberElements(member) });
     }
   }
 
@@ -62,55 +56,73 @@ export class DirectNetwork {
     return peer?.hostMac && { ip, mac: peer.mac, host: { mac: peer.hostMac, vtep: peer.vtep } };
   }
 
-  /** The bridge's table comes before the link, which would otherwise carry the network's broadcasts to the host. */
+  forgetRoutes(): void {
+    this.#isOnLink.clear();
+  }
+
+  /** The table comes before the link, which would otherwise carry the network's broadcasts to the host. */
   async ensure(uplink: Uplink, signal: AbortSignal): Promise<void> {
     const { kernel, layout } = this.#options;
     const members = [...this.#members.values()];
-    const hosts = new Map(members.flatMap(({ host }) => (host === undefined ? [] : [[host.mac, host.vtep]])));
-    const inBridge = new Map(members.map((one) => [one.ip, one.inBridge]));
-    const onHost = new Map<string, readonly NftElement[]>(members.map((one) => [one.ip, one.onHost]));
-    onHost.set("nodes", nodeElements(layout, hosts.keys()));
+    const hosts = members.flatMap(({ host }) => host ?? []);
     try {
-      await this.#reconcile("bridge", tableObjects(bridgeTable(layout), { ns: layout.ns, parts: inBridge }), signal);
+      const nodes = distinctHosts(hosts, uplink)
+        .filter(({ vtep }) => valueFor(this.#isOnLink, vtep, () => isOnLink(kernel, { host: vtep, uplink })))
+        .map(({ mac }) => mac);
+      const parts = new Map<string, readonly NftElement[]>(members.map(({ ip, elements }) => [ip, elements]));
+      parts.set("nodes", nodeElements(nodes));
+      await this.#reconcile("table", tableObjects(layout, { ownMac: uplink.mac, parts }), signal);
       await this.#reconcile("link", linkObjects(layout), signal);
-      const vethIndex = kernel.linkIndex("host", layout.veth);
-      if (vethIndex === undefined) throw new Error(`the link ${layout.veth} has been removed`);
-      const table = hostTable(layout, { uplink, vethIndex });
-      await this.#reconcile("host", tableObjects(table, { ns: "host", parts: onHost }), signal);
-      this.#applied = { vethIndex, probes: this.#probesFor(hosts, uplink) };
+      this.#connect(uplink);
+      this.#probed = nodes;
     } catch (error) {
-      // Tables that lack an endpoint must not answer probes.
-      if (!signal.aborted) await this.remove(signal);
+      // A table that lacks an endpoint must not answer probes.
+      if (!signal.aborted) this.#disconnect();
       throw error;
     }
   }
 
   async remove(signal: AbortSignal): Promise<void> {
-    this.#applied = undefined;
-    for (const part of ["host", "link", "bridge"] as const) await this.#reconcile(part, [], signal);
+    this.#disconnect();
+    for (const part of ["link", "table"] as const) await this.#reconcile(part, [], signal);
   }
 
   probe(): void {
-    if (this.#applied === undefined) return;
-    this.#options.kernel.sendFrames("host", this.#applied.vethIndex, this.#applied.probes.values());
+    if (this.#incoming === undefined) return;
+    const frames = this.#probed.map((from) => ipv4Frame(this.#packet, { from, to: vethMac }));
+    this.#options.kernel.sendFrames("host", this.#incoming.to, frames);
+  }
+
+  isProbed(host: MacAddress): boolean {
+    return this.#probed.includes(host);
   }
 
   /** Reads from the kernel whether packets to the host take the direct path now. */
   async isWorking(host: MacAddress): Promise<boolean> {
     const { kernel, layout } = this.#options;
-    return (await kernel.nftCounters(layout.ns, bridgeTable(layout))).has(`${workingSet} ${host}`);
+    const elements = await kernel.nftCounters(layout.ns, { family: "bridge", name: nftTables.direct.name });
+    return elements.has(`${workingSet} ${host}`);
   }
 
-  #probesFor(hosts: ReadonlyMap<MacAddress, IpAddress>, uplink: Uplink): ReadonlyMap<MacAddress, Uint8Array> {
+  #connect(uplink: Uplink): void {
     const { kernel, layout } = this.#options;
-    const routes = kernel.routes("host");
-    const frameFor = (from: MacAddress) =>
-      this.#applied?.probes.get(from) ?? ipv4Frame(probePacket(layout), { from, to: vethMac });
-    const near = [...hosts].filter(([, vtep]) => isOnLink(vtep, { uplink, routes }));
-    return new Map(near.map(([mac]) => [mac, frameFor(mac)]));
+    const veth = kernel.linkIndex("host", layout.veth);
+    if (veth === undefined) throw new Error(`the link ${layout.veth} has been removed`);
+    if (this.#incoming?.from !== uplink.index || this.#incoming.to !== veth) this.#disconnect();
+    this.#incoming = { from: uplink.index, to: veth };
+    kernel.ensureRedirect({ from: veth, to: uplink.index }, outgoingFrames(uplink.mac));
+    kernel.ensureRedirect(this.#incoming, incomingFrames(layout.subnet, uplink.mac));
   }
 
-  #reconcile(part: "bridge" | "link" | "host", objects: readonly KernelObject[], signal: AbortSignal): Promise<void> {
+  #disconnect(): void {
+    if (this.#incoming === undefined) return;
+    const { from, to } = this.#incoming;
+    this.#options.kernel.removeRedirect({ from, to });
+    this.#options.kernel.removeRedirect({ from: to, to: from });
+    this.#incoming = undefined;
+  }
+
+  #reconcile(part: "table" | "link", objects: readonly KernelObject[], signal: AbortSignal): Promise<void> {
     return this.#options.kernel.reconcile(`direct/${part}/${this.#options.id}`, objects, signal);
   }
 }

@@ -8,9 +8,10 @@ import type { Network } from "../../../model.ts";
 import type { SwarmNetworks } from "../../../swarm.ts";
 import { hasDirectPath, parseOverlayOptions } from "../options.ts";
 import type { PeerKey, PeerSet } from "../peer-set.ts";
-import { bridgeTable, hostTable, type Layout, layoutOf, vethMac } from "./desired.ts";
 import { DirectNetwork } from "./direct-network.ts";
+import { type Layout, layoutOf, vethMac } from "./links.ts";
 import { probeIntervalMs } from "./probe.ts";
+import { directTable } from "./table.ts";
 import { chooseUplink, isOnLink, type UplinkChoice } from "./uplink.ts";
 
 interface DirectPathsDeps {
@@ -97,7 +98,7 @@ export class DirectPaths implements AsyncDisposable {
     return choice?.kind === "found" ? choice.uplink.mac : undefined;
   }
 
-  /** Until all containers have joined again after a start, the tables of the previous process stay. */
+  /** Until all containers have joined again after a start, the table of the previous process stays. */
   async recovered(): Promise<void> {
     this.#isRecovered = true;
     this.#loop.mark(this.#networks.keys());
@@ -117,8 +118,7 @@ export class DirectPaths implements AsyncDisposable {
     const choice = open?.choice ?? this.#choose(layout, kernel.links("host"));
     if (choice.kind === "none") return unused(choice.reason);
     const { uplink } = choice;
-    if (!isOnLink(host, { uplink, routes: kernel.routes("host") }))
-      return unused(`${host} is not on the link of ${uplink.name}`);
+    if (!isOnLink(kernel, { host, uplink })) return unused(`${host} is not on the link of ${uplink.name}`);
     if (![from, to].every((ip) => contains(layout.subnet, ip)))
       return unused("only the network's first subnet has a direct path");
     if (open === undefined) return { state: "possible", reason: "the network lacks the option weft.direct" };
@@ -127,8 +127,11 @@ export class DirectPaths implements AsyncDisposable {
     const mac = open.objects.member(to)?.host?.mac;
     if (mac === undefined)
       return unused("the other host offers no direct path. If it runs this release, swap the containers to see why");
+    if (!open.objects.isProbed(mac)) return unused(`two hosts have the hardware address ${mac}`);
     if (await open.objects.isWorking(mac)) return { state: "used", reason: `probes on ${uplink.name} get replies` };
-    return unused("probes get no reply. The switch or hypervisor may check addresses, or track connections");
+    return unused(
+      "probes get no reply. The switch or hypervisor may check addresses, or track connections; or the other host routes to this one differently",
+    );
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -151,7 +154,13 @@ export class DirectPaths implements AsyncDisposable {
       open.choice = this.#choose(open.layout, links);
       if (this.hostMac(id) !== before) open.onHostMac();
     }
-    this.#loop.mark(this.#networks.keys());
+    this.#recheck();
+  }
+
+  /** A failed network waits for its retry, because the failure itself can cause events. */
+  #recheck(): void {
+    for (const { objects } of this.#networks.values()) objects.forgetRoutes();
+    this.#loop.mark(this.#networks.keys().filter((id) => !this.#loop.refused.has(id)));
   }
 
   #choose(layout: Layout, links: readonly LinkInfo[]): UplinkChoice {
@@ -180,6 +189,7 @@ export class DirectPaths implements AsyncDisposable {
     // New tunnels are noticed by their address, before they carry a packet.
     this.#watches.use(kernel.watchAddresses("host", () => this.#observe()));
     this.#watches.use(kernel.watchLinks("host", isUsed, () => this.#observe()));
+    this.#watches.use(kernel.watchForwarding("host", () => this.#recheck()));
     this.#scheduleProbes();
   }
 
@@ -200,8 +210,6 @@ export class DirectPaths implements AsyncDisposable {
 
 function kernelProblem(kernel: Kernel, layout: Layout): string | undefined {
   if (!canWriteHeaders(kernel)) return headerWritesForbidden;
-  const loopback = { name: "lo", index: 1, mac: vethMac };
-  const trial = hostTable({ ...layout, veth: loopback.name }, { uplink: loopback, vethIndex: loopback.index });
-  const error = kernel.tableError(bridgeTable(layout)) ?? kernel.tableError(trial);
-  return error && `the kernel needs nftables for bridges and the module nft_fwd_netdev: ${error.split("\n")[0]}`;
+  const error = kernel.tableError(directTable(layout, vethMac));
+  return error && `the kernel needs nftables for bridges: ${error.split("\n")[0]}`;
 }

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseCidr, parseIp, parseMac } from "../../../../base/ip.ts";
 import { hasDirectPath } from "../options.ts";
-import { chooseUplink, type HostState, isOnLink } from "./uplink.ts";
+import { chooseUplink, distinctHosts, type HostState } from "./uplink.ts";
 
 const network = { subnet: parseCidr("10.0.1.0/24"), mtuBytes: 1450 };
-const uplink = { name: "eth0", index: 2, mac: parseMac("02:00:00:00:00:01") };
+const uplink = { name: "eth0", index: 2, mac: parseMac("02:00:00:00:00:01"), address: parseIp("192.0.2.1") };
 const eth0 = { ...uplink, mtuBytes: 1450, addresses: [parseCidr("192.0.2.1/24")] };
 const host: HostState = {
   address: parseIp("192.0.2.1"),
@@ -35,20 +35,9 @@ test("a host that cannot carry the packets, or tell whose they are, has no uplin
   }
 });
 
-test("a host behind a gateway or a VPN is not on the link", () => {
-  const route = (destination: string, link: string, gateway?: string) => ({
-    destination: parseCidr(destination),
-    link,
-    gateway: gateway === undefined ? undefined : parseIp(gateway),
-    isConnected: false,
-  });
-  const routes = [
-    route("0.0.0.0/0", "eth0", "192.0.2.254"),
-    route("192.0.2.0/24", "eth0"),
-    route("192.0.2.3/32", "wg0"),
-  ];
-  const near = ["192.0.2.2", "192.0.2.3", "203.0.113.1"].filter((ip) => isOnLink(parseIp(ip), { uplink, routes }));
-  assert.deepEqual(near, ["192.0.2.2"]);
+test("hosts that share a hardware address are not probed", () => {
+  const at = (mac: number, ip: number) => ({ mac: parseMac(`02:00:00:00:00:0${mac}`), vtep: parseIp(`192.0.2.${ip}`) });
+  assert.deepEqual(distinctHosts([at(2, 2), at(3, 3), at(2, 2), at(3, 4), at(1, 5)], uplink), [at(2, 2)]);
 });
 
 test("encrypted networks and ingress have no direct path", () => {

@@ -1,12 +1,18 @@
-// Decides whether this host can send a network's packets without VXLAN, and to which hosts. Pure.
-import { type Cidr, contains, formatCidr, type IpAddress, type MacAddress, overlaps } from "../../../../base/ip.ts";
-import type { LinkInfo, RouteInfo } from "../../../../kernel/mod.ts";
+// Decides whether this host can send a network's packets without VXLAN, and to which hosts.
+import { type Cidr, formatCidr, type IpAddress, type MacAddress, overlaps } from "../../../../base/ip.ts";
+import type { Kernel, LinkInfo } from "../../../../kernel/mod.ts";
 
 /** The interface with the node's data path address. */
 export interface Uplink {
   readonly name: string;
   readonly index: number;
   readonly mac: MacAddress;
+  readonly address: IpAddress;
+}
+
+export interface RemoteHost {
+  readonly mac: MacAddress;
+  readonly vtep: IpAddress;
 }
 
 export type UplinkChoice =
@@ -31,7 +37,8 @@ export function chooseUplink(
   const none = (reason: string) => ({ kind: "none", reason }) as const;
   if (hasTunnels) return none("the swarm uses WireGuard tunnels");
   const link = links.find(({ addresses }) => addresses.some((one) => one.address === address));
-  if (link?.mac === undefined || link.name === "lo") return none("no Ethernet interface has the data path address");
+  if (address === undefined || link?.mac === undefined || link.name === "lo")
+    return none("no Ethernet interface has the data path address");
   const { name, index, mac } = link;
   if (link.mtuBytes < mtuBytes)
     return none(`${name} has the MTU ${link.mtuBytes}, and the containers have ${mtuBytes}`);
@@ -39,15 +46,20 @@ export function chooseUplink(
     return none("the host has a bond in the mode balance-tlb or balance-alb");
   const taken = [...links.flatMap(({ addresses }) => addresses), ...otherSubnets].find((one) => overlaps(one, subnet));
   if (taken !== undefined) return none(`the subnet overlaps ${formatCidr(taken)}, which the host uses too`);
-  return { kind: "found", uplink: { name, index, mac } };
+  return { kind: "found", uplink: { name, index, mac, address } };
 }
 
-/** Whether the best route to a host has no gateway. A route into a VPN must not be bypassed. */
+/** Whether VXLAN would reach the host by the uplink, without a gateway. A route into a VPN must not be bypassed. */
 export function isOnLink(
-  host: IpAddress,
-  { uplink, routes }: { readonly uplink: Uplink; readonly routes: readonly RouteInfo[] },
+  kernel: Pick<Kernel, "neighbourLink">,
+  { host, uplink }: { readonly host: IpAddress; readonly uplink: Uplink },
 ): boolean {
-  const matching = routes.filter(({ destination }) => contains(destination, host));
-  const [best] = matching.toSorted((a, b) => b.destination.prefix - a.destination.prefix);
-  return best?.link === uplink.name && best.gateway === undefined;
+  return kernel.neighbourLink("host", { source: uplink.address, destination: host }) === uplink.index;
+}
+
+/** Each host once. Those that share a hardware address are left out, because one's replies would count for all. */
+export function distinctHosts(hosts: readonly RemoteHost[], uplink: Uplink): readonly RemoteHost[] {
+  return [...Map.groupBy(hosts, ({ mac }) => mac)].flatMap(([mac, same]) =>
+    mac !== uplink.mac && same.every(({ vtep }) => vtep === same[0]?.vtep) ? same.slice(0, 1) : [],
+  );
 }

@@ -36,7 +36,8 @@ async function openTransfer(from: Box, to: Box) {
   stack.use(setInterval(send, 50));
   return {
     async goesOn() {
-      const { length } = sent;
+      // So many bytes need packets of the full size.
+      const length = sent.length + 20_000;
       await eventually("the transfer goes on", () => received.length > length);
       assert.ok(sent.startsWith(received));
     },
@@ -50,13 +51,21 @@ test("an overlay with weft.direct", async (t) => {
     const [one, two] = await openNetwork(lab, "fast", "-o", "weft.direct=true", "--subnet", subnet);
     await assertCarries(one, two);
     using transfer = await openTransfer(one, two);
+    const id = await lab.ok(1, "network", "inspect", "-f", "{{.Id}}", "fast");
+    const inOverlay = (host: number, ...words: readonly string[]) =>
+      inNamespace(`${lab.host(host).execRoot}/netns/1-${id.slice(0, 10)}`, ...words);
+    const untilNoneWorks = (host: number) =>
+      eventually(`host${host} sends by VXLAN`, async () => {
+        const { code, stdout } = await inOverlay(host, "nft", "list set bridge weft-direct working");
+        return code === 0 && !stdout.includes("elements");
+      });
     const withoutVxlan = (act: () => Promise<void>) => onTheWire(lab, ["udp dport 4789"], act);
     const untilDirect = () => withoutVxlan(transfer.goesOn);
     const pathOfTcp = async (network: string) =>
       (await between(lab, `${network}1`, `${network}2`)).checks.find(({ name }) => name === "path of TCP")?.detail ??
       "";
-    const hasTable = async (host: number) =>
-      (await lab.inHost(host, "nft", "list", "tables")).stdout.includes("weft-direct");
+    const hasFilter = async (host: number) =>
+      (await lab.inHost(host, "tc", "filter", "show", "dev", "eth0", "ingress")).stdout.includes("mirred");
 
     await t.test("carries TCP without VXLAN", async () => {
       await untilDirect();
@@ -86,13 +95,46 @@ test("an overlay with weft.direct", async (t) => {
       await untilDirect();
     });
 
-    await t.test("returns after a flush, a deleted link and a new hardware address", async () => {
-      const veth = `veth${(await lab.ok(1, "network", "inspect", "-f", "{{.Id}}", "fast")).slice(0, 11)}`;
+    await t.test("returns after a deleted qdisc, a deleted link and a new hardware address", async () => {
+      const veth = `veth${id.slice(0, 11)}`;
       const readdress = `ip link set eth0 address 02:00:00:00:00:77; ping -c1 ${lab.host(1).address}`;
-      for (const script of ["nft flush ruleset", `ip link delete ${veth}`, readdress]) {
+      for (const script of ["tc qdisc delete dev eth0 clsact", `ip link delete ${veth}`, readdress]) {
         await must(lab.inHost(2, "sh", "-c", script));
         await untilDirect();
       }
+    });
+
+    await t.test("leaves a ruleset that can be saved, and loaded at the next boot", async () => {
+      await must(lab.inHost(1, "sh", "-c", "nft -s list ruleset | unshare --net nft -f -"));
+    });
+
+    await t.test("follows a routing rule that leads to the other host by a gateway", async () => {
+      const [other, gateway] = [lab.host(2).address, lab.host(2).address.replace(/\d+$/, "1")];
+      await must(inNamespace(lan(lab), "sysctl", "net.ipv4.ip_forward=1"));
+      await must(
+        lab.inHost(1, "sysctl", "net.ipv4.conf.all.accept_redirects=0", "net.ipv4.conf.eth0.accept_redirects=0"),
+      );
+      await must(lab.inHost(1, "sh", "-ec", `ip route add ${other} via ${gateway} table 52; ip rule add lookup 52`));
+      for (const host of [1, 2]) await untilNoneWorks(host);
+      await transfer.goesOn();
+      assert.match(await pathOfTcp("fast"), /^VXLAN: \S+ is not on the link of eth0/);
+      await must(lab.inHost(1, "ip", "route", "flush", "table", "52"));
+      await untilDirect();
+    });
+
+    await t.test("floods nothing to other containers while only one direction is direct", async () => {
+      await lab.ok(1, "run", "-d", "--name=other", "--network=fast", "toolbox", "sleep", "1000");
+      const other = await lab.ok(1, "inspect", "-f", "{{.NetworkSettings.SandboxKey}}", "other");
+      const chain = "chain in { type filter hook ingress device eth0 priority 0; tcp dport 7000 counter; }";
+      await must(inNamespace(other, "nft", `table netdev count { ${chain}; }`));
+      process.kill(weftdIn(lab.host(1).pidFile) as number, "SIGKILL");
+      await untilNoneWorks(1);
+      await must(inOverlay(1, "ip", "link", "set", "vxlan0", "type", "bridge_slave", "fdb_flush"));
+      await transfer.goesOn();
+      const { stdout } = await inNamespace(other, "nft", "list table netdev count");
+      await restart(lab, 1);
+      assert.match(stdout, /counter packets 0 /);
+      await untilDirect();
     });
 
     await t.test("gives containers their peers' own hardware addresses", async () => {
@@ -152,12 +194,12 @@ test("an overlay with weft.direct", async (t) => {
     await t.test("ends while the swarm has tunnels", async () => {
       await weftOk(lab, "underlay", "enable");
       await untilPath(lab, [1, 2], /^direct/);
-      assert.deepEqual([await hasTable(1), await hasTable(2)], [false, false]);
+      assert.deepEqual([await hasFilter(1), await hasFilter(2)], [false, false]);
       await transfer.goesOn();
       await restart(lab, 2);
-      assert.equal(await hasTable(2), false);
+      assert.equal(await hasFilter(2), false);
       await weftOk(lab, "underlay", "disable");
-      await eventually("both tables are back", async () => (await hasTable(1)) && (await hasTable(2)));
+      await eventually("both filters are back", async () => (await hasFilter(1)) && (await hasFilter(2)));
       await untilDirect();
     });
 
@@ -169,9 +211,17 @@ test("an overlay with weft.direct", async (t) => {
 
     await t.test("leaves nothing on a host without containers on the network", async () => {
       await lab.ok(2, "rm", "-f", "fast2");
-      await eventually("the table is gone", async () => !(await hasTable(2)));
+      await eventually("the filter is gone", async () => !(await hasFilter(2)));
       const links = async () => (await lab.inHost(2, "ip", "link")).stdout;
       await eventually("the link is gone", async () => !(await links()).includes("02:77:65:66:74:01"));
+    });
+
+    await t.test("leaves no filter if the containers end while weftd is down", async () => {
+      const pids = (await lab.ok(1, "inspect", "-f", "{{.State.Pid}}", "fast1", "other")).split("\n");
+      assert.equal(await hasFilter(1), true);
+      for (const pid of [weftdIn(lab.host(1).pidFile), ...pids]) process.kill(Number(pid), "SIGKILL");
+      await restart(lab, 1);
+      await eventually("the filter is gone", async () => !(await hasFilter(1)));
     });
   });
 });

@@ -1,0 +1,44 @@
+import { errno } from "./ffi/errno.ts";
+import { type FrameMatch, isExists, isNotFound, KernelError, type Redirect } from "./kernel.ts";
+import { allLinks } from "./links.ts";
+import { isOurs } from "./netlink/link.ts";
+import type { NetlinkSocket } from "./netlink/socket.ts";
+import { decodeRedirect, deleteRedirect, dumpRedirects, newIngressQdisc, newRedirect } from "./netlink/tc.ts";
+
+export function ensureRedirect(socket: NetlinkSocket, redirect: Redirect, matches: readonly FrameMatch[]): void {
+  try {
+    socket.request("add the qdisc clsact (module sch_ingress)", newIngressQdisc(redirect.from));
+  } catch (error) {
+    if (!isExists(error)) throw error;
+  }
+  socket.request("add a tc filter (modules cls_bpf and act_mirred)", newRedirect(redirect, matches));
+}
+
+/** The qdisc stays, because other programs may have filters in it. */
+export function removeRedirect(socket: NetlinkSocket, redirect: Redirect): void {
+  // Without a qdisc the kernel would answer EINVAL.
+  if (!redirectsFrom(socket, redirect.from).some(({ to }) => to === redirect.to)) return;
+  try {
+    socket.request("remove a tc filter", deleteRedirect(redirect));
+  } catch (error) {
+    if (!isNotFound(error)) throw error;
+  }
+}
+
+/** Removes the redirects whose target is gone. Those on our own links go with them. */
+export function sweepRedirects(socket: NetlinkSocket): void {
+  const links = allLinks(socket);
+  const indexes = new Set(links.map(({ index }) => index));
+  const found = links.flatMap((link) => (isOurs(link) ? [] : redirectsFrom(socket, link.index)));
+  for (const redirect of found) if (!indexes.has(redirect.to)) removeRedirect(socket, redirect);
+}
+
+function redirectsFrom(socket: NetlinkSocket, linkIndex: number): readonly Redirect[] {
+  try {
+    return socket.dump("list tc filters", () => dumpRedirects(linkIndex)).flatMap((one) => decodeRedirect(one) ?? []);
+  } catch (error) {
+    // The kernel has no traffic control.
+    if (error instanceof KernelError && error.errno === errno.EOPNOTSUPP) return [];
+    throw error;
+  }
+}
