@@ -13,6 +13,7 @@ import { takeLock } from "../support/machine-lock.ts";
 export const architecture = process.arch === "x64" ? "amd64" : "arm64";
 /** The commits of the releases that upgrades are tested from, oldest first. */
 export const releases = ["4e93dbd8", "23c88544", "ea60346b"] as const;
+const fastCompression = "DPKG_DEB_COMPRESSOR_LEVEL=1";
 
 /** Runs a command that may use npm, whose own Node does not know the host's certificate authorities. */
 export function runWithNpm(...words: readonly string[]): Promise<string> {
@@ -34,15 +35,7 @@ export async function currentFolder(formats: "deb" | "all"): Promise<string> {
     const outdated = globSync(`${home}/.weft/package-*`).filter((path) => !path.startsWith(prefix));
     for (const path of outdated) rmSync(path, { recursive: true, force: true });
     const format = formats === "all" ? [] : ["--format", formats];
-    await runWithNpm(
-      "DPKG_DEB_COMPRESSOR_LEVEL=1",
-      `${home}/weft`,
-      "package",
-      "--only",
-      architecture,
-      ...format,
-      output,
-    );
+    await runWithNpm(fastCompression, `${home}/weft`, "package", "--only", architecture, ...format, output);
   });
 }
 
@@ -57,12 +50,18 @@ export async function releasedPackage(commit: (typeof releases)[number] = releas
     const tree = mkdtempSync(join(tmpdir(), "weft-release-"));
     try {
       await runWithNpm("bash", "-ec", 'set -o pipefail; git -C "$0" archive "$1" | tar -x -C "$2"', home, commit, tree);
-      await runWithNpm(`${tree}/weft`, "package", output);
+      await runWithNpm(fastCompression, `${tree}/weft`, "package", ...onlyThisDeb(commit), output);
     } finally {
       rmSync(tree, { recursive: true });
     }
   });
   return debIn(folder);
+}
+
+/** The options that leave out the other packages, as far as the release has them. */
+function onlyThisDeb(commit: (typeof releases)[number]): readonly string[] {
+  if (commit === "4e93dbd8") return [];
+  return ["--only", architecture, ...(commit === "23c88544" ? [] : ["--format", "deb"])];
 }
 
 async function buildOnce(directory: string, build: (output: string) => Promise<void>): Promise<string> {
