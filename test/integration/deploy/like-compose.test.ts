@@ -24,7 +24,9 @@ services:
   "parts/index.html": "cached\n",
   "report.sh": `#!/bin/sh
 env | grep -E '^(GREETING|DOLLAR|BRACES|LINES|EMPTY|UNSET|FROM_FILE)=' | sort
-id; pwd; hostname; ulimit -n; ulimit -Hn
+id; pwd; hostname
+# In an exec, runc 1.1 sometimes raises this limit (opencontainers/runc#4195).
+grep 'open files' /proc/1/limits
 grep -E 'CapBnd|NoNewPrivs' /proc/self/status
 cat /proc/sys/net/core/somaxconn /proc/self/oom_score_adj /conf/one.conf /conf/empty.conf /conf/more/two.conf /run/secrets/password /inline
 grep fixed /etc/hosts
