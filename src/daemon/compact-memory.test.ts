@@ -2,7 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shouldCompact } from "./compact-memory.ts";
 
-const afterBurst = { heapBytes: 60 << 20, compactedBytes: 35 << 20, cpuShare: 0.01, runnablePerProcessor: 1 };
+const afterBurst = {
+  heapBytes: 60 << 20,
+  compactedBytes: 35 << 20,
+  cpuShare: 0.01,
+  runnablePerProcessor: 1,
+  sinceLookupMs: 5000,
+  isFirst: false,
+};
 
 test("the heap is compacted after a burst, but not if that gains little or would keep somebody waiting", () => {
   assert.equal(shouldCompact(afterBurst), true);
@@ -10,4 +17,11 @@ test("the heap is compacted after a burst, but not if that gains little or would
   assert.equal(shouldCompact({ ...afterBurst, cpuShare: 0.3 }), false, "the burst goes on");
   assert.equal(shouldCompact({ ...afterBurst, runnablePerProcessor: 20 }), false, "the host is short of CPU");
   assert.equal(shouldCompact({ ...afterBurst, heapBytes: 500 << 20 }), false, "the heap is large");
+  assert.equal(shouldCompact({ ...afterBurst, sinceLookupMs: 900 }), false, "containers look up names");
+});
+
+test("the garbage of the start is collected on a busy host too, unless containers look up names", () => {
+  const afterStart = { ...afterBurst, isFirst: true, cpuShare: 0.3 };
+  assert.equal(shouldCompact(afterStart), true);
+  assert.equal(shouldCompact({ ...afterStart, sinceLookupMs: 900 }), false);
 });

@@ -12,25 +12,33 @@ const minGrowthBytes = 8 << 20;
 /** A compaction stops the process for about 3 ms for each MB of heap, and longer if it must share the processors. */
 const maxHeapBytes = 96 << 20;
 const maxRunnablePerProcessor = 4;
+/** After a more recent DNS query, the next one would probably come during the collection. */
+const minSinceLookupMs = 1000;
 
 export interface MemoryFacts {
   readonly heapBytes: number;
-  /** The smallest size of the heap since the last compaction. */
+  /** The smallest size of the heap since the last compaction; 0 before the first. */
   readonly compactedBytes: number;
   /** How much of a processor this process has used since the last check. */
   readonly cpuShare: number;
   readonly runnablePerProcessor: number;
+  readonly sinceLookupMs: number;
+  /** Whether this is the first check after the start. */
+  readonly isFirst: boolean;
 }
 
 /** Whether to compact the heap now. V8 leaves the garbage of a burst for minutes, and half-empty pages for good. */
-export function shouldCompact({ heapBytes, compactedBytes, cpuShare, runnablePerProcessor }: MemoryFacts): boolean {
+export function shouldCompact(facts: MemoryFacts): boolean {
+  const { heapBytes, compactedBytes, cpuShare, runnablePerProcessor } = facts;
+  if (facts.sinceLookupMs < minSinceLookupMs) return false;
+  if (facts.isFirst) return true;
   const isWorthIt = heapBytes - compactedBytes >= minGrowthBytes;
   const isShort = heapBytes <= maxHeapBytes && runnablePerProcessor <= maxRunnablePerProcessor;
   return isWorthIt && isShort && cpuShare < idleCpuShare;
 }
 
 /** Starts the checks. They last as long as the process, and do not keep it alive. */
-export function compactMemoryWhenIdle(): void {
+export function compactMemoryWhenIdle(sinceLookupMs: () => number): void {
   const spare = new SpareMemory();
   spare.release();
   let checks = 0;
@@ -43,9 +51,9 @@ export function compactMemoryWhenIdle(): void {
     const cpuShare = (user + system) / 1000 / checkEveryMs;
     const facts = { heapBytes, compactedBytes, cpuShare, runnablePerProcessor: runnable() / availableParallelism() };
     const isFirst = checks === 0;
-    const isCollected = isFirst || shouldCompact(facts);
+    const isCollected = shouldCompact({ ...facts, isFirst, sinceLookupMs: sinceLookupMs() });
     if (isCollected) {
-      // The garbage of the start is always collected, in the quicker way.
+      // The garbage of the start is collected in the quicker way.
       globalThis.gc?.({ type: "major", execution: "sync", flavor: isFirst ? "regular" : "last-resort" });
       compactedBytes = physicalHeapBytes();
     }

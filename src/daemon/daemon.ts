@@ -9,7 +9,7 @@ import {
   openApi,
 } from "../api/mod.ts";
 import { installRestored } from "../backup/mod.ts";
-import { noMeter } from "../base/meter.ts";
+import { type Meter, noMeter } from "../base/meter.ts";
 import { cgroupFacts } from "../engine/mod.ts";
 import { Plugins, pluginDirectories } from "../network/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
@@ -35,6 +35,8 @@ export interface Daemon extends AsyncDisposable {
   readonly addresses: readonly string[];
   /** Called after the configuration was read again. */
   reloaded(): void;
+  /** The time since the last answer to a DNS query; infinite before the first. */
+  sinceLookupMs(): number;
 }
 
 /**
@@ -63,7 +65,14 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const { metricsAddress } = config();
   // This module is only loaded if metrics are served.
   const metrics = metricsAddress && (await import("../metrics/mod.ts")).openMetrics({ log });
-  const meter = metrics?.meter ?? noMeter;
+  let lookupAt = Number.NEGATIVE_INFINITY;
+  const meter: Meter = {
+    ...(metrics?.meter ?? noMeter),
+    count(occurrence) {
+      if (occurrence.kind === "dns") lookupAt = clock.now();
+      metrics?.meter.count(occurrence);
+    },
+  };
   stack.use(monitorStalls({ log, meter, logFormat: config().logFormat }));
   const { promise: listening, resolve: listens } = Promise.withResolvers<void>();
   const served = Promise.withResolvers<ApiModules>();
@@ -106,6 +115,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   return {
     addresses: api.addresses,
     reloaded: () => announceReload(events, host, options),
+    sinceLookupMs: () => clock.now() - lookupAt,
     [Symbol.asyncDispose]: () => owned.disposeAsync(),
   };
 }

@@ -99,7 +99,7 @@ async function run(flags: Given, started: ReadConfig): Promise<number> {
     restoreUsualPriority();
     // Otherwise Node would only write its compile cache at the end of the process, which may be killed.
     flushCompileCache();
-    compactMemoryWhenIdle();
+    compactMemoryWhenIdle(daemon.sinceLookupMs);
     await aborted(stop.signal);
     sendServiceStatus(isRestarted ? "RELOADING=1" : "STOPPING=1", log);
     log.info("stopping");
