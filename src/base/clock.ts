@@ -47,7 +47,8 @@ export const systemClock: Clock = {
     let timer = startTimer(delayMs, run, (next) => {
       timer = next.unref();
     }).unref();
-    return { [Symbol.dispose]: () => clearTimeout(timer) };
+    // Node would still wake up at the time of a cleared timer that is unreferenced.
+    return { [Symbol.dispose]: () => clearTimeout(timer.ref()) };
   },
 };
 

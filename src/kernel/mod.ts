@@ -11,6 +11,7 @@ export { type FakeKernel, openFakeKernel } from "./fake.ts";
 export { cardCounters } from "./ffi/card-counters.ts";
 export { type DatagramFlow, type DatagramServer, serveDatagramFlows, serveDatagrams } from "./ffi/datagrams.ts";
 export { endProcess } from "./ffi/libc.ts";
+export { watchExit } from "./ffi/process-exit.ts";
 export { acceptSmallSegments, connectWithSmallSegments } from "./ffi/segments.ts";
 export { SpareMemory } from "./ffi/spare-memory.ts";
 export { setUserTimeout } from "./ffi/user-timeout.ts";

@@ -8,6 +8,11 @@ import type { Meter } from "../../base/meter.ts";
 import { minStallMs, monotonicMs, sampleFunction, type WatchdogData, watchdogKey } from "./model.ts";
 
 const heartbeatMs = 200;
+/**
+ * Reading the thread's times costs more than the rest of a heartbeat. So they are read only after this much work or
+ * delay, and a stall's figures may include some of what came before it.
+ */
+const maxUnreadMs = 20;
 const maxFrames = 16;
 /** The frames of the watchdog's own call. */
 const samplingFrames = 2;
@@ -39,7 +44,9 @@ interface Stall extends Partial<Sample> {
 export function monitorStalls(options: MonitorOptions): Disposable {
   const schedstat = existsSync(schedstatPath) ? openSync(schedstatPath, "r") : undefined;
   const heartbeat = new BigInt64Array(new SharedArrayBuffer(8));
-  let before = threadTimes(schedstat);
+  let before = loopTimes();
+  let lastRead = threadTimes(schedstat);
+  let unreadMs = 0;
   let sample: Sample | undefined;
   Atomics.store(heartbeat, 0, before.nowMs);
 
@@ -53,14 +60,19 @@ export function monitorStalls(options: MonitorOptions): Disposable {
   });
 
   const timer = setInterval(() => {
-    const now = threadTimes(schedstat);
+    const now = loopTimes();
     Atomics.store(heartbeat, 0, now.nowMs);
     // A thread that is woken late counts as idle for Node, but not for those who wait for it.
     const idleMs = Math.min(now.idleMs - before.idleMs, heartbeatMs);
     const stalledMs = Math.round(Number(now.nowMs - before.nowMs) - idleMs);
-    if (stalledMs >= minStallMs) {
-      const [cpuMs, cpuWaitMs] = [Math.round(now.cpuMs - before.cpuMs), Math.round(now.cpuWaitMs - before.cpuWaitMs)];
-      report({ stalledMs, cpuMs, cpuWaitMs, ...sample }, options);
+    unreadMs += Math.max(1, stalledMs);
+    if (unreadMs >= maxUnreadMs) {
+      const read = threadTimes(schedstat);
+      const cpuMs = Math.round(read.cpuMs - lastRead.cpuMs);
+      const cpuWaitMs = Math.round(read.cpuWaitMs - lastRead.cpuWaitMs);
+      if (stalledMs >= minStallMs) report({ stalledMs, cpuMs, cpuWaitMs, ...sample }, options);
+      lastRead = read;
+      unreadMs = 0;
     }
     before = now;
     sample = undefined;
@@ -87,6 +99,10 @@ function report(stall: Stall, { log, meter }: MonitorOptions): void {
   }
 }
 
+function loopTimes() {
+  return { nowMs: monotonicMs(), idleMs: performance.nodeTiming.idleTime };
+}
+
 const buffer = Buffer.alloc(64);
 
 function threadTimes(schedstat: number | undefined) {
@@ -94,5 +110,5 @@ function threadTimes(schedstat: number | undefined) {
   const length = schedstat === undefined ? 0 : readSync(schedstat, buffer, 0, buffer.length, 0);
   // The second number is the time on a run queue, in nanoseconds (Linux, Documentation/scheduler/sched-stats.rst).
   const cpuWaitMs = Number(buffer.toString("latin1", 0, length).split(" ")[1] ?? 0) / 1e6;
-  return { nowMs: monotonicMs(), idleMs: performance.nodeTiming.idleTime, cpuMs: (user + system) / 1000, cpuWaitMs };
+  return { cpuMs: (user + system) / 1000, cpuWaitMs };
 }

@@ -20,6 +20,8 @@ import type { Log } from "../../base/log.ts";
 import { atUsualPriority } from "../../base/priority.ts";
 import { replacedProgram } from "../../base/programs.ts";
 import { Scope } from "../../base/scope.ts";
+import { Wakeup } from "../../base/wakeup.ts";
+import { watchExit } from "../../kernel/mod.ts";
 import { openContainerd } from "./client.ts";
 import { containerdConfig } from "./config.ts";
 import { endWaitingShim, offerWaitingShim } from "./waiting-shim.ts";
@@ -56,7 +58,9 @@ const responseTimeoutsMs = [5000, 10_000, 20_000, 30_000];
  */
 const lostTimeoutMs = 5000;
 const endTimeoutMs = 10_000;
-const watchPeriodMs = 500;
+/** The pause before a new containerd, and between checks of one whose exit cannot be watched. */
+const restartDelayMs = 500;
+const programCheckMs = 10_000;
 /** A file below containerd's root that is open as long as containerd runs. */
 const database = "io.containerd.metadata.v1.bolt/meta.db";
 
@@ -160,7 +164,10 @@ class Supervisor implements ContainerdProcess {
     this.#scope.keep("containerd-watch", async (signal) => {
       let reportedPid: number | undefined;
       while (!signal.aborted) {
-        await this.#options.clock.sleep(watchPeriodMs, signal);
+        const exit = new Wakeup();
+        using watch = watchExit(this.#pid, () => exit.notify());
+        if (watch !== undefined) await exit.waitAtMost(programCheckMs, this.#options.clock, signal);
+        await this.#options.clock.sleep(restartDelayMs, signal);
         if (reportedPid !== this.#pid && replacedProgram(this.#pid) !== undefined) {
           reportedPid = this.#pid;
           this.#options.log.warn("containerd's program was replaced or removed; see 'weft doctor'", { pid: this.#pid });
