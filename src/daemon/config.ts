@@ -232,6 +232,7 @@ function parseNetworks(get: Reader): NetworksConfig {
     mtuBytes: get.integer("mtu", 0, 65535) === 0 ? 1500 : get.integer("mtu", 68, 65535),
     defaultAddressPools: parsePools(get),
     dns: { servers: parseDns(get), search: get.list("dns-search"), options: get.list("dns-opt") },
+    dnsCache: get.flag("dns-cache"),
     icc: get.flag("icc"),
     ipMasquerade: get.flag("ip-masq"),
     defaultPublishAddress: get.text("ip") === "0.0.0.0" ? undefined : get.ip("ip"),

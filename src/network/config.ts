@@ -39,6 +39,8 @@ export interface NetworksConfig {
   readonly userlandProxy: boolean;
   /** Whether the host's own input rules decide who reaches published ports. */
   readonly publishedPortsObeyInput: boolean;
+  /** Whether containers' resolvers repeat recent answers for external names. */
+  readonly dnsCache: boolean;
   /** The addresses for `host-gateway`, one per family. The default is the default bridge's. */
   readonly hostGateways: readonly IpAddress[];
   /** Driver options for new networks, by driver. Options of the network itself win. */
@@ -66,6 +68,7 @@ export const defaultNetworksConfig: NetworksConfig = {
   directRouting: false,
   userlandProxy: true,
   publishedPortsObeyInput: false,
+  dnsCache: true,
   hostGateways: [],
   networkOptions: {},
 };

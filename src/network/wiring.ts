@@ -5,7 +5,7 @@ import type { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
 import { HostContainers } from "./containers.ts";
 import { DataPathMonitor, openEchoSocket } from "./data-path/mod.ts";
-import { openDnsServer, openNameTable } from "./dns/mod.ts";
+import { AnswerCache, openDnsServer, openNameTable } from "./dns/mod.ts";
 import { openPeerResolver } from "./dns/peer-resolver.ts";
 import { bridgeDriver } from "./drivers/bridge/bridge.ts";
 import { type BridgeDefaults, bridgeName } from "./drivers/bridge/desired.ts";
@@ -245,6 +245,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
     log,
     meter,
     silentUpstreams: new Set<string>(),
+    cache: config.dnsCache ? new AnswerCache(clock) : undefined,
   };
   const driverOf = (network: Network) => driver(network.spec.driver);
   const findNetwork = (term: string) => known.tryFindFor(term);

@@ -22,7 +22,9 @@ import { decodeNeighbour, newNeighbour } from "../../src/kernel/netlink/neighbou
 import { decodeRule, newRule } from "../../src/kernel/netlink/rule.ts";
 import { filterReplies } from "../../src/kernel/nftables/reply-filter.ts";
 import { decodeProbe, encodeProbe } from "../../src/underlay/probe-codec.ts";
+import { decodeAddressAnswer, repeatAnswer } from "../../src/wire/dns/address-answer.ts";
 import { decodeQuery, encodeEmpty, isAnswerTo, rcode, unanswerable } from "../../src/wire/dns/codec.ts";
+import { askForAddresses } from "../../src/wire/dns/question.ts";
 import { encode, MsgpackReader } from "../../src/wire/msgpack/codec.ts";
 import type { Target } from "./fuzz.ts";
 
@@ -143,6 +145,22 @@ export const binaryTargets: readonly Target[] = [
       if (unanswerable(input) !== undefined) return;
       const query = decodeQuery(input);
       assert.ok(isAnswerTo(query, encodeEmpty(query, rcode.noError)));
+    },
+  ),
+  decoder(
+    "dns-answer",
+    [
+      dnsPacket.encode({
+        type: "response",
+        questions: [{ type: "A", name: "web" }],
+        answers: ["192.0.2.1", "192.0.2.2"].map((data) => ({ type: "A", name: "web", ttl: 9, data })),
+        authorities: [{ type: "SOA", name: ".", ttl: 9, data: { mname: "ns", rname: "ops", minimum: 9 } }],
+      }),
+    ],
+    (input) => {
+      const query = askForAddresses("web");
+      const answer = decodeAddressAnswer(query, input);
+      if (answer !== undefined) repeatAnswer(query, answer, { ageSeconds: answer.ttlSeconds, rotation: 1 });
     },
   ),
   decoder("tar-header", [encodeEntry(file)], (input) => decodeBlock(withChecksum(input), 0)),

@@ -58,8 +58,8 @@ export interface Zone {
 /** Decides which queries of a container leave the host, and learns the addresses of the answers. */
 export interface QueryFilter {
   mayForward(name: string): boolean;
-  /** The answer waits for this. It is called for answers with records, also if none is an address. */
-  learn(name: string, addresses: readonly IpAddress[]): Promise<void>;
+  /** The answer waits for a promise. This is called for answers with records, also if none is an address. */
+  learn(name: string, addresses: readonly IpAddress[]): Promise<void> | undefined;
 }
 
 export interface DnsServerOptions {
@@ -69,6 +69,8 @@ export interface DnsServerOptions {
   readonly peer?: { readonly address: IpAddress; readonly zone: Zone };
   /** Called for every forwarded query. */
   upstreams(): readonly Upstream[];
+  /** Cached answers are used for as long as this returns the same object. Undefined: every query is forwarded. */
+  cacheScope?(): object | undefined;
   readonly filter?: QueryFilter;
   /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */
   searchesFirst(): boolean;

@@ -3,6 +3,7 @@
  * module decides what a sandbox can resolve and which upstreams are asked. The redirection of port 53 belongs to
  * `sandbox/`.
  */
+export { AnswerCache } from "./cache.ts";
 export type * from "./dns.ts";
 export { openNameTable } from "./name-table.ts";
 export { type DnsServerDeps, openDnsServer } from "./server.ts";

@@ -25,6 +25,7 @@ import {
   resolvedAddresses,
   unanswerable,
 } from "../../wire/dns/mod.ts";
+import type { AnswerCache } from "./cache.ts";
 import type { DnsServer, DnsServerOptions, Upstream } from "./dns.ts";
 import { queryOverTcp, queryOverUdp } from "./exchange.ts";
 import { Forwarder, type Transport } from "./forwarder.ts";
@@ -41,6 +42,7 @@ export interface DnsServerDeps {
   readonly meter?: Meter;
   /** Shared by the servers of a host, so that a new container need not wait for an upstream that is known to be silent. */
   readonly silentUpstreams?: Set<string>;
+  readonly cache?: AnswerCache | undefined;
 }
 
 /** The address at which containers find their resolver; port 53 there leads to the ports that the server got. */
@@ -78,6 +80,8 @@ class Resolver implements DnsServer {
   readonly #forwarder: Forwarder;
   /** One controller for each query that is forwarded or waits for it. `AbortSignal.any` would cost more than the query. */
   readonly #forwarded = new Set<AbortController>();
+  /** The number of cached answers that wait for the filter. */
+  #waitingHits = 0;
   #udp: DatagramServer | undefined;
   readonly #clients: StreamClients;
   readonly #tcp: Server;
@@ -167,12 +171,41 @@ class Resolver implements DnsServer {
     try {
       const local = this.#answerLocally(query, limit);
       if (local !== undefined) return this.#counted(local, "internal");
-      if (this.#forwarded.size >= maxForwarded) return this.#counted(this.#refuseBusy(query), "external");
-      return this.#forward(query, transport, limit).then((answer) => this.#counted(answer, "external"));
+      const cached = this.#answerFromCache(query, transport);
+      if (cached instanceof Uint8Array) return this.#counted(cached, "external");
+      if (cached === undefined && this.#forwarded.size >= maxForwarded)
+        return this.#counted(this.#refuseBusy(query), "external");
+      return (cached ?? this.#forward(query, transport, limit)).then((answer) => this.#counted(answer, "external"));
     } catch (error) {
-      this.#deps.log.error("cannot look up a name", { name: query.name, error });
-      return encodeEmpty(query, rcode.serverFailure);
+      return this.#fail(query, error);
     }
+  }
+
+  #fail(query: Query, error: unknown): Uint8Array {
+    this.#deps.log.error("cannot look up a name", { name: query.name, error });
+    return encodeEmpty(query, rcode.serverFailure);
+  }
+
+  /** The filter sees a cached answer like a forwarded one, because its rules may have changed. */
+  #answerFromCache(query: Query, transport: Transport): ReturnType<AnswerStream> {
+    const { names, filter } = this.#options;
+    const scope = this.#cacheScope(transport);
+    const cached = scope && this.#deps.cache?.find(scope, query);
+    if (cached === undefined || query.name === undefined || names.whenLearnt() !== undefined) return undefined;
+    if (this.#waitingHits >= maxForwarded) return this.#refuseBusy(query);
+    if (filter?.mayForward(query.name) === false) return encodeEmpty(query, rcode.nameError);
+    const learning = cached.addresses && filter?.learn(query.name, cached.addresses);
+    if (learning === undefined) return cached.bytes;
+    this.#waitingHits += 1;
+    return learning
+      .then(() => cached.bytes)
+      .catch((error: unknown) => this.#fail(query, error))
+      .finally(() => this.#waitingHits--);
+  }
+
+  /** An answer over TCP may be too large for the same query over UDP. */
+  #cacheScope(transport: Transport): object | undefined {
+    return transport === "udp" ? this.#options.cacheScope?.() : undefined;
   }
 
   #counted(answer: Uint8Array, source: "internal" | "external"): Uint8Array {
@@ -223,15 +256,18 @@ class Resolver implements DnsServer {
       const name = query.name ?? "?";
       if (filter?.mayForward(name) === false) return encodeEmpty(query, rcode.nameError);
       const upstreams = this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));
+      const scope = this.#cacheScope(transport);
       const answer = await this.#forwarder.forward(query, upstreams, transport, signal);
       if (answer === "failed") return encodeEmpty(query, rcode.serverFailure);
-      if (answer !== "busy" && filter !== undefined) {
+      if (answer === "busy") return this.#refuseBusy(query);
+      if (scope !== undefined) this.#deps.cache?.store(scope, query, answer);
+      if (filter !== undefined) {
         const addresses = resolvedAddresses(query, answer);
         if (addresses !== undefined) await filter.learn(name, addresses);
       }
       // The answer is passed on whole: the upstream knows how much the client accepts, because it got the client's own
       // query.
-      return answer === "busy" ? this.#refuseBusy(query) : answer;
+      return answer;
     } catch (error) {
       this.#deps.log.error("cannot forward a query", { name: query.name, error });
       return encodeEmpty(query, rcode.serverFailure);

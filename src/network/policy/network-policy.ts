@@ -274,24 +274,28 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     return false;
   }
 
-  /** Resolves when the sandbox may call the addresses that it is about to get for a name, if its rules allow that. */
-  async learn(sandboxId: string, name: string, addresses: readonly IpAddress[]): Promise<void> {
+  /**
+   * Resolves when the sandbox may call the addresses that it is about to get for a name, if its rules allow that.
+   * Undefined if there is nothing to wait for.
+   */
+  learn(sandboxId: string, name: string, addresses: readonly IpAddress[]): Promise<void> | undefined {
     const subject = this.#subjectOf(sandboxId);
     if (subject === undefined) {
       // A container can get a policy while it runs, and its programs keep the addresses that they have.
       const ownerId = idOf(this.#members.ofSandbox(sandboxId)[0]?.endpoint.owner);
       if (ownerId !== undefined) this.#names.add(ownerId, name, addresses);
-      return;
+      return undefined;
     }
     const { identity, policy } = subject;
     this.#reporter.lookup(identity, name, mayLookUp(policy, name) ? "allowed" : "audited");
     const isNew = this.#names.add(identity.id, name, addresses, policy.to);
-    if (!policy.to.some(({ rules }) => rules.some(({ peer }) => matchesName(peer, name)))) return;
-    // Another task of the service may have learnt the address a moment ago, so this waits in any case.
+    if (!policy.to.some(({ rules }) => rules.some(({ peer }) => matchesName(peer, name)))) return undefined;
+    // Another task of the service may have learnt the address a moment ago, so the kernel may lack a known one too.
+    if (!isNew && this.#loop.isIdle && this.#loop.refused.size === 0) return undefined;
     const members = this.#members.ofOwner(identity.id).filter(({ kind }) => kind === "local");
     const keys = [...new Set(members.flatMap((member) => this.#concerned(member)))];
     if (isNew) this.#loop.mark(keys);
-    await Promise.all(keys.map((key) => this.#loop.ready(key)));
+    return Promise.all(keys.map((key) => this.#loop.ready(key))).then(() => {});
   }
 
   /** Resolves when every change so far is in the kernel. @throws if the kernel has refused one, or lacks the rules. */

@@ -42,6 +42,7 @@ export async function settleResolver(
         })),
       ),
       upstreams: () => (policy.isFiltered(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams),
+      cacheScope: () => cacheScopeOf(live),
       filter: {
         mayForward: (name) => policy.mayForward(live.id, name),
         learn: (name, addresses) => policy.learn(live.id, name, addresses),
@@ -50,6 +51,16 @@ export async function settleResolver(
     },
     signal,
   );
+}
+
+/**
+ * The list of upstreams is the container's own, and is replaced when its networks or the host's resolv.conf change.
+ * Nothing tells when a container starts a tunnel or reconfigures a name server inside it, so those answers are not cached.
+ */
+function cacheScopeOf({ upstreams, request }: LiveSandbox): object | undefined {
+  const isControlled = ({ from, address }: Upstream) =>
+    from !== "host" && (request.controlsNetwork === true || isLoopback(address));
+  return upstreams.some(isControlled) ? undefined : upstreams;
 }
 
 /**

@@ -16,7 +16,7 @@ const maxSteps = 255;
  */
 export function resolvedAddresses(query: Query, response: Uint8Array): readonly IpAddress[] | undefined {
   try {
-    const records = answerRecords(query, response);
+    const records = readRecords(query, response);
     if (records.length === 0) return undefined;
     const aliases = new Map(records.filter(({ type }) => type === cnameType).map(({ name, at }) => [name, at]));
     let name = readName(response, headerSize);
@@ -33,12 +33,16 @@ export function resolvedAddresses(query: Query, response: Uint8Array): readonly 
   }
 }
 
-/** A record is a name, then: 0 be16 type, 2 be16 class, 4 be32 time to live, 8 be16 length, 10 data (RFC 1035 s4.1.3). */
-function answerRecords(query: Query, response: Uint8Array) {
+/**
+ * A record is a name, then: 0 be16 type, 2 be16 class, 4 be32 time to live, 8 be16 length, 10 data (RFC 1035 s4.1.3).
+ * @param count how many to read; by default those of the answer section.
+ * @throws {DecodeError}
+ */
+export function readRecords(query: Query, response: Uint8Array, count?: number) {
   if (response.length < headerSize) throw new DecodeError("header", response.length, "cut off");
   const view = new DataView(response.buffer, response.byteOffset, response.byteLength);
   let offset = query.questionEnd;
-  return Array.from({ length: view.getUint16(6) }, () => {
+  return Array.from({ length: count ?? view.getUint16(6) }, () => {
     const name = readName(response, offset);
     const fixed = skipName(response, offset);
     if (fixed + 10 > response.length) throw new DecodeError("record", fixed, "cut off");

@@ -12,7 +12,14 @@ import { anyAddress, type IpAddress, parseIp } from "../../../../src/base/ip.ts"
 import { silentLog } from "../../../../src/base/log.ts";
 import { seededRandom, systemRandom } from "../../../../src/base/random.ts";
 import { isBusy, type Kernel, type Netns, openKernel } from "../../../../src/kernel/mod.ts";
-import { type DnsServer, openDnsServer, openNameTable, type Upstream } from "../../../../src/network/dns/mod.ts";
+import {
+  AnswerCache,
+  type DnsServer,
+  openDnsServer,
+  openNameTable,
+  type QueryFilter,
+  type Upstream,
+} from "../../../../src/network/dns/mod.ts";
 import { FrameDecoder, frame } from "../../../../src/wire/dns/mod.ts";
 
 const signal = new AbortController().signal;
@@ -35,6 +42,9 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
   let namespace: Netns;
   let server: DnsServer;
   let upstreams: readonly Upstream[] = [];
+  let cacheScope: object | undefined;
+  const allowAll: QueryFilter = { mayForward: () => true, learn: () => undefined };
+  const filter = { ...allowAll };
 
   before(async () => {
     const directory = mkdtempSync(join(tmpdir(), "weft-dns-"));
@@ -57,11 +67,13 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     table.set("n1", "e2", { names: ["web2", "app"], addresses: [parseIp("10.0.0.3"), parseIp("fd00::3")] });
     for (let i = 0; i < 100; i++) table.set("n1", `m${i}`, { names: ["many"], addresses: [parseIp(`10.0.1.${i}`)] });
     server = await openDnsServer(
-      { kernel, clock: systemClock, random: systemRandom, log: silentLog },
+      { kernel, clock: systemClock, random: systemRandom, log: silentLog, cache: new AnswerCache({ now: () => 0 }) },
       {
         namespace,
         names: table.view(() => [{ id: "n1", name: "front", links: new Map() }]),
         upstreams: () => upstreams,
+        cacheScope: () => cacheScope,
+        filter,
         searchesFirst: () => false,
       },
       signal,
@@ -459,6 +471,29 @@ describe("a resolver inside a namespace", { skip: isRoot ? false : "needs root" 
     const refused = dnsPacket.decode((await overUdp(twoQuestions)) as Buffer) as DecodedPacket & { rcode: string };
     assert.equal(refused.rcode, "FORMERR");
     assert.equal(await overUdp(Buffer.from(respond(packet("web", "A"), "192.0.2.1")), 100), undefined);
+  });
+
+  test("a cached answer passes the filter of the moment, and a local name wins over it", async (t) => {
+    t.after(() => {
+      cacheScope = undefined;
+      Object.assign(filter, allowAll);
+      table.delete("n1", "cached");
+    });
+    const fake = await openFake("127.0.0.48", (_question, query) => respond(query, "192.0.2.1"));
+    upstreams = [fake.upstream];
+    cacheScope = {};
+    await ask("cached.example");
+    const learnt: string[] = [];
+    filter.learn = async (name, addresses) => void learnt.push(name, ...addresses);
+    assert.deepEqual(data((await ask("cached.example")).answers), ["192.0.2.1"]);
+    assert.deepEqual(learnt, ["cached.example", "192.0.2.1"]);
+    filter.learn = () => Promise.reject(new Error("the kernel refuses the address"));
+    assert.equal((await ask("cached.example")).rcode, "SERVFAIL");
+    filter.mayForward = () => false;
+    assert.equal((await ask("cached.example")).rcode, "NXDOMAIN");
+    table.set("n1", "cached", { names: ["cached.example"], addresses: [parseIp("10.0.0.76")] });
+    assert.deepEqual(data((await ask("cached.example")).answers), ["10.0.0.76"]);
+    assert.equal(fake.asked.length, 1);
   });
 
   test("a name that comes or goes is seen by the next query", async () => {
