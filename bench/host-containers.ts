@@ -72,25 +72,31 @@ export async function logs(samples: Samples): Promise<void> {
   }
 }
 
-/** Look-ups that the engine forwards to a name server on its host. */
+/** Look-ups at a name server on the engine's host: of a new name each time, and of the same one. */
 export async function outsideNames(samples: Samples): Promise<void> {
   const addressOf = (engine: Engine) => engine.hosts[0]?.address ?? "";
   await using _ = await runContainers(samples, ["client"], (engine) => ["--dns", addressOf(engine), ...sleeper]);
   await using directory = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
-  const questions = join(directory.path, "questions");
-  await writeFile(questions, Array.from({ length: 100_000 }, (_, i) => `host${i}.example.test A\n`).join(""));
+  const [distinct, repeated] = [join(directory.path, "distinct"), join(directory.path, "repeated")];
+  await writeFile(repeated, "www.example.test A\n");
+  await writeFile(distinct, Array.from({ length: 100_000 }, (_, i) => `host${i}.example.test A\n`).join(""));
   for (const turn of samples.turns()) {
     const { engine } = turn;
     const inHost = ["nsenter", `--net=/run/netns/${engine.hosts[0]?.namespace}`];
     const inClient = await inContainer(engine, 0, "client");
     const server = [...inHost, process.execPath, `${home}/bench/name-server.ts`, addressOf(engine)];
-    const output = await withServer(server, async () => {
+    await withServer(server, async () => {
       const dig = [...inClient, "dig", "+short", "+time=1", "+tries=1", "@127.0.0.11", "ready.test"];
       await eventually("the name server answers", async () => (await command(dig)).stdout.startsWith("192.0.2.1"));
-      return await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
+      for (const [questions, heading] of [
+        [distinct, { name: "look-ups of outside names" }],
+        [repeated, { name: "look-ups of one outside name", target: 5 }],
+      ] as const) {
+        const output = await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
+        const rate = Number(/Queries per second:\s*([\d.]+)/.exec(output)?.[1]);
+        samples.add(turn, { ...heading, unit: "queries/s", better: "more" }, rate);
+      }
     });
-    const heading = { name: "look-ups of outside names", unit: "queries/s", better: "more" } as const;
-    samples.add(turn, heading, Number(/Queries per second:\s*([\d.]+)/.exec(output)?.[1]));
   }
 }
 

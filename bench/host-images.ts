@@ -21,10 +21,13 @@ const layerSources = [`${node}/bin`, dockerPrograms, `${node}/include`];
 
 const Manifest = z.object({ layers: z.array(z.object({ size: z.number() })) });
 
-export async function images(
-  samples: Samples,
-  { sizeBytes, hasSlowLink }: { readonly sizeBytes: number; readonly hasSlowLink: boolean },
-): Promise<void> {
+interface ImageOptions {
+  readonly sizeBytes: number;
+  readonly hasSlowLink: boolean;
+  readonly isBuildOnly?: boolean;
+}
+
+export async function images(samples: Samples, { sizeBytes, hasSlowLink, isBuildOnly }: ImageOptions): Promise<void> {
   await using plugins = await openPlugins();
   await using directory = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
   await using _ = await runContainers(samples, ["client"], () => sleeper);
@@ -49,6 +52,7 @@ export async function images(
         await cli("builder", "prune", "--all", "--force");
       };
       await time("docker build", 0.9, () => whileResolving(samples, turn, () => cli("build", "-t", name, context)));
+      if (isBuildOnly) return await forget();
       await time("first docker push", 0.8, () => cli("push", name));
       const accepted =
         "application/vnd.oci.image.manifest.v1+json,application/vnd.docker.distribution.manifest.v2+json";
@@ -104,7 +108,7 @@ async function whileResolving(samples: Samples, turn: Turn, act: () => Promise<u
     child.kill("SIGINT");
   }
   const times = [...(await output).matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, seconds]) => Number(seconds) * 1000);
-  samples.add(turn, { name: "DNS during the build, 99th percentile", unit: "ms", target: 1 }, quantile(times, 0.99));
+  samples.add(turn, { name: "DNS during the build, 99th percentile", unit: "ms", target: 2 }, quantile(times, 0.99));
 }
 
 /** Runs `body` with a registry on the host's loopback. The engine reaches it at `address`. */

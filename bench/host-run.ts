@@ -23,6 +23,7 @@ const image = { sizeBytes: count.parse(options["image-mb"]) * 1e6, hasSlowLink: 
 
 const parts = new Map<string, (samples: Samples) => Promise<void>>([
   ["images", (samples) => images(samples, image)],
+  ["build", (samples) => images(samples, { ...image, isBuildOnly: true })],
   ["exec", execs],
   ["logs", logs],
   ["names", outsideNames],
@@ -30,7 +31,7 @@ const parts = new Map<string, (samples: Samples) => Promise<void>>([
 ]);
 
 async function main(signal: AbortSignal): Promise<void> {
-  const wanted = options.parts?.split(",") ?? [...parts.keys()];
+  const wanted = options.parts?.split(",") ?? [...parts.keys()].filter((name) => name !== "build");
   const unknown = wanted.find((name) => !parts.has(name));
   if (unknown !== undefined) throw new RangeError(`no part "${unknown}": expected ${[...parts.keys()].join(", ")}`);
   await using stack = new AsyncDisposableStack();

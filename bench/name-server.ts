@@ -2,8 +2,8 @@
 import { createSocket } from "node:dgram";
 
 const headerBytes = 12;
-/** A pointer to the question's name, type A, class IN, no time to live, and the address. */
-const record = Buffer.from("c00c00010001000000000004c0000201", "hex");
+/** A pointer to the question's name, type A, class IN, 60 s to live, and the address. */
+const record = Buffer.from("c00c000100010000003c0004c0000201", "hex");
 
 const socket = createSocket("udp4");
 socket.on("message", (query, { address, port }) => {

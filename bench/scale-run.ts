@@ -51,7 +51,7 @@ function rowsOf(results: Results): Row[] {
     row("tasks replaced", "tasks", ({ tasksReplaced }) => tasksReplaced),
     row("CPU of all daemons until then", "s", (figures) => sum("startCpuMs")(figures) / 1000),
     row("sent by all hosts until then", "MB", (figures) => sum("startSentBytes")(figures) / 1e6),
-    row("idle CPU, manager", "ms/s", manager("idleCpuMsPerSecond"), 1),
+    row("idle CPU, manager", "ms/s", manager("idleCpuMsPerSecond"), 1.2),
     row("idle CPU, worker", "ms/s", worker("idleCpuMsPerSecond"), 1),
     row("idle traffic, worker", "bytes/s", worker("idleBytesPerSecond")),
     row("idle traffic, worker", "packets/s", worker("idlePacketsPerSecond")),

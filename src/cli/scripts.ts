@@ -111,7 +111,8 @@ export const scriptCommands: readonly Command[] = [
   {
     name: "bench host",
     summary: "Measure images, exec, logs and health checks on a Weft host and a Docker 28 host",
-    details: "Both engines use runc. The parts are images, exec, logs, names and idle.",
+    details:
+      "Both engines use runc. The parts are images, exec, logs, names and idle; build is the first step of images.",
     options: {
       parts: { about: "run only these parts, separated by commas", value: "NAMES" },
       runs: { about: "the number of runs per measurement (default 5)", value: "COUNT", takes: wholeNumber },
