@@ -348,7 +348,7 @@ test("the default bridge's addresses are read in both families", () => {
     "host-gateway-ips": ["192.0.2.1", "2001:db8::1"],
     "default-network-opts": { bridge: { "com.docker.network.driver.mtu": "1400" } },
     "userland-proxy": false,
-    "dns-cache": false,
+    "dns-cache": true,
     "allow-direct-routing": true,
   });
   assert.deepEqual(networks.bip6, { address: "fd00::1", prefix: 64 });
@@ -356,7 +356,7 @@ test("the default bridge's addresses are read in both families", () => {
   assert.deepEqual(networks.hostGateways, ["192.0.2.1", "2001:db8::1"]);
   assert.deepEqual(networks.networkOptions, { bridge: { "com.docker.network.driver.mtu": "1400" } });
   assert.equal(networks.userlandProxy, false);
-  assert.deepEqual([networks.dnsCache, config().networks.dnsCache], [false, true]);
+  assert.deepEqual([networks.dnsCache, config().networks.dnsCache], [true, false]);
   assert.equal(networks.directRouting, true);
   assert.equal(config("--bridge", "none").networks.bridgeDisabled, true);
   for (const [args, reason] of [

@@ -303,7 +303,7 @@ export const options: readonly Option[] = [
     key: undefined,
   }),
   // These are Weft's own options.
-  option("dns-cache", "flag", "Cache the addresses of external names for a few seconds", done, { fallback: "true" }),
+  option("dns-cache", "flag", "Cache the addresses of external names for a few seconds", done),
   option("published-ports-obey-input", "flag", "Apply the host's input firewall rules to published ports", done),
   option(
     "insecure-tcp-without-tls",

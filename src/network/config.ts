@@ -68,7 +68,7 @@ export const defaultNetworksConfig: NetworksConfig = {
   directRouting: false,
   userlandProxy: true,
   publishedPortsObeyInput: false,
-  dnsCache: true,
+  dnsCache: false,
   hostGateways: [],
   networkOptions: {},
 };

@@ -49,6 +49,11 @@ test("the cache of external names", async (t) => {
     await lab.ok(1, "network", "create", "back");
     const plain = await run("plain");
 
+    await t.test("nothing is cached without --dns-cache", async () => {
+      assert.equal(await plain(...twice("g")), "server server");
+    });
+    await restartWith(lab, 1, "--dns-cache");
+
     await t.test("each container has its own answers, and a policy refuses as before", async () => {
       const limited = await run("limited", "--label", "weft.allow.to=a.web.test:443");
       assert.equal(await plain(...twice("a"), ...twice("b")), "server cache server cache");
@@ -74,12 +79,6 @@ test("the cache of external names", async (t) => {
       assert.equal(await plain(...twice("f")), "server cache");
       await lab.ok(1, "network", "connect", "front", "plain");
       assert.equal(await plain(...twice("f")), "server cache");
-    });
-
-    await t.test("--dns-cache=false turns it off", async () => {
-      await restartWith(lab, 1, "--dns-cache=false");
-      const later = await run("later");
-      assert.equal(await later(...twice("g")), "server server");
     });
   });
 });
