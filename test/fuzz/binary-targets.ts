@@ -147,9 +147,9 @@ export const binaryTargets: readonly Target[] = [
       assert.ok(isAnswerTo(query, encodeEmpty(query, rcode.noError)));
     },
   ),
-  decoder(
-    "dns-answer",
-    [
+  {
+    name: "dns-answer",
+    samples: [
       dnsPacket.encode({
         type: "response",
         questions: [{ type: "A", name: "web" }],
@@ -157,12 +157,13 @@ export const binaryTargets: readonly Target[] = [
         authorities: [{ type: "SOA", name: ".", ttl: 9, data: { mname: "ns", rname: "ops", minimum: 9 } }],
       }),
     ],
-    (input) => {
+    refusals: [],
+    parse: (input) => {
       const query = askForAddresses("web");
       const answer = decodeAddressAnswer(query, input);
       if (answer !== undefined) repeatAnswer(query, answer, { ageSeconds: answer.ttlSeconds, rotation: 1 });
     },
-  ),
+  },
   decoder("tar-header", [encodeEntry(file)], (input) => decodeBlock(withChecksum(input), 0)),
   decoder("tar-records", ["12 path=a/b\n13 mtime=1.5\n10 size=7\n25 SCHILY.xattr.user.a=b\n"], (input) =>
     withRecords(file, decodeRecords(input, 0), 0),
