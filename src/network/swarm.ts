@@ -125,7 +125,10 @@ export interface PeerTable {
   whenSynced(networkId: string, listener: () => void): Disposable;
   /** Whether that includes the records of nodes that were away, from the previous process. */
   readonly knowsAbsentNodes?: boolean;
-  /** Reports endpoints that are gone for good although their node has not withdrawn them, as after a power cut. */
+  /**
+   * Reports endpoints that will never close the connections that they still have: those of a lost host, and tasks of
+   * any Weft node that have ended, whose last packets may have been lost.
+   */
   watchAbandoned?(networkId: string, listener: (name: RemoteName) => void): Disposable;
   peers(networkId: string): readonly { readonly name: string; readonly address: IpAddress }[];
   /** compat: with a cluster store, `network inspect` shows the containers of all hosts. */

@@ -28,7 +28,7 @@ export interface ConntrackMatch {
   readonly isReplySource?: (ip: IpAddress) => boolean;
   /** Whether to match only UDP flows, and TCP connections without a response. */
   readonly isHalfOpen?: boolean;
-  /** Whether to abort the local TCP sockets of the deleted entries too. */
+  /** Whether to abort the local TCP sockets of the deleted entries too. Connections that both ends have closed stay. */
   readonly abortsSockets?: boolean;
 }
 
@@ -103,6 +103,7 @@ export function matches({ original, reply, tcpState }: Connection, match: Conntr
       (original.destination !== undefined && isOriginalAddress(original.destination))) &&
     (replySource === undefined || reply.source === replySource) &&
     (isReplySource === undefined || (reply.source !== undefined && isReplySource(reply.source))) &&
+    (match.abortsSockets !== true || tcpState !== tcpStates.timeWait) &&
     (match.isHalfOpen !== true || original.protocol === protocolNumbers.udp || isUnanswered(tcpState))
   );
 }

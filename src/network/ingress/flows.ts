@@ -20,6 +20,7 @@ interface Pending {
   readonly earlier: Map<number, boolean>;
   readonly untranslated: Set<number>;
   readonly backends: Set<IpAddress>;
+  readonly abandoned: Set<IpAddress>;
 }
 
 /**
@@ -54,11 +55,9 @@ export class MeshFlows implements Disposable {
     for (const backend of lost) this.#schedule().backends.add(backend);
   }
 
-  /** Resets TCP connections to a task that was given up, unless another task has its address by now. */
+  /** Resets TCP connections to a task that is gone, unless another task has its address by now. */
   abandoned(task: RemoteName): void {
-    this.#afterProgramming(() =>
-      resetConnections(this.#deps.kernel, this.#ns, new Set(addressesOf(task)).difference(this.#allBackends())),
-    );
+    for (const address of addressesOf(task)) this.#schedule().abandoned.add(address);
   }
 
   /** Ends UDP flows that began while the port had no task. Their senders would keep them alive for ever. */
@@ -74,7 +73,7 @@ export class MeshFlows implements Disposable {
   /** Ends the flows that wait for the ports to be programmed. That must have happened. */
   cutPending(): void {
     if (this.#pending === undefined || this.#isClosed) return;
-    const { earlier, untranslated, backends } = this.#pending;
+    const { earlier, untranslated, backends, abandoned } = this.#pending;
     this.#pending = undefined;
     const flush = (match: Parameters<Kernel["flushConntrack"]>[1]) =>
       this.#bestEffort(() => this.#deps.kernel.flushConntrack(this.#ns, match));
@@ -87,6 +86,8 @@ export class MeshFlows implements Disposable {
         flush({ protocol: "udp", originalPorts: untranslated, replySource });
     }
     for (const match of byReplySource(backends)) flush({ ...match, isHalfOpen: true });
+    if (abandoned.size > 0)
+      this.#bestEffort(() => resetConnections(this.#deps.kernel, this.#ns, abandoned.difference(this.#allBackends())));
   }
 
   /** Ends flows to backends that ended while weftd was not running. */
@@ -107,7 +108,7 @@ export class MeshFlows implements Disposable {
 
   #schedule(): Pending {
     if (this.#pending === undefined) this.#afterProgramming(() => this.cutPending());
-    this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Set() };
+    this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Set(), abandoned: new Set() };
     return this.#pending;
   }
 

@@ -55,17 +55,14 @@ export function flushStaleFlows(kernel: FlowKernel, ns: Netns, backends: Readonl
 }
 
 /**
- * Ends translated TCP connections to tasks that were given up, which will never close them. Sockets in this namespace
+ * Ends translated TCP connections to tasks that are gone, which will never close them. Sockets in this namespace
  * fail at once. Other clients are reset by whoever gets their next packet.
  */
 export function resetConnections(kernel: FlowKernel, ns: Netns, tasks: ReadonlySet<IpAddress>): void {
-  if (tasks.size === 0) return;
-  kernel.flushConntrack(ns, {
-    protocol: "tcp",
-    isOriginalAddress: (ip) => !tasks.has(ip),
-    isReplySource: (ip) => tasks.has(ip),
-    abortsSockets: true,
-  });
+  const isOriginalAddress = (ip: IpAddress) => !tasks.has(ip);
+  for (const match of byReplySource(tasks)) {
+    kernel.flushConntrack(ns, { ...match, protocol: "tcp", isOriginalAddress, abortsSockets: true });
+  }
 }
 
 /** A task's addresses in both families. */

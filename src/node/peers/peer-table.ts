@@ -152,8 +152,10 @@ class GossipPeerTable implements NodePeerTable {
   }
 
   withdrawName(networkId: string, endpointId: string): void {
+    const own = this.#published.get(`${nameTable}/${networkId}/${endpointId}`);
     this.#remove(nameTable, networkId, endpointId);
     this.#remove(startingTable, networkId, endpointId);
+    if (own !== undefined) this.#records.withdrawn.emit({ ...own, owner: "", host: undefined });
   }
 
   watchPeers(networkId: string, listener: (endpointId: string, peer: OverlayPeer | undefined) => void): Disposable {
@@ -164,10 +166,15 @@ class GossipPeerTable implements NodePeerTable {
   }
 
   watchAbandoned(networkId: string, listener: (name: RemoteName) => void): Disposable {
-    return this.#records.abandoned.listen((record) => {
+    const report = (isGone: (name: RemoteName) => boolean) => (record: RemoteRecord) => {
       const name = record.networkId === networkId && record.table === nameTable ? this.#decodedName(record) : undefined;
-      if (name !== undefined) listener(name);
-    });
+      if (name !== undefined && isGone(name)) listener(name);
+    };
+    const stack = new DisposableStack();
+    stack.use(this.#records.abandoned.listen(report(() => true)));
+    // Weft withdraws a task's name when it removes the task's interface. dockerd may do so earlier.
+    stack.use(this.#records.withdrawn.listen(report(({ isWeft, serviceId }) => isWeft && serviceId !== "")));
+    return stack;
   }
 
   watchNames(networkId: string, listener: (endpointId: string, name: RemoteName | undefined) => void): Disposable {

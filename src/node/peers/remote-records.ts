@@ -60,6 +60,8 @@ export class RemoteRecords {
   readonly absences = new Hub<{ readonly host: IpAddress; readonly isAbsent: boolean }>();
   /** Emits records that are gone for good although their owner has not withdrawn them. */
   readonly abandoned = new Hub<RemoteRecord>();
+  /** Emits records that their owner has withdrawn. */
+  readonly withdrawn = new Hub<RemoteRecord>();
   readonly #factsOf: (record: RemoteRecord) => RecordFacts | undefined;
   /** By network, then by table. */
   readonly #networks = new Map<string, Map<string, Table>>();
@@ -115,6 +117,7 @@ export class RemoteRecords {
     } else {
       table.live.delete(key);
       this.#emit(table, key, undefined);
+      this.withdrawn.emit(live);
     }
   }
 

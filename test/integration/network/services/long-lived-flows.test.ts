@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { weftdIn } from "../../../../src/base/weftd-process.ts";
 import { startHost } from "../../../../src/lab/mod.ts";
+import { must } from "../../../support/doctor.ts";
+import { inNamespace, taskNamespace } from "../../../support/edge.ts";
 import { createEcho, echoPort, type Flow, namespaceOf, startFlows } from "../../../support/flows.ts";
 import { eventually, withLab } from "../../../support/lab.ts";
 
@@ -61,6 +63,15 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
       await eventually("the task is replaced", async () => !["", before].includes(await lab.ok(3, "ps", "-q")));
       await startHost(lab.host(2), () => {});
       await untilNewTaskAnswers(3);
+    });
+
+    await t.test("TCP connections are reset if their task has ended and its last packets were lost", async () => {
+      using near = startFlows(`/run/netns/${lab.lab.switchNamespace}`, to(lab.host(3).address, "tcp"));
+      await eventually("the task answers through its own host", () => near.all[0]?.firstAnswers.size === 1);
+      const chain = "chain out { type filter hook output priority 0; tcp flags & (fin | rst) != 0 drop; }";
+      await must(inNamespace(await taskNamespace(lab, 3, "echo"), "nft", `table ip lossy { ${chain}; }`));
+      await lab.ok(1, "service", "update", "-d", "--force", "echo");
+      await untilNewTaskAnswers(3, [...flows, ...near.all]);
     });
 
     await t.test("TCP connections to a lost host are reset when its task is given up, and not before", async () => {
