@@ -19,7 +19,7 @@ export function isDirty(view: Pick<ServiceView, "service" | "node">, task: Task)
 }
 
 /** A task keeps the labels with which it was made, and changes its volumes when it starts. */
-function hasRevokedOverwrite({ spec }: Service, task: Task): boolean {
+export function hasRevokedOverwrite({ spec }: Service, task: Task): boolean {
   if (stateOf(task) >= TaskState.STARTING) return false;
   return overwritingImagesOf(task.serviceAnnotations).some(
     (one) => !overwritingImagesOf(spec?.annotations).includes(one),

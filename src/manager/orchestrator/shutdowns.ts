@@ -1,7 +1,7 @@
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
-import { isDirty } from "./dirty.ts";
+import { hasRevokedOverwrite, isDirty } from "./dirty.ts";
 import { drainTimeoutMs } from "./drain-timeout.ts";
 import { earlier, type NewTask, type Plan, type ServiceView, type Step } from "./model.ts";
 import { mayRestart, successorMs } from "./restarts.ts";
@@ -40,7 +40,11 @@ function endsOf(view: ServiceView, slot: Slot, isOverdue: boolean): Plan {
   const open = isJob(view) ? slot.live.filter((task) => stateOf(task) !== TaskState.COMPLETE) : slot.live;
   const over = open.filter(
     (task) =>
-      hasEnded(task) || isLost(view, task) || mustLeave(view, slot, task) || (isOverdue && !isSuccessor(view, task)),
+      hasEnded(task) ||
+      isLost(view, task) ||
+      mustLeave(view, slot, task) ||
+      hasRevokedOverwrite(view.service, task) ||
+      (isOverdue && !isSuccessor(view, task)),
   );
   const rest = open.filter((task) => !over.includes(task));
   const last = over.at(-1);

@@ -432,3 +432,21 @@ test("a task that has lost its permission to overwrite a folder is replaced, unl
     );
   }
 });
+
+test("all waiting tasks lose their permission to overwrite at once, whatever the pace of updates", async () => {
+  const { world, id } = await runningService({ replicas: 0 });
+  const labelled = (labels: Record<string, string>) => (spec: ServiceSpec) => ({
+    ...withReplicas(3)(spec),
+    annotations: create(AnnotationsSchema, { name: "web", labels }),
+  });
+  world.fate = () => TaskState.PREPARING;
+  await world.updateService(id, labelled({ "weft.content.overwrite": "a" }));
+  await world.run(1000);
+  await world.updateService(id, labelled({}));
+  world.fate = () => TaskState.RUNNING;
+  await world.run(20_000);
+  assert.deepEqual(
+    world.running(id).map((task) => task.serviceAnnotations?.labels),
+    [{}, {}, {}],
+  );
+});
