@@ -67,7 +67,7 @@ export interface Kernel {
   /** The source address that routing gives a packet to `destination`; undefined if there is no route. */
   sourceAddressFor(ns: Netns, destination: IpAddress): IpAddress | undefined;
   /** The link on which routing, with all its rules, reaches an address without a gateway; undefined if it does not. */
-  neighbourLink(ns: Netns, packet: { readonly source: IpAddress; readonly destination: IpAddress }): number | undefined;
+  neighbourLink(ns: Netns, packet: OutgoingDatagram): number | undefined;
   /** The routing rules that select a table by the source address, and at most by the destination besides. */
   sourceRules(ns: Netns): readonly Rule[];
   /** Reads the entries of connection tracking, except those of closed connections. This takes long if there are many. */
@@ -145,6 +145,12 @@ export interface Kernel {
   ensureRedirect(redirect: Redirect, matches: readonly FrameMatch[]): void;
   /** Idempotent. @throws {KernelError} */
   removeRedirect(redirect: Redirect): void;
+}
+
+export interface OutgoingDatagram {
+  readonly source: IpAddress;
+  readonly destination: IpAddress;
+  readonly portHostOrder: number;
 }
 
 /** The indexes of two links of the host: frames that arrive at the first leave by the second. */

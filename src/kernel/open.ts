@@ -17,6 +17,7 @@ import {
   type Kernel,
   KernelError,
   type LinkInfo,
+  type OutgoingDatagram,
   type PacketLogListener,
   type PeerInfo,
   type Redirect,
@@ -197,7 +198,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return observeRoutes(this.#namespaces.get(ns).route());
   }
 
-  neighbourLink(ns: Netns, packet: Parameters<typeof getRoute>[0]): number | undefined {
+  neighbourLink(ns: Netns, packet: OutgoingDatagram): number | undefined {
     try {
       return decodeNeighbourLink(this.#namespaces.get(ns).route().get("look up a route", getRoute(packet)));
     } catch (error) {

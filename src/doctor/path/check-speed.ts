@@ -7,7 +7,8 @@ const jumboMtuBytes = 8000;
 /** Says which path TCP takes between two hosts, and what would make it faster. None of this is a problem. */
 export function describeSpeed(path: Path): readonly Step[] {
   const direct = path.trip?.reach.direct;
-  if (direct === undefined) return [];
+  // A host that does not send its MTU has no direct path either.
+  if (direct === undefined || (direct.state === "possible" && path.to.linkMtuBytes === undefined)) return [];
   const seen = {
     used: `direct: ${direct.reason}`,
     unused: `VXLAN: ${direct.reason}`,

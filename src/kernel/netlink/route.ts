@@ -1,5 +1,6 @@
 import { DecodeError } from "../../base/errors.ts";
 import { type Cidr, familyOf, type IpAddress, ipFromBytes, ipToBytes } from "../../base/ip.ts";
+import type { OutgoingDatagram } from "../kernel.ts";
 import { decodeAttributes, MessageBuilder, type NetlinkMessage, pad4, splitPayload } from "./codec.ts";
 import { flags } from "./socket.ts";
 
@@ -19,6 +20,8 @@ const RTA = {
   MULTIPATH: 9,
   TABLE: 15,
   VIA: 18,
+  IP_PROTO: 27,
+  DPORT: 29,
 } as const;
 const RTAX_MTU = 2;
 export const RTPROT_KERNEL = 2;
@@ -33,6 +36,7 @@ const RTM_F_CLONED = 0x200;
 export const mainTable = 254;
 const AF_INET = 2;
 const AF_INET6 = 10;
+const IPPROTO_UDP = 17;
 const nextHopBytes = 8;
 
 interface NextHop {
@@ -121,20 +125,16 @@ export function dumpRoutes(family: 4 | 6): MessageBuilder {
 }
 
 /** Asks for the route that a packet of this host would take. */
-export function getRoute({
-  source,
-  destination,
-}: {
-  readonly source: IpAddress;
-  readonly destination: IpAddress;
-}): MessageBuilder {
+export function getRoute({ source, destination, portHostOrder }: OutgoingDatagram): MessageBuilder {
   const [family, bits] = familyOf(destination) === 4 ? [AF_INET, 32] : [AF_INET6, 128];
   const header = new Uint8Array(12);
   header.set([family, bits, bits]);
   return new MessageBuilder(RTM_GETROUTE, flags.request)
     .raw(header)
     .bytes(RTA.DST, ipToBytes(destination))
-    .bytes(RTA.SRC, ipToBytes(source));
+    .bytes(RTA.SRC, ipToBytes(source))
+    .u8(RTA.IP_PROTO, IPPROTO_UDP)
+    .u16be(RTA.DPORT, portHostOrder);
 }
 
 /** The link in the response to `getRoute`; undefined if the route has a gateway. @throws {DecodeError} */

@@ -12,6 +12,8 @@ interface DirectNetworkOptions {
   readonly id: string;
   readonly layout: Layout;
   readonly peers: PeerSet;
+  /** Takes over the redirect to a link that is being removed. */
+  readonly retire: (redirect: Redirect) => void;
 }
 
 /** Keeps the kernel objects of one network's direct path in step with its peers. */
@@ -83,7 +85,8 @@ export class DirectNetwork {
   }
 
   async remove(signal: AbortSignal): Promise<void> {
-    this.#disconnect();
+    if (this.#incoming !== undefined) this.#options.retire(this.#incoming);
+    this.#incoming = undefined;
     for (const part of ["link", "table"] as const) await this.#reconcile(part, [], signal);
   }
 

@@ -11,6 +11,7 @@ import type { PeerKey, PeerSet } from "../peer-set.ts";
 import { DirectNetwork } from "./direct-network.ts";
 import { type Layout, layoutOf, vethMac } from "./links.ts";
 import { probeIntervalMs } from "./probe.ts";
+import { RetiredRedirects } from "./retired-redirects.ts";
 import { directTable } from "./table.ts";
 import { chooseUplink, isOnLink, type UplinkChoice } from "./uplink.ts";
 
@@ -40,6 +41,7 @@ export class DirectPaths implements AsyncDisposable {
   readonly #deps: DirectPathsDeps;
   readonly #networks = new Map<string, OpenNetwork>();
   readonly #loop: KeyedLoop<string>;
+  readonly #retired: RetiredRedirects;
   #watches: DisposableStack | undefined;
   #timer: Disposable | undefined;
   /** The state by which the uplinks were chosen. */
@@ -49,6 +51,7 @@ export class DirectPaths implements AsyncDisposable {
 
   constructor(deps: DirectPathsDeps) {
     this.#deps = deps;
+    this.#retired = new RetiredRedirects(deps);
     this.#loop = new KeyedLoop({
       clock: deps.clock,
       apply: (id, signal) => this.#apply(id, signal),
@@ -62,7 +65,13 @@ export class DirectPaths implements AsyncDisposable {
     if (!hasDirectPath(network.spec) || network.scope !== "swarm") return;
     const { kernel, netnsDirectory } = this.#deps;
     const layout = layoutOf(network, netnsDirectory);
-    const objects = new DirectNetwork({ kernel, id: network.id, layout, peers });
+    const objects = new DirectNetwork({
+      kernel,
+      id: network.id,
+      layout,
+      peers,
+      retire: (one) => this.#retired.add(one),
+    });
     this.#networks.set(network.id, { layout, objects, onHostMac });
     if (this.#watches === undefined) this.#watch();
     this.#observe();
@@ -122,6 +131,7 @@ export class DirectPaths implements AsyncDisposable {
     if (![from, to].every((ip) => contains(layout.subnet, ip)))
       return unused("only the network's first subnet has a direct path");
     if (open === undefined) return { state: "possible", reason: "the network lacks the option weft.direct" };
+    await this.settle(network.id);
     const error = this.#loop.refused.get(network.id);
     if (error !== undefined) return unused(messageOf(error));
     const mac = open.objects.member(to)?.host?.mac;
@@ -134,9 +144,10 @@ export class DirectPaths implements AsyncDisposable {
     );
   }
 
-  [Symbol.asyncDispose](): Promise<void> {
+  async [Symbol.asyncDispose](): Promise<void> {
     this.#unwatch();
-    return this.#loop.stop();
+    await this.#loop.stop();
+    this.#retired[Symbol.dispose]();
   }
 
   async #apply(networkId: string, signal: AbortSignal): Promise<void> {
@@ -169,7 +180,7 @@ export class DirectPaths implements AsyncDisposable {
     this.#isSupported = true;
     const others = [...this.#networks.values()].filter((open) => open.layout !== layout);
     return chooseUplink(layout, {
-      address: this.#deps.swarm().dataPath?.address,
+      dataPath: this.#deps.swarm().dataPath,
       hasTunnels: this.#hasTunnels(),
       links,
       otherSubnets: others.map((open) => open.layout.subnet),

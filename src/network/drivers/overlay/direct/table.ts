@@ -32,13 +32,13 @@ export function directTable({ subnet, vni, tunnel }: Layout, ownMac: MacAddress)
   const body = nftLines([
     ...["local", "remote", "sources"].map((name) => `set ${name} { type ether_addr . ipv4_addr; }`),
     ...["localMacs", "remoteMacs", "hosts"].map((name) => `map ${name} { type ipv4_addr : ether_addr; }`),
-    "map paths { type ether_addr . ipv4_addr : ether_addr; }",
+    ...["paths", "senders"].map((name) => `map ${name} { type ether_addr . ipv4_addr : ether_addr; }`),
     "set nodes { type ether_addr; }",
     `set ${workingSet} { type ether_addr; size ${maxReadableSetSize}; flags dynamic,timeout; timeout ${replyLifetimeMs}ms; }`,
     baseChain(nftTables.direct, "choosing", [
       `iifname "${port}" goto arriving`,
       `${isTcp} ether saddr . ip saddr @local ether daddr set ether daddr . ip daddr map @paths goto toHost`,
-      `ether daddr { ${vethMac}, ${ownMac} } drop`,
+      `ether daddr ${vethMac} drop`,
     ]),
     chain("toHost", [
       `ether daddr @${workingSet} ether daddr set ${vethMac} accept`,
@@ -60,7 +60,7 @@ export function directTable({ subnet, vni, tunnel }: Layout, ownMac: MacAddress)
     baseChain(nftTables.direct, "passing", [`iifname "${port}" oifname != "${port}" ether daddr set ${ownMac}`]),
     baseChain(nftTables.direct, "leaving", [
       `oifname "${port}" goto toLink`,
-      `ether daddr ${ownMac} goto toContainer`,
+      `ether daddr ${ownMac} ether saddr set ether saddr . ip saddr map @senders ether daddr set ip daddr map @localMacs accept`,
       // Direct packets do not teach the bridge where a peer is, so it may flood what goes there by VXLAN.
       `oifname != "${tunnel}" ether daddr . ip daddr @remote drop`,
     ]),
@@ -68,10 +68,6 @@ export function directTable({ subnet, vni, tunnel }: Layout, ownMac: MacAddress)
       `ether daddr != ${vethMac} drop`,
       `ether daddr set ip daddr map @hosts ether saddr set ${ownMac} accept`,
       `${isProbe} ether daddr set ether saddr ether saddr set ${ownMac} accept`,
-      "drop",
-    ]),
-    chain("toContainer", [
-      "ether daddr set ip daddr map @localMacs ether saddr set ip saddr map @remoteMacs accept",
       "drop",
     ]),
   ]);
@@ -99,6 +95,7 @@ export function memberElements({ ip, mac, host }: Member): readonly NftElement[]
     { ...inTable, set: "paths", key: joined(mac, ip), value: host.mac },
     { ...inTable, set: "hosts", key: ip, value: host.mac },
     { ...inTable, set: "sources", key: joined(host.mac, ip) },
+    { ...inTable, set: "senders", key: joined(host.mac, ip), value: mac },
   ];
 }
 

@@ -5,10 +5,11 @@ import { hasDirectPath } from "../options.ts";
 import { chooseUplink, distinctHosts, type HostState } from "./uplink.ts";
 
 const network = { subnet: parseCidr("10.0.1.0/24"), mtuBytes: 1450 };
-const uplink = { name: "eth0", index: 2, mac: parseMac("02:00:00:00:00:01"), address: parseIp("192.0.2.1") };
+const dataPath = { address: parseIp("192.0.2.1"), portHostOrder: 4789 };
+const uplink = { name: "eth0", index: 2, mac: parseMac("02:00:00:00:00:01"), dataPath };
 const eth0 = { ...uplink, mtuBytes: 1450, addresses: [parseCidr("192.0.2.1/24")] };
 const host: HostState = {
-  address: parseIp("192.0.2.1"),
+  dataPath,
   hasTunnels: false,
   links: [{ ...eth0, name: "bond0", index: 3, addresses: [], bondMode: 4 }, eth0],
   otherSubnets: [parseCidr("10.0.2.0/24")],
@@ -21,7 +22,7 @@ test("the uplink is the interface with the data path address", () => {
 test("a host that cannot carry the packets, or tell whose they are, has no uplink", () => {
   const cases: readonly (readonly [Partial<HostState>, RegExp])[] = [
     [{ hasTunnels: true }, /WireGuard/],
-    [{ address: parseIp("203.0.113.1") }, /no Ethernet interface/],
+    [{ dataPath: { ...dataPath, address: parseIp("203.0.113.1") } }, /no Ethernet interface/],
     [{ links: [{ ...eth0, mac: undefined }] }, /no Ethernet interface/],
     [{ links: [{ ...eth0, name: "lo" }] }, /no Ethernet interface/],
     [{ links: [{ ...eth0, mtuBytes: 1449 }] }, /MTU 1449/],

@@ -1,13 +1,14 @@
 // Decides whether this host can send a network's packets without VXLAN, and to which hosts.
 import { type Cidr, formatCidr, type IpAddress, type MacAddress, overlaps } from "../../../../base/ip.ts";
 import type { Kernel, LinkInfo } from "../../../../kernel/mod.ts";
+import type { SwarmNetworks } from "../../../swarm.ts";
 
 /** The interface with the node's data path address. */
 export interface Uplink {
   readonly name: string;
   readonly index: number;
   readonly mac: MacAddress;
-  readonly address: IpAddress;
+  readonly dataPath: NonNullable<SwarmNetworks["dataPath"]>;
 }
 
 export interface RemoteHost {
@@ -20,7 +21,7 @@ export type UplinkChoice =
   | { readonly kind: "none"; readonly reason: string };
 
 export interface HostState {
-  readonly address: IpAddress | undefined;
+  readonly dataPath: SwarmNetworks["dataPath"];
   readonly hasTunnels: boolean;
   readonly links: readonly Pick<LinkInfo, "name" | "index" | "mac" | "mtuBytes" | "addresses" | "bondMode">[];
   /** The subnets of this host's other networks with the option. Only its addresses tell a packet's network. */
@@ -32,12 +33,12 @@ const modesWithSeveralMacs: ReadonlySet<number | undefined> = new Set([5, 6]);
 
 export function chooseUplink(
   { subnet, mtuBytes }: { readonly subnet: Cidr; readonly mtuBytes: number },
-  { address, hasTunnels, links, otherSubnets }: HostState,
+  { dataPath, hasTunnels, links, otherSubnets }: HostState,
 ): UplinkChoice {
   const none = (reason: string) => ({ kind: "none", reason }) as const;
   if (hasTunnels) return none("the swarm uses WireGuard tunnels");
-  const link = links.find(({ addresses }) => addresses.some((one) => one.address === address));
-  if (address === undefined || link?.mac === undefined || link.name === "lo")
+  const link = links.find(({ addresses }) => addresses.some((one) => one.address === dataPath?.address));
+  if (dataPath === undefined || link?.mac === undefined || link.name === "lo")
     return none("no Ethernet interface has the data path address");
   const { name, index, mac } = link;
   if (link.mtuBytes < mtuBytes)
@@ -46,7 +47,7 @@ export function chooseUplink(
     return none("the host has a bond in the mode balance-tlb or balance-alb");
   const taken = [...links.flatMap(({ addresses }) => addresses), ...otherSubnets].find((one) => overlaps(one, subnet));
   if (taken !== undefined) return none(`the subnet overlaps ${formatCidr(taken)}, which the host uses too`);
-  return { kind: "found", uplink: { name, index, mac, address } };
+  return { kind: "found", uplink: { name, index, mac, dataPath } };
 }
 
 /** Whether VXLAN would reach the host by the uplink, without a gateway. A route into a VPN must not be bypassed. */
@@ -54,7 +55,8 @@ export function isOnLink(
   kernel: Pick<Kernel, "neighbourLink">,
   { host, uplink }: { readonly host: IpAddress; readonly uplink: Uplink },
 ): boolean {
-  return kernel.neighbourLink("host", { source: uplink.address, destination: host }) === uplink.index;
+  const { address: source, portHostOrder } = uplink.dataPath;
+  return kernel.neighbourLink("host", { source, destination: host, portHostOrder }) === uplink.index;
 }
 
 /** Each host once. Those that share a hardware address are left out, because one's replies would count for all. */

@@ -8,7 +8,7 @@ import { capture } from "../../../../support/capture.ts";
 import { between, doctor, must, onTheWire } from "../../../../support/doctor.ts";
 import { assertRefused, inNamespace, lan, pageAt, untilPage, weftOk } from "../../../../support/edge.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../../support/lab.ts";
-import { assertCarries, type Box, inBox, runBox, untilPath } from "../../../../support/underlay.ts";
+import { assertCarries, type Box, inBox, runBox, untilAnswers, untilPath } from "../../../../support/underlay.ts";
 
 const subnet = "10.8.0.0/24";
 const containerAddresses = `ip saddr ${subnet}`;
@@ -114,7 +114,14 @@ test("an overlay with weft.direct", async (t) => {
       await must(
         lab.inHost(1, "sysctl", "net.ipv4.conf.all.accept_redirects=0", "net.ipv4.conf.eth0.accept_redirects=0"),
       );
-      await must(lab.inHost(1, "sh", "-ec", `ip route add ${other} via ${gateway} table 52; ip rule add lookup 52`));
+      await must(
+        lab.inHost(
+          1,
+          "sh",
+          "-ec",
+          `ip route add ${other} via ${gateway} table 52; ip rule add ipproto udp dport 4789 lookup 52`,
+        ),
+      );
       for (const host of [1, 2]) await untilNoneWorks(host);
       await transfer.goesOn();
       assert.match(await pathOfTcp("fast"), /^VXLAN: \S+ is not on the link of eth0/);
@@ -156,6 +163,14 @@ test("an overlay with weft.direct", async (t) => {
       assert.match((await inBox(two, "nft", "list table ip count")).stdout, /counter packets 1 /);
     });
 
+    await t.test("serves a container that has its host's hardware address", async () => {
+      const options = ["--name=twin", "--network=fast", "--ip=10.8.0.98", "--mac-address=02:00:00:00:00:77"];
+      await lab.ok(2, "run", "-d", ...options, "toolbox", "sh", "-c", "cd /tmp; echo ok >index.html; httpd -f");
+      for (const from of [one, two]) await untilAnswers(from, "10.8.0.98");
+      await withoutVxlan(async () => void (await untilPage(one.namespace, "http://10.8.0.98/", /^ok$/)));
+      await lab.ok(2, "rm", "-f", "twin");
+    });
+
     await t.test("refuses at once what network policy denies", async () => {
       const options = ["--name=closed", "--network=fast", "--ip=10.8.0.99", "--label=weft.allow.from=fast1:80"];
       await lab.ok(
@@ -194,7 +209,7 @@ test("an overlay with weft.direct", async (t) => {
     await t.test("ends while the swarm has tunnels", async () => {
       await weftOk(lab, "underlay", "enable");
       await untilPath(lab, [1, 2], /^direct/);
-      assert.deepEqual([await hasFilter(1), await hasFilter(2)], [false, false]);
+      for (const host of [1, 2]) assert.doesNotMatch((await inOverlay(host, "ip", "link")).stdout, /direct0/);
       await transfer.goesOn();
       await restart(lab, 2);
       assert.equal(await hasFilter(2), false);
