@@ -4,10 +4,11 @@ import type { Http2Session, SecureClientSessionOptions } from "node:http2";
 import { isIP, type Socket } from "node:net";
 import { type ConnectionOptions, connect, type TLSSocket } from "node:tls";
 import type { Interceptor, Transport } from "@connectrpc/connect";
-import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
+import { createGrpcTransport } from "@connectrpc/connect-node";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
+import { Http2Sessions } from "../base/http2-sessions.ts";
 import { connectWithSmallSegments, setUserTimeout } from "../kernel/mod.ts";
 import { identityOf, intermediatesOf, verifyChain } from "./ca/chain.ts";
 import { type Identity, managerServerName, type NodeCredentials } from "./ca/model.ts";
@@ -104,11 +105,11 @@ function windowFitter(): (session: Http2Session) => void {
  */
 export function downloadSessions(address: string, trust: Trust, windowBytes: number) {
   const options = { ...tlsOptions(trust), settings: { initialWindowSize: windowBytes }, maxSessionMemory: 256 };
-  const sessions = new Http2SessionManager(`https://${address}`, pings, options);
+  const sessions = new Http2Sessions(`https://${address}`, pings, options);
   return {
     authority: sessions.authority,
     notifyResponseByteRead: sessions.notifyResponseByteRead.bind(sessions),
-    async request(...request: Parameters<Http2SessionManager["request"]>) {
+    async request(...request: Parameters<Http2Sessions["request"]>) {
       const stream = await sessions.request(...request);
       stream.session?.setLocalWindowSize(downloadWindowBytes);
       return stream;
@@ -118,8 +119,8 @@ export function downloadSessions(address: string, trust: Trust, windowBytes: num
 }
 
 /** The HTTP/2 connection behind `dialManager`. */
-export function managerSessions(address: string, trust: Trust): Http2SessionManager {
-  return new Http2SessionManager(`https://${address}`, pings, tlsOptions(trust));
+export function managerSessions(address: string, trust: Trust): Http2Sessions {
+  return new Http2Sessions(`https://${address}`, pings, tlsOptions(trust));
 }
 
 /** The `host:port` of a manager, and the certificate to show there. */

@@ -5,8 +5,9 @@ import { Readable } from "node:stream";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, createClient, createContextValues } from "@connectrpc/connect";
 import { findTrailerError } from "@connectrpc/connect/protocol-grpc";
-import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
+import { createGrpcTransport } from "@connectrpc/connect-node";
 import { AsyncQueue } from "../../base/async.ts";
+import { Http2Sessions } from "../../base/http2-sessions.ts";
 import type { BuildClient, RegistryAuth } from "../../engine/mod.ts";
 import { Secrets } from "../../wire/gen/buildkit_secrets_pb.ts";
 import { Auth, ChunkSchema, FileSend, FileSync } from "../../wire/gen/buildkit_session_pb.ts";
@@ -31,7 +32,7 @@ const keepOpen = { idleConnectionTimeoutMs: Number.POSITIVE_INFINITY };
  * secrets and SSH agents, so weftd is the one who sends requests there.
  */
 export class ClientSession implements BuildClient, Disposable {
-  readonly #connection: Http2SessionManager;
+  readonly #connection: Http2Sessions;
   readonly #transport: ReturnType<typeof createGrpcTransport>;
 
   /** Names the directory that the client builds, the same for each build; undefined: it has none. */
@@ -47,7 +48,7 @@ export class ClientSession implements BuildClient, Disposable {
       return stream;
     };
     const settings = { initialWindowSize: windowBytes };
-    this.#connection = new Http2SessionManager(baseUrl, keepOpen, { createConnection, settings });
+    this.#connection = new Http2Sessions(baseUrl, keepOpen, { createConnection, settings });
     // The end of a connection is only noticed while it is read. A failure shows in the first request.
     void this.#connection.connect();
     this.#transport = createGrpcTransport({ baseUrl, sessionManager: this.#connection });

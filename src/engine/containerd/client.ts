@@ -1,9 +1,10 @@
 import { connect as connectSocket } from "node:net";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type Client, Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
-import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
+import { createGrpcTransport } from "@connectrpc/connect-node";
 import { Hub } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
+import { Http2Sessions } from "../../base/http2-sessions.ts";
 import { Containers } from "../../wire/gen/github.com/containerd/containerd/api/services/containers/v1/containers_pb.ts";
 import { Content } from "../../wire/gen/github.com/containerd/containerd/api/services/content/v1/content_pb.ts";
 import { Diff } from "../../wire/gen/github.com/containerd/containerd/api/services/diff/v1/diff_pb.ts";
@@ -52,7 +53,7 @@ export interface ContainerdOptions {
  * `Unavailable`.
  */
 export function openContainerd(options: ContainerdOptions): Containerd {
-  const session = new Http2SessionManager(
+  const session = new Http2Sessions(
     // createConnection decides where to connect, so the authority does not matter.
     "http://containerd",
     {},
@@ -67,7 +68,7 @@ export function openContainerd(options: ContainerdOptions): Containerd {
 }
 
 function clientsOver(
-  session: Http2SessionManager,
+  session: Http2Sessions,
   namespace: string,
   {
     leaseId,

@@ -1,7 +1,8 @@
 import { addAbortListener } from "node:events";
 import { connect } from "node:net";
 import { type Client, Code, ConnectError, createClient } from "@connectrpc/connect";
-import { createGrpcTransport, Http2SessionManager } from "@connectrpc/connect-node";
+import { createGrpcTransport } from "@connectrpc/connect-node";
+import { Http2Sessions } from "../../base/http2-sessions.ts";
 import {
   Cluster,
   Compare_CompareResult,
@@ -26,12 +27,12 @@ export class EtcdClient implements Disposable {
   readonly cluster: Client<typeof Cluster>;
   readonly maintenance: Client<typeof Maintenance>;
   readonly #watch: Client<typeof Watch>;
-  readonly #sessions: Http2SessionManager;
+  readonly #sessions: Http2Sessions;
 
   /** @param socketPath called for each new connection. */
   constructor(socketPath: () => string) {
     const url = "http://etcd";
-    this.#sessions = new Http2SessionManager(url, {}, { createConnection: () => connect(socketPath()) });
+    this.#sessions = new Http2Sessions(url, {}, { createConnection: () => connect(socketPath()) });
     const transport = createGrpcTransport({ baseUrl: url, sessionManager: this.#sessions });
     this.kv = createClient(KV, transport);
     this.lease = createClient(Lease, transport);
