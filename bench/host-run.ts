@@ -36,7 +36,9 @@ async function main(signal: AbortSignal): Promise<void> {
   if (unknown !== undefined) throw new RangeError(`no part "${unknown}": expected ${[...parts.keys()].join(", ")}`);
   await using stack = new AsyncDisposableStack();
   const engines = [
-    ...(options.engine === "docker" ? [] : [stack.use(await openWeft(1, ["--default-runtime", "runc", "--dns-cache"]))]),
+    ...(options.engine === "docker"
+      ? []
+      : [stack.use(await openWeft(1, ["--default-runtime", "runc", "--dns-cache"]))]),
     ...(options.engine === "weft" ? [] : [stack.use(await openDocker(1))]),
   ];
   const samples = new Samples(engines, count.parse(options.runs), signal);

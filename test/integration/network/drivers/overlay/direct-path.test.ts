@@ -26,6 +26,8 @@ async function openTransfer(from: Box, to: Box) {
   start(to, "-l", "-p", "7000", "-e", "cat");
   await eventually("the server listens", async () => (await inBox(to, "ss", "-ltnH", "sport = :7000")).stdout !== "");
   const client = start(from, to.address, "7000");
+  // The last lines are still being written when the client is killed.
+  client.stdin.on("error", () => {});
   let [sent, received] = ["", ""];
   client.stdout.setEncoding("utf8").on("data", (text: string) => (received += text));
   const send = () => {
