@@ -1,4 +1,4 @@
-// What happens to a writable folder, and the rule for it: edits arrive, and what a container wrote is never overwritten
+// The steps of a writable folder, and their rule: edits arrive, and what a container wrote is never overwritten
 // unasked. Each edit and each write has a content of its own.
 import assert from "node:assert/strict";
 import fc from "fast-check";
