@@ -1,6 +1,6 @@
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { TaskState, UpdateConfig_UpdateOrder, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { hasRevokedOverwrite, isDirty } from "./dirty.ts";
 import { drainTimeoutMs } from "./drain-timeout.ts";
 import { earlier, type NewTask, type Plan, type ServiceView, type Step } from "./model.ts";
@@ -43,14 +43,14 @@ function endsOf(view: ServiceView, slot: Slot, isOverdue: boolean): Plan {
       hasEnded(task) ||
       isLost(view, task) ||
       mustLeave(view, slot, task) ||
-      hasRevokedOverwrite(view.service, task) ||
+      mustNotStart(view, task) ||
       (isOverdue && !isSuccessor(view, task)),
   );
   const rest = open.filter((task) => !over.includes(task));
   const last = over.at(-1);
   // Older tasks do not count: the one that should replace them must run.
   const isFollowed = rest.some((task) => isSuccessor(view, task));
-  const isReplaced = last !== undefined && !isFollowed && mayRestart(view, slot, last);
+  const isReplaced = last !== undefined && !isFollowed && (mustNotStart(view, last) || mayRestart(view, slot, last));
   const dueMs = isReplaced ? successorMs(view, slot, last) : undefined;
   // Until its successor is due, the task that failed keeps its place and shows its reason.
   const isEarly = dueMs !== undefined && dueMs > view.nowMs;
@@ -59,6 +59,12 @@ function endsOf(view: ServiceView, slot: Slot, isOverdue: boolean): Plan {
     .map((task): Step => ({ kind: "desire", task, state: TaskState.SHUTDOWN }));
   if (isReplaced && !isEarly) steps.push(replacement(slot, TaskState.READY));
   return { steps: [...steps, ...surplus(view, rest)], recheckMs: isEarly ? dueMs : undefined };
+}
+
+/** Such a task cannot wait for its turn in the update. That must have begun, so that it monitors the successor. */
+function mustNotStart({ service }: ServiceView, task: Task): boolean {
+  const { state = UpdateStatus_UpdateState.UNKNOWN } = service.updateStatus ?? {};
+  return state !== UpdateStatus_UpdateState.UNKNOWN && hasRevokedOverwrite(service, task);
 }
 
 /** Ends all but the best of several tasks in a slot. */

@@ -433,20 +433,33 @@ test("a task that has lost its permission to overwrite a folder is replaced, unl
   }
 });
 
-test("all waiting tasks lose their permission to overwrite at once, whatever the pace of updates", async () => {
-  const { world, id } = await runningService({ replicas: 0 });
-  const labelled = (labels: Record<string, string>) => (spec: ServiceSpec) => ({
+/** Updates a service whose three tasks wait with the permission to overwrite a folder. The image `bad` fails. */
+async function cancelOverwrite(options: ServiceOptions, change = (spec: ServiceSpec) => spec) {
+  const { world, id } = await runningService({ ...options, replicas: 0 });
+  const labelled = (labels: Record<string, string>, spec: ServiceSpec) => ({
     ...withReplicas(3)(spec),
     annotations: create(AnnotationsSchema, { name: "web", labels }),
   });
   world.fate = () => TaskState.PREPARING;
-  await world.updateService(id, labelled({ "weft.content.overwrite": "a" }));
+  await world.updateService(id, (spec) => labelled({ "weft.content.overwrite": "a" }, spec));
   await world.run(1000);
-  await world.updateService(id, labelled({}));
-  world.fate = () => TaskState.RUNNING;
+  await world.updateService(id, (spec) => labelled({}, change(spec)));
+  world.fate = failing("bad");
   await world.run(20_000);
-  assert.deepEqual(
-    world.running(id).map((task) => task.serviceAnnotations?.labels),
-    [{}, {}, {}],
-  );
+  return { world, id };
+}
+
+test("all waiting tasks lose their permission to overwrite at once, whatever the restart policy", async () => {
+  for (const condition of [RestartPolicy_RestartCondition.ANY, RestartPolicy_RestartCondition.NONE]) {
+    const { world, id } = await cancelOverwrite({ task: { restart: restartPolicy({ condition }) } });
+    assert.deepEqual(
+      world.running(id).map((task) => task.serviceAnnotations?.labels),
+      [{}, {}, {}],
+    );
+  }
+});
+
+test("an update that cancels an overwrite pauses when its tasks fail", async () => {
+  const { world, id } = await cancelOverwrite({}, withImage("bad"));
+  assert.equal(world.service(id).updateStatus?.state, PAUSED);
 });
