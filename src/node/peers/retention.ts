@@ -3,8 +3,8 @@ import { type AbsentHostDeps, watchAbsentHost } from "./absent-host.ts";
 import type { RemoteRecord, RemoteRecords } from "./remote-records.ts";
 import type { RestartFile } from "./restart-files.ts";
 
-/** The snapshot follows a change after this time, or after a millisecond for each record if that is longer. */
-const minSaveDelayMs = 1000;
+/** The snapshot follows a change after a delay that limits its cost. The next process lacks what came in that time. */
+const saveDelayMsPerRecord = 1;
 
 export interface RetentionDeps extends AbsentHostDeps {
   readonly snapshot: RestartFile<RemoteRecord[]> | undefined;
@@ -80,7 +80,7 @@ export class Retention implements Disposable {
 
   #saveSoon(): void {
     if (!this.#isInformed || this.#deps.snapshot === undefined || this.#listeners.disposed) return;
-    this.#saving ??= this.#deps.clock.after(Math.max(minSaveDelayMs, this.#savedCount), () => this.#save());
+    this.#saving ??= this.#deps.clock.after(saveDelayMsPerRecord * this.#savedCount, () => this.#save());
   }
 
   #save(): void {
