@@ -15,6 +15,14 @@ groups:
         annotations:
           summary: "{{ $labels.code }} on {{ $labels.instance }}"
           action: Run 'weft doctor' there. It names the cause and the remedy.
+      # Warnings include a failed job and a database that runs on an empty volume.
+      - alert: WeftDoctorFoundWarning
+        expr: weft_doctor_findings{severity="warning"} > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.code }} on {{ $labels.instance }}"
+          action: Run 'weft doctor' there. It names the cause and the remedy.
       - alert: WeftServiceLacksTasks
         expr: max by (service) (weft_service_tasks_wanted - weft_service_tasks_running) > 0
         for: 5m

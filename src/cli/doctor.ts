@@ -49,7 +49,7 @@ found no problem but could not send packets.`,
     options: { json: { about: "print JSON" } },
     example: "weft doctor encryption",
     run: async ({ has }, signal) => {
-      const query = { check: ["swarm", "encryption"] };
+      const query = { check: ["swarm", "nodes", "encryption"] };
       const { findings } = await callWeft("GET /weft/doctor", { query }, signal);
       const now = await callWeft("GET /weft/encryption", {}, signal);
       const problems = findings.filter(isAboutEncryption);

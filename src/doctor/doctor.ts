@@ -2,12 +2,12 @@ import type { Instant } from "../base/clock.ts";
 import type { MissingFiles } from "../engine/mod.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkInspector } from "../network/mod.ts";
-import type { NodeHandlers, Swarm } from "../swarm/mod.ts";
+import type { NodeHandlers } from "../swarm/mod.ts";
 import type { DoctorCalls } from "../wire/gen/node_doctor_pb.ts";
 import { readNodePaths } from "./host/blocked-paths.ts";
+import type { Cause, HostCheck } from "./host/check.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
-import { httpRoutesCheck, readHttpRoutes } from "./host/http-routes.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
@@ -17,11 +17,13 @@ import { type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
 import { tunnelPathCheck } from "./host/tunnel-paths.ts";
 import { isLost } from "./host/underlay.ts";
-import { readSwarmObjects, readWorkloads, type WorkloadSources, workloadCheck } from "./host/workloads.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
 import { checkProduction } from "./production.ts";
+import type { SwarmSources } from "./swarm/check.ts";
+import { examineSwarm, type SwarmOutcome, swarmChecks } from "./swarm/checks.ts";
+import { readSwarmObjects } from "./swarm/workloads.ts";
 
 /** The time between two checks. A counter that grows meanwhile shows a current problem. */
 const sampleIntervalMs = 1000;
@@ -30,6 +32,8 @@ const sampleIntervalMs = 1000;
  * costly.
  */
 const firewallAgeMs = 300_000;
+/** For callers that look regularly, the costly checks of the swarm are only made again after this time. */
+const costlyAgeMs = 60_000;
 /** Limits the search for missing files, so that the other findings are reported even if containerd hangs. */
 const missingFilesTimeoutMs = 10_000;
 
@@ -52,7 +56,7 @@ export interface Doctor extends AsyncDisposable {
   readonly handlers: NodeHandlers<typeof DoctorCalls>;
   /**
    * The same as `examineHost` for callers that look regularly. It does not wait, because it compares with the previous
-   * call, and it sends nothing to other hosts.
+   * call, and it sends no test packets.
    */
   glance(signal: AbortSignal): Promise<HostSummary>;
 }
@@ -64,8 +68,8 @@ export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
   readonly containers: PathHandlersOptions["containers"];
-  readonly networks: ReadOptions["networks"] & PathHandlersOptions["networks"];
-  readonly swarm: ReadOptions["swarm"] & WorkloadSources["swarm"] & Pick<Swarm, "nodeClient">;
+  readonly networks: ReadOptions["networks"] & PathHandlersOptions["networks"] & SwarmSources["networks"];
+  readonly swarm: ReadOptions["swarm"] & SwarmSources["swarm"];
   readonly policy: ExamineOptions["policy"];
   /** The longest write of the store in the last minute. */
   readonly slowestWriteMs: () => number;
@@ -85,6 +89,22 @@ export function openDoctor(options: DoctorOptions): Doctor {
   });
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
+  const glanceAtHost = async (signal: AbortSignal): Promise<Samples> => {
+    const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < firewallAgeMs;
+    if (!isFresh) firewallReadAt = clock.now();
+    const now = await readHost(sources, signal, isFresh && last !== undefined ? last : {});
+    const before = last ?? now;
+    last = now;
+    return [before, now];
+  };
+  const { costly = [], cheap = [] } = Object.groupBy(swarmChecks, ({ isCostly }) => (isCostly ? "costly" : "cheap"));
+  let lastCostly: { readonly at: Instant; readonly outcomes: readonly SwarmOutcome[] } | undefined;
+  const glanceAtSwarm = async (signal: AbortSignal): Promise<readonly SwarmOutcome[]> => {
+    if (lastCostly === undefined || clock.now() - lastCostly.at >= costlyAgeMs) {
+      lastCostly = { at: clock.now(), outcomes: await examineSwarm(costly, options, signal) };
+    }
+    return [...(await examineSwarm(cheap, options, signal)), ...lastCostly.outcomes];
+  };
   return {
     examinePath: (request, signal) => examinePath(request, { handlers, swarm, clock, policy: options.policy }, signal),
     handlers,
@@ -93,11 +113,9 @@ export function openDoctor(options: DoctorOptions): Doctor {
       await handlers[Symbol.asyncDispose]();
     },
     glance: async (signal) => {
-      const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < firewallAgeMs;
-      if (!isFresh) firewallReadAt = clock.now();
-      const now = await readHost(sources, signal, isFresh && last !== undefined ? last : {});
-      const { findings } = diagnoseHost([last ?? now, now]);
-      last = now;
+      const [samples, outcomes] = await Promise.all([glanceAtHost(signal), glanceAtSwarm(signal)]);
+      const { findings } = diagnoseHost(samples, [], outcomes);
+      const [, now] = samples;
       return { findings, connections: now.connections, neighbours: now.neighbours, load: now.load };
     },
     examineHost: async (only, signal) => {
@@ -116,16 +134,16 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
-      const workloads =
-        only.length === 0 || only.includes(workloadCheck.name) ? await readWorkloads(options) : undefined;
-      const routes =
-        only.length === 0 || only.includes(httpRoutesCheck.name) ? await readHttpRoutes(options, signal) : undefined;
-      const requested = { tries, missingFiles, peers, nodePaths, workloads, ...routes };
-      return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only));
+      const wanted = swarmChecks.filter(({ name }) => only.length === 0 || only.includes(name));
+      const outcomes = await examineSwarm(wanted, options, signal);
+      const requested = { tries, missingFiles, peers, nodePaths };
+      return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only, outcomes));
     },
     examineProduction: async () => {
       const startedMs = clock.now();
-      const facts = { node: options.node, containers: options.containers.list(), swarm: await readSwarmObjects(swarm) };
+      const { controlAvailable, isLeaderless } = swarm.info();
+      const objects = controlAvailable && !isLeaderless ? await readSwarmObjects(swarm) : undefined;
+      const facts = { node: options.node, containers: options.containers.list(), swarm: objects };
       return reportSince(startedMs, checkProduction(facts));
     },
   };
@@ -143,21 +161,31 @@ function needsSecondSample(now: Samples[0]): boolean {
   return stopped || counters.reversePath + counters.backlog > 0 || doublesIn(now).length > 0;
 }
 
-/** Makes all checks, or those in `only`, and sorts the findings by severity. Pure. */
+/** Makes all checks of the host, or those in `only`, adds the outcomes for the swarm, and sorts the findings by severity. Pure. */
 export function diagnoseHost(
   samples: Samples,
   only: readonly string[] = [],
+  ofSwarm: readonly SwarmOutcome[] = [],
 ): Pick<DoctorReport, "findings" | "checks"> {
   const [, now] = samples;
   const findings: Finding[] = [];
   const checks: Check[] = [];
-  for (const { name, seen, find } of hostChecks) {
-    if (only.length > 0 && !only.includes(name)) continue;
-    const found = find(samples, only.length > 0).map((cause) => ({ ...cause, node: now.node }));
-    findings.push(...found);
-    const detail = seen(now);
+  const add = (name: string, causes: readonly Cause[], detail: ReturnType<HostCheck["seen"]>) => {
+    for (const cause of causes) findings.push({ ...cause, node: now.node });
     if (typeof detail !== "string") checks.push({ name, outcome: "untested", detail: detail.untested });
-    else checks.push({ name, outcome: found.length > 0 ? "problem" : "ok", detail });
+    else checks.push({ name, outcome: causes.length > 0 ? "problem" : "ok", detail });
+  };
+  for (const { name, seen, find } of hostChecks) {
+    if (only.length === 0 || only.includes(name)) add(name, find(samples, only.length > 0), seen(now));
+  }
+  for (const { name, result } of ofSwarm) {
+    if ("untested" in result) add(name, [], result);
+    else
+      add(
+        name,
+        result.causes.map(({ subject: _, ...cause }) => cause),
+        result.seen,
+      );
   }
   const weight = ({ severity }: Finding) => (severity === "error" ? 0 : 1);
   return { findings: findings.sort((a, b) => weight(a) - weight(b)), checks };

@@ -6,8 +6,8 @@ import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
 import { hasUnprotectedVolumes, isIngress, isLive, serviceVolumeWarnings } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "./host/check.ts";
-import type { SwarmObjects } from "./host/workloads.ts";
 import type { Check, DoctorReport } from "./model.ts";
+import type { SwarmObjects } from "./swarm/workloads.ts";
 
 export interface ProductionFacts {
   readonly node: string;

@@ -138,7 +138,7 @@ export class WeftMetrics {
     ]);
     this.#set(
       "weft_doctor_findings",
-      "What weft doctor finds wrong on this host",
+      "What weft doctor finds wrong on this host; on managers also in the swarm",
       [...tally(glance.findings)].map(([key, count]) => {
         const [code = "", severity = ""] = key.split(" ");
         return [{ code, severity }, count];

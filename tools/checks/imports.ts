@@ -56,7 +56,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
 const folders: Readonly<Record<string, readonly string[]>> = {
   api: ["routes", "buildkit", "parse", "shapes", "contract"],
   deploy: ["rollout", "stack", "compose"],
-  doctor: ["path", "host"],
+  doctor: ["path", "swarm", "host"],
   engine: [
     "consistent-copies",
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { parseCidr, parseIp, parseMac } from "../../base/ip.ts";
-import type { RouteReport } from "../../http-routing/mod.ts";
 import type { EncryptedNetwork, EncryptedPeer, EncryptionReport } from "../../network/mod.ts";
 import type { CauseCode } from "../causes.ts";
 import { diagnoseHost } from "../doctor.ts";
@@ -78,18 +77,6 @@ function claim(endpointId: string, ip: string, mac: string) {
 }
 const allowance = "pps_allowance_exceeded of eth0";
 const counters = { reversePath: 5, backlog: 5, beyondAllowance: { [allowance]: 7 } };
-const dbVolume = {
-  name: "data",
-  service: "db",
-  node: "host2",
-  taskNode: "host1",
-  nodeId: "id2",
-  move: null,
-  otherCopies: [],
-  leftoverCopies: [],
-  supersededCopies: [],
-  reason: "",
-};
 const usage = { owner: "container dns.1", entries: 5, failedInserts: 50, unansweredPackets: 5 };
 const complete = { volumes: [], containers: [], images: [], failure: undefined };
 /** Many processes wait, but for a disk. */
@@ -121,10 +108,8 @@ const healthy: HostReadings = {
   load,
   counters,
   volumeRemarks: [],
-  serviceVolumes: [{ ...dbVolume, state: "pending" }],
+  containers: [],
   missingFiles: complete,
-  pendingRoutes: [],
-  workloads: { nowMs: 0, nodes: [], services: [], tasks: [], containers: [] },
   peers: [],
   programs: { missing: [], replaced: [] },
   runtimes: [
@@ -146,12 +131,6 @@ const encrypted = (extra: Partial<EncryptedNetwork>): Partial<HostReadings> => (
 });
 
 const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, what: RegExp])[] = [
-  ["WEFT630", pendingRoute("closes"), /without Traefik's settings/],
-  ["WEFT632", httpRoute({ faultCode: "unreachable" }), /is not served/],
-  ["WEFT633", httpRoute({ faultCode: "invalid-labels" }), /is not served/],
-  ["WEFT633", httpRoute({ faultCode: "shadowed" }), /is not served/],
-  ["WEFT634", httpRoute({ hasCertificateFault: true }), /cannot be ordered/],
-  ["WEFT631", pendingRoute("opens"), /could be served/],
   [
     "WEFT103",
     { nameservers: { addresses: [parseIp("172.18.0.53"), parseIp("10.0.1.53")], askedBy: "host" } },
@@ -276,31 +255,10 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ["WEFT402", { swarm: { ...swarm, state: "error", error: "certificate expired" } }, /certificate expired/],
   ["WEFT403", { swarm: { ...swarm, state: "pending" } }, /no manager answers/],
   ["WEFT403", { swarm: { ...swarm, aloneMs: 12_000 } }, /no manager answers/],
-  ["WEFT415", { swarm: { ...swarm, nodes: [{ ...node, diskProblem: "full" }] } }, /host2 .* gets no new tasks/],
   ["WEFT414", { swarm: { ...swarm, isLeaderless: true, aloneMs: 12_000 } }, /has no leader/],
   ["WEFT406", { swarm: { ...swarm, silent: [node.address] } }, /host2 .* gossip does not reach it/],
   ["WEFT412", { swarm: { ...swarm, state: "locked" } }, /this manager is locked/],
-  ["WEFT413", { swarm: { ...swarm, nodes: [{ ...node, isDown: true }] } }, /host2 .* is down/],
-  ["WEFT620", { serviceVolumes: [{ ...dbVolume, state: "displaced" }] }, /db runs on host1 without .* on host2/],
-  ["WEFT621", { serviceVolumes: [{ ...dbVolume, state: "waiting" }] }, /db waits .* on node host2/],
-  [
-    "WEFT629",
-    { serviceVolumes: [{ ...dbVolume, state: "in use", supersededCopies: [{ node: "host3", name: "data.old-1" }] }] },
-    /data.old-1 on host3 is a superseded/,
-  ],
-  [
-    "WEFT622",
-    {
-      serviceVolumes: [
-        {
-          ...dbVolume,
-          state: "in use",
-          move: { volumes: [], from: "host2", to: null, phase: "failed", isDrain: true, error: "", oldCopies: [] },
-        },
-      ],
-    },
-    /still on the drained node host2/,
-  ],
+  ["WEFT615", { containers: [{ id: "c1", name: "loop", status: "restarting (1)" }] }, /loop keeps restarting/],
   ["WEFT504", { encryption: { ...keys, keyTags: [] } }, /no keys for encrypted networks yet/],
   ["WEFT504", encrypted({ peers: [{ ...peer, isEncrypted: false, reason: "no key yet" }] }), /10\.0\.0\.2: no key yet/],
   ["WEFT507", encrypted({ isGuarded: false }), /^sealed: the firewall table weft-encrypted is missing/],
@@ -369,7 +327,9 @@ describe("diagnoseHost()", () => {
 
   it("reports a host once that is down or silent", () => {
     const leaderless = { isLeaderless: true, aloneMs: 12_000 };
-    for (const more of [{ nodes: [{ ...node, isDown: true }] }, { silent: [address] }, leaderless]) {
+    const down = { ...healthy, ...back(0, 1450), swarm: { ...swarm, nodes: [{ ...node, isDown: true }] } };
+    assert.deepEqual(diagnoseHost([healthy, down]).findings, [], "the check of the swarm's nodes reports it");
+    for (const more of [{ silent: [address] }, leaderless]) {
       const { findings } = diagnoseHost([healthy, { ...healthy, ...back(0, 1450), swarm: { ...swarm, ...more } }]);
       assert.equal(findings.length, 1);
       assert.notEqual(findings[0]?.code, "WEFT204");
@@ -450,6 +410,23 @@ describe("diagnoseHost()", () => {
     );
   });
 
+  it("adds the outcomes for the swarm", () => {
+    const found = { code: "WEFT613", severity: "warning", what: "failed", evidence: [], remedy: "look" } as const;
+    const { findings, checks } = diagnoseHost(
+      [healthy, healthy],
+      ["disk"],
+      [
+        { name: "services", result: { seen: "1 services", causes: [{ ...found, subject: "s1" }] } },
+        { name: "nodes", result: { untested: "no records" } },
+      ],
+    );
+    assert.deepEqual(findings, [{ ...found, node: "host1" }]);
+    assert.deepEqual(
+      checks.map(({ outcome }) => outcome),
+      ["ok", "problem", "untested"],
+    );
+  });
+
   it("misses encryption only where it is used or requested", () => {
     const now = { ...healthy, encryption: { ...keys, fault: "the kernel has no ESP", networks: [] } };
     assert.deepEqual(diagnoseHost([now, now]).findings, []);
@@ -470,13 +447,3 @@ describe("diagnoseHost()", () => {
     assert.deepEqual(diagnoseHost([now, now]).findings, []);
   });
 });
-
-function pendingRoute(effect: "opens" | "closes"): Partial<HostReadings> {
-  const routes = [{ route: "a.example/", service: "a", effect, reason: "" }];
-  return { pendingRoutes: [{ command: "weft http enable", notes: [], routes }] };
-}
-
-function httpRoute(found: Partial<RouteReport>): Partial<HostReadings> {
-  const texts = { route: "a.example/", service: "a", certificate: "-", protection: "", leadsTo: "", fault: "dead" };
-  return { httpRoutes: [{ ...texts, url: "", checkedBy: 1, hasCertificateFault: false, faultCode: "", ...found }] };
-}

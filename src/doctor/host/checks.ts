@@ -2,10 +2,10 @@ import { shell } from "../../base/foreign-text.ts";
 import { getOwn } from "../../base/records.ts";
 import type { CauseCode } from "../causes.ts";
 import { cause, type HostCheck } from "./check.ts";
+import { containersCheck } from "./containers.ts";
 import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
-import { httpRoutesCheck } from "./http-routes.ts";
 import { kernelFeatureCheck } from "./kernel-features.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
@@ -13,12 +13,10 @@ import { networkChecks } from "./networks.ts";
 import { peerCheck } from "./peers.ts";
 import { programCheck } from "./programs.ts";
 import type { Fill, HostReadings } from "./readings.ts";
-import { serviceVolumesCheck } from "./service-volumes.ts";
 import { findOldEncryption, findStrayAddress, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
 import { vulnerabilityCheck } from "./vulnerabilities.ts";
-import { workloadCheck } from "./workloads.ts";
 
 /** A table that is filled to this part counts as nearly full. */
 const nearlyFull = 0.8;
@@ -142,7 +140,6 @@ export const hostChecks: readonly HostCheck[] = [
     nearlyFullDisk,
   ),
   missingFilesCheck,
-  serviceVolumesCheck,
   programCheck,
   kernelFeatureCheck,
   vulnerabilityCheck,
@@ -220,8 +217,7 @@ export const hostChecks: readonly HostCheck[] = [
   },
   peerCheck,
   ...edgeChecks,
-  httpRoutesCheck,
-  workloadCheck,
+  containersCheck,
 ];
 
 function table(

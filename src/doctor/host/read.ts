@@ -12,10 +12,11 @@ import {
   type Networks,
   type SwarmNetworks,
 } from "../../network/mod.ts";
-import { diskProblemOf, type Swarm } from "../../swarm/mod.ts";
+import type { Swarm } from "../../swarm/mod.ts";
 import { bypassCounter } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { containerFacts } from "./containers.ts";
 import type { LoadReader } from "./load.ts";
 import { findPortHolder } from "./port-holder.ts";
 import { readPrograms } from "./programs.ts";
@@ -28,8 +29,8 @@ export interface ReadOptions {
   readonly kernel: Kernel;
   readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
-  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall" | "localIdsOfPredefined">;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay" | "control">;
+  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
   readonly examiner: Pick<NetworkInspector, "claims" | "blockedHosts" | "tableUsage" | "outsideServers">;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
@@ -96,7 +97,10 @@ export async function readHost(
     programs: readPrograms(runtimes.find(({ name }) => name === "containerd")?.pid, options.crun()),
     blockedHosts: options.examiner.blockedHosts(),
     tries: undefined,
-    serviceVolumes: options.swarm.info().controlAvailable ? await options.swarm.control().volumes() : undefined,
+    containers: options.containers
+      .list()
+      .filter(({ spec }) => spec.task === undefined)
+      .map(containerFacts),
     volumeRemarks: options.containers
       .list()
       .flatMap(({ name, mounts }) => volumeWarnings(mounts).map((remark) => ({ of: name, remark }))),
@@ -161,14 +165,13 @@ async function readSwarm(
   };
 }
 
-function nodeReadings(node: Node): SwarmReadings["nodes"][number] {
+export function nodeReadings(node: Node): SwarmReadings["nodes"][number] {
   const { id, status, description, managerStatus } = node;
   return {
     id,
     name: description?.hostname ?? "",
     address: status?.addr || (managerStatus?.addr.replace(/:\d+$/, "") ?? ""),
     isDown: status?.state === NodeStatus_State.DOWN,
-    diskProblem: diskProblemOf(node),
     isManager: managerStatus !== undefined,
     message: status?.message ?? "",
     engine: description?.engine?.engineVersion ?? "",

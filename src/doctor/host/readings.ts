@@ -2,10 +2,9 @@ import type { Cidr, IpAddress } from "../../base/ip.ts";
 import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
-import type { RouteReport } from "../../http-routing/mod.ts";
 import type { Claim, EncryptionReport, FirewallReport, TableUsage } from "../../network/mod.ts";
-import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../../problems/mod.ts";
-import type { DiskProblem, PendingChange, SwarmInfo, VolumeStatus } from "../../swarm/mod.ts";
+import type { ContainerFacts } from "../../problems/mod.ts";
+import type { SwarmInfo } from "../../swarm/mod.ts";
 import type { HostTunnels } from "../../underlay/mod.ts";
 import type { HostLoad } from "./load.ts";
 
@@ -13,8 +12,8 @@ import type { HostLoad } from "./load.ts";
 export interface HostReadings {
   readonly node: string;
   readonly swarm: SwarmReadings;
-  /** Only on managers. */
-  readonly serviceVolumes?: readonly VolumeStatus[] | undefined;
+  /** The containers that are no tasks of services. */
+  readonly containers: readonly ContainerFacts[];
   /** Missing if the swarm has no WireGuard tunnels. */
   readonly underlay?: HostTunnels | undefined;
   /** How many packets of encrypted networks have left outside of these tunnels. */
@@ -60,26 +59,12 @@ export interface HostReadings {
   readonly peers?: readonly PeerStatus[] | undefined;
   /** Missing in regular checks, for which it costs too much. */
   readonly missingFiles?: MissingFiles | undefined;
-  /** Missing in regular checks. */
-  readonly workloads?: WorkloadReadings | undefined;
-  /** Missing in regular checks. */
-  readonly pendingRoutes?: readonly PendingChange[] | undefined;
-  readonly httpRoutes?: readonly RouteReport[];
   /** The data path addresses of the hosts that do not reply to this node's regular probes. */
   readonly blockedHosts?: readonly IpAddress[];
   /** The same of other nodes. Only on managers, and missing in regular checks. */
   readonly nodePaths?: readonly NodePaths[] | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
-}
-
-/** Only managers know nodes, services and tasks. */
-export interface WorkloadReadings {
-  readonly nowMs: number;
-  readonly nodes: readonly NodeFacts[];
-  readonly services: readonly ServiceFacts[];
-  readonly tasks: readonly TaskFacts[];
-  readonly containers: readonly ContainerFacts[];
 }
 
 export interface ProgramReadings {
@@ -180,7 +165,6 @@ export interface SwarmReadings {
     readonly name: string;
     readonly address: string;
     readonly isDown: boolean;
-    readonly diskProblem?: DiskProblem | undefined;
     readonly isManager: boolean;
     readonly message: string;
     /** The Docker version that the node's daemon has, or is compatible with. */

@@ -41,28 +41,9 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       }),
     ];
   }
-  const nodeProblems = nodes.flatMap(({ name, address, isDown, diskProblem, message }) => {
-    if (isDown) {
-      return [
-        cause("WEFT413", "warning", {
-          what: `node ${name} (${address}) is down`,
-          evidence: message === "" ? [] : [message],
-          remedy: `check that ${name} and its weftd run, and that TCP 2377 from there to the managers is open`,
-        }),
-      ];
-    }
-    if (diskProblem !== undefined) {
-      return [
-        cause("WEFT415", "warning", {
-          what: `node ${name} (${address}) gets no new tasks, because its disk is ${diskProblem}`,
-          evidence: [],
-          remedy:
-            diskProblem === "full"
-              ? `docker system df on ${name} shows what takes the space; docker system prune removes unused data`
-              : `dmesg on ${name} says why; repair its storage, and reboot it`,
-        }),
-      ];
-    }
+  const nodeProblems = nodes.flatMap(({ name, address, isDown }) => {
+    // The check of the swarm's nodes reports this.
+    if (isDown) return [];
     // If this node sends gossip with other keys, that is the cause. It is reported below.
     if (!silent.includes(address) || gossip?.unreadable.some((one) => one === address)) return [];
     return [

@@ -1,4 +1,3 @@
-import type { Clock } from "../../base/clock.ts";
 import type { RouteReport } from "../../http-routing/mod.ts";
 import {
   isProxyService,
@@ -6,39 +5,35 @@ import {
   pendingChanges,
   readRouteStatus,
   readRoutingObjects,
-  type Swarm,
 } from "../../swarm/mod.ts";
-import { type Cause, cause, type HostCheck } from "./check.ts";
-import type { ReadOptions } from "./read.ts";
-import type { HostReadings } from "./readings.ts";
+import { type Cause, cause } from "../host/check.ts";
+import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the HTTP routes that fail, and those that an upgrade has left as they were, although they should change. */
-export const httpRoutesCheck: HostCheck = {
+export const httpRoutesCheck: SwarmCheck = {
   name: "HTTP routes",
-  seen: ({ pendingRoutes, httpRoutes = [] }) =>
-    pendingRoutes === undefined ? { untested: "only checked on request" } : `${httpRoutes.length} routes managed here`,
-  find: ([, { pendingRoutes = [], httpRoutes = [] }]) => [
-    ...pendingRoutes.map(problemOf),
-    ...httpRoutes.flatMap((route) => [faultOf(route) ?? [], certificateFaultOf(route) ?? []].flat()),
-  ],
+  isCostly: true,
+  examine: async ({ swarm, networks, clock }, signal) => {
+    const objects = await readRoutingObjects(swarm.control(), networks);
+    const hasProxies = objects.services.some(isProxyService);
+    const routes = hasProxies ? await readRouteStatus({ swarm, objects, clock }, signal) : [];
+    return findRouteProblems(routes, pendingChanges(objects));
+  },
 };
 
-interface RouteSources extends Pick<ReadOptions, "networks"> {
-  readonly swarm: Pick<Swarm, "info" | "control" | "nodes" | "nodeClient">;
-  readonly clock: Clock;
-}
-
-export async function readHttpRoutes(
-  { swarm, networks, clock }: RouteSources,
-  signal: AbortSignal,
-): Promise<Pick<HostReadings, "pendingRoutes" | "httpRoutes">> {
-  const { controlAvailable, isLeaderless } = swarm.info();
-  if (!controlAvailable) return { pendingRoutes: [] };
-  const objects = await readRoutingObjects(swarm.control(), networks);
-  const isChecked = !isLeaderless && objects.services.some(isProxyService);
+/** Pure. */
+export function findRouteProblems(routes: readonly RouteReport[], pending: readonly PendingChange[]): SwarmResult {
+  const subjectOf = ({ service, route }: RouteReport) => `${service} ${route}`;
   return {
-    pendingRoutes: pendingChanges(objects),
-    httpRoutes: isChecked ? await readRouteStatus({ swarm, objects, clock }, signal) : [],
+    seen: `${routes.length} routes managed here`,
+    causes: [
+      ...pending.flatMap((change) => about(change.command, problemOf(change))),
+      ...routes.flatMap((route) => [
+        ...about(subjectOf(route), faultOf(route)),
+        ...about(`${subjectOf(route)} certificate`, certificateFaultOf(route)),
+      ]),
+    ],
+    undecided: routes.filter(({ checkedBy, faultCode }) => checkedBy === 0 || faultCode === "no-task").map(subjectOf),
   };
 }
 

@@ -1,17 +1,23 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { VolumeStatus } from "../../swarm/mod.ts";
-import { type Cause, cause, type HostCheck } from "./check.ts";
+import { type Cause, cause } from "../host/check.ts";
+import { about, type SwarmCause, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the tasks that run without their data, or wait for it, the moves that have failed, and superseded copies. */
-export const serviceVolumesCheck: HostCheck = {
+export const serviceVolumesCheck: SwarmCheck = {
   name: "volumes of services",
-  seen: ({ serviceVolumes }) =>
-    serviceVolumes === undefined ? "this host manages no services" : `${serviceVolumes.length} local volumes`,
-  find: ([, { serviceVolumes = [] }]) => [
-    ...serviceVolumes.flatMap((status) => problemOf(status) ?? moveProblemOf(status) ?? []),
-    ...new Map(serviceVolumes.flatMap(supersededProblemsOf).map((problem) => [problem.what, problem])).values(),
-  ],
+  examine: async ({ swarm }) => findVolumeProblems(await swarm.control().volumes()),
 };
+
+/** Pure. */
+export function findVolumeProblems(volumes: readonly VolumeStatus[]): SwarmResult {
+  const ofTasks = volumes.flatMap((status) => {
+    const found = problemOf(status) ?? moveProblemOf(status);
+    return about(`${status.name} ${status.service} ${found?.code}`, found);
+  });
+  const superseded = new Map(volumes.flatMap(supersededProblemsOf).map((problem) => [problem.what, problem]));
+  return { seen: `${volumes.length} local volumes`, causes: [...ofTasks, ...superseded.values()] };
+}
 
 function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatus): Cause | undefined {
   const useCopyOn = (host: string) => shell`weft volume use ${name} ${host}`;
@@ -46,19 +52,22 @@ function moveProblemOf({ name, service, move }: VolumeStatus): Cause | undefined
   });
 }
 
-function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonly Cause[] {
-  return supersededCopies.map(({ node, name: kept }) =>
-    cause("WEFT629", "warning", {
-      what: `volume ${kept} on ${node} is a superseded copy of ${name}, and may have writes that the current one lacks`,
-      evidence: [
-        kept === name
-          ? `it is not set aside, and a task may still write to it if ${node} is cut off`
-          : "it is set aside",
-      ],
-      remedy: [
-        `take what you need from it, then run on ${node}: ${shell`docker volume rm ${kept}`}`,
-        `or switch back to it: ${shell`weft volume use ${name} ${node}`}`,
-      ].join("; "),
-    }),
+function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonly SwarmCause[] {
+  return supersededCopies.flatMap(({ node, name: kept }) =>
+    about(
+      `${name} ${node} WEFT629`,
+      cause("WEFT629", "warning", {
+        what: `volume ${kept} on ${node} is a superseded copy of ${name}, and may have writes that the current one lacks`,
+        evidence: [
+          kept === name
+            ? `it is not set aside, and a task may still write to it if ${node} is cut off`
+            : "it is set aside",
+        ],
+        remedy: [
+          `take what you need from it, then run on ${node}: ${shell`docker volume rm ${kept}`}`,
+          `or switch back to it: ${shell`weft volume use ${name} ${node}`}`,
+        ].join("; "),
+      }),
+    ),
   );
 }

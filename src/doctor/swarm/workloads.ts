@@ -1,16 +1,12 @@
 import type { DescEnum } from "@bufbuild/protobuf";
 import { durationMs, type Timestamp, timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Clock } from "../../base/clock.ts";
-import type { ContainerList, ContainerRecord } from "../../engine/mod.ts";
 import {
-  type ContainerFacts,
   findWorkloadProblems,
   groupTasks,
   type NodeFacts,
   type ServiceFacts,
   type TaskFacts,
 } from "../../problems/mod.ts";
-import type { Swarm } from "../../swarm/mod.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   NodeStatus_StateSchema,
@@ -18,30 +14,14 @@ import {
   TaskStateSchema,
   UpdateStatus_UpdateStateSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
-import { cause, type HostCheck } from "./check.ts";
-import type { WorkloadReadings } from "./readings.ts";
+import { cause } from "../host/check.ts";
+import { about, type SwarmCheck, type SwarmResult, type SwarmSources } from "./check.ts";
 
-/** Reports what the dashboard shows about services, jobs, managers and containers. */
-export const workloadCheck: HostCheck = {
-  name: "services and containers",
-  seen: ({ workloads }) =>
-    workloads === undefined
-      ? { untested: "only checked on request" }
-      : `${workloads.services.length} services managed here, ${workloads.containers.length} other containers`,
-  find: ([, { workloads }]) => {
-    if (workloads === undefined) return [];
-    const tasks = groupTasks(workloads.tasks, { services: byId(workloads.services), nodes: byId(workloads.nodes) });
-    return findWorkloadProblems({ ...workloads, ...tasks }, workloads.nowMs).map(
-      ({ code, severity, what, evidence, command }) => cause(code, severity, { what, evidence, remedy: command }),
-    );
-  },
+/** Reports what the dashboard shows about services, jobs and managers. */
+export const workloadCheck: SwarmCheck = {
+  name: "services",
+  examine: async ({ swarm, clock }) => findServiceProblems(await readSwarmObjects(swarm), clock.wall().getTime()),
 };
-
-export interface WorkloadSources {
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "control">;
-  readonly containers: Pick<ContainerList, "list">;
-  readonly clock: Clock;
-}
 
 export interface SwarmObjects {
   readonly nodes: readonly Node[];
@@ -49,11 +29,7 @@ export interface SwarmObjects {
   readonly tasks: readonly Task[];
 }
 
-/** Undefined unless this host is a manager with a leader. */
-export async function readSwarmObjects(swarm: WorkloadSources["swarm"]): Promise<SwarmObjects | undefined> {
-  const { controlAvailable, isLeaderless } = swarm.info();
-  // Without a leader nobody updates the records.
-  if (!controlAvailable || isLeaderless) return undefined;
+export async function readSwarmObjects(swarm: SwarmSources["swarm"]): Promise<SwarmObjects> {
   const [nodes, services, tasks] = await Promise.all([
     swarm.nodes(),
     swarm.control().services(),
@@ -62,17 +38,21 @@ export async function readSwarmObjects(swarm: WorkloadSources["swarm"]): Promise
   return { nodes, services, tasks };
 }
 
-export async function readWorkloads({ swarm, containers, clock }: WorkloadSources): Promise<WorkloadReadings> {
-  const { nodes = [], services = [], tasks = [] } = (await readSwarmObjects(swarm)) ?? {};
+/** Pure. */
+export function findServiceProblems(objects: SwarmObjects, nowMs: number): SwarmResult {
+  const [nodes, services] = [objects.nodes.map(nodeFacts), objects.services.map(serviceFacts)];
+  const tasks = groupTasks(objects.tasks.map(taskFacts), { services: byId(services), nodes: byId(nodes) });
+  const problems = findWorkloadProblems({ nodes, services, containers: [], ...tasks }, nowMs);
   return {
-    nowMs: clock.wall().getTime(),
-    nodes: nodes.map(nodeFacts),
-    services: services.map(serviceFacts),
-    tasks: tasks.map(taskFacts),
-    containers: containers
-      .list()
-      .filter(({ spec }) => spec.task === undefined)
-      .map(containerFacts),
+    seen: `${services.length} services`,
+    causes: problems.flatMap(({ code, severity, object, what, evidence, command }) =>
+      // A service whose tasks crash alternates between WEFT610 and WEFT611, which is one problem.
+      about(
+        `${object.id} ${code === "WEFT611" ? "WEFT610" : code}`,
+        cause(code, severity, { what, evidence, remedy: command }),
+      ),
+    ),
+    undecided: nodes.filter(({ state }) => state === "down").map(({ id }) => `${id} WEFT420`),
   };
 }
 
@@ -118,13 +98,6 @@ function taskFacts({ serviceId, slot, nodeId, status, desiredState, meta }: Task
     createdMs: msOf(meta?.createdAt),
     error: status?.err ?? "",
   };
-}
-
-function containerFacts({ id, name, state, health }: ContainerRecord): ContainerFacts {
-  if (state.kind === "exited" && state.willRestart === true)
-    return { id, name, status: `restarting (${state.exitCode})` };
-  const isChecked = state.kind === "running" && state.paused !== true && health !== undefined;
-  return { id, name, status: isChecked ? `running (${health.status})` : state.kind };
 }
 
 /** Docker's name for a state is that of the protobuf value in small letters. */

@@ -1,0 +1,20 @@
+import type { ContainerRecord } from "../../engine/mod.ts";
+import { type ContainerFacts, findWorkloadProblems } from "../../problems/mod.ts";
+import { cause, type HostCheck } from "./check.ts";
+
+/** Reports what the dashboard shows about the containers that are no tasks. */
+export const containersCheck: HostCheck = {
+  name: "containers",
+  seen: ({ containers }) => `${containers.length} that are no tasks of services`,
+  find: ([, { containers }]) =>
+    findWorkloadProblems({ containers, nodes: [], services: [], history: new Map(), current: new Map() }, 0).map(
+      ({ code, severity, what, evidence, command }) => cause(code, severity, { what, evidence, remedy: command }),
+    ),
+};
+
+export function containerFacts({ id, name, state, health }: ContainerRecord): ContainerFacts {
+  if (state.kind === "exited" && state.willRestart === true)
+    return { id, name, status: `restarting (${state.exitCode})` };
+  const isChecked = state.kind === "running" && state.paused !== true && health !== undefined;
+  return { id, name, status: isChecked ? `running (${health.status})` : state.kind };
+}

@@ -1,0 +1,50 @@
+import { diskProblemOf } from "../../swarm/mod.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { type Cause, cause } from "../host/check.ts";
+import { nodeReadings } from "../host/read.ts";
+import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
+
+/** Names the nodes that are down, or that get no tasks because of their disk. */
+export const nodesCheck: SwarmCheck = {
+  name: "nodes",
+  examine: async ({ swarm }) => findNodeProblems(await swarm.nodes()),
+};
+
+/** Pure. */
+export function findNodeProblems(nodes: readonly Node[]): SwarmResult {
+  const notReady = nodes.filter(({ status }) => status?.state !== NodeStatus_State.READY);
+  return {
+    seen: `${nodes.length - notReady.length} of ${nodes.length} are ready`,
+    causes: nodes.flatMap((node) =>
+      node.status?.state === NodeStatus_State.DOWN
+        ? about(`${node.id} down`, down(node))
+        : about(`${node.id} disk`, withoutDisk(node)),
+    ),
+    // A new leader calls nodes unknown until they connect. Only a connected node reports its disk.
+    undecided: notReady.flatMap(({ id }) => [`${id} down`, `${id} disk`]),
+  };
+}
+
+function down(node: Node): Cause {
+  const { name, address, message } = nodeReadings(node);
+  return cause("WEFT413", "warning", {
+    what: `node ${name} (${address}) is down`,
+    evidence: message === "" ? [] : [message],
+    remedy: `check that ${name} and its weftd run, and that TCP 2377 from there to the managers is open`,
+  });
+}
+
+function withoutDisk(node: Node): Cause | undefined {
+  const problem = diskProblemOf(node);
+  if (problem === undefined) return undefined;
+  const { name, address } = nodeReadings(node);
+  return cause("WEFT415", "warning", {
+    what: `node ${name} (${address}) gets no new tasks, because its disk is ${problem}`,
+    evidence: [],
+    remedy:
+      problem === "full"
+        ? `docker system df on ${name} shows what takes the space; docker system prune removes unused data`
+        : `dmesg on ${name} says why; repair its storage, and reboot it`,
+  });
+}
