@@ -68,6 +68,7 @@ export {
   unsupportedNodesWarning,
 } from "./state/edge-labels.ts";
 export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
+export { managersOnlyLabel } from "./state/managers-only.ts";
 export { ObjectStore } from "./state/objects.ts";
 export { effectiveNameOf, isOneOff } from "./state/one-off.ts";
 export {

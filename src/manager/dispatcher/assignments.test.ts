@@ -4,6 +4,7 @@ import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { systemClock } from "../../base/clock.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
+import { routingObjectsIn } from "../../swarm/state/route-openings.ts";
 import { type AssignmentChange, AssignmentChange_AssignmentAction } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import { ConfigSchema, SecretSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { ResourceType, TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -85,6 +86,15 @@ describe("WorkerAssignments", () => {
     assert.equal(authOf("last"), "own");
     await put("odd", TaskState.ASSIGNED, pulling("Not an image"));
     assert.equal(authOf("odd"), "own");
+  });
+
+  it("sends no secret that is for managers only", async () => {
+    const { objects, put, worker } = await setUp();
+    const annotations = { name: "url", labels: { "weft.managers-only": "true" } };
+    await objects.write((draft) => draft.put("secret", create(SecretSchema, { id: "url", spec: { annotations } })));
+    await put("t", TaskState.ASSIGNED, reading(["s1", "url"]));
+    assert.deepEqual(shown(worker.changes(objects, ["t"])), ["+secret s1", "+task t"]);
+    assert.equal(routingObjectsIn(objects).secret("url"), undefined, "nor as a route's certificate");
   });
 
   it("leaves out what is not assigned, and what is another node's", async () => {

@@ -1,5 +1,6 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { isProxyTask, type RouteChange, RoutePublisher, type Touched } from "../../http-routing/mod.ts";
+import { isForManagersOnly } from "../../swarm/state/managers-only.ts";
 import type { ClaimsView, View } from "../../swarm/state/objects.ts";
 import { routingObjectsIn } from "../../swarm/state/route-openings.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
@@ -155,7 +156,7 @@ function provide(view: View, key: DependencyKey): readonly AssignmentChange[] {
   const [kind, id] = split(key);
   if (kind === "secret") {
     const value = view.get("secret", id);
-    return value === undefined ? [] : [change(UPDATE, { case: "secret", value })];
+    return value === undefined || isForManagersOnly(value) ? [] : [change(UPDATE, { case: "secret", value })];
   }
   const value = view.get("config", id);
   return value === undefined ? [] : [change(UPDATE, { case: "config", value })];

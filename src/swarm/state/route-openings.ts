@@ -18,6 +18,7 @@ import {
   withBoundAliases,
 } from "../../http-routing/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { isForManagersOnly } from "./managers-only.ts";
 import { driverOf } from "./network-facts.ts";
 import type { View } from "./objects.ts";
 
@@ -37,7 +38,11 @@ export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects
   return {
     service: (id) => view.get("service", id),
     services: () => view.list("service"),
-    secret: (id) => view.get("secret", id),
+    // A route's label can name any secret, whose data then goes to the proxies.
+    secret: (id) => {
+      const secret = view.get("secret", id);
+      return isForManagersOnly(secret) ? undefined : secret;
+    },
     secrets: () => view.list("secret"),
     networkOf: (id) => {
       const network = view.get("network", id);

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+import { isForManagersOnly, managersOnlyLabel } from "../../../swarm/state/managers-only.ts";
 import type { View } from "../../../swarm/state/objects.ts";
 import type { ContainerSpec, ServiceSpec } from "../../../wire/gen/swarm_specs_pb.ts";
 import { invalid } from "./refusals.ts";
@@ -52,8 +53,8 @@ export function checkReferenceForms(kind: DataKind, references: readonly DataRef
 }
 
 /**
- * Checks that all referenced secrets and configs exist with these names. @throws {ConnectError} naming the missing
- * ones.
+ * Checks that all referenced secrets and configs exist with these names, and that services may have them.
+ * @throws {ConnectError} naming the missing ones.
  */
 export function checkReferencesExist(view: View, spec: ServiceSpec): void {
   for (const kind of ["secret", "config"] as const) {
@@ -62,5 +63,10 @@ export function checkReferencesExist(view: View, spec: ServiceSpec): void {
       .map(({ name }) => name);
     if (missing.length === 0) continue;
     throw invalid(`${missing.length > 1 ? `${kind}s` : kind} not found: ${missing.join(", ")}`);
+  }
+  const reserved = referencesOfService(spec, "secret").find(({ id }) => isForManagersOnly(view.get("secret", id)));
+  if (reserved !== undefined) {
+    const reason = `it has the label ${managersOnlyLabel}; create another secret for the service`;
+    throw invalid(`secret ${reserved.name} cannot be given to a service, because ${reason}`);
   }
 }
