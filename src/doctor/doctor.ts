@@ -21,6 +21,7 @@ import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
 import { checkProduction } from "./production.ts";
+import { readNodeFindings, type Survey, surveyOfHosts, surveyOfSwarm } from "./survey.ts";
 import type { SwarmSources } from "./swarm/check.ts";
 import { examineSwarm, type SwarmOutcome, swarmChecks } from "./swarm/checks.ts";
 import { readSwarmObjects } from "./swarm/workloads.ts";
@@ -59,11 +60,17 @@ export interface Doctor extends AsyncDisposable {
    * call, and it sends no test packets.
    */
   glance(signal: AbortSignal): Promise<HostSummary>;
+  /** On a manager: the swarm's problems that its records show. */
+  surveyRecords(signal: AbortSignal): Promise<Survey>;
+  /** On a manager: the other problems of the swarm, and those of each node's host. It calls the nodes. */
+  surveyNodes(signal: AbortSignal): Promise<Survey>;
 }
 
 type Shared = "containers" | "examiner" | "gossip" | "networks";
 
-export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<PathHandlersOptions, Shared | "swarm"> {
+export interface DoctorOptions
+  extends Omit<ReadOptions, Shared | "load">,
+    Omit<PathHandlersOptions, Shared | "swarm" | "findings"> {
   readonly examiner: NetworkInspector;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
@@ -77,7 +84,10 @@ export interface DoctorOptions extends Omit<ReadOptions, Shared | "load">, Omit<
 
 export function openDoctor(options: DoctorOptions): Doctor {
   const { clock, swarm } = options;
-  const handlers = new PathHandlers(options);
+  const handlers = new PathHandlers({
+    ...options,
+    findings: async (signal) => diagnoseHost(await glanceAtHost(signal)).findings,
+  });
   const load = new LoadReader(clock, options.slowestWriteMs);
   load.start();
   const sources = { ...options, load };
@@ -108,6 +118,18 @@ export function openDoctor(options: DoctorOptions): Doctor {
   return {
     examinePath: (request, signal) => examinePath(request, { handlers, swarm, clock, policy: options.policy }, signal),
     handlers,
+    surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
+    surveyNodes: async (signal) => {
+      const [outcomes, nodes] = await Promise.all([
+        examineSwarm(costly, options, signal),
+        readNodeFindings(swarm, signal),
+      ]);
+      const surveys = [surveyOfSwarm(outcomes), surveyOfHosts(nodes)];
+      return {
+        problems: surveys.flatMap(({ problems }) => problems),
+        hasChecked: (key) => surveys.some(({ hasChecked }) => hasChecked(key)),
+      };
+    },
     [Symbol.asyncDispose]: async () => {
       load[Symbol.dispose]();
       await handlers[Symbol.asyncDispose]();

@@ -7,3 +7,4 @@ export { type Doctor, type DoctorOptions, type HostSummary, openDoctor } from ".
 export type { Runtime } from "./host/readings.ts";
 export type * from "./model.ts";
 export type { PathRequest } from "./path/examine.ts";
+export type { Problem, Survey } from "./survey.ts";

@@ -16,7 +16,9 @@ import type {
   StopListeningRequest,
 } from "../../wire/gen/node_doctor_pb.ts";
 import { ipField, portField } from "../../wire/json/fields.ts";
+import type { Finding } from "../model.ts";
 import { type Listener, listenForProbes, sendProbes, smallProbeBytes, tryConnection } from "../probes.ts";
+import { maxFindingsOfHost } from "../survey.ts";
 import { type DescribeOptions, describeHost, endpointOf } from "./describe.ts";
 import { countFrames } from "./frame-counter.ts";
 import { readConnectionsTo } from "./listeners.ts";
@@ -28,6 +30,8 @@ export interface PathHandlersOptions extends DescribeOptions {
   readonly examiner: NetworkInspector;
   readonly random: Random;
   readonly log: Log;
+  /** The findings of the host's own regular checks. */
+  readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
 }
 
 // Addresses and tickets go into rules of nftables, and a manager has them from another node.
@@ -74,6 +78,10 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
 
   describe({ term }: DescribeRequest): Promise<HostDescription> {
     return describeHost(this.#options, term);
+  }
+
+  async listFindings(_request: unknown, signal: AbortSignal) {
+    return { findings: (await this.#options.findings(signal)).slice(0, maxFindingsOfHost) };
   }
 
   listBlockedHosts() {
