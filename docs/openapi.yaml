@@ -1341,6 +1341,136 @@ paths:
                 properties: {}
         default:
           $ref: "#/components/responses/Error"
+  /weft/notifications:
+    get:
+      operationId: getNotifications
+      summary: List the receivers of notifications, without their URLs
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  receivers:
+                    type: array
+                    items:
+                      $ref: "#/components/schemas/NotificationReceiver"
+                  warnings:
+                    type: array
+                    items:
+                      type: string
+                    description: Names the managers that would send nothing as the leader.
+                required:
+                  - receivers
+                  - warnings
+        default:
+          $ref: "#/components/responses/Error"
+    post:
+      operationId: postNotifications
+      summary: Add a receiver of notifications
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                url:
+                  type: string
+                  description: It is stored as a secret, and is in no response.
+                name:
+                  description: The default is the format.
+                  type: string
+                format:
+                  description: "`webhook`, `ntfy`, `slack`, `discord` or `heartbeat`. By default the URL decides."
+                  type: string
+              required:
+                - url
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  receiver:
+                    $ref: "#/components/schemas/NotificationReceiver"
+                  warnings:
+                    type: array
+                    items:
+                      type: string
+                    description: Names the managers that would send nothing as the leader.
+                required:
+                  - receiver
+                  - warnings
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/notifications/remove:
+    post:
+      operationId: postNotificationsRemove
+      summary: Remove a receiver of notifications
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  type: string
+              required:
+                - name
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  name:
+                    type: string
+                required:
+                  - name
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/notifications/test:
+    post:
+      operationId: postNotificationsTest
+      summary: Send a test message from this manager
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                name:
+                  description: Without it, all receivers get one.
+                  type: string
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    error:
+                      type: string
+                      description: Empty if the receiver has accepted the message.
+                  required:
+                    - name
+                    - error
+        default:
+          $ref: "#/components/responses/Error"
   /weft/peers:
     get:
       operationId: getPeers
@@ -3508,6 +3638,25 @@ components:
         - service
         - effect
         - lock
+    NotificationReceiver:
+      type: object
+      properties:
+        name:
+          type: string
+        format:
+          type: string
+          description: "`webhook`, `ntfy`, `slack`, `discord` or `heartbeat`."
+        openProblems:
+          type: number
+          description: The number of problems whose start it has got, and whose end it has not.
+        error:
+          type: string
+          description: Why the leader's last attempt has failed; empty if it has not.
+      required:
+        - name
+        - format
+        - openProblems
+        - error
     PeerStatus:
       type: object
       properties:

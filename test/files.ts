@@ -181,6 +181,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "node/dockerd-joins": ["manager", "gossip", "network/drivers/overlay"],
   "node/local-images": ["engine/images"],
   "node/tasks": ["engine/lifecycle"],
+  notify: ["doctor", "cli"],
   "policy/compose-file": ["cli"],
   "policy/stays-locked": ["cli", "doctor", "manager/control", "network/policy", "network/shared", "swarm"],
   "store/old-data": ["daemon", "engine/containers", "engine/volumes", "network/catalogue", "node", "swarm/state"],

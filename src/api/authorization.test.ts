@@ -101,8 +101,9 @@ test("a body that plugins have not seen, or could read in another way, makes no 
 test("plugins see no credentials", async () => {
   await using api = await guarded(deny);
   const headers = { Authorization: "s", "X-Registry-Auth": "s", "X-Registry-Config": "s", "Weft-Backup-Key": "s" };
-  for (const path of ["/v1.41/auth", "/weft/registries"]) await api.request("POST", path, { password: "s" }, headers);
-  assert.deepEqual(api.heard.map(bodyOf), ["", ""]);
+  for (const path of ["/v1.41/auth", "/weft/registries", "/weft/notifications"])
+    await api.request("POST", path, { password: "s" }, headers);
+  assert.deepEqual(api.heard.map(bodyOf), ["", "", ""]);
   assert.deepEqual(Object.keys(api.heard[0]?.RequestHeaders ?? {}), ["Connection", "Content-Type", "Content-Length"]);
 });
 

@@ -99,8 +99,8 @@ async function queryPlugins(
   }
 }
 
-/** The routes whose bodies have the passwords of registries. */
-const logins: ReadonlySet<string> = new Set(["/auth", "/weft/registries"]);
+/** The routes whose bodies have the passwords of registries, or the URL of a receiver of notifications. */
+const withCredentials: ReadonlySet<string> = new Set(["/auth", "/weft/registries", "/weft/notifications"]);
 
 /** The headers with credentials, and two that Go does not count among a request's headers. */
 const hiddenHeaders: ReadonlySet<string> = new Set([
@@ -149,7 +149,7 @@ function responseMessage(route: Route, reply: Reply | undefined): Message {
 }
 
 function shownBody({ path }: Route, bytes: Buffer): string | undefined {
-  return bytes.length === 0 || logins.has(path) ? undefined : bytes.toString("base64");
+  return bytes.length === 0 || withCredentials.has(path) ? undefined : bytes.toString("base64");
 }
 
 /** Who the client is, if it has shown a certificate. Only a listener that verifies certificates requests one. */

@@ -38,6 +38,13 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     swarm: new FakeSwarm(),
     backups: fakeBackups,
     doctor: fakeDoctor,
+    notifications: {
+      add: inMemoryOnly,
+      remove: inMemoryOnly,
+      test: inMemoryOnly,
+      list: async () => [],
+      warnings: async () => [],
+    },
     edge: {
       locate: inMemoryOnly,
       connect: inMemoryOnly,

@@ -14,6 +14,7 @@ import type {
 } from "../engine/mod.ts";
 import type { Flows } from "../flows/mod.ts";
 import type { Networks, Plugins } from "../network/mod.ts";
+import type { Notifications } from "../notify/mod.ts";
 import type { PolicyControl } from "../policy/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
 import type { BuildClients } from "./buildkit/clients.ts";
@@ -30,7 +31,8 @@ export interface ApiModules {
   readonly networks: Networks;
   readonly swarm: Swarm;
   readonly backups: Backups;
-  readonly doctor: Omit<Doctor, "handlers">;
+  readonly doctor: Omit<Doctor, "handlers" | "surveyRecords" | "surveyNodes">;
+  readonly notifications: Notifications;
   readonly edge: EdgeApi;
   readonly flows: Pick<Flows, "query" | "follow">;
   readonly policy: Pick<PolicyControl, keyof PolicyControl>;

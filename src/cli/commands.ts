@@ -18,6 +18,7 @@ import { hostCommands } from "./host.ts";
 import { httpCommands } from "./http.ts";
 import { labCommands } from "./lab.ts";
 import { logsCommand } from "./logs.ts";
+import { notifyCommands } from "./notify.ts";
 import { peerCommands } from "./peer.ts";
 import { policyCommands } from "./policy.ts";
 import { psCommand } from "./ps.ts";
@@ -41,6 +42,7 @@ export const sections: readonly Section[] = [
   { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { title: "Back up a host", commands: backupCommands },
   { title: "Troubleshoot", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
+  { title: "Get notified of problems", commands: notifyCommands },
   {
     title: "Manage services",
     commands: [

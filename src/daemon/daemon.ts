@@ -140,6 +140,7 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
     runc: async () => (await modules.runtime.runtimes("runc"))[0],
     clock,
     recentLines,
+    notifications: modules.notifications,
     edge: modules.edge,
     flows: modules.flows,
     policy: modules.policy,

@@ -29,6 +29,7 @@ import {
   withdrawForwardRule,
 } from "../network/mod.ts";
 import type { OpenSwarm, TaskEngine } from "../node/mod.ts";
+import { type Notifications, openNotifications } from "../notify/mod.ts";
 import { PolicyControl } from "../policy/mod.ts";
 import { aesSeal, openSqliteStore } from "../store/mod.ts";
 import { containerDefaults } from "./container-defaults.ts";
@@ -53,6 +54,7 @@ export interface OpenedModules extends AsyncDisposable {
   readonly members: () => readonly GossipMember[];
   readonly backups: Backups;
   readonly doctor: Doctor;
+  readonly notifications: Notifications;
   readonly edge: Edge;
   readonly flows: Flows;
   readonly policy: PolicyControl;
@@ -230,6 +232,10 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     }),
   );
   opened.resolve({ doctor, edge, proxies });
+  const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
+  const notifications = stack.use(
+    openNotifications({ swarm, doctor, environment, clock, hostname: hostname(), log: log("notify") }),
+  );
 
   const owned = stack.move();
   return {
@@ -242,6 +248,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     clusterStore,
     backups,
     doctor,
+    notifications,
     runtime: containerd,
     socketFiles,
     edge,

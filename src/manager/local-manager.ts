@@ -27,6 +27,8 @@ import {
 /** The manager on this node: its stored data, and its work while it is open. */
 export class LocalManager {
   readonly changes = new Hub<SwarmChange>();
+  /** Reports that the manager has begun to run. `changes` has no events for the records that it starts with. */
+  readonly opened = new Hub<void>();
   readonly #options: HostOptions;
   readonly #handlers: () => LeaderHandlers;
   /** The stored data, which a locked manager cannot read. */
@@ -117,6 +119,7 @@ export class LocalManager {
     this.#preloading = new AbortController();
     // After an error, the first change of a service reads the rest and reports it.
     preloadAccess(routingState(routingObjectsIn(own.objects)), this.#preloading.signal).catch(() => {});
+    this.opened.emit();
     return this.#managing.manager;
   }
 

@@ -162,6 +162,10 @@ export class SwarmNode implements Swarm {
     });
   }
 
+  get managerOpened(): Pick<Hub<void>, "listen"> {
+    return this.#own.opened;
+  }
+
   gossip(): Gossip | undefined {
     return this.#member.runtime.gossip;
   }

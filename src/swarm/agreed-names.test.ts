@@ -23,6 +23,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "at-most-one",
     "one-off",
     "mount-content",
+    "notifications",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

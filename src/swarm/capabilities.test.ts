@@ -22,6 +22,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "at-most-one",
     "one-off",
     "mount-content",
+    "notifications",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -25,6 +25,8 @@ const capabilities = [
   "one-off",
   /** Fills mounts with the label `weft.content`, and serves their images as a manager. */
   "mount-content",
+  /** Sends notifications as the leader, and keeps secrets with `weft.managers-only` from tasks. */
+  "notifications",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

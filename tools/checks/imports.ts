@@ -12,6 +12,7 @@ const modules = [
   "host",
   "api",
   "metrics",
+  "notify",
   "doctor",
   "edge",
   "policy",

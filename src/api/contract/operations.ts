@@ -9,6 +9,7 @@ import { firewallOperations } from "./firewall.ts";
 import { flowsOperations } from "./flows.ts";
 import { forwardOperations } from "./forward.ts";
 import { httpOperations } from "./http.ts";
+import { notificationOperations } from "./notifications.ts";
 import { peerOperations } from "./peers.ts";
 import { policyOperations } from "./policy.ts";
 import { rebalanceOperations } from "./rebalance.ts";
@@ -31,6 +32,7 @@ export const operations = {
   ...flowsOperations,
   ...forwardOperations,
   ...httpOperations,
+  ...notificationOperations,
   ...peerOperations,
   ...policyOperations,
   ...rebalanceOperations,

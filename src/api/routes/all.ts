@@ -45,6 +45,7 @@ import { weftFlowsRoutes } from "./weft-flows.ts";
 import { weftForwardRoutes } from "./weft-forward.ts";
 import { weftHttpRoutes } from "./weft-http.ts";
 import { weftLogsRoutes } from "./weft-logs.ts";
+import { weftNotificationRoutes } from "./weft-notifications.ts";
 import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftPolicyRoutes } from "./weft-policy.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
@@ -103,6 +104,7 @@ export const allRoutes: readonly Route[] = [
   ...weftDeployRoutes,
   ...weftLogsRoutes,
   ...weftRegistryRoutes,
+  ...weftNotificationRoutes,
   ...weftUnderlayRoutes,
   ...weftTrafficRoutes,
   ...weftFlowsRoutes,

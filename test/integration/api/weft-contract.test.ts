@@ -131,6 +131,13 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       });
     });
 
+    await t.test("notifications", async () => {
+      await call("POST /weft/notifications", { body: { url: "http://127.0.0.1:9/hook" } });
+      await call("GET /weft/notifications", {});
+      await call("POST /weft/notifications/test", { body: {} });
+      await call("POST /weft/notifications/remove", { body: { name: "webhook" } });
+    });
+
     await t.test("HTTP routing", async () => {
       await call("POST /weft/http/preview", { body: { readsTraefik: true } });
       await call("POST /weft/http/enable", { body: {} });
