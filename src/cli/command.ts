@@ -90,7 +90,7 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
   const missing = takes.find(({ isOptional }, i) => isOptional !== true && words[i] === undefined);
   if (missing !== undefined) throw new UsageError(command, `${missing.name} is missing: ${missing.about}`);
   const extra = takes.at(-1)?.isRepeated === true ? undefined : words[takes.length];
-  if (extra !== undefined) throw new UsageError(command, `unexpected argument "${extra}"`);
+  if (extra !== undefined) throw new UsageError(command, `unexpected argument ${quotedWord(extra)}`);
   const line = given(words, parsed.values);
   checkCombination(command, line);
   for (const [name, option] of Object.entries(options)) {
@@ -100,6 +100,11 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
     if (option.isRepeated !== true && new Set(values).size > 1) onWarning(repetitionWarning(name, option));
   }
   return line;
+}
+
+/** Quotes a word of the command line for an error. A URL is left out, because it may be a secret. Pure. */
+export function quotedWord(word: string): string {
+  return word.includes("://") ? "(a URL)" : `"${word}"`;
 }
 
 function optionTypes({ options = {} }: Command): ParseArgsConfig["options"] {

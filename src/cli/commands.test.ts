@@ -63,6 +63,13 @@ for (const command of commands) {
   });
 }
 
+test("a URL in the wrong place is not quoted", () => {
+  const url = "https://example.com/token";
+  assert.throws(() => findCommand(["notify", url]), /unknown notify command \(a URL\): expected one of: add/);
+  const { command, rest } = findCommand(["notify", "add", "ops", url]);
+  assert.throws(() => parseArguments(command, rest), /unexpected argument \(a URL\)$/);
+});
+
 test("a command that is not there is distinguished from one that is half said", () => {
   assert.throws(
     () => findCommand(["dmeo"]),

@@ -3,7 +3,7 @@ import { nearestName } from "../base/nearest-name.ts";
 import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
 import { bugReportCommand } from "./bugreport.ts";
-import { type Command, columns } from "./command.ts";
+import { type Command, columns, quotedWord } from "./command.ts";
 import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
 import { demoCommands } from "./demo.ts";
@@ -109,7 +109,7 @@ export function findCommand(args: readonly string[]): Found {
   const known = group.map(({ name }) => name.slice(first.length + 1));
   const words = known.join(", ");
   if (second === "" || second.startsWith("-")) throw new Error(`weft ${first}: expected one of: ${words}`);
-  throw new Error(`unknown ${first} command "${second}": ${orMeant(second, known)}expected one of: ${words}`);
+  throw new Error(`unknown ${first} command ${quotedWord(second)}: ${orMeant(second, known)}expected one of: ${words}`);
 }
 
 function orMeant(typed: string, known: readonly string[]): string {
