@@ -209,6 +209,22 @@ test("a new node is asked for its entries a little later, but not when it has sy
   assert.equal(askedAfter(["n"]), false);
 });
 
+test("a dockerd whose bulk sync comes before its JOIN gets no request, unless an entry came before the JOIN too", () => {
+  const isRequestedAfter = (inSync: readonly TableMessage[], byGossip: readonly TableMessage[] = []) => {
+    const db = newDb();
+    const messages = inSync.map(encodeDbMessage);
+    receive(db, { kind: "bulk-sync", time: 7n, isRequest: true, node: "b", networkIds: ["n"], messages });
+    for (const message of byGossip) receive(db, message);
+    receive(db, { kind: "network", change: "join", time: 6n, node: "b", networkId: "n" });
+    const sent = sentTo(step(db, { kind: "tick" }, 1_300), "b");
+    return sent.some((message) => message.kind === "bulk-sync" && message.isRequest);
+  };
+  assert.equal(isRequestedAfter([]), false);
+  assert.equal(isRequestedAfter([event({ node: "b", change: "delete" })]), false);
+  assert.equal(isRequestedAfter([event({ node: "b" })]), true);
+  assert.equal(isRequestedAfter([], [event({ node: "b" })]), true);
+});
+
 test("a node event LEAVE drops entries; a failure hides them and a return shows them again", () => {
   const db = newDb();
   receive(db, event({}));

@@ -24,6 +24,7 @@ import {
   eventOf,
   forgetNode,
   isActive,
+  isAttached,
   isJoined,
   type MemberJoined,
   type NetworkDb,
@@ -428,6 +429,8 @@ function networkEvent(turn: Turn, event: NetworkEvent): boolean {
   const isNew = known === undefined || known.forgetAt !== undefined;
   if (!isNew || !isJoined(db, event.networkId)) return true;
   announceTo(turn, node, event.networkId);
+  // compat: dockerd often joins its next network now, and a request of ours that crosses its own delays that by 30 s.
+  if (ownNetwork(db, event.networkId)?.syncedBeforeJoin.delete(node)) return true;
   // A new node syncs with us by itself, so this sync is for two nodes that did not know each other. With deliveries
   // their greetings do that, but a node that we believed gone may also have missed deletions.
   if (known !== undefined || !usesDeliveries(db)) {
@@ -441,6 +444,9 @@ function bulkSync(turn: Turn, message: BulkSync): void {
   const node = db.nodes.get(message.node);
   if (!witness(turn, db.tableClock, message.time) || node === undefined) return;
   defended(turn, node.name);
+  for (const id of message.isRequest ? message.networkIds : []) {
+    if (!isAttached(node, id)) ownNetwork(db, id)?.syncedBeforeJoin.add(node);
+  }
   for (const part of message.messages) handle(turn, part, "sync", 1);
   // After this exchange both sides have everything. compat: a dockerd with an open request takes this response for its
   // own, and then waits 30 s.

@@ -80,6 +80,8 @@ export interface OwnNetwork {
   /** Peers that still have to answer after the join; `undefined` when synced. */
   awaiting: Set<string> | undefined;
   awaitUntil: Instant;
+  /** Nodes whose bulk sync came before their JOIN, as dockerd's does, and of which no entry was dropped since. */
+  readonly syncedBeforeJoin: WeakSet<RemoteNode>;
   /** Our own events. They are sent before relayed ones, as in engines since version 29. */
   readonly own: BroadcastQueue;
   readonly relayed: BroadcastQueue;

@@ -27,6 +27,7 @@ export function joinNetwork(turn: Turn, networkId: string): void {
     forgetAt: undefined,
     awaiting: new Set(peers.map(({ name }) => name)),
     awaitUntil: now + dbTiming.joinSyncMs,
+    syncedBeforeJoin: new WeakSet(),
     own: new BroadcastQueue(),
     relayed: new BroadcastQueue(),
   });

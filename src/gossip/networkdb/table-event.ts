@@ -33,7 +33,11 @@ export function tableEvent(turn: Turn, event: TableMessage, bytes: Uint8Array, s
     return;
   }
   const owner = db.nodes.get(event.node);
-  if (owner === undefined || !isAttached(owner, event.networkId)) return;
+  if (owner === undefined) return;
+  if (!isAttached(owner, event.networkId)) {
+    if (event.change !== "delete") network.syncedBeforeJoin.delete(owner);
+    return;
+  }
   if (known !== undefined && known.time >= event.time) return;
   const former = known === undefined || known.owner === event.node ? undefined : db.nodes.get(known.owner);
   if (former !== undefined && known !== undefined && isVisible(db, known)) {
