@@ -7,8 +7,8 @@ import { type Cidr, parseCidr, parseIp, parseMac } from "../../src/base/ip.ts";
 import { silentLog } from "../../src/base/log.ts";
 import { resyncTimeoutMs } from "../../src/gossip/mod.ts";
 import { type NodePeerTable, openPeerTable } from "../../src/node/peers/peer-table.ts";
-import type { RemoteRecord } from "../../src/node/peers/remote-records.ts";
 import { key, World } from "./gossip-world.ts";
+import { SavedRecords } from "./saved-records.ts";
 import { SimulatedGossip } from "./simulated-gossip.ts";
 import { WeftProcess } from "./weft-process.ts";
 
@@ -37,7 +37,7 @@ class Daemon {
   readonly #containers = new Map<string, { readonly networkId: string; readonly address: Cidr }>();
   readonly #world: World;
   readonly #release: Release;
-  #snapshot: RemoteRecord[] | undefined;
+  readonly #savedRecords = new SavedRecords();
   #running: { process: WeftProcess; table: NodePeerTable; gossip: SimulatedGossip } | undefined;
 
   constructor(world: World, number: number, release: Release) {
@@ -68,12 +68,7 @@ class Daemon {
     const table = openPeerTable({
       gossip: () => (isJoined ? gossip : undefined),
       probe: async () => true,
-      snapshot: {
-        read: () => this.#snapshot,
-        write: (records) => {
-          this.#snapshot = records;
-        },
-      },
+      snapshot: this.#savedRecords.openFor(process),
       clock: process.clock,
       log: silentLog,
     });

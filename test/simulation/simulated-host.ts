@@ -21,7 +21,6 @@ import type { ActiveNode } from "../../src/node/active-node.ts";
 import { Agent } from "../../src/node/agent/agent.ts";
 import { Worker } from "../../src/node/agent/worker.ts";
 import { openPeerTable } from "../../src/node/peers/peer-table.ts";
-import type { RemoteRecord } from "../../src/node/peers/remote-records.ts";
 import type { Renewal } from "../../src/node/renewal.ts";
 import { ClusterNetworks } from "../../src/node/swarm-networks.ts";
 import { openServiceTasks, type TaskEngine, TaskLogs, taskNodeOf } from "../../src/node/tasks/mod.ts";
@@ -33,6 +32,7 @@ import type { AssignmentsMessage, SessionMessage } from "../../src/wire/gen/swar
 import { NodeDescriptionSchema, type TaskStatus } from "../../src/wire/gen/swarm_types_pb.ts";
 import { dial, managerPort, openManager, type SimulatedManager } from "./control-plane.ts";
 import type { Host, World } from "./gossip-world.ts";
+import { SavedRecords } from "./saved-records.ts";
 import type { SimulatedCertificates } from "./simulated-certificates.ts";
 import { plainSandbox, SimulatedEngine } from "./simulated-engine.ts";
 import { SimulatedGossip } from "./simulated-gossip.ts";
@@ -96,7 +96,7 @@ export class SimulatedHost {
   readonly #random: Random;
   readonly #lost: SandboxRequest[] = [];
   /** The other nodes' records, in a directory that a reboot empties. */
-  #savedRecords: RemoteRecord[] | undefined;
+  #savedRecords = new SavedRecords();
   #life: Life | undefined;
   #starting: WeftProcess | undefined;
 
@@ -177,7 +177,7 @@ export class SimulatedHost {
   powerOff(): void {
     this.kill("power");
     this.kernel = openFakeKernel();
-    this.#savedRecords = undefined;
+    this.#savedRecords = new SavedRecords();
     this.engine.powerOff();
     this.#lost.push(...this.containers.values());
     this.containers.clear();
@@ -288,12 +288,7 @@ export class SimulatedHost {
       certificates && (await certificates.openRenewal({ nodeId, manager }, { connect, onChange, clock, random, log }));
     const life: { gossip: SimulatedGossip | undefined } = { gossip: undefined };
     const gossipReady = Promise.withResolvers<void>();
-    const snapshot = {
-      read: () => this.#savedRecords,
-      write: (records: RemoteRecord[]) => {
-        this.#savedRecords = records;
-      },
-    };
+    const snapshot = this.#savedRecords.openFor(process);
     const table = openPeerTable({ gossip: () => life.gossip, snapshot, clock, log });
     const peer = { nodeId: "", address: `${this.#options.manager().address}:${managerPort}` };
     const swarm = new ClusterNetworks({

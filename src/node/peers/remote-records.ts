@@ -18,6 +18,11 @@ export interface RemoteRecord {
   readonly isDoubted?: true;
 }
 
+/** The new state of a visible record. Without `record` it is gone. */
+export interface RecordChange extends Pick<RemoteRecord, "table" | "networkId" | "key"> {
+  readonly record?: RemoteRecord | undefined;
+}
+
 /** The parts of a record's value that retention needs. */
 export interface RecordFacts {
   /** The endpoint's address. */
@@ -54,8 +59,8 @@ interface Table {
  * repeated, its host says that it has ended, another endpoint has its address, or `release` is called.
  */
 export class RemoteRecords {
-  /** Emits after each change of what `visible` returns. */
-  readonly changed = new Hub<void>();
+  /** Emits each change of what `visible` returns, before watchers get it. */
+  readonly changed = new Hub<RecordChange>();
   /** Emits a host when a record of it is retained, and when it loses its last retained one. */
   readonly absences = new Hub<{ readonly host: IpAddress; readonly isAbsent: boolean }>();
   /** Emits records that are gone for good although their owner has not withdrawn them. */
@@ -108,7 +113,7 @@ export class RemoteRecords {
       const displaced = address && table.retainedByAddress.get(address);
       if (displaced) this.#drop(displaced);
       table.live.set(key, record);
-      this.#emit(table, key, record);
+      this.#emit(record, record);
     } else if (live === undefined) {
       if (retained !== undefined && isLost !== true) this.#drop(retained);
     } else if (isLost === true) {
@@ -116,7 +121,7 @@ export class RemoteRecords {
       if (lost?.outlivesDaemon === false) this.#setState(lost, "doubted");
     } else {
       table.live.delete(key);
-      this.#emit(table, key, undefined);
+      this.#emit(live, undefined);
       this.withdrawn.emit(live);
     }
   }
@@ -158,10 +163,11 @@ export class RemoteRecords {
 
   /** Forgets a network without informing watchers. */
   forget(networkId: string): void {
-    for (const { retained } of this.#networks.get(networkId)?.values() ?? []) {
-      for (const one of [...retained.values()]) this.#unretain(one);
-    }
-    if (this.#networks.delete(networkId)) this.changed.emit();
+    const tables = [...(this.#networks.get(networkId)?.values() ?? [])];
+    const visible = tables.flatMap(visibleIn);
+    for (const { retained } of tables) for (const one of [...retained.values()]) this.#unretain(one);
+    this.#networks.delete(networkId);
+    for (const { table, key } of visible) this.changed.emit({ table, networkId, key });
   }
 
   /** Forgets inherited networks that this process does not have. */
@@ -177,7 +183,7 @@ export class RemoteRecords {
     const facts = this.#factsOf(record);
     table.live.delete(key);
     if (facts === undefined || host === undefined) {
-      this.#emit(table, key, undefined);
+      this.#emit(record, undefined);
       return undefined;
     }
     const retained: Retained = { ...facts, record, host, state: "answering" };
@@ -202,18 +208,18 @@ export class RemoteRecords {
     const before = viewOf(one);
     one.state = state;
     const after = viewOf(one);
-    if (after !== before) this.#emit(this.#table(one.record), one.record.key, after);
+    if (after !== before) this.#emit(one.record, after);
   }
 
   #drop(one: Retained): void {
     this.#unretain(one);
-    if (viewOf(one) !== undefined) this.#emit(this.#table(one.record), one.record.key, undefined);
+    if (viewOf(one) !== undefined) this.#emit(one.record, undefined);
     this.abandoned.emit(one.record);
   }
 
-  #emit(table: Table, key: string, record: RemoteRecord | undefined): void {
-    table.changes.emit([key, record]);
-    this.changed.emit();
+  #emit({ table, networkId, key }: Omit<RecordChange, "record">, record: RemoteRecord | undefined): void {
+    this.changed.emit({ table, networkId, key, record });
+    this.#table({ table, networkId }).changes.emit([key, record]);
   }
 
   #tables(): readonly Table[] {

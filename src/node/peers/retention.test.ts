@@ -1,8 +1,13 @@
 import assert from "node:assert/strict";
-import { test } from "node:test";
+import { appendFileSync, mkdtempSync, readdirSync, rmSync, statSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { after, test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { parseIp } from "../../base/ip.ts";
-import { type RemoteRecord, RemoteRecords } from "./remote-records.ts";
+import { silentLog } from "../../base/log.ts";
+import { RemoteRecords } from "./remote-records.ts";
+import { recordsFile } from "./restart-files.ts";
 import { Retention } from "./retention.ts";
 
 const host = parseIp("192.0.2.1");
@@ -14,8 +19,13 @@ const entry = (table: string, key: string, last = 5) => ({
   owner: "first",
 });
 
+const seal = { seal: (bytes: Uint8Array) => bytes, open: (bytes: Uint8Array) => bytes };
+const root = mkdtempSync(join(tmpdir(), "weft-retention-"));
+after(() => rmSync(root, { recursive: true }));
+const newDirectory = () => mkdtempSync(join(root, "run-"));
+
 /** A node that knows one task of `host`. Each sleep lasts until `pass` is called. */
-function open(saved: { records?: RemoteRecord[] } = {}) {
+function open(directory = newDirectory()) {
   const world = { answers: true, isDown: false, isMember: false, now: 0 };
   let wake = () => {};
   const verified: string[] = [];
@@ -38,12 +48,7 @@ function open(saved: { records?: RemoteRecord[] } = {}) {
     isDown: () => world.isDown,
     isMember: () => world.isMember,
     verify: (of) => void verified.push(of),
-    snapshot: {
-      read: () => saved.records,
-      write: (value) => {
-        saved.records = value;
-      },
-    },
+    snapshot: recordsFile({ directory, seal, log: silentLog }),
   });
   const abandoned: string[] = [];
   records.abandoned.listen(({ table, key }) => abandoned.push(`${table} ${key}`));
@@ -101,7 +106,12 @@ test("a record that is repeated is no longer watched, and one whose address is t
   assert.deepEqual([visible(), abandoned, records.absentHosts()], [["names a", "peers b"], ["peers a"], []]);
 });
 
-const inherited = () => ({ records: ["names", "peers"].map((table) => ({ ...entry(table, "a"), host })) });
+function inherited(): string {
+  const directory = newDirectory();
+  const records = ["names", "peers"].map((table) => ({ ...entry(table, "a"), host }));
+  recordsFile({ directory, seal, log: silentLog }).write(records);
+  return directory;
+}
 
 test("inherited records stay without gossip, and go when their own host says that they have ended", async () => {
   const { world, records, retention, pass, visible, abandoned, verified } = open(inherited());
@@ -144,7 +154,7 @@ test("an earlier release that does not repeat a record loses the name at once, a
 });
 
 test("a process that has never synced leaves no snapshot", () => {
-  const saved = {};
+  const saved = newDirectory();
   const first = open(saved);
   first.records.apply({ ...entry("names", "a"), kind: "put" }, host);
   first.retention[Symbol.dispose]();
@@ -153,6 +163,40 @@ test("a process that has never synced leaves no snapshot", () => {
   second.retention.synced("n");
   second.retention[Symbol.dispose]();
   assert.equal(open(saved).retention.hasSnapshot, true);
+});
+
+test("a process that is killed leaves every change that a watcher has seen", () => {
+  const saved = newDirectory();
+  const { records, retention } = open(saved);
+  retention.synced("n");
+  const seen: (readonly string[])[] = [];
+  const read = () => recordsFile({ directory: saved, seal, log: silentLog }).read() ?? assert.fail("no snapshot");
+  records.watch("peers", "n", () => seen.push(read().map(({ key, value }) => `${key}=${value[0]}`)));
+  records.apply({ ...entry("peers", "a"), kind: "put" }, host);
+  records.apply({ ...entry("peers", "b", 6), kind: "put" }, host);
+  records.apply({ ...entry("peers", "a", 7), kind: "put" }, host);
+  records.apply({ ...entry("peers", "b"), kind: "delete" }, host);
+  assert.deepEqual(seen, [["a=5"], ["a=5", "b=6"], ["a=7", "b=6"], ["a=7"]]);
+  records.forget("n");
+  assert.deepEqual(read(), []);
+});
+
+test("the journal stays short, and outlasts a change that was cut short and the removal of its directory", () => {
+  const saved = newDirectory();
+  const first = open(saved);
+  first.retention.synced("n");
+  for (let i = 0; i < 1000; i++) first.records.apply({ ...entry("peers", "a", i % 200), kind: "put" }, host);
+  assert.ok(readdirSync(saved).every((name) => statSync(join(saved, name)).size < 30_000));
+
+  appendFileSync(join(saved, "record-changes"), "eyJ0");
+  const second = open(saved);
+  second.records.apply({ ...entry("peers", "b"), kind: "put" }, host);
+  const third = open(saved);
+  assert.deepEqual(third.visible(), ["peers a", "peers b"]);
+
+  rmSync(saved, { recursive: true });
+  third.records.apply({ ...entry("peers", "c", 6), kind: "put" }, host);
+  assert.deepEqual(open(saved).visible().toSorted(), ["peers a", "peers b", "peers c"]);
 });
 
 test("names come back when a silent host answers again, but not after it was down", async () => {

@@ -1,13 +1,13 @@
 import type { IpAddress } from "../../base/ip.ts";
 import { type AbsentHostDeps, watchAbsentHost } from "./absent-host.ts";
-import type { RemoteRecord, RemoteRecords } from "./remote-records.ts";
-import type { RestartFile } from "./restart-files.ts";
+import type { RecordChange, RemoteRecords } from "./remote-records.ts";
+import type { RecordsFile } from "./restart-files.ts";
 
-/** The snapshot follows a change after a delay that limits its cost. The next process lacks what came in that time. */
-const saveDelayMsPerRecord = 1;
+/** A new snapshot is written after as many changes as the last one has records, but at least after these. */
+const minChangesPerSnapshot = 100;
 
 export interface RetentionDeps extends AbsentHostDeps {
-  readonly snapshot: RestartFile<RemoteRecord[]> | undefined;
+  readonly snapshot: RecordsFile | undefined;
 }
 
 /** Carries remote records over a restart of this daemon, and ends retained ones when their host is gone. */
@@ -24,8 +24,10 @@ export class Retention implements Disposable {
    * others.
    */
   #isInformed: boolean;
-  #saving: Disposable | undefined;
+  /** Whether the last snapshot was written, so that changes can be appended. */
+  #isSaved = false;
   #savedCount = 0;
+  #changeCount = 0;
 
   constructor(records: RemoteRecords, deps: RetentionDeps) {
     this.#records = records;
@@ -34,7 +36,9 @@ export class Retention implements Disposable {
     this.hasSnapshot = inherited !== undefined;
     this.#isInformed = this.hasSnapshot;
     records.inherit(inherited ?? []);
-    this.#listeners.use(records.changed.listen(() => this.#saveSoon()));
+    // A kill may have cut the last change short, so nothing is appended after it.
+    if (this.hasSnapshot) this.#save();
+    this.#listeners.use(records.changed.listen((change) => this.#append(change)));
     this.#listeners.use(records.absences.listen(({ host, isAbsent }) => this.#setWatched(host, isAbsent)));
   }
 
@@ -56,7 +60,8 @@ export class Retention implements Disposable {
   [Symbol.dispose](): void {
     this.#listeners.dispose();
     this.setWatching(false);
-    if (this.#saving !== undefined) this.#save();
+    // Release 0.3.0 does not read the journal.
+    if (this.#changeCount > 0) this.#save();
   }
 
   #setWatched(host: IpAddress, isAbsent: boolean): void {
@@ -78,16 +83,18 @@ export class Retention implements Disposable {
     this.#records.release(host);
   }
 
-  #saveSoon(): void {
-    if (!this.#isInformed || this.#deps.snapshot === undefined || this.#listeners.disposed) return;
-    this.#saving ??= this.#deps.clock.after(saveDelayMsPerRecord * this.#savedCount, () => this.#save());
+  /** Runs before the change reaches the kernel, so the next process knows every record that has a route. */
+  #append(change: RecordChange): void {
+    if (!this.#isInformed) return;
+    this.#changeCount += 1;
+    const hasFailed = this.#isSaved && this.#deps.snapshot?.append(change) === false;
+    if (hasFailed || this.#changeCount > Math.max(this.#savedCount, minChangesPerSnapshot)) this.#save();
   }
 
   #save(): void {
-    this.#saving?.[Symbol.dispose]();
-    this.#saving = undefined;
-    const records = [...this.#records.visible()];
+    const records = this.#records.visible();
     this.#savedCount = records.length;
-    this.#deps.snapshot?.write(records);
+    this.#changeCount = 0;
+    this.#isSaved = this.#deps.snapshot?.write(records) === true;
   }
 }
