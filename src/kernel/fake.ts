@@ -269,7 +269,7 @@ class InMemoryKernel implements FakeKernel {
     return undefined;
   }
 
-  flushConntrack(ns: Netns): number {
+  async flushConntrack(ns: Netns): Promise<number> {
     this.#world.get(ns);
     return 0;
   }

@@ -111,7 +111,8 @@ export interface Kernel {
   openUnbound(ns: Netns, type: UnboundSocket): number;
   /**
    * Deletes connection-tracking entries, selected by the destination before translation and by who answers after it.
-   * One call for many ports reads the table once. Returns how many it deleted.
+   * One call for many ports reads the table once. Returns how many it deleted. The event loop runs meanwhile, and
+   * an entry is deleted in the turn in which the checks accepted it.
    */
   flushConntrack(
     ns: Netns,
@@ -126,7 +127,8 @@ export interface Kernel {
       /** Whether to abort the TCP sockets of the deleted entries too, if they are in this namespace. */
       readonly abortsSockets?: boolean;
     },
-  ): number;
+    signal: AbortSignal,
+  ): Promise<number>;
   /**
    * Creates Docker's own chains for a name server inside a namespace, for programs that rewrite them. Does not change
    * existing ones.

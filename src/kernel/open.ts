@@ -1,11 +1,12 @@
 import { readFile } from "node:fs/promises";
+import { KeyedMutex } from "../base/async.ts";
 import { type Clock, systemClock } from "../base/clock.ts";
 import type { IpAddress, IpFamily, MacAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
 import { announcement } from "./announce/codec.ts";
 import { kernelAppliers } from "./apply.ts";
-import { type ConntrackMatch, flushConnections } from "./conntrack/flush.ts";
+import { type ConntrackMatch, type ConntrackSockets, flushConnections } from "./conntrack/flush.ts";
 import { observeConnections, observeUsage } from "./conntrack/observe.ts";
 import { isFeatureDisabled } from "./disabled-features.ts";
 import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
@@ -28,7 +29,7 @@ import {
   type UnboundSocket,
 } from "./kernel.ts";
 import { findLink } from "./links.ts";
-import type { DnsChains, KernelObject, Netns, NftTable, Rule } from "./model.ts";
+import { type DnsChains, type KernelObject, type Netns, type NftTable, nsKey, type Rule } from "./model.ts";
 import { listenToPacketLog } from "./netlink/nflog.ts";
 import { decodeNeighbourLink, getRoute } from "./netlink/route.ts";
 import { decodeRule, dumpRules, isSourceRule } from "./netlink/rule.ts";
@@ -95,6 +96,8 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   readonly #nft: NftContexts;
   readonly #units: Reconciler;
   readonly #inheritance = preventInheritance();
+  /** Each search takes a thread of the pool, so a namespace has one at a time. */
+  readonly #conntrackSearches = new KeyedMutex();
 
   readonly #kept: SelfHealingReconciler | undefined;
 
@@ -257,9 +260,12 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return this.#inside(ns, () => openUnboundSocket(type));
   }
 
-  flushConntrack(ns: Netns, match: ConntrackMatch): number {
-    const openDiag = () => this.#inside(ns, () => openNetlink("diag"));
-    return flushConnections(this.#namespaces.get(ns).netfilter(), match, openDiag);
+  flushConntrack(ns: Netns, match: ConntrackMatch, signal: AbortSignal): Promise<number> {
+    const sockets: ConntrackSockets = {
+      shared: () => this.#namespaces.get(ns).netfilter(),
+      open: (protocol) => this.#inside(ns, () => openNetlink(protocol)),
+    };
+    return this.#conntrackSearches.run(nsKey(ns), () => flushConnections(sockets, match, signal));
   }
 
   ensureDnsChains(ns: Netns, chains: DnsChains): void {

@@ -117,7 +117,7 @@ function withSockets(kernel: Kernel): Kernel {
     tcpConnections: (ns) => kernel.tcpConnections(ns),
     openSocket: () => openSync("/dev/null", "r"),
     openUnbound: () => openSync("/dev/null", "r"),
-    flushConntrack: () => 0,
+    flushConntrack: async () => 0,
     ensureDnsChains: (ns, chains) => kernel.ensureDnsChains(ns, chains),
     neighbourLink: (ns, packet) => kernel.neighbourLink(ns, packet),
     watchForwarding: (ns, listener) => kernel.watchForwarding(ns, listener),

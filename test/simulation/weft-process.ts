@@ -91,7 +91,7 @@ export class WeftProcess {
       watchLinks: (ns, isWanted, listener) => real.watchLinks(ns, isWanted, () => withReal(listener, undefined)),
       openSocket: (ns, socket) => real.openSocket(ns, socket),
       openUnbound: (ns, type) => real.openUnbound(ns, type),
-      flushConntrack: (ns, match) => withReal(() => real.flushConntrack(ns, match), 0),
+      flushConntrack: (ns, match, signal) => withReal(() => real.flushConntrack(ns, match, signal), Promise.resolve(0)),
       ensureDnsChains: (ns, chains) => withReal(() => real.ensureDnsChains(ns, chains), undefined),
       neighbourLink: (ns, packet) => real.neighbourLink(ns, packet),
       watchForwarding: (ns, listener) => real.watchForwarding(ns, listener),

@@ -3,7 +3,7 @@ import { errno } from "../ffi/errno.ts";
 import { isNotFound, KernelError } from "../kernel.ts";
 import type { NetlinkMessage } from "../netlink/codec.ts";
 import type { NetlinkSocket } from "../netlink/socket.ts";
-import { abortSockets } from "./abort.ts";
+import { abortSockets, socketKeyOf } from "./abort.ts";
 import {
   type Connection,
   type ConnectionFilter,
@@ -32,33 +32,53 @@ export interface ConntrackMatch {
   readonly abortsSockets?: boolean;
 }
 
+/** The sockets of one namespace. Both calls throw once the namespace is gone. */
+export interface ConntrackSockets {
+  /** The socket for requests that are answered at once. */
+  shared(): NetlinkSocket;
+  /** Opens a socket, which the caller closes. */
+  open(protocol: "netfilter" | "diag"): NetlinkSocket;
+}
+
 /**
  * Deletes matching entries and returns their number. The kernel filters by protocol, backend, and port if there is
- * one; the rest is filtered here. Each entry is deleted by its own tuple and id.
+ * one; the rest is filtered here, about 150 entries in each turn of the event loop. An entry is deleted by its own
+ * tuple and id, in the turn in which it matched.
  */
-export function flushConnections(socket: NetlinkSocket, match: ConntrackMatch, openDiag: () => NetlinkSocket): number {
+export async function flushConnections(
+  sockets: ConntrackSockets,
+  match: ConntrackMatch,
+  signal: AbortSignal,
+): Promise<number> {
+  signal.throwIfAborted();
   // Without any entries this is quicker, because listing reads the table of all namespaces.
-  if (countConnections(socket) === 0) return 0;
-  const found = filtersOf(match)
-    .flatMap((filter) => dump(socket, filter))
-    .map(decodeConnection)
-    .filter((connection) => connection !== undefined)
-    .filter((connection) => matches(connection, match));
+  if (countConnections(sockets.shared()) === 0) return 0;
+  await using listing = sockets.open("netfilter");
+  const aborted = new Set<string>();
   let deleted = 0;
-  for (const connection of found) {
-    try {
-      socket.request("delete connection", deleteConnection(connection));
-      deleted += 1;
-    } catch (error) {
-      // The connection has ended in the meantime.
-      if (!isNotFound(error)) throw error;
+  for (const filter of filtersOf(match)) {
+    for await (const messages of dump(listing, filter, signal)) {
+      const socket = sockets.shared();
+      for (const connection of messages.map(decodeConnection)) {
+        if (connection === undefined || !matches(connection, match)) continue;
+        if (remove(socket, connection)) deleted += 1;
+        if (match.abortsSockets === true) aborted.add(socketKeyOf(connection));
+      }
     }
   }
-  if (match.abortsSockets === true && found.length > 0) {
-    using diag = openDiag();
-    abortSockets(diag, found);
-  }
+  if (aborted.size > 0) await abortSockets(() => sockets.open("diag"), aborted, signal);
   return deleted;
+}
+
+/** Returns false if the connection has ended in the meantime. */
+function remove(socket: NetlinkSocket, connection: Connection): boolean {
+  try {
+    socket.request("delete connection", deleteConnection(connection));
+    return true;
+  } catch (error) {
+    if (isNotFound(error)) return false;
+    throw error;
+  }
 }
 
 /** Undefined if the kernel has no netlink interface for connection tracking. */
@@ -71,14 +91,18 @@ export function countConnections(socket: NetlinkSocket): number | undefined {
   }
 }
 
-function dump(socket: NetlinkSocket, filter: ConnectionFilter): readonly NetlinkMessage[] {
+async function* dump(
+  socket: NetlinkSocket,
+  filter: ConnectionFilter,
+  signal: AbortSignal,
+): AsyncGenerator<readonly NetlinkMessage[]> {
   try {
-    return socket.dump("list connections", () => dumpConnections(filter));
+    yield* socket.dumpAside("list connections", dumpConnections(filter), signal);
   } catch (error) {
     // This kernel cannot filter, so everything is listed and filtered here.
     if (!(error instanceof KernelError) || (error.errno !== errno.EOPNOTSUPP && error.errno !== errno.EINVAL))
       throw error;
-    return socket.dump("list connections", () => dumpConnections());
+    yield* socket.dumpAside("list connections", dumpConnections(), signal);
   }
 }
 

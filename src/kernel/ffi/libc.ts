@@ -264,6 +264,17 @@ export function sendBytesAside(step: string, fd: number, bytes: Uint8Array): Pro
 
 const MSG_DONTWAIT = 0x40;
 
+/** Receives a waiting message on a thread of the pool, and returns its number of bytes. */
+export function receiveAside(step: string, fd: number, buffer: Uint8Array): Promise<number> {
+  return new Promise((resolve, reject) => {
+    native("recv").async(fd, buffer, buffer.length, MSG_DONTWAIT, (error, result) => {
+      if (error) reject(error);
+      else if (Number(result) < 0) reject(systemError(step, errno.EIO));
+      else resolve(Number(result));
+    });
+  });
+}
+
 /** Returns the number of bytes received into `buffer`, or the negated errno. */
 export function receive(fd: number, buffer: Uint8Array, mode: "block" | "poll"): number {
   for (;;) {

@@ -1,5 +1,5 @@
 import { DecodeError } from "../../base/errors.ts";
-import { raiseDescriptor } from "../ffi/descriptors.ts";
+import { closeAside, raiseDescriptor } from "../ffi/descriptors.ts";
 import { errno } from "../ffi/errno.ts";
 import {
   AF,
@@ -7,6 +7,7 @@ import {
   closeFd,
   openSocketFd,
   receive,
+  receiveAside,
   SOCK,
   sendBytes,
   sendBytesAside,
@@ -51,11 +52,17 @@ const maxDumpAttempts = 5;
 
 const buffer = new Uint8Array(receiveBytes);
 
+interface Response {
+  readonly messages: NetlinkMessage[];
+  /** Whether the objects changed while they were read. */
+  interrupted: boolean;
+}
+
 /**
  * A netlink socket for requests. It stays in the namespace where it was opened, whatever thread uses it. The kernel
  * has answered when `send` returns, so a blocking request takes 11 µs and never waits.
  */
-export class NetlinkSocket implements Disposable {
+export class NetlinkSocket implements Disposable, AsyncDisposable {
   readonly #fd: number;
   #sequence = 0;
   #port: number | undefined;
@@ -121,6 +128,29 @@ export class NetlinkSocket implements Disposable {
     return this.#exchange(step, message, max).messages;
   }
 
+  /**
+   * Reads all objects of a kind in pieces of at most 32 KiB, without blocking: the kernel collects each piece on a
+   * thread of the pool. The socket handles nothing else in the meantime, nor after a read that was not finished.
+   */
+  async *dumpAside(
+    step: string,
+    message: MessageBuilder,
+    signal: AbortSignal,
+  ): AsyncGenerator<readonly NetlinkMessage[]> {
+    this.#sequence = (this.#sequence + 1) >>> 0;
+    operations.netlinkRequests += 1;
+    await sendBytesAside(step, this.#fd, message.finish(this.#sequence, this.port));
+    const piece = new Uint8Array(receiveBytes);
+    for (;;) {
+      const got = await receiveAside(step, this.#fd, piece);
+      signal.throwIfAborted();
+      const response: Response = { messages: [], interrupted: false };
+      const isComplete = this.#collect(response, piece.slice(0, got), { step, message });
+      yield response.messages;
+      if (isComplete) return;
+    }
+  }
+
   /** The port that identifies this socket in notifications. xfrm uses the one in the request's header. */
   get port(): number {
     this.#port ??= netlinkPort(this.#fd);
@@ -131,48 +161,54 @@ export class NetlinkSocket implements Disposable {
     closeFd(this.#fd);
   }
 
-  #exchange(
-    step: string,
-    message: MessageBuilder,
-    max = Number.POSITIVE_INFINITY,
-  ): { messages: NetlinkMessage[]; interrupted: boolean } {
+  /** Closes on a thread of the pool. For nfnetlink that takes long after a deletion (nftables/contexts.ts). */
+  [Symbol.asyncDispose](): Promise<void> {
+    return closeAside(this.#fd);
+  }
+
+  #exchange(step: string, message: MessageBuilder, max = Number.POSITIVE_INFINITY): Response {
     this.#sequence = (this.#sequence + 1) >>> 0;
     operations.netlinkRequests += 1;
     sendBytes(step, this.#fd, message.finish(this.#sequence, this.port));
     return this.#response(step, message, max);
   }
 
-  #response(
-    step: string,
-    message: MessageBuilder,
-    max = Number.POSITIVE_INFINITY,
-  ): { messages: NetlinkMessage[]; interrupted: boolean } {
-    const messages: NetlinkMessage[] = [];
-    let interrupted = false;
-    for (;;) {
-      if (messages.length >= max) return { messages, interrupted };
+  #response(step: string, message: MessageBuilder, max = Number.POSITIVE_INFINITY): Response {
+    const response: Response = { messages: [], interrupted: false };
+    while (response.messages.length < max) {
       const got = receive(this.#fd, buffer, "block");
       if (got < 0) throw systemError(step, -got);
-      // The next receive overwrites the buffer, so this returns a copy.
-      for (const reply of decodeMessages(buffer.slice(0, got))) {
-        operations.netlinkMessages += 1;
-        // This message is left from a request that failed half-way.
-        if (reply.sequence !== this.#sequence) continue;
-        if ((reply.flags & NLM_F_DUMP_INTR) !== 0) interrupted = true;
-        if (reply.type === NLMSG_ERROR) {
-          const response = decodeAcknowledgement(reply);
-          if (response.errno === 0) return { messages, interrupted };
-          throw requestError(step, response.errno, response.text);
-        }
-        if (reply.type === NLMSG_DONE) {
-          const failed = doneErrno(reply);
-          if (failed !== 0) throw systemError(step, failed);
-          return { messages, interrupted };
-        }
-        messages.push(reply);
-        if ((reply.flags & NLM_F_MULTI) === 0 && !message.acknowledged) return { messages, interrupted };
-      }
+      // The next receive overwrites the buffer, so the messages refer to a copy.
+      if (this.#collect(response, buffer.slice(0, got), { step, message })) break;
     }
+    return response;
+  }
+
+  /** Adds received messages to a response. Returns whether it is complete. */
+  #collect(
+    response: Response,
+    bytes: Uint8Array,
+    { step, message }: { readonly step: string; readonly message: MessageBuilder },
+  ): boolean {
+    for (const reply of decodeMessages(bytes)) {
+      operations.netlinkMessages += 1;
+      // This message is left from a request that failed half-way.
+      if (reply.sequence !== this.#sequence) continue;
+      if ((reply.flags & NLM_F_DUMP_INTR) !== 0) response.interrupted = true;
+      if (reply.type === NLMSG_ERROR) {
+        const acknowledgement = decodeAcknowledgement(reply);
+        if (acknowledgement.errno === 0) return true;
+        throw requestError(step, acknowledgement.errno, acknowledgement.text);
+      }
+      if (reply.type === NLMSG_DONE) {
+        const failed = doneErrno(reply);
+        if (failed !== 0) throw systemError(step, failed);
+        return true;
+      }
+      response.messages.push(reply);
+      if ((reply.flags & NLM_F_MULTI) === 0 && !message.acknowledged) return true;
+    }
+    return false;
   }
 }
 

@@ -90,7 +90,7 @@ export class EgressRoutes implements AsyncDisposable {
     // Flows from before the label have missed the translation of `hostPortReplies`.
     const replySource = local.find(({ endpoint }) => hasUdpPort(endpoint))?.endpoint.ipv4?.address;
     if (replySource !== undefined)
-      this.#deps.kernel.flushConntrack({ path: sandbox.path }, { protocol: "udp", replySource });
+      await this.#deps.kernel.flushConntrack({ path: sandbox.path }, { protocol: "udp", replySource }, signal);
   }
 
   /** Call it before the sandbox's addresses are released. Idempotent. */

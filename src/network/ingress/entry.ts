@@ -110,9 +110,9 @@ export class MeshEntry {
     await this.#endIpv6(signal);
   }
 
-  #endIpv6(signal: AbortSignal): Promise<void> {
-    flushFlowsTo(this.#deps, ipv6Uplink.sandbox.address);
-    return this.#deps.linksChanged(signal);
+  async #endIpv6(signal: AbortSignal): Promise<void> {
+    await flushFlowsTo(this.#deps, ipv6Uplink.sandbox.address, signal);
+    await this.#deps.linksChanged(signal);
   }
 
   #apply(signal: AbortSignal): Promise<void> {

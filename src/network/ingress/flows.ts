@@ -3,7 +3,7 @@ import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Kernel, Netns } from "../../kernel/mod.ts";
 import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
-import { addressesOf, byReplySource, keepingFlows, resetConnections } from "../services/flush-flows.ts";
+import { addressesOf, byReplySource, type Flush, keepingFlows, resetConnections } from "../services/flush-flows.ts";
 import type { ServiceState } from "../services/service-table.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { MeshSandbox } from "./desired.ts";
@@ -36,7 +36,9 @@ export class MeshFlows implements Disposable {
   /** The addresses of the backends that keep their flows, by service. */
   readonly #backends = new Map<string, ReadonlySet<IpAddress>>();
   #pending: Pending | undefined;
-  #isClosed = false;
+  /** The last call of `cutPending`. What changes during a search shares the next one. */
+  #cutting = Promise.resolve();
+  readonly #closed = new AbortController();
 
   /** @param programmed resolves when all changes of ports so far are in the kernel. */
   constructor(deps: MeshFlowsDeps, sandbox: MeshSandbox, programmed: () => Promise<void>) {
@@ -70,66 +72,57 @@ export class MeshFlows implements Disposable {
     this.#schedule().earlier.set(port, hasIpv6);
   }
 
-  /** Ends the flows that wait for the ports to be programmed. That must have happened. */
-  cutPending(): void {
-    if (this.#pending === undefined || this.#isClosed) return;
-    const { earlier, untranslated, backends, abandoned } = this.#pending;
-    this.#pending = undefined;
-    const flush = (match: Parameters<Kernel["flushConntrack"]>[1]) =>
-      this.#bestEffort(() => this.#deps.kernel.flushConntrack(this.#ns, match));
-    for (const [hasIpv6, ports] of Map.groupBy(earlier.keys(), (port) => earlier.get(port))) {
-      const targets = this.#entryAddresses.filter((ip) => hasIpv6 || familyOf(ip) === 4);
-      flushEarlierFlows(this.#deps, { ports: new Set(ports), targets });
-    }
-    if (untranslated.size > 0) {
-      for (const replySource of this.#entryAddresses)
-        flush({ protocol: "udp", originalPorts: untranslated, replySource });
-    }
-    for (const match of byReplySource(backends)) flush({ ...match, isHalfOpen: true });
-    if (abandoned.size > 0)
-      this.#bestEffort(() => resetConnections(this.#deps.kernel, this.#ns, abandoned.difference(this.#allBackends())));
+  /** Ends the flows of all changes so far, once their ports are programmed. Never rejects. */
+  cutPending(): Promise<void> {
+    this.#cutting = this.#cutting.then(async () => {
+      // Flows are cut when no new ones go to the same backend.
+      await this.#programmed();
+      const pending = this.#pending;
+      this.#pending = undefined;
+      if (pending !== undefined) await this.#cut(pending);
+    });
+    return this.#cutting;
   }
 
-  /** Ends flows to backends that ended while weftd was not running. */
-  cutForgotten(): void {
-    const backends = this.#allBackends();
-    this.#bestEffort(() =>
-      this.#deps.kernel.flushConntrack(this.#ns, {
-        isOriginalAddress: (ip) => this.#entryAddresses.includes(ip),
-        isReplySource: (ip) => !backends.has(ip),
-        isHalfOpen: true,
-      }),
-    );
+  /** Ends flows to backends that ended while weftd was not running. Never rejects. */
+  async cutForgotten(): Promise<void> {
+    await this.#flush({
+      isOriginalAddress: (ip) => this.#entryAddresses.includes(ip),
+      isReplySource: (ip) => !this.#isBackend(ip),
+      isHalfOpen: true,
+    });
   }
 
   [Symbol.dispose](): void {
-    this.#isClosed = true;
+    this.#closed.abort(new Error("closed"));
   }
 
   #schedule(): Pending {
-    if (this.#pending === undefined) this.#afterProgramming(() => this.cutPending());
+    // Neither promise rejects.
+    if (this.#pending === undefined) void nextTurn().then(() => this.cutPending());
     this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Set(), abandoned: new Set() };
     return this.#pending;
   }
 
-  #allBackends(): ReadonlySet<IpAddress> {
-    return new Set([...this.#backends.values()].flatMap((addresses) => [...addresses]));
-  }
-
-  /** Flows are cut when no new ones go to the same backend. */
-  #afterProgramming(flush: () => unknown): void {
-    // Neither wait rejects.
-    void nextTurn()
-      .then(this.#programmed)
-      .then(() => this.#bestEffort(flush));
-  }
-
-  #bestEffort(flush: () => unknown): void {
-    if (this.#isClosed) return;
-    try {
-      flush();
-    } catch (error) {
-      this.#deps.log.debug("could not flush connection tracking", { error });
+  async #cut({ earlier, untranslated, backends, abandoned }: Pending): Promise<void> {
+    for (const [hasIpv6, ports] of Map.groupBy(earlier.keys(), (port) => earlier.get(port))) {
+      const targets = this.#entryAddresses.filter((ip) => hasIpv6 || familyOf(ip) === 4);
+      await flushEarlierFlows(this.#deps, { ports: new Set(ports), targets }, this.#closed.signal);
     }
+    if (untranslated.size > 0) {
+      for (const replySource of this.#entryAddresses)
+        await this.#flush({ protocol: "udp", originalPorts: untranslated, replySource });
+    }
+    for (const match of byReplySource(backends)) await this.#flush({ ...match, isHalfOpen: true });
+    await resetConnections(this.#flush, abandoned, (ip) => this.#isBackend(ip));
   }
+
+  #isBackend(ip: IpAddress): boolean {
+    return this.#backends.values().some((addresses) => addresses.has(ip));
+  }
+
+  readonly #flush: Flush = (match) =>
+    this.#deps.kernel
+      .flushConntrack(this.#ns, match, this.#closed.signal)
+      .catch((error) => this.#deps.log.debug("could not flush connection tracking", { error }));
 }

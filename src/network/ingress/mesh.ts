@@ -157,7 +157,7 @@ export class RoutingMesh implements AsyncDisposable {
   /** Resolves when every change seen so far is in the kernel. */
   async settle(): Promise<void> {
     await this.#opened?.loop.settle();
-    this.#opened?.flows.cutPending();
+    await this.#opened?.flows.cutPending();
   }
 
   /** Like `settle`, but also waits until the network's ports do not use state from before the restart. */
@@ -229,7 +229,7 @@ export class RoutingMesh implements AsyncDisposable {
       for (const ns of ["host", { path: opened.sandbox.path }] as const)
         await kernel.sweepPeers(ns, this.#closed.signal);
       if (!opened.stack.disposed) await opened.entry.releaseInherited(this.#closed.signal);
-      opened.flows.cutForgotten();
+      await opened.flows.cutForgotten();
       crashPoint("mesh.sweep");
     } catch (error) {
       if (!opened.stack.disposed) log.warn("cannot sweep published ports that are gone", { error });

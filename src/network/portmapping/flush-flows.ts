@@ -16,7 +16,8 @@ interface FlowsDeps {
 export function flushEarlierFlows(
   { kernel, log }: FlowsDeps,
   { ports, targets }: { readonly ports: ReadonlySet<number>; readonly targets: readonly (IpAddress | undefined)[] },
-): void {
+  signal: AbortSignal,
+): Promise<void> {
   let own: ReadonlySet<IpAddress> | undefined;
   // The host's addresses are only looked up if there is such a flow.
   const isOriginalAddress = (ip: IpAddress) => {
@@ -24,19 +25,19 @@ export function flushEarlierFlows(
     return own.has(ip);
   };
   const isReplySource = (ip: IpAddress) => !targets.includes(ip);
-  bestEffort(log, () =>
-    kernel.flushConntrack("host", { protocol: "udp", originalPorts: ports, isOriginalAddress, isReplySource }),
+  return bestEffort(log, () =>
+    kernel.flushConntrack("host", { protocol: "udp", originalPorts: ports, isOriginalAddress, isReplySource }, signal),
   );
 }
 
 /** Ends UDP flows that were led to this address, which serves nobody any more. Never throws. */
-export function flushFlowsTo({ kernel, log }: FlowsDeps, replySource: IpAddress): void {
-  bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", replySource }));
+export function flushFlowsTo({ kernel, log }: FlowsDeps, replySource: IpAddress, signal: AbortSignal): Promise<void> {
+  return bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", replySource }, signal));
 }
 
-function bestEffort(log: Log, flush: () => unknown): void {
+async function bestEffort(log: Log, flush: () => Promise<unknown>): Promise<void> {
   try {
-    flush();
+    await flush();
   } catch (error) {
     log.debug("could not flush connection tracking", { error: messageOf(error) });
   }

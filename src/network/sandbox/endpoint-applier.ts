@@ -178,7 +178,7 @@ export class EndpointApplier implements Disposable {
         live.applied.set(endpoint.id, endpoint);
         const added = udpPortsOf(endpoint).filter((port) => !had.includes(port));
         const targets = [endpoint.ipv4?.address, endpoint.ipv6?.address];
-        if (added.length > 0) flushEarlierFlows(this.#deps, { ports: new Set(added), targets });
+        if (added.length > 0) await flushEarlierFlows(this.#deps, { ports: new Set(added), targets }, signal);
       }),
     );
   }
@@ -228,7 +228,7 @@ export class EndpointApplier implements Disposable {
       this.#deps.policy.leave(endpoint);
       if (udpPortsOf(endpoint).length > 0) {
         for (const cidr of [endpoint.ipv4, endpoint.ipv6])
-          if (cidr !== undefined) flushFlowsTo(this.#deps, cidr.address);
+          if (cidr !== undefined) await flushFlowsTo(this.#deps, cidr.address, signal);
       }
       await this.#attachments.detach(live, endpoint.attachmentId);
       if (network !== undefined && live?.kind !== "balancer" && !isImplicitGateway({ endpoint, network })) {

@@ -49,7 +49,7 @@ async function open() {
     return { [Symbol.dispose]() {} };
   };
   const balancers = new Balancers({
-    kernel: { reconcile, flushConntrack: () => 0, tableError: () => undefined } as unknown as Kernel,
+    kernel: { reconcile, flushConntrack: async () => 0, tableError: () => undefined } as unknown as Kernel,
     services,
     peerTable: {},
     inherited: new InheritedState({ peerTable: noPeers, clock: systemClock }),

@@ -2,14 +2,14 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { messageOf } from "../../base/errors.ts";
-import type { IpAddress, IpFamily } from "../../base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type NftElement } from "../../kernel/mod.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PeerTable } from "../swarm.ts";
 import { type BalancedService, balance, balancerTable, overIpv6, servedVirtualIps } from "./balancer-table.ts";
-import { addressesOf, flushFlows, flushStaleFlows, keepingFlows, resetConnections } from "./flush-flows.ts";
+import { addressesOf, type Flush, flushFlows, flushStaleFlows, keepingFlows, resetConnections } from "./flush-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface BalancersDeps {
@@ -90,10 +90,10 @@ export class Balancers implements AsyncDisposable {
     });
     this.#cutting = new KeyedLoop({
       clock,
-      apply: async (id) => {
+      apply: async (id, signal) => {
         await this.#computing;
         await this.#tables.settle();
-        this.#cutFlows(id);
+        await this.#cutFlows(id, signal);
       },
       onRefused: () => {},
       keysPerTurn: 1,
@@ -251,7 +251,8 @@ export class Balancers implements AsyncDisposable {
     // The content of an old table is unknown, so it is replaced, or removed if nothing is balanced.
     if (isBalanced || client.isHeld) await kernel.reconcile(unitOf(id), objects, signal);
     if (!isBalanced && client.isHeld) await kernel.reconcile(unitOf(id), [], signal);
-    if (client.isHeld && isBalanced) this.#cut(id, () => flushStaleFlows(kernel, ns, this.#backendsOf(networks)));
+    if (client.isHeld && isBalanced)
+      await flushStaleFlows(this.#flushIn(client.sandbox, signal), this.#backendsOf(networks));
     const wasHeld = client.isHeld;
     client.isHeld = false;
     client.hasTable = isBalanced;
@@ -268,26 +269,33 @@ export class Balancers implements AsyncDisposable {
     return sandbox.networks.every((id) => this.#networks.get(id)?.isReplaceable !== false);
   }
 
-  #cutFlows(id: string): void {
-    const client = this.#clients.get(id);
-    if (client === undefined) return;
-    const { cuts, resets, sandbox } = client;
-    client.cuts = new Map();
-    client.resets = new Set();
-    const { kernel } = this.#deps;
-    const ns = { path: sandbox.path };
-    if (client.hasTable) this.#cut(id, () => flushFlows(kernel, ns, cuts));
-    // Another task may have the address by now.
-    if (resets.size > 0)
-      this.#cut(id, () => resetConnections(kernel, ns, resets.difference(this.#backendsOf(sandbox.networks))));
+  #isBackend({ sandbox }: Client, ip: IpAddress): boolean {
+    return sandbox.networks.some((id) =>
+      this.#networks
+        .get(id)
+        ?.families[familyOf(ip)].reachable.values()
+        .some((backends) => backends.has(ip)),
+    );
   }
 
-  #cut(sandboxId: string, act: () => void): void {
-    try {
-      act();
-    } catch (error) {
-      this.#deps.log.debug("could not flush connection tracking", { sandbox: sandboxId, error: messageOf(error) });
-    }
+  async #cutFlows(id: string, signal: AbortSignal): Promise<void> {
+    const client = this.#clients.get(id);
+    if (client === undefined) return;
+    const { cuts, resets } = client;
+    client.cuts = new Map();
+    client.resets = new Set();
+    const flush = this.#flushIn(client.sandbox, signal);
+    if (client.hasTable) await flushFlows(flush, cuts);
+    await resetConnections(flush, resets, (ip) => this.#isBackend(client, ip));
+  }
+
+  /** The result never rejects. */
+  #flushIn({ id, path }: BalancedSandbox, signal: AbortSignal): Flush {
+    const { kernel, log } = this.#deps;
+    return (match) =>
+      kernel
+        .flushConntrack({ path }, match, signal)
+        .catch((error) => log.debug("could not flush connection tracking", { sandbox: id, error: messageOf(error) }));
   }
 }
 

@@ -1,9 +1,10 @@
 import type { IpAddress } from "../../base/ip.ts";
-import type { Kernel, Netns } from "../../kernel/mod.ts";
+import type { Kernel } from "../../kernel/mod.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { Backend } from "./service-table.ts";
 
-type FlowKernel = Pick<Kernel, "flushConntrack">;
+/** Deletes the matching entries of one namespace's connection tracking. */
+export type Flush = (match: Parameters<Kernel["flushConntrack"]>[1]) => Promise<unknown>;
 
 /** Up to this many backends, the kernel filters the connection table for each. For more it is read once. */
 const maxFilteredDumps = 4;
@@ -24,11 +25,11 @@ export function keepingFlows(backends: readonly Backend[]): readonly Backend[] {
  * @param backends address of each, and its virtual IP. Direct connections are not touched. A virtual IP as its own
  * backend stands for flows that were not translated, because they began while the service had no task.
  */
-export function flushFlows(kernel: FlowKernel, ns: Netns, backends: ReadonlyMap<IpAddress, IpAddress>): void {
+export async function flushFlows(flush: Flush, backends: ReadonlyMap<IpAddress, IpAddress>): Promise<void> {
   // Translated flows may also have begun at a former virtual IP.
   const isOriginalAddress = (ip: IpAddress) => (backends.get(ip) ?? ip) === ip;
   for (const match of byReplySource(new Set(backends.keys()))) {
-    kernel.flushConntrack(ns, { ...match, isOriginalAddress, isHalfOpen: true });
+    await flush({ ...match, isOriginalAddress, isHalfOpen: true });
   }
 }
 
@@ -44,10 +45,10 @@ export function byReplySource(backends: ReadonlySet<IpAddress>) {
  *
  * @param backends all existing backends, with their virtual IPs. Reads the connection table once.
  */
-export function flushStaleFlows(kernel: FlowKernel, ns: Netns, backends: ReadonlyMap<IpAddress, IpAddress>): void {
+export async function flushStaleFlows(flush: Flush, backends: ReadonlyMap<IpAddress, IpAddress>): Promise<void> {
   if (backends.size === 0) return;
   const virtualIps = new Set(backends.values());
-  kernel.flushConntrack(ns, {
+  await flush({
     isOriginalAddress: (ip) => virtualIps.has(ip),
     isReplySource: (ip) => !backends.has(ip),
     isHalfOpen: true,
@@ -57,11 +58,19 @@ export function flushStaleFlows(kernel: FlowKernel, ns: Netns, backends: Readonl
 /**
  * Ends translated TCP connections to tasks that are gone, which will never close them. Sockets in this namespace
  * fail at once. Other clients are reset by whoever gets their next packet.
+ *
+ * @param isBackend whether another task has the address by now. That can change during the search.
  */
-export function resetConnections(kernel: FlowKernel, ns: Netns, tasks: ReadonlySet<IpAddress>): void {
-  const isOriginalAddress = (ip: IpAddress) => !tasks.has(ip);
-  for (const match of byReplySource(tasks)) {
-    kernel.flushConntrack(ns, { ...match, protocol: "tcp", isOriginalAddress, abortsSockets: true });
+export async function resetConnections(
+  flush: Flush,
+  tasks: ReadonlySet<IpAddress>,
+  isBackend: (ip: IpAddress) => boolean,
+): Promise<void> {
+  const gone = new Set([...tasks].filter((ip) => !isBackend(ip)));
+  const isOriginalAddress = (ip: IpAddress) => !gone.has(ip);
+  const isReplySource = (ip: IpAddress) => gone.has(ip) && !isBackend(ip);
+  for (const match of byReplySource(gone)) {
+    await flush({ ...match, protocol: "tcp", isOriginalAddress, isReplySource, abortsSockets: true });
   }
 }
 

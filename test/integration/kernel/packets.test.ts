@@ -143,16 +143,13 @@ test("a port map of an nftables table carries connections as its elements say, a
     assert.equal(await fetchFrom(8080), "c1");
     await kernel.reconcile("p", [published(2)], signal);
     assert.equal(await fetchFrom(8080), "c2");
+    const toFirst = { protocol: "tcp", originalPorts: new Set([8080]), replySource: parseIp("10.1.0.1") } as const;
+    assert.equal(await kernel.flushConntrack(host, toFirst, signal), 1);
+    assert.equal(await kernel.flushConntrack(host, { protocol: "udp" }, signal), 0);
     assert.equal(
-      kernel.flushConntrack(host, {
-        protocol: "tcp",
-        originalPorts: new Set([8080]),
-        replySource: parseIp("10.1.0.1"),
-      }),
+      await kernel.flushConntrack(host, { protocol: "tcp", originalPorts: new Set([8080, 8081]) }, signal),
       1,
     );
-    assert.equal(kernel.flushConntrack(host, { protocol: "udp" }), 0);
-    assert.equal(kernel.flushConntrack(host, { protocol: "tcp", originalPorts: new Set([8080, 8081]) }), 1);
     await kernel.reconcile("p", [], signal);
     await assert.rejects(fetchFrom(8080), /ECONNREFUSED/);
   } finally {
