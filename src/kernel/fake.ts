@@ -289,6 +289,10 @@ class InMemoryKernel implements FakeKernel {
 
   removeRedirect(): void {}
 
+  redirectsFrom(): readonly [] {
+    return [];
+  }
+
   neighbourLink(): undefined {}
 
   watchForwarding(): Disposable {

@@ -147,6 +147,8 @@ export interface Kernel {
   ensureRedirect(redirect: Redirect, matches: readonly FrameMatch[]): void;
   /** Idempotent. @throws {KernelError} */
   removeRedirect(redirect: Redirect): void;
+  /** The redirects of a link's frames, also those of an earlier process. @throws {KernelError} */
+  redirectsFrom(linkIndex: number): readonly Redirect[];
 }
 
 export interface OutgoingDatagram {

@@ -47,7 +47,7 @@ import { tableComment, tableId } from "./nftables/script.ts";
 import { commentOf, ownedTables } from "./nftables/tables.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { Reconciler } from "./reconciler.ts";
-import { ensureRedirect, removeRedirect } from "./redirects.ts";
+import { ensureRedirect, redirectsFrom, removeRedirect } from "./redirects.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
 import { findSecurityProblem } from "./security/probe.ts";
 import { openIfAble, sweepSecurity } from "./security/sweep.ts";
@@ -289,6 +289,10 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
 
   removeRedirect(redirect: Redirect): void {
     removeRedirect(this.#namespaces.get("host").route(), redirect);
+  }
+
+  redirectsFrom(linkIndex: number): readonly Redirect[] {
+    return redirectsFrom(this.#namespaces.get("host").route(), linkIndex);
   }
 
   sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void {

@@ -33,7 +33,7 @@ export function sweepRedirects(socket: NetlinkSocket): void {
   for (const redirect of found) if (!indexes.has(redirect.to)) removeRedirect(socket, redirect);
 }
 
-function redirectsFrom(socket: NetlinkSocket, linkIndex: number): readonly Redirect[] {
+export function redirectsFrom(socket: NetlinkSocket, linkIndex: number): readonly Redirect[] {
   try {
     return socket.dump("list tc filters", () => dumpRedirects(linkIndex)).flatMap((one) => decodeRedirect(one) ?? []);
   } catch (error) {

@@ -123,6 +123,7 @@ function withSockets(kernel: Kernel): Kernel {
     watchForwarding: (ns, listener) => kernel.watchForwarding(ns, listener),
     ensureRedirect: (redirect, matches) => kernel.ensureRedirect(redirect, matches),
     removeRedirect: (redirect) => kernel.removeRedirect(redirect),
+    redirectsFrom: (linkIndex) => kernel.redirectsFrom(linkIndex),
     linkIndex: (ns, name) => kernel.linkIndex(ns, name),
     sendFrames: (ns, linkIndex, frames) => kernel.sendFrames(ns, linkIndex, frames),
     announce: (ns, link, ip, mac) => kernel.announce(ns, link, ip, mac),

@@ -97,6 +97,7 @@ export class WeftProcess {
       watchForwarding: (ns, listener) => real.watchForwarding(ns, listener),
       ensureRedirect: (redirect, matches) => real.ensureRedirect(redirect, matches),
       removeRedirect: (redirect) => real.removeRedirect(redirect),
+      redirectsFrom: (linkIndex) => real.redirectsFrom(linkIndex),
       linkIndex: (ns, name) => real.linkIndex(ns, name),
       sendFrames: (ns, linkIndex, frames) => withReal(() => real.sendFrames(ns, linkIndex, frames), undefined),
       announce: (ns, link, ip, mac) => withReal(() => real.announce(ns, link, ip, mac), undefined),

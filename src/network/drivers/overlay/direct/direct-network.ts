@@ -111,7 +111,12 @@ export class DirectNetwork {
     const { kernel, layout } = this.#options;
     const veth = kernel.linkIndex("host", layout.veth);
     if (veth === undefined) throw new Error(`the link ${layout.veth} has been removed`);
-    if (this.#incoming?.from !== uplink.index || this.#incoming.to !== veth) this.#disconnect();
+    if (this.#incoming?.from !== uplink.index || this.#incoming.to !== veth) {
+      this.#disconnect();
+      // The previous process may have used another uplink.
+      for (const { to } of kernel.redirectsFrom(veth))
+        if (to !== uplink.index) this.#removeBoth({ from: to, to: veth });
+    }
     this.#incoming = { from: uplink.index, to: veth };
     kernel.ensureRedirect({ from: veth, to: uplink.index }, outgoingFrames(uplink.mac));
     kernel.ensureRedirect(this.#incoming, incomingFrames(layout.subnet, uplink.mac));
@@ -119,10 +124,14 @@ export class DirectNetwork {
 
   #disconnect(): void {
     if (this.#incoming === undefined) return;
-    const { from, to } = this.#incoming;
-    this.#options.kernel.removeRedirect({ from, to });
-    this.#options.kernel.removeRedirect({ from: to, to: from });
+    this.#removeBoth(this.#incoming);
     this.#incoming = undefined;
+  }
+
+  /** The veth's filter is added first and removed last, so that it names the uplink to the next process. */
+  #removeBoth({ from: uplink, to: veth }: Redirect): void {
+    this.#options.kernel.removeRedirect({ from: uplink, to: veth });
+    this.#options.kernel.removeRedirect({ from: veth, to: uplink });
   }
 
   #reconcile(part: "table" | "link", objects: readonly KernelObject[], signal: AbortSignal): Promise<void> {

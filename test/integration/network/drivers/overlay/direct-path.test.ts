@@ -66,8 +66,8 @@ test("an overlay with weft.direct", async (t) => {
     const pathOfTcp = async (network: string) =>
       (await between(lab, `${network}1`, `${network}2`)).checks.find(({ name }) => name === "path of TCP")?.detail ??
       "";
-    const hasFilter = async (host: number) =>
-      (await lab.inHost(host, "tc", "filter", "show", "dev", "eth0", "ingress")).stdout.includes("mirred");
+    const hasFilter = async (host: number, link = "eth0") =>
+      (await lab.inHost(host, "tc", "filter", "show", "dev", link, "ingress")).stdout.includes("mirred");
 
     await t.test("carries TCP without VXLAN", async () => {
       await untilDirect();
@@ -217,6 +217,28 @@ test("an overlay with weft.direct", async (t) => {
       assert.equal(await hasFilter(2), false);
       await weftOk(lab, "underlay", "disable");
       await eventually("both filters are back", async () => (await hasFilter(1)) && (await hasFilter(2)));
+      await untilDirect();
+    });
+
+    await t.test("leaves a former uplink that changed while weftd was down", async () => {
+      const moveAddress = (from: string, to: string) =>
+        `ip address flush dev ${from}; ip address add ${lab.host(2).address}/24 dev ${to}`;
+      const route = `ip route replace default via ${lab.host(2).address.replace(/\d+$/, "1")}`;
+      const inHost2 = (...lines: readonly string[]) => must(lab.inHost(2, "sh", "-ec", lines.join("\n")));
+      process.kill(weftdIn(lab.host(2).pidFile) as number, "SIGKILL");
+      await inHost2(
+        "ip link add lan0 up type bridge; ip link set eth0 master lan0",
+        moveAddress("eth0", "lan0"),
+        route,
+      );
+      await restart(lab, 2);
+      await eventually("the new uplink has the filter", () => hasFilter(2, "lan0"));
+      assert.equal(await hasFilter(2), false);
+      const ofVeth = await lab.inHost(2, "tc", "filter", "show", "dev", `veth${id.slice(0, 11)}`, "ingress");
+      assert.doesNotMatch(ofVeth.stdout, /eth0/);
+      await untilDirect();
+      await inHost2(moveAddress("lan0", "eth0"), "ip link delete lan0", route);
+      await eventually("the first uplink has the filter again", () => hasFilter(2));
       await untilDirect();
     });
 
