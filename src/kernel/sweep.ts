@@ -65,8 +65,9 @@ function sweepHostRules({ namespaces, units }: World): readonly KernelObject[] {
   const socket = namespaces.get("host").route();
   const rules = socket.dump("list rules", dumpRules).map(decodeRule);
   const { value, data } = marks.calledAddress;
+  const ownTables: readonly number[] = [routingTables.tunnels.id, routingTables.obeyInput.id];
   const strays = rules
-    .filter(({ table, mark = 0 }) => table === routingTables.tunnels.id || (mark & ~data) === value)
+    .filter(({ table, mark = 0 }) => ownTables.includes(table) || (mark & ~data) === value)
     .map((rule) => ({ kind: "rule", ns: "host", rule }) as const)
     .filter((object) => !units.isClaimed(objectKey(object)));
   for (const { rule } of strays) socket.request("sweep rules", deleteRule(rule));

@@ -1,6 +1,14 @@
 import type { IpAddress, IpFamily, MacAddress } from "../../base/ip.ts";
 import { parseCidr, parseIp } from "../../base/ip.ts";
-import { baseChain, chain, type KernelObject, type NftLines, nftLines, nftTables } from "../../kernel/mod.ts";
+import {
+  baseChain,
+  chain,
+  type KernelObject,
+  type NftLines,
+  nftLines,
+  nftTables,
+  routingTables,
+} from "../../kernel/mod.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 
 /**
@@ -29,15 +37,18 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
     // overrides a strict one for all interfaces, but fails on an interface without an address.
     { kind: "address", ns: "host", link: exitLink, address: parseCidr("169.254.77.2/32") },
     { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${exitLink}.rp_filter`, value: "2" },
-    {
-      kind: "route",
-      ns: "host",
-      route: { destination: parseCidr(`${nextHop[4]}/32`), link: entryLink },
-    },
   ];
+  const { id: table, firstRule: priority } = routingTables.obeyInput;
   for (const family of families) {
     const ip: IpAddress = nextHop[family];
-    objects.push({ kind: "neighbour", ns: "host", link: entryLink, ip, mac: exitLinkMac });
+    const destination = parseCidr(`${ip}/${family === 4 ? 32 : 128}`);
+    objects.push(
+      { kind: "neighbour", ns: "host", link: entryLink, ip, mac: exitLinkMac },
+      // The rule comes before those of VPNs. The main table has the route too, because other programs delete rules.
+      { kind: "rule", ns: "host", rule: { family, destination, table, priority } },
+      { kind: "route", ns: "host", route: { destination, link: entryLink, table } },
+      { kind: "route", ns: "host", route: { destination, link: entryLink } },
+    );
   }
   return objects;
 }
@@ -71,7 +82,8 @@ export function obeyingInput(family: IpFamily): string {
     chain("admit", [
       "iifname @internal drop",
       `iifname "${exitLink}" drop`,
-      `dup to ${nextHop[family]} device "${entryLink}"`,
+      // With `device`, a saved ruleset would not load before the link exists.
+      `dup to ${nextHop[family]}`,
       "drop",
     ]),
   ]);

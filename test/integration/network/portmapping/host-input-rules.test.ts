@@ -95,4 +95,22 @@ inOwnMachine(import.meta.filename, () => {
       }
     });
   }
+
+  test("the ruleset can be saved and loaded at the next boot, and a VPN gets no packet of a published port", async () => {
+    await using world = await openWorld({ config: { publishedPortsObeyInput: true } });
+    shell("nft -s list ruleset | unshare --net nft -f -");
+    const port = { protocol: "tcp", containerPort: 80, hostAddress: undefined } as const;
+    const publish = [{ ...port, hostPortFirst: 18080, hostPortLast: 18080 }];
+    const web = await world.room.containers.openSandbox(world.request("web", "bridge", { publish }), signal);
+    const server = await tcpServer(world.kernel, { path: web.netnsPath }, 80);
+    try {
+      // These are the table and the priority of Tailscale.
+      shell(`ip link add vpn0 up type veth; ip route add 169.254.0.0/16 dev vpn0 table 52
+        ip rule add priority 5270 lookup 52`);
+      assert.equal(await tcpCall(world.kernel, world.outside, { ip: hostIp, port: 18080 }), outsideIp);
+    } finally {
+      server.close();
+      shell("ip rule delete priority 5270; ip link delete vpn0");
+    }
+  });
 });
