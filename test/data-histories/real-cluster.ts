@@ -108,6 +108,8 @@ export class RealCluster implements Cluster {
         return this.#deploy(step.service);
       case "weft deploy":
         return this.#inProject(step.service, "deploy", ...limit, "--prune", step.service);
+      case "weft deploy web":
+        return this.#inProject(step.service, "deploy", ...limit, "--prune", "--no-deps", "web");
       case "weft rollback":
         return this.#inProject("db", "rollback", ...limit, "--prune");
       case "weft run":
@@ -200,7 +202,9 @@ export class RealCluster implements Cluster {
       volumes: ["data:/data"],
       deploy: { replicas: 1, labels: { "weft.volumes": "keep" }, restart_policy: { delay: "1s" } },
     };
-    return JSON.stringify({ services: { [name]: service }, volumes: { data: {} } });
+    // It has no task, so that every container is a writer.
+    const web = { image, environment: service.environment, depends_on: [name], deploy: { replicas: 0 } };
+    return JSON.stringify({ services: { [name]: service, web }, volumes: { data: {} } });
   }
 
   /** The rules are in the switch, so they outlast a host's reboot. */
@@ -235,7 +239,8 @@ export class RealCluster implements Cluster {
   }
 
   async #listed(): Promise<readonly [name: string, replicas: number]> {
-    const line = await this.#lab.ok(1, "service", "ls", "--format", "{{.Name}} {{.Replicas}}");
+    const lines = await this.#lab.ok(1, "service", "ls", "--format", "{{.Name}} {{.Replicas}}");
+    const line = lines.split("\n").find((one) => !one.startsWith("shop_web ")) ?? "";
     return [line.split(" ")[0] ?? "", Number(line.at(-1) ?? 0)];
   }
 

@@ -142,7 +142,10 @@ export class SimulatedCluster implements Cluster, Disposable {
       ] as const;
       updateService(draft, { ...request, id: service.id, version, rollback, spec: change(service.spec) });
     };
-    if ("service" in step || step.kind === "weft rollback") {
+    if (step.kind === "weft deploy web") {
+      if (service?.spec?.annotations?.name === step.service) this.#releases.push(service.spec);
+      else if (service !== undefined) draft.delete("service", service.id);
+    } else if ("service" in step || step.kind === "weft rollback") {
       const spec = "service" in step ? serviceSpec(step.service, `db:${this.#newId()}`) : this.#releases.at(-2);
       if (spec === undefined) throw new EngineError("not-found", "there is no earlier release");
       if (step.kind !== "deploy") this.#releases.push(spec);

@@ -12,20 +12,22 @@ const ofProject = ["weft run", "weft rollback"] as const;
 const ofHosts = ["prune", "mount", "drain", "activate", "move", "use", "reboot", "back up", "back up volumes"] as const;
 const ofWorkers = ["cut off", "reconnect", "leave", "rejoin"] as const;
 
-export type Step = (
-  | { readonly kind: "deploy" | "weft deploy"; readonly service: "db" | "postgres" }
-  | { readonly kind: (typeof ofService | typeof ofProject)[number] }
-  | { readonly kind: (typeof ofHosts | typeof ofWorkers)[number] | "restore"; readonly host: number }
-) & {
-  /** The next step follows after this time, whether or not this one has had its full effect. */
-  readonly hurryMs?: number;
-};
+export type Step =
+  // `weft deploy web` deploys and prunes a project in which the database has this name, but leaves the database out.
+  (
+    | { readonly kind: "deploy" | "weft deploy" | "weft deploy web"; readonly service: "db" | "postgres" }
+    | { readonly kind: (typeof ofService | typeof ofProject)[number] }
+    | { readonly kind: (typeof ofHosts | typeof ofWorkers)[number] | "restore"; readonly host: number }
+  ) & {
+    /** The next step follows after this time, whether or not this one has had its full effect. */
+    readonly hurryMs?: number;
+  };
 
 const on = <Kind extends string>(kinds: readonly Kind[], numbers: readonly number[] = hosts) =>
   fc.record({ kind: fc.constantFrom(...kinds), host: fc.constantFrom(...numbers) });
 
 const deploy = fc.record({
-  kind: fc.constantFrom("deploy", "weft deploy"),
+  kind: fc.constantFrom("deploy", "weft deploy", "weft deploy web"),
   service: fc.constantFrom("db", "postgres"),
 });
 const project = fc.record({ kind: fc.constantFrom(...ofProject) });
@@ -34,7 +36,7 @@ const hurried = fc
   .map(([step, tenths]) => ({ ...step, hurryMs: tenths * 100 }));
 
 const step: fc.Arbitrary<Step> = fc.oneof(
-  { weight: 2, arbitrary: deploy },
+  { weight: 3, arbitrary: deploy },
   { weight: 2, arbitrary: project },
   { weight: 2, arbitrary: hurried },
   { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom(...ofService) }) },
