@@ -331,7 +331,12 @@ test("when a floating address moves", { timeout: 900_000 }, async (t) => {
       }
       const holder = await settled();
       const standby = holder === 2 ? 3 : 2;
-      await lab.ok(1, "node", "promote", `host${standby}`);
+      // The manager has just restarted, and promotes only nodes that are connected.
+      const promotion = await eventually("the node is connected", async () => {
+        const result = await lab.docker(1, "node", "promote", `host${standby}`);
+        return !result.output.includes("and are connected") && result;
+      });
+      assert.equal(promotion.code, 0, promotion.output);
       await eventually("it is a manager", async () => (await lab.docker(standby, "node", "ls")).code === 0);
       assert.equal(await settled(), holder);
       await lab.ok(holder, "swarm", "leave");
