@@ -165,7 +165,7 @@ async function play(lab: TestLab): Promise<void> {
   if (!tell("all is well at the start", (await recover(lab, checks)).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   using monitoring = isSoak ? new Monitoring(lab) : undefined;
-  const usage = new UsageLog(lab, `${logs}/usage.tsv`);
+  using usage = new UsageLog(lab, `${logs}/usage.tsv`);
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
     const { violations, failures } = await round(lab, { flows, kept, image, project, monitoring, checks }, seed);

@@ -23,6 +23,22 @@ const measures = Object.keys(allowedGrowth) as readonly Measure[];
 /** With fewer than three samples in a quarter, even the lowest may be mostly garbage. */
 export const minSamples = 12;
 
+const weftdMemory: Measure = "weftd memory (MiB)";
+/** Faults end a weftd within a few rounds, so its memory is also sampled during them. */
+const memoryIntervalMs = 5000;
+const minProcessMinutes = 5;
+
+interface MemorySample {
+  readonly hostname: string;
+  readonly pid: number | undefined;
+  readonly usedMiB: number;
+}
+
+interface Growth {
+  readonly text: string;
+  readonly isFlat: boolean;
+}
+
 const linesOf = (text: string) => text.split("\n").filter((line) => line !== "");
 
 /** The memory that the kernel cannot drop; 0 if the process has ended. */
@@ -57,11 +73,13 @@ async function usageOf(lab: TestLab, { number, pidFile, execRoot, dataRoot, name
   };
 }
 
-export class UsageLog {
+export class UsageLog implements Disposable {
   readonly #lab: TestLab;
   readonly #file: string;
   readonly #start = performance.now();
   readonly #samples = new Map<LabHost, Usage[]>();
+  readonly #memory: MemorySample[] = [];
+  readonly #timer = setInterval(() => this.#sampleMemory(), memoryIntervalMs);
 
   /** `file` gets a line of tab-separated values for each sample. */
   constructor(lab: TestLab, file: string) {
@@ -88,19 +106,55 @@ export class UsageLog {
     return picture;
   }
 
-  /**
-   * The lowest sample in each quarter of the run, since garbage comes and goes. The last quarter is compared with the
-   * second, because the first includes the warm-up.
-   */
-  growth(): readonly { readonly text: string; readonly isFlat: boolean }[] {
-    return measures.flatMap((name) =>
-      [...this.#samples].flatMap(([{ hostname }, samples]) => {
-        if (samples.length < minSamples) return [];
-        const quarters = Map.groupBy(samples, (_, at) => Math.floor((4 * at) / samples.length));
-        const lowest = [...quarters.values()].map((part) => Math.min(...part.map((usage) => usage[name])));
-        const [, second = 0, , last = 0] = lowest;
-        return { text: `${hostname}, ${name}: ${lowest.join(", ")}`, isFlat: last - second <= allowedGrowth[name] };
-      }),
-    );
+  /** Empty if there were too few rounds. */
+  growth(): readonly Growth[] {
+    if (this.#samples.values().every((samples) => samples.length < minSamples)) return [];
+    const ofHosts = measures
+      .filter((name) => name !== weftdMemory)
+      .flatMap((name) =>
+        [...this.#samples].map(([{ hostname }, samples]) =>
+          growthOf(hostname, { name, values: samples.map((usage) => usage[name]) }),
+        ),
+      );
+    return [...memoryGrowth(this.#memory), ...ofHosts];
   }
+
+  [Symbol.dispose](): void {
+    clearInterval(this.#timer);
+  }
+
+  #sampleMemory(): void {
+    for (const { hostname, pidFile } of this.#lab.hosts) {
+      const pid = weftdIn(pidFile);
+      const usedMiB = Math.round(anonymousMiB(pid));
+      if (usedMiB > 0) this.#memory.push({ hostname, pid, usedMiB });
+    }
+  }
+}
+
+/** Compares each weftd with itself, because a new process needs less memory than one that has warmed up. */
+export function memoryGrowth(samples: readonly MemorySample[]): readonly Growth[] {
+  const processes = Map.groupBy(samples, ({ hostname, pid }) => `${hostname}, process ${pid}`);
+  const found = [...processes].flatMap(([subject, own]) => {
+    const minutes = (own.length * memoryIntervalMs) / 60_000;
+    if (minutes < minProcessMinutes) return [];
+    const values = own.map(({ usedMiB }) => usedMiB);
+    return growthOf(`${subject} over ${minutes.toFixed(0)} minutes`, { name: weftdMemory, values });
+  });
+  if (found.length > 0) return found;
+  return [{ text: `${weftdMemory} is not checked: no process ran for ${minProcessMinutes} minutes`, isFlat: true }];
+}
+
+/**
+ * The lowest value in each quarter, since garbage comes and goes. The last quarter is compared with the second, because
+ * the first includes the warm-up.
+ */
+function growthOf(
+  subject: string,
+  { name, values }: { readonly name: Measure; readonly values: readonly number[] },
+): Growth {
+  const quarters = Map.groupBy(values, (_, at) => Math.floor((4 * at) / values.length));
+  const lowest = [...quarters.values()].map((part) => Math.min(...part));
+  const [, second = 0, , last = 0] = lowest;
+  return { text: `${subject}, ${name}: ${lowest.join(", ")}`, isFlat: last - second <= allowedGrowth[name] };
 }
