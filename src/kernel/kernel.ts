@@ -141,7 +141,7 @@ export interface Kernel {
   sendFrames(ns: Netns, linkIndex: number, frames: Iterable<Uint8Array>): void;
   /**
    * Redirects the untagged IPv4 frames that have all `matches`, before the firewall sees them. `sweep` removes the
-   * redirect once its target is gone. Idempotent.
+   * redirect unless one of its links is the peer of a claimed veth. Idempotent.
    * @throws {KernelError}
    */
   ensureRedirect(redirect: Redirect, matches: readonly FrameMatch[]): void;

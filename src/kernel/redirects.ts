@@ -25,12 +25,17 @@ export function removeRedirect(socket: NetlinkSocket, redirect: Redirect): void 
   }
 }
 
-/** Removes the redirects whose target is gone. Those on our own links go with them. */
-export function sweepRedirects(socket: NetlinkSocket): void {
+/**
+ * Removes the redirects that have none of these links at either end. Another link may still be listed, because the kernel
+ * removes those of a namespace some time after the namespace.
+ */
+export function sweepRedirects(socket: NetlinkSocket, claimedNames: ReadonlySet<string>): void {
   const links = allLinks(socket);
-  const indexes = new Set(links.map(({ index }) => index));
-  const found = links.flatMap((link) => (isOurs(link) ? [] : redirectsFrom(socket, link.index)));
-  for (const redirect of found) if (!indexes.has(redirect.to)) removeRedirect(socket, redirect);
+  const claimed = new Set(links.flatMap(({ name, index }) => (claimedNames.has(name) ? index : [])));
+  const found = links.flatMap((link) =>
+    isOurs(link) || claimed.has(link.index) ? [] : redirectsFrom(socket, link.index),
+  );
+  for (const redirect of found) if (!claimed.has(redirect.to)) removeRedirect(socket, redirect);
 }
 
 export function redirectsFrom(socket: NetlinkSocket, linkIndex: number): readonly Redirect[] {

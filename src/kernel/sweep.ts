@@ -57,8 +57,14 @@ export async function sweep(world: World, directory: string, signal: AbortSignal
     removed.push(...sweepLinkState(world, ns));
     removed.push(...(await sweepTables(world, ns)));
   }
-  sweepRedirects(world.namespaces.get("host").route());
+  sweepRedirects(world.namespaces.get("host").route(), claimedHostPeers(world.units));
   return [...removed, ...sweepHostRules(world)];
+}
+
+/** The names of the host's links that are the other end of a claimed veth. */
+function claimedHostPeers(units: Reconciler): ReadonlySet<string> {
+  const links = [...units.objects()].flatMap((object) => (object.kind === "link" ? object.link : []));
+  return new Set(links.flatMap((link) => (link.type === "veth" && link.peer.ns === "host" ? link.peer.name : [])));
 }
 
 function sweepHostRules({ namespaces, units }: World): readonly KernelObject[] {

@@ -383,3 +383,22 @@ async function overlayHost(number: number): Promise<never> {
   await own[Symbol.asyncDispose]();
   process.exit(0);
 }
+
+test("a sweep removes the redirects of a link that nobody claims, also while its namespace is still being removed", async () => {
+  const veth = (name: string, path: string): readonly KernelObject[] => {
+    const peer = { ns: "host", name, mac: parseMac("02:00:00:00:00:01") } as const;
+    return [
+      { kind: "netns", path },
+      { kind: "link", ns: { path }, link: { type: "veth", name: "port", mtuBytes: 1500, peer } },
+    ];
+  };
+  const indexOf = (name: string) => kernel.linkIndex("host", name) ?? assert.fail(name);
+  await kernel.reconcile("kept", veth("kept", `${at}/kept`), signal);
+  execFileSync("ip", ["link", "add", "uplink", "type", "veth", "peer", "name", "ending"]);
+  const [uplink, kept, ending] = [indexOf("uplink"), indexOf("kept"), indexOf("ending")];
+  for (const to of [kept, ending]) kernel.ensureRedirect({ from: uplink, to }, []);
+  kernel.ensureRedirect({ from: kept, to: uplink }, []);
+  await kernel.sweep(at, signal);
+  assert.deepEqual(kernel.redirectsFrom(uplink), [{ from: uplink, to: kept }]);
+  assert.deepEqual(kernel.redirectsFrom(kept), [{ from: kept, to: uplink }]);
+});
