@@ -22,6 +22,14 @@ test("one-off containers and rollbacks find the data", () => play(projectHistory
 test("a one-off container does not go back to a copy that was given up", () =>
   play([deploy, on("move", 2), { kind: "scale to 0" }, { kind: "start empty" }, { kind: "weft run" }, deploy], 1));
 
+test("a one-off container starts on a node that has rejected its service's first task", async () => {
+  using cluster = await SimulatedCluster.open(1);
+  const scale = (replicas: 0 | 1) => ({ kind: `scale to ${replicas}` }) as const;
+  const failing = [{ kind: "mistype" }, { kind: "start empty" }, scale(1), on("drain", 2), on("drain", 3)] as const;
+  await applyAll(cluster, [deploy, on("move", 3), scale(0), ...failing, on("prune", 2)]);
+  assert.equal(await cluster.runOneOff(1, { isAbandoned: false }), true);
+});
+
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 30), Number(process.env["SEED"] ?? 1)];
 
 test(`in ${numRuns} generated histories, a kept service has its rows or waits with the reason (SEED=${seed})`, () =>

@@ -81,8 +81,19 @@ function bindingAfter(draft: Draft, use: VolumeUse, tasks: readonly Task[]): Vol
   if (hasRun(first)) return boundTo(draft, use, first.nodeId);
   // The binding of a one-off task is that of its service, whose own first task may be starting there.
   if (isOneOff(first.serviceAnnotations)) return binding;
-  // The node of an orphaned task has not reported what it did.
-  return isLive(first) || stateOf(first) === TaskState.ORPHANED ? binding : failedOn(binding, first.nodeId);
+  const oneOffs = draft
+    .tasksOf("node", first.nodeId)
+    .filter((task) => isOneOff(task.serviceAnnotations) && sharesBinding(draft, task, use));
+  return [first, ...oneOffs].some(mayWrite) ? binding : failedOn(binding, first.nodeId);
+}
+
+function sharesBinding(draft: Draft, task: Task, { name, binding }: VolumeUse): boolean {
+  return volumeUsesOf(draft, task).some((use) => use.name === name && use.binding.service === binding.service);
+}
+
+/** The node of an orphaned task has not reported what it did. */
+function mayWrite(task: Task): boolean {
+  return isLive(task) || stateOf(task) === TaskState.ORPHANED || hasRun(task);
 }
 
 /** Whether the task's program may have written to its volumes, as far as its status shows. */
