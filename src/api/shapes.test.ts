@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
+import { humanDuration } from "../base/human-duration.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
 import { managerWarnings } from "./shapes/info.ts";
-import { humanDuration } from "./shapes/time.ts";
 
 // These tests compare our answers with recorded ones of dockerd 28.5.2. Ours must have every field, with a value of the
 // same kind.

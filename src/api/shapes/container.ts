@@ -1,5 +1,6 @@
 import { assertNever } from "../../base/errors.ts";
 import { zeroTime } from "../../base/go-time.ts";
+import { humanDuration } from "../../base/human-duration.ts";
 import { getOwn, setOwn } from "../../base/records.ts";
 import {
   appArmorProfileName,
@@ -14,7 +15,7 @@ import type { ApiVersion } from "../version.ts";
 import { bindingsOf, endpointSettings, type NetworkFacts, visibleEndpoints } from "./endpoint.ts";
 import { healthcheckJson, healthField, healthText } from "./health.ts";
 import { completeHostConfig } from "./host-config.ts";
-import { humanDuration, unixSeconds } from "./time.ts";
+import { unixSeconds } from "./time.ts";
 
 interface InspectFacts extends NetworkFacts {
   readonly settings: ApiSettings;
