@@ -65,6 +65,7 @@ export class FakeContainers implements Containers {
       };
     },
     resize: async () => {},
+    kill: async () => {},
     whileNoneStarts: (_, act) => act(),
   };
   readonly records = new Map<string, ContainerRecord>();

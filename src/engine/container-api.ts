@@ -130,6 +130,8 @@ export interface ContainerExecs {
   /** Returns the streams, unless it is detached. */
   start(id: string, options: { readonly detach: boolean; readonly size?: TerminalSize }): Promise<Attached | undefined>;
   resize(id: string, size: TerminalSize): Promise<void>;
+  /** Kills the process with the commands that it has started, unless it has ended. */
+  kill(id: string): Promise<void>;
   /**
    * Runs `act`, which freezes the processes, while no exec is starting. A command that starts in a frozen container
    * would wait forever. Stopping or killing the container thaws it.

@@ -41,7 +41,7 @@ export {
   noLimits,
   type Resources,
 } from "./cgroups/mod.ts";
-export { ConsistentCopies } from "./consistent-copies/consistent-copies.ts";
+export { ConsistentCopies, type ConsistentCopy } from "./consistent-copies/consistent-copies.ts";
 export type * from "./container-api.ts";
 export {
   logSettingsOf,
@@ -67,7 +67,7 @@ export { Placeholders } from "./containers/placeholders.ts";
 export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
 export type * from "./engine.ts";
 export { InsideDirectory, openOfProcess, type RunningContainer } from "./files/inside.ts";
-export { FullDisk } from "./free-space.ts";
+export { FullDisk, reserveFreeSpace } from "./free-space.ts";
 export {
   type Health,
   type HealthSpec,
@@ -120,6 +120,7 @@ export { parseSignal } from "./signals.ts";
 export { locate } from "./user-paths/locate.ts";
 export { UserPath } from "./user-paths/user-path.ts";
 export { copyInRounds, watchForChanges } from "./volumes/changed-files.ts";
+export { type ConfinedMount, confine } from "./volumes/confine.ts";
 export { VolumeContents } from "./volumes/contents.ts";
 export { volumePath } from "./volumes/directories.ts";
 export { isMountedVolume } from "./volumes/driver-options.ts";
@@ -130,6 +131,7 @@ export {
   oldCopyLabel,
   oldCopyName,
   parseCopyName,
+  restoredCopyName,
   volumeCodec,
   volumeWarnings,
   withIdentity,
@@ -137,4 +139,5 @@ export {
 } from "./volumes/model.ts";
 export { openVolumes, type VolumesOptions } from "./volumes/open.ts";
 export { isRsyncPass, type RsyncConnection, type RsyncPass } from "./volumes/rsync.ts";
+export type { StagedVolume } from "./volumes/staging.ts";
 export { VolumeTransfers } from "./volumes/transfers.ts";

@@ -6,8 +6,18 @@ export interface ConfinedMount {
   readonly source: string;
   /** The absolute path at which the program sees it. */
   readonly target: string;
-  readonly access: "ro" | "rw";
+  /** Only a `program` can be executed. It is read-only. */
+  readonly access: "ro" | "rw" | "program";
 }
+
+interface Confinement {
+  /** An empty directory, which stays empty. */
+  readonly root: string;
+  readonly mounts: readonly ConfinedMount[];
+  readonly network?: "none" | "host";
+}
+
+const mountOptions = { ro: "ro,noexec", rw: "rw,noexec", program: "ro" } as const;
 
 /** Arguments: an empty directory, three words for each mount, `--`, and the command. */
 const script = `set -e
@@ -23,26 +33,23 @@ done
 : >dev/null; mount -n --bind /dev/null dev/null
 while [ "$1" != -- ]; do
   if [ -d "$1" ]; then mkdir -p ".$2"; else install -D /dev/null ".$2"; fi
-  mount -n --bind -o "$3,nodev,nosuid,noexec" "$1" ".$2"
+  mount -n --bind -o "$3,nodev,nosuid" "$1" ".$2"
   shift 3
 done
 # The C library sets some modes through /proc. Hosts that are containers may refuse this mount.
 mount -n -t proc -o ro,subset=pid proc proc 2>/dev/null || :
 exec unshare --root=. --wd=/ "$@"`;
 
-/**
- * The words that run a command in such namespaces. All of its processes end with the first.
- * @param root an empty directory, which stays empty.
- */
+/** The words that run a command in such namespaces. All of its processes end with the first. */
 export function confine(
   command: readonly string[],
-  { root, mounts }: { readonly root: string; readonly mounts: readonly ConfinedMount[] },
+  { root, mounts, network = "none" }: Confinement,
 ): readonly string[] {
-  const paths = mounts.flatMap(({ source, target, access }) => [source, target, access]);
+  const paths = mounts.flatMap(({ source, target, access }) => [source, target, mountOptions[access]]);
   return [
     "unshare",
     "--mount",
-    "--net",
+    ...(network === "none" ? ["--net"] : []),
     "--pid",
     "--kill-child",
     "sh",

@@ -15,7 +15,7 @@ export interface HostVolumes extends Volumes {
    * Gives a volume another name and other labels, unless it is gone or that name exists. Repeat it after a crash.
    * @throws {EngineError} `conflict` if it is mounted.
    */
-  rename(name: string, to: Pick<Volume, "name" | "labels" | "setAsideFrom">): Promise<void>;
+  rename(name: string, to: Pick<Volume, "name" | "labels" | "setAsideFrom" | "identity">): Promise<void>;
   /** Stores the identity that `choose` returns, if any. The volume cannot change meanwhile, and stops being anonymous. */
   identify(name: string, choose: (volume: Volume | undefined) => VolumeIdentity | undefined): Promise<void>;
   /** Makes an anonymous volume a named one, which outlives its containers and a plain prune. Others stay as they are. */
@@ -24,7 +24,7 @@ export interface HostVolumes extends Volumes {
   hasFiles(name: string): Promise<boolean>;
   /** Sets the names for which `isKept` is true. */
   keep(names: readonly string[]): Promise<void>;
-  /** Calls the listener when a record has changed, or a volume with an identity has lost a holder. */
+  /** Calls the listener when a record has changed, or a kept volume has lost a holder. */
   changes(listener: () => void): Disposable;
   /** The users that have acquired the volume. A running container has its id. */
   holdersOf(name: string): readonly string[];

@@ -62,6 +62,11 @@ export function partialCopyName(name: string, moveId: string): string {
   return withSuffix(name, `.partial-${moveId.slice(0, 8)}`);
 }
 
+/** The name that a volume from a backup has until it replaces the current one. */
+export function restoredCopyName(name: string, tag: string): string {
+  return withSuffix(name, `.restored-${tag.slice(0, 8)}`);
+}
+
 /** Reads a name from `oldCopyName` or `partialCopyName`. Anybody can choose such a name, so this is only for display. */
 export function parseCopyName(name: string): { readonly original: string; readonly isPartial: boolean } | undefined {
   const [, original, kind] = /^(.+)\.(old|partial)-[a-z0-9]{8}$/.exec(name) ?? [];

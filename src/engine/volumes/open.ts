@@ -246,7 +246,7 @@ class LocalVolumes implements HostVolumes {
     if (volume === undefined) return;
     const had = await this.#mounted.release(volume, user);
     if (had && attributes !== undefined) this.#emit("unmount", name, attributes);
-    if (had && volume.identity !== undefined) this.#changes.emit();
+    if (had && (volume.identity !== undefined || this.isKept(name))) this.#changes.emit();
   }
 
   claim(names: readonly string[], containerId: string): void {
