@@ -1952,6 +1952,398 @@ paths:
                   - server
         default:
           $ref: "#/components/responses/Error"
+  /weft/backups:
+    get:
+      operationId: getBackups
+      summary: Show the settings and the state of the swarm's backups
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SwarmBackups"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/probe:
+    post:
+      operationId: postBackupsProbe
+      summary: Test a repository without changing it
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                repository:
+                  type: object
+                  properties:
+                    location:
+                      type: string
+                      maxLength: 2000
+                      description: In restic's form, for S3, SFTP or a REST server.
+                    password:
+                      description: By default the one that the swarm has.
+                      type: string
+                      maxLength: 1000
+                    s3KeyId:
+                      type: string
+                      maxLength: 1000
+                    s3Secret:
+                      type: string
+                      maxLength: 1000
+                    s3Region:
+                      type: string
+                      maxLength: 100
+                    sshKey:
+                      description: A private key without a passphrase.
+                      type: string
+                      maxLength: 20000
+                    knownHosts:
+                      description: The server's lines of ssh's known_hosts file.
+                      type: string
+                      maxLength: 20000
+                  required:
+                    - location
+                  additionalProperties: false
+              required:
+                - repository
+              additionalProperties: false
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  content:
+                    type: string
+                    enum:
+                      - empty
+                      - other
+                      - own
+                    description: It has `own` backups if the swarm knows their password.
+                required:
+                  - content
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/enable:
+    post:
+      operationId: postBackupsEnable
+      summary: Enable backups, or change their settings
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                repository:
+                  description: By default the current one.
+                  type: object
+                  properties:
+                    location:
+                      type: string
+                      maxLength: 2000
+                      description: In restic's form, for S3, SFTP or a REST server.
+                    password:
+                      description: By default the one that the swarm has.
+                      type: string
+                      maxLength: 1000
+                    s3KeyId:
+                      type: string
+                      maxLength: 1000
+                    s3Secret:
+                      type: string
+                      maxLength: 1000
+                    s3Region:
+                      type: string
+                      maxLength: 100
+                    sshKey:
+                      description: A private key without a passphrase.
+                      type: string
+                      maxLength: 20000
+                    knownHosts:
+                      description: The server's lines of ssh's known_hosts file.
+                      type: string
+                      maxLength: 20000
+                  required:
+                    - location
+                  additionalProperties: false
+                intervalMs:
+                  description: From a minute to 31 days. At first an hour.
+                  type: number
+                keepDays:
+                  description: At first 30. With 0, no snapshot is removed.
+                  type: integer
+                  minimum: 0
+                  maximum: 3650
+              additionalProperties: false
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SwarmBackups"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/disable:
+    post:
+      operationId: postBackupsDisable
+      summary: Stop making backups
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/SwarmBackups"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/snapshots:
+    get:
+      operationId: getBackupsSnapshots
+      summary: List the snapshots in the repository, the oldest first
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  volumes:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        name:
+                          type: string
+                        time:
+                          type: string
+                        bytes:
+                          type: number
+                        services:
+                          type: array
+                          items:
+                            type: string
+                      required:
+                        - name
+                        - time
+                        - bytes
+                        - services
+                  records:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        time:
+                          type: string
+                        images:
+                          type: number
+                      required:
+                        - time
+                        - images
+                required:
+                  - volumes
+                  - records
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/run:
+    post:
+      operationId: postBackupsRun
+      summary: Back up now
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                names:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                  description: "The volumes. If it is empty: all, and the managers' records and images."
+              required:
+                - names
+              additionalProperties: false
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BackupProgress"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/prune:
+    post:
+      operationId: postBackupsPrune
+      summary: Remove expired snapshots now
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BackupProgress"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/verify:
+    post:
+      operationId: postBackupsVerify
+      summary: Restore the newest snapshots into scratch directories, and check them
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                names:
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                  description: "The volumes. If it is empty: all, and the managers' records and images."
+                node:
+                  type: string
+                  minLength: 1
+              required:
+                - names
+              additionalProperties: false
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BackupProgress"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/backups/recover:
+    post:
+      operationId: postBackupsRecover
+      summary: Bring a lost swarm back on an empty host
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                repository:
+                  type: object
+                  properties:
+                    location:
+                      type: string
+                      maxLength: 2000
+                      description: In restic's form, for S3, SFTP or a REST server.
+                    password:
+                      description: By default the one that the swarm has.
+                      type: string
+                      maxLength: 1000
+                    s3KeyId:
+                      type: string
+                      maxLength: 1000
+                    s3Secret:
+                      type: string
+                      maxLength: 1000
+                    s3Region:
+                      type: string
+                      maxLength: 100
+                    sshKey:
+                      description: A private key without a passphrase.
+                      type: string
+                      maxLength: 20000
+                    knownHosts:
+                      description: The server's lines of ssh's known_hosts file.
+                      type: string
+                      maxLength: 20000
+                  required:
+                    - location
+                  additionalProperties: false
+                advertiseAddress:
+                  type: string
+                  minLength: 1
+                at:
+                  description: Use the newest snapshots up to this time.
+                  type: string
+                  format: date-time
+                  pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z|([+-](?:[01]\d|2[0-3]):[0-5]\d)))$
+                keepNodes:
+                  description: Remove no node and restore no volume.
+                  type: boolean
+              required:
+                - repository
+                - advertiseAddress
+              additionalProperties: false
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BackupProgress"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/volumes/restore:
+    post:
+      operationId: postVolumesRestore
+      summary: Restore volumes from the swarm's backups, and start their services with them
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                names:
+                  minItems: 1
+                  maxItems: 1000
+                  type: array
+                  items:
+                    type: string
+                    minLength: 1
+                service:
+                  type: string
+                  minLength: 1
+                node:
+                  type: string
+                  minLength: 1
+                at:
+                  description: Use the newest snapshots up to this time.
+                  type: string
+                  format: date-time
+                  pattern: ^(?:(?:\d\d[2468][048]|\d\d[13579][26]|\d\d0[48]|[02468][048]00|[13579][26]00)-02-29|\d{4}-(?:(?:0[13578]|1[02])-(?:0[1-9]|[12]\d|3[01])|(?:0[469]|11)-(?:0[1-9]|[12]\d|30)|(?:02)-(?:0[1-9]|1\d|2[0-8])))T(?:(?:[01]\d|2[0-3]):[0-5]\d:[0-5]\d(?:\.\d+)?(?:Z|([+-](?:[01]\d|2[0-3]):[0-5]\d)))$
+                as:
+                  description: Make a volume of this name, and change no service.
+                  type: string
+                  minLength: 1
+                only:
+                  description: Let volumes that were saved together with these keep their current data.
+                  type: boolean
+                dryRun:
+                  type: boolean
+              required:
+                - names
+              additionalProperties: false
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/BackupProgress"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/tasks:
     get:
       operationId: getTasks
@@ -4102,6 +4494,96 @@ components:
         - registry
         - username
         - updatedAt
+    SwarmBackups:
+      type: object
+      properties:
+        mode:
+          type: string
+          enum:
+            - held
+            - off
+            - on
+          description: They are `held` if another swarm may be writing to the repository.
+        repository:
+          description: Without its password. Null if the secret that has it was removed.
+          type:
+            - string
+            - "null"
+        intervalMs:
+          type: number
+        keepDays:
+          type: number
+        volumes:
+          type: array
+          items:
+            type: object
+            properties:
+              name:
+                type: string
+              node:
+                type: string
+              intervalMs:
+                description: Null if a label leaves it out.
+                type:
+                  - number
+                  - "null"
+              status:
+                $ref: "#/components/schemas/BackupStatus"
+            required:
+              - name
+              - node
+              - intervalMs
+              - status
+        records:
+          $ref: "#/components/schemas/BackupStatus"
+        prune:
+          description: The removal of expired snapshots.
+          $ref: "#/components/schemas/BackupStatus"
+      required:
+        - mode
+        - repository
+        - intervalMs
+        - keepDays
+        - volumes
+        - records
+        - prune
+    BackupStatus:
+      type: object
+      properties:
+        savedAt:
+          description: The time of the data in the last good snapshot.
+          type:
+            - string
+            - "null"
+        overdueAt:
+          description: From this time on it is overdue. Null if no backup is expected.
+          type:
+            - string
+            - "null"
+        error:
+          type: string
+          description: Why the next backup cannot be made, or why the last one failed.
+      required:
+        - savedAt
+        - overdueAt
+        - error
+    BackupProgress:
+      type: object
+      properties:
+        state:
+          type: string
+          enum:
+            - done
+            - failed
+            - restarting
+            - running
+          description: It is `running` in all lines but the last. After `restarting`, repeat the request when weftd is back.
+        message:
+          type: string
+          description: A step, or the reason of the failure, in human-readable form.
+      required:
+        - state
+        - message
     TasksReport:
       type: object
       properties:
@@ -4315,6 +4797,11 @@ components:
             - $ref: "#/components/schemas/VolumeMove"
             - type: "null"
           description: The last move to or from that node.
+        backup:
+          description: Null unless the swarm has backups and a service keeps this copy.
+          anyOf:
+            - $ref: "#/components/schemas/BackupStatus"
+            - type: "null"
         taskNode:
           type:
             - string

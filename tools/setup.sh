@@ -258,6 +258,7 @@ setup_cluster_store() {
 setup_test_peers() {
   setup_first_tests
   need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap attr acl xfsprogs
+  setup_backup_servers
   unpack_packages here serf serf
   unpack_packages here prometheus prometheus
   unpack_packages here registry docker-registry
@@ -266,7 +267,8 @@ setup_test_peers() {
   unpack_packages bookworm lego lego
   # Debian 12's has no renewal information.
   unpack_packages sid pebble pebble
-  setup_oauth2_proxy
+  # Debian has none.
+  install_conda oauth2-proxy oauth2-proxy
   # bind9-dnsutils has installed the libraries that these need.
   unpack_packages here named bind9 bind9-libs
   unpack_packages here faketime libfaketime
@@ -286,13 +288,22 @@ setup_test_peers() {
   PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin"
 }
 
-# Gets oauth2-proxy from conda-forge, because Debian has none. Without micromamba its test is skipped.
-setup_oauth2_proxy() {
-  [ ! -x "$home/.weft/tools/oauth2-proxy/bin/oauth2-proxy" ] && command -v micromamba >/dev/null || return 0
-  say "installing oauth2-proxy into .weft/tools/oauth2-proxy (micromamba)"
-  rm -rf "$home/.weft/tools/oauth2-proxy"
-  micromamba create -q -y -p "$home/.weft/tools/oauth2-proxy" -c conda-forge oauth2-proxy >"$home/.weft/unpack.log" 2>&1 </dev/null ||
-    say "could not install oauth2-proxy, so its test is skipped (full output: $home/.weft/unpack.log)"
+# Gets restic, and servers for its three kinds of storage. Debian's rclone is too old to serve S3.
+setup_backup_servers() {
+  need_packages restic
+  unpack_packages here rclone rclone
+  unpack_packages bookworm sshd openssh-server libwrap0 libnsl2 libtirpc3
+  install_conda s3-server rclone
+}
+
+# install_conda NAME PROGRAM: installs a program from conda-forge into .weft/tools/NAME. Without micromamba its tests
+# are skipped.
+install_conda() {
+  [ ! -x "$home/.weft/tools/$1/bin/$2" ] && command -v micromamba >/dev/null || return 0
+  say "installing $2 into .weft/tools/$1 (micromamba)"
+  rm -rf "$home/.weft/tools/$1"
+  micromamba create -q -y -p "$home/.weft/tools/$1" -c conda-forge "$2" >"$home/.weft/unpack.log" 2>&1 </dev/null ||
+    say "could not install $2, so its tests are skipped (full output: $home/.weft/unpack.log)"
 }
 
 # Gets the programs that the tests and the benchmark of peers, floating addresses and multicast use.

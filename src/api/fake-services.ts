@@ -77,6 +77,18 @@ export class FakeServices implements ServiceControl {
     this.calls.push(`rebindVolume ${name} ${nodeId}`);
   }
 
+  async backups() {
+    return undefined;
+  }
+
+  async planRestore(): Promise<never> {
+    throw new EngineError("not-found", "no service has used a volume");
+  }
+
+  async switchToRestored() {}
+
+  async untilRestored() {}
+
   async moveVolume() {
     return "";
   }

@@ -37,6 +37,7 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
     networks,
     swarm: new FakeSwarm(),
     backups: fakeBackups,
+    swarmBackups: fakeSwarmBackups,
     doctor: fakeDoctor,
     notifications: {
       add: inMemoryOnly,
@@ -102,8 +103,22 @@ const noPlugins = () => Promise.reject(new EngineError("not-found", "these modul
 
 const noBackups = () => Promise.reject(new EngineError("unsupported", "these modules are in memory alone"));
 
+const fakeSwarmBackups: ApiModules["swarmBackups"] = {
+  probe: noBackups,
+  enable: noBackups,
+  disable: noBackups,
+  status: noBackups,
+  list: noBackups,
+  run: noBackups,
+  prune: noBackups,
+  verify: noBackups,
+  restoreVolumes: noBackups,
+  recover: noBackups,
+};
+
 const fakeBackups: Backups = {
   take: noBackups,
+  takeRecords: noBackups,
   contents: (id) => {
     throw new EngineError("not-found", `no backup ${id} was read to its end`);
   },

@@ -17,6 +17,7 @@ import type { Networks, Plugins } from "../network/mod.ts";
 import type { Notifications } from "../notify/mod.ts";
 import type { PolicyControl } from "../policy/mod.ts";
 import type { Swarm } from "../swarm/mod.ts";
+import type { SwarmBackups } from "../swarm-backup/mod.ts";
 import type { BuildClients } from "./buildkit/clients.ts";
 import type { EventLog } from "./event-log.ts";
 
@@ -31,6 +32,7 @@ export interface ApiModules {
   readonly networks: Networks;
   readonly swarm: Swarm;
   readonly backups: Backups;
+  readonly swarmBackups: Omit<SwarmBackups, "handlers" | typeof Symbol.asyncDispose>;
   readonly doctor: Omit<Doctor, "handlers" | "surveyRecords" | "surveyNodes">;
   readonly notifications: Notifications;
   readonly edge: EdgeApi;

@@ -51,6 +51,13 @@ export interface RestoreReport {
   readonly warnings: readonly string[];
 }
 
+export interface HostRestore {
+  readonly file: AsyncIterable<Uint8Array>;
+  readonly key: Secret<string> | undefined;
+  /** Files for `<data root>/weft`, by name, that appear together with the restored state. */
+  readonly notes?: ReadonlyMap<string, string>;
+}
+
 export interface VolumeRestore {
   readonly file: AsyncIterable<Uint8Array>;
   readonly key: Secret<string> | undefined;
@@ -78,6 +85,10 @@ export interface Backups {
    * locked.
    */
   take(request: BackupRequest, signal: AbortSignal): Promise<CreatedBackup>;
+  /** A backup with only the store and the keys. If the swarm locks its managers, the unlock key encrypts it. */
+  takeRecords(
+    signal: AbortSignal,
+  ): Promise<{ readonly chunks: AsyncIterable<Uint8Array>; readonly unlockKey: Secret<string> | undefined }>;
   /**
    * The contents of a backup that was read to its end.
    * @throws {EngineError} the reason if it has failed, and `not-found` for others.
@@ -94,11 +105,7 @@ export interface Backups {
    * Prepares everything for a restore; `restart` then puts it in place. If this throws, nothing has changed.
    * @throws {EngineError}
    */
-  restore(
-    file: AsyncIterable<Uint8Array>,
-    key: Secret<string> | undefined,
-    signal: AbortSignal,
-  ): Promise<RestoreReport>;
+  restore(request: HostRestore, signal: AbortSignal): Promise<RestoreReport>;
   /** Creates one volume from a backup, while everything runs. @throws {EngineError} and then has changed nothing. */
   restoreVolume(request: VolumeRestore, signal: AbortSignal): Promise<VolumeRestoreReport>;
   /** Restarts weftd after `restore`. */

@@ -20,6 +20,8 @@ import { type VolumesPlan, writeVolumes } from "./write-volumes.ts";
 export interface Plan extends VolumesPlan {
   readonly images: boolean;
   readonly key: BackupKey | undefined;
+  /** Leaves out all containers and images. */
+  readonly isRecordsOnly?: boolean;
 }
 
 /**
@@ -105,9 +107,9 @@ async function write(
 ): Promise<Omit<BackupContents, "digests">> {
   await archive.begin();
   await writeRecords(deps, archive);
-  const containers = deps.containers.list().filter(isOwn);
+  const containers = plan.isRecordsOnly ? [] : deps.containers.list().filter(isOwn);
   const services = deps.swarm.info().controlAvailable ? await deps.swarm.control().services() : [];
-  const images = await writeImages(deps, { ...plan, containers, services }, archive, signal);
+  const images = plan.isRecordsOnly ? [] : await writeImages(deps, { ...plan, containers, services }, archive, signal);
   const here = new Set(images.map(({ id }) => id));
   const written: BackupContents["containers"] = [];
   for (const container of containers) {

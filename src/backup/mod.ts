@@ -6,6 +6,7 @@
 export type { BackupRequest, Backups, CreatedBackup, RestoreReport, VolumeRestoreReport } from "./backups.ts";
 export type { BackupContents } from "./contents.ts";
 export { installRestored, readyDirectory, stagingDirectory } from "./staging.ts";
+export { extractOptions } from "./volume-files.ts";
 
 import { EngineError, messageOf } from "../base/errors.ts";
 import { newHexId } from "../base/ids.ts";
@@ -41,6 +42,10 @@ export function openBackups(deps: BackupDeps): Backups {
       }
       return { id, chunks: chunks() };
     },
+    async takeRecords(signal) {
+      const plan = await planBackup(deps, { volumes: [], images: false });
+      return { chunks: createBackup(deps, { ...plan, isRecordsOnly: true }, signal), unlockKey: plan.key?.text };
+    },
     contents(id) {
       const contents = taken.get(id);
       if (contents === undefined) throw new EngineError("not-found", `no backup ${id} was read to its end`);
@@ -52,11 +57,11 @@ export function openBackups(deps: BackupDeps): Backups {
         for await (const _ of chunks); // the content must be read to be verified
       }),
     occupants: () => existingObjectsOf(deps),
-    async restore(file, key, signal) {
+    async restore(request, signal) {
       if (isRestoring) throw new EngineError("conflict", "another restore is running on this host");
       isRestoring = true;
       try {
-        const report = await restoreBackup(deps, file, key, signal);
+        const report = await restoreBackup(deps, request, signal);
         deps.log.info("a backup was restored; weftd restarts with it", { host: report.contents.hostname });
         return report;
       } catch (error) {

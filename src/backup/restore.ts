@@ -9,7 +9,7 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import type { Secret } from "../base/secret.ts";
 import { syncFileSystem } from "../kernel/files/mod.ts";
 import { readArchive } from "./archive.ts";
-import type { BackupDeps, RestoreReport } from "./backups.ts";
+import type { BackupDeps, HostRestore, RestoreReport } from "./backups.ts";
 import type { BackupContents } from "./contents.ts";
 import { predefined } from "./create.ts";
 import { adoptRecords } from "./records.ts";
@@ -77,8 +77,7 @@ export async function existingObjectsOf(deps: BackupDeps): Promise<readonly stri
 /** Writes everything to its place, or beside it for the next start of weftd. After a failure only images remain. */
 export async function restoreBackup(
   deps: BackupDeps,
-  file: AsyncIterable<Uint8Array>,
-  key: Secret<string> | undefined,
+  { file, key, notes }: HostRestore,
   signal: AbortSignal,
 ): Promise<RestoreReport> {
   const occupants = await existingObjectsOf(deps);
@@ -107,6 +106,7 @@ export async function restoreBackup(
     await adoptRecords({ ...own, dataRoot, contents, log }, signal);
     const note = `the backup of ${contents.hostname} from ${contents.createdAt} was restored here completely`;
     await writeFile(join(staging, restoredNote), `${note} at ${deps.clock.wall().toISOString()}`, { mode: 0o600 });
+    for (const [name, text] of notes ?? []) await writeFile(join(staging, "weft", name), text, { mode: 0o600 });
     // Volumes may have thousands of files, so the whole file system is synced once.
     await syncFileSystem(staging);
     signal.throwIfAborted();

@@ -7,6 +7,7 @@ import { EngineError } from "../base/errors.ts";
 
 // With these options GNU tar keeps everything: sparse files, attributes, ACLs and hard links.
 const common = ["--xattrs", "--xattrs-include=*", "--acls", "--numeric-owner"];
+export const extractOptions = ["--extract", "--same-permissions", "--same-owner", ...common];
 /**
  * The exit status of tar if a file has changed while it was read. The backup then has some state of the file from that
  * time.
@@ -43,7 +44,7 @@ export async function unpackDirectory(
   signal: AbortSignal,
 ): Promise<void> {
   await mkdir(directory, { recursive: true });
-  const words = ["--extract", "--same-permissions", "--same-owner", ...common, "--directory", directory];
+  const words = [...extractOptions, "--directory", directory];
   const tar = spawn("tar", words, { stdio: ["pipe", "ignore", "pipe"], signal });
   const ended = endOf(tar, `cannot write ${directory}`, [0]);
   const [fed, written] = await Promise.allSettled([pipeline(Readable.from(chunks), tar.stdin), ended]);

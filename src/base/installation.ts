@@ -38,6 +38,9 @@ export const launcher = isCheckout ? `${home}/weftd` : `${home}/tools/package/we
 /** The package's own etcd, then the host's. */
 export const etcdPrograms: readonly string[] = isCheckout ? ["etcd"] : [`${home}/etcd`, "etcd"];
 
+/** The package's own restic, then the host's. */
+export const resticPrograms: readonly string[] = isCheckout ? ["restic"] : [`${home}/restic`, "restic"];
+
 /** The directory for files that can be created again: tools, lab images and set-up logs. */
 export const cacheDirectory = isCheckout ? `${home}/.weft` : "/var/cache/weft";
 

@@ -23,7 +23,7 @@ const passphrase = {
   },
 } as const;
 /** How long weftd may take to restart. A host with many containers can need this long. */
-const restartTimeoutMs = 120_000;
+export const restartTimeoutMs = 120_000;
 const pauseLimit: OptionValue = {
   expected: "a duration from 1ms to 1h, such as 30s",
   fits: (text) => {

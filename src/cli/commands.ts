@@ -2,6 +2,7 @@ import type { Installation } from "../base/installation.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
+import { swarmBackupCommands, volumeRestoreCommand } from "./backups.ts";
 import { bugReportCommand } from "./bugreport.ts";
 import { type Command, columns, quotedWord } from "./command.ts";
 import { dashboardCommand } from "./dashboard.ts";
@@ -40,6 +41,7 @@ interface Section {
 /** The commands by what an operator wants to do, in the order of `weft help`. */
 export const sections: readonly Section[] = [
   { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
+  { title: "Back up a swarm", commands: swarmBackupCommands },
   { title: "Back up a host", commands: backupCommands },
   { title: "Troubleshoot", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
   { title: "Get notified of problems", commands: notifyCommands },
@@ -55,6 +57,7 @@ export const sections: readonly Section[] = [
       drainCommand,
       rebalanceCommand,
       ...volumeCommands,
+      volumeRestoreCommand,
       ...dataCommands,
       ...registryCommands,
     ],
@@ -96,6 +99,10 @@ export function findCommand(args: readonly string[]): Found {
   // Names with two words are searched first, because `demo cluster-store` is another command than `demo`.
   const two = commands.find(({ name }) => name === `${first} ${second}`);
   if (two !== undefined) return { command: two, rest: args.slice(2) };
+  // `weft backup enable` alone writes a file of that name. With a repository it was never valid.
+  if (first === "backup" && /^(enable|recover)$/.test(second) && /^(s3|sftp|rest):/.test(args[2] ?? "")) {
+    throw new Error(`weft backup writes a file; for a repository, run: weft backups ${second}`);
+  }
   const one = commands.find(({ name }) => name === first);
   if (one !== undefined) return { command: one, rest: args.slice(1) };
   const group = groupOf(first);

@@ -2,6 +2,7 @@ import type { VolumeMove, VolumeStatus } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { size } from "./backup-contents.ts";
+import { backupAge } from "./backups-status.ts";
 import type { Command } from "./command.ts";
 import { print, printLine, table } from "./output.ts";
 import { callWeft, noTimeout } from "./weft-api.ts";
@@ -89,12 +90,14 @@ No file is copied or deleted. ${onManager}`,
 
 function formatVolumes(statuses: readonly VolumeStatus[]): string {
   if (statuses.length === 0) return "No task is tied to a local volume.\n";
-  const rows = statuses.map(({ name, service, node, sizeBytes, state, otherCopies }) => [
+  const hasBackups = statuses.some(({ backup }) => backup);
+  const rows = statuses.map(({ name, service, node, sizeBytes, state, otherCopies, backup }) => [
     name,
     service,
     node ?? "none",
     sizeText(sizeBytes),
     state,
+    ...(hasBackups ? [backup ? backupAge(backup, Date.now()) : "not kept"] : []),
     otherCopies.join(","),
   ]);
   const notes = new Set(
@@ -108,7 +111,10 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
     ]),
   );
   return [
-    table([["VOLUME", "SERVICE", "NODE", "SIZE", "STATE", "OTHER COPIES"], ...rows]),
+    table([
+      ["VOLUME", "SERVICE", "NODE", "SIZE", "STATE", ...(hasBackups ? ["LAST BACKUP"] : []), "OTHER COPIES"],
+      ...rows,
+    ]),
     ...notes,
     formatLeftovers(statuses),
   ].join("");

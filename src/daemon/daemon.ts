@@ -133,6 +133,7 @@ function apiModules(modules: OpenedModules, host: HostFacts, events: EventLog, o
     networks,
     swarm,
     backups,
+    swarmBackups: modules.swarmBackups,
     doctor,
     events,
     host,

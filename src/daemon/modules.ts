@@ -32,6 +32,7 @@ import type { OpenSwarm, TaskEngine } from "../node/mod.ts";
 import { type Notifications, openNotifications } from "../notify/mod.ts";
 import { PolicyControl } from "../policy/mod.ts";
 import { aesSeal, openSqliteStore } from "../store/mod.ts";
+import { openSwarmBackups, Restic, type SwarmBackups } from "../swarm-backup/mod.ts";
 import { containerDefaults } from "./container-defaults.ts";
 import { openPlaceholders, openRuntime, type Runtime } from "./modules/containerd.ts";
 import type { ModuleContext, ModulesOptions } from "./modules/context.ts";
@@ -53,6 +54,7 @@ export interface OpenedModules extends AsyncDisposable {
   /** The nodes as gossip sees them. */
   readonly members: () => readonly GossipMember[];
   readonly backups: Backups;
+  readonly swarmBackups: SwarmBackups;
   readonly doctor: Doctor;
   readonly notifications: Notifications;
   readonly edge: Edge;
@@ -107,7 +109,12 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
 
   // The node needs modules that are opened after it, and gets them by these.
   const engine = Promise.withResolvers<TaskEngine & { readonly contents: VolumeContents }>();
-  const opened = Promise.withResolvers<{ readonly doctor: Doctor; readonly edge: Edge; readonly proxies: HttpProxy }>();
+  const opened = Promise.withResolvers<{
+    readonly doctor: Doctor;
+    readonly edge: Edge;
+    readonly proxies: HttpProxy;
+    readonly swarmBackups: SwarmBackups;
+  }>();
   const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, opened: opened.promise, networks: () => network.node };
   const swarm = stack.use(
@@ -187,6 +194,8 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   await cluster.networks.keepOnly(attachmentsInUse(sandboxIds, network.containers));
 
   const backupDependencies = { containerd: containerd.client, clock, random, log: log("backup") };
+  const { containerdAddress } = containerd;
+  const copies = new ConsistentCopies({ ...backupDependencies, containerdAddress, containers, dataRoot });
   const backups = openBackups({
     ...backupDependencies,
     dataRoot,
@@ -198,14 +207,18 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     restart: options.restart,
     weftVersion: packageVersion(),
     hostname: hostname(),
-    copies: new ConsistentCopies({
-      ...backupDependencies,
-      containerdAddress: containerd.containerdAddress,
-      containers,
-      dataRoot,
-    }),
+    copies,
     layers: new WrittenLayers({ ...backupDependencies, engineId }),
   });
+  const restic = new Restic({
+    directory: join(options.weftRoot, "restic"),
+    runDirectory: join(execRoot, "restic"),
+    environment: () => ({ ...process.env, ...config().registry.proxyEnvironment }),
+    clock,
+  });
+  const swarmBackups = stack.use(
+    openSwarmBackups({ ...backupDependencies, swarm, backups, images, volumes, containers, copies, restic, dataRoot }),
+  );
   const flows = new SwarmFlows({ host: hostFlows, swarm, clock });
   const policy = new PolicyControl({ host: network.policy, swarm, networks, containers, flows, clock });
   const doctor = stack.use(
@@ -231,7 +244,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       slowestWriteMs: () => store.slowestWriteMs(),
     }),
   );
-  opened.resolve({ doctor, edge, proxies });
+  opened.resolve({ doctor, edge, proxies, swarmBackups });
   const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
   const notifications = stack.use(
     openNotifications({ swarm, doctor, environment, clock, hostname: hostname(), log: log("notify") }),
@@ -247,6 +260,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     swarm,
     clusterStore,
     backups,
+    swarmBackups,
     doctor,
     notifications,
     runtime: containerd,

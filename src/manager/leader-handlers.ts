@@ -44,6 +44,7 @@ export function leaderHandlers(
       return { moves: [...moves], skipped: [...skipped] };
     },
     rebindVolume: (request) => services.rebindVolume(request).then(empty),
+    switchToRestored: (request) => services.switchToRestored(request).then(empty),
     moveVolume: async (request) => ({ id: await services.moveVolume(request) }),
 
     createSecret: ({ spec }) => services.createSecret(required(spec)),

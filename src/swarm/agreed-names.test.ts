@@ -24,6 +24,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "one-off",
     "mount-content",
     "notifications",
+    "backups",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

@@ -23,6 +23,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "one-off",
     "mount-content",
     "notifications",
+    "backups",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -27,6 +27,8 @@ const capabilities = [
   "mount-content",
   /** Sends notifications as the leader, and keeps secrets with `weft.managers-only` from tasks. */
   "notifications",
+  /** Saves kept volumes to a restic repository, and restores them. */
+  "backups",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -34,6 +34,13 @@ export {
 export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts";
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
+export {
+  type BackupResult,
+  type BackupSettings,
+  backupResultKind,
+  backupSettingsKind,
+  backupSettingsName,
+} from "./resources/backups.ts";
 export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";
 export { type FloatingAddress, floatingAddressKind } from "./resources/floating-address.ts";
 export {
@@ -82,5 +89,7 @@ export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";
+export { maxIntervalMs, minIntervalMs } from "./volumes/backup-labels.ts";
+export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";
 export { volumesLeftBehind } from "./volumes/left-behind.ts";
 export { hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";

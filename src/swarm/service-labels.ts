@@ -10,6 +10,10 @@ export const serviceLabels = {
   ...confiningLabels,
   affinity: "weft.affinity",
   atMostOne: "weft.at-most-one",
+  backup: "weft.backup",
+  backupDump: "weft.backup.dump",
+  backupEvery: "weft.backup.every",
+  backupMaxPause: "weft.backup.max-pause",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
   image: localImageLabel.name,
@@ -44,6 +48,7 @@ export function allowsRemoteCommands(service: Service | undefined): boolean {
 /** Values of labels that have no others. Labels that are missing here are checked where they are followed. */
 const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.affinity]: ["source", "node", "label:KEY"],
+  [serviceLabels.backup]: ["off"],
   [serviceLabels.clientAddress]: ["hide"],
   [serviceLabels.image]: [localImageLabel.value],
   [serviceLabels.ipv6]: ["direct"],

@@ -8,6 +8,7 @@ import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from 
 import type { NodeClient } from "./calls/channel.ts";
 import type { Resource, ResourceKind } from "./resources/kind.ts";
 import type { NodeResources } from "./resources/table.ts";
+import type { BackupOverview, BackupStatus } from "./volumes/backups.ts";
 
 /**
  * This node's part in a swarm, for the API. Objects are swarmkit's messages, as stored and sent; `api/` converts them
@@ -147,6 +148,12 @@ export interface ServiceRecords {
   followDrain(nodeId: string, signal: AbortSignal): AsyncIterable<DrainStatus>;
   /** With `wait`, resolves when the move has ended. */
   volumeMove(id: string, options: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus>;
+  /** Undefined if backups were never enabled. */
+  backups(): Promise<BackupOverview | undefined>;
+  /** Changes nothing. @throws {EngineError} if the volumes' services could not start with restored ones. */
+  planRestore(request: RestoreRequest): Promise<RestorePlan>;
+  /** Resolves when the node has put the volumes in place, after `switchToRestored`. */
+  untilRestored(restored: RestoredVolumes, signal: AbortSignal): Promise<void>;
 }
 
 /** Changes that the leader makes. Errors have swarmkit's words, with gRPC's prefix if Docker shows it. */
@@ -174,6 +181,8 @@ export interface ServiceChanges {
   rebindVolume(request: VolumeRebinding): Promise<void>;
   /** Begins to move a volume, and returns the move's id. If the volume is on that node, it stays, and the id is empty. */
   moveVolume(request: VolumeRebinding): Promise<string>;
+  /** Stops the services of these volumes, and binds them to the restored ones. */
+  switchToRestored(restored: RestoredVolumes): Promise<void>;
   createSecret(spec: SecretSpec): Promise<SecretObject>;
   updateSecret(id: string, version: bigint, spec: SecretSpec): Promise<void>;
   removeSecret(id: string): Promise<void>;
@@ -266,6 +275,8 @@ export interface VolumeStatus {
   readonly node: string | null;
   readonly nodeId: string | null;
   readonly move: VolumeMoveStatus | null;
+  /** Null unless the swarm has backups and a service keeps this copy. */
+  readonly backup: BackupStatus | null;
   readonly taskNode: string | null;
   /** The other nodes that have a volume of this name. */
   readonly otherCopies: readonly string[];
@@ -299,6 +310,38 @@ export interface VolumeRebinding {
   readonly service: string;
   /** Empty to give up all copies, so that the next task gets an empty volume. */
   readonly nodeId: string;
+}
+
+export interface RestoreRequest {
+  readonly names: readonly string[];
+  /** Chooses the copy if services have several; otherwise empty. */
+  readonly service: string;
+  /** Empty for the node that has the volumes, or for any that fits if that one is lost. */
+  readonly nodeId: string;
+}
+
+export interface RestorePlan {
+  /** The node that has or had the volumes; empty if none does. */
+  readonly sourceId: string;
+  readonly nodeId: string;
+  readonly node: string;
+  /** Those that were named, and those that must leave a lost node with them. */
+  readonly volumes: readonly {
+    readonly name: string;
+    /** The names of the services that get it. */
+    readonly services: readonly string[];
+    /** The identities of other services' volumes of this name. */
+    readonly foreignIds: readonly string[];
+  }[];
+}
+
+/** The volumes of a plan, after its node has restored each under another name. */
+export interface RestoredVolumes extends Pick<RestorePlan, "sourceId" | "nodeId"> {
+  readonly volumes: readonly {
+    readonly name: string;
+    readonly restoredAs: string;
+    readonly services: readonly string[];
+  }[];
 }
 
 export interface SwarmChange {

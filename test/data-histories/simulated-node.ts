@@ -165,7 +165,7 @@ export class SimulatedNode {
     for (const { id, state } of containers.values()) if (state.kind === "exited") containers.delete(id);
     for (const { name, setAsideFrom = name } of [...this.volumes.records.values()]) {
       const isUsed = this.volumes.kept.includes(setAsideFrom) || (name === volumeName && containers.size > 0);
-      if (!isUsed) this.volumes.remove(name);
+      if (!isUsed) this.volumes.delete(name);
     }
   }
 

@@ -17,6 +17,7 @@ const modules = [
   "edge",
   "policy",
   "flows",
+  "swarm-backup",
   "backup",
   "node",
   "manager",
@@ -82,7 +83,17 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ],
     ...["sysctl", "ffi", "data-plane"],
   ],
-  manager: ["quorum", "control", "volume-moves", "orchestrator", "allocator", "dispatcher", "scheduler", "volumes"],
+  manager: [
+    "quorum",
+    "control",
+    "volume-restores",
+    "volume-moves",
+    "orchestrator",
+    "allocator",
+    "dispatcher",
+    "scheduler",
+    "volumes",
+  ],
   network: [
     ...[
       "reach",
@@ -104,7 +115,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   node: ["images", "volumes", "underlay", "agent", "tasks", "peers"],
   edge: ["forward", "peers", "floating"],
   "take-over": ["swarm", "formats"],
-  swarm: ["calls", "http-proxies", "resources", "volumes", "templates", "state", "ca", "tokens"],
+  swarm: ["calls", "http-proxies", "volumes", "resources", "templates", "state", "ca", "tokens"],
 };
 function moduleOf(path: string): string | undefined {
   const [top, module] = path.split("/");

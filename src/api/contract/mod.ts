@@ -20,6 +20,7 @@ export type * from "./policy.ts";
 export type * from "./rebalance.ts";
 export type * from "./registries.ts";
 export { anyTaskHeader, type InputOf, pathOf, type ResponseOf, type RouteName, splitRoute } from "./request.ts";
+export type * from "./swarm-backups.ts";
 export type * from "./tasks.ts";
 export type * from "./traffic.ts";
 export type * from "./underlay.ts";

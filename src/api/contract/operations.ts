@@ -14,6 +14,7 @@ import { peerOperations } from "./peers.ts";
 import { policyOperations } from "./policy.ts";
 import { rebalanceOperations } from "./rebalance.ts";
 import { registryOperations } from "./registries.ts";
+import { swarmBackupOperations } from "./swarm-backups.ts";
 import { taskOperations } from "./tasks.ts";
 import { trafficOperations } from "./traffic.ts";
 import { underlayOperations } from "./underlay.ts";
@@ -37,6 +38,7 @@ export const operations = {
   ...policyOperations,
   ...rebalanceOperations,
   ...registryOperations,
+  ...swarmBackupOperations,
   ...taskOperations,
   ...trafficOperations,
   ...underlayOperations,

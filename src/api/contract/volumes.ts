@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { drainBody, moveVolumeBody, useVolumeBody, volumeBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+import { backupStatus } from "./swarm-backups.ts";
 
 const volumeMove = namedObject("VolumeMove", {
   volumes: z.array(z.string()).describe("The volumes that move together."),
@@ -41,6 +42,10 @@ const volumeStatus = namedObject("VolumeStatus", {
   nodeId: z.string().nullable(),
   sizeBytes,
   move: volumeMove.nullable().describe("The last move to or from that node."),
+  backup: backupStatus
+    .nullable()
+    .optional()
+    .describe("Null unless the swarm has backups and a service keeps this copy."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
   leftoverCopies: z.array(leftoverCopy).optional().describe("The copies that moves have left behind."),

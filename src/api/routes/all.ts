@@ -50,6 +50,7 @@ import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftPolicyRoutes } from "./weft-policy.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
+import { weftSwarmBackupRoutes } from "./weft-swarm-backups.ts";
 import { weftTaskRoutes } from "./weft-tasks.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
 import { weftUnderlayRoutes } from "./weft-underlay.ts";
@@ -88,6 +89,7 @@ export const allRoutes: readonly Route[] = [
   ...taskRoutes,
   ...secretRoutes,
   ...weftBackupRoutes,
+  ...weftSwarmBackupRoutes,
   ...weftDoctorRoutes,
   ...weftBugReportRoutes,
   ...weftEncryptionRoutes,

@@ -35,12 +35,16 @@ async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
 }
 
 async function restore(call: Call, { backups }: ApiModules) {
-  const report = await backups.restore(call.body, keyOf(call), call.gone);
-  // The restart begins after the response has been sent, which waits for authorization plugins.
+  const report = await backups.restore({ file: call.body, key: keyOf(call) }, call.gone);
+  restartAfterResponse(call, backups);
+  return report;
+}
+
+/** The response may be sent much later, because it waits for authorization plugins. */
+export function restartAfterResponse(call: Call, backups: ApiModules["backups"]): void {
   const restart = () => setImmediate(() => call.signal.aborted || backups.restart());
   if (call.gone.aborted) restart();
   else call.gone.addEventListener("abort", restart, { once: true });
-  return report;
 }
 
 async function restoreVolume(call: Call, { backups }: ApiModules) {

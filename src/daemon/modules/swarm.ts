@@ -24,7 +24,9 @@ import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers, volumeHand
 import { policyHandlers } from "../../policy/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
 import { type DiskProblem, diskLabel, probeHost, provide } from "../../swarm/mod.ts";
+import type { SwarmBackups } from "../../swarm-backup/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
+import { BackupCalls } from "../../wire/gen/node_backups_pb.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
@@ -44,7 +46,12 @@ export function openNode(
     readonly volumes: HostVolumes;
     readonly networks: () => NodeNetworks;
     readonly engine: Promise<TaskEngine & { readonly contents: VolumeContents }>;
-    readonly opened: Promise<{ readonly doctor: Doctor; readonly edge: Edge; readonly proxies: HttpProxy }>;
+    readonly opened: Promise<{
+      readonly doctor: Doctor;
+      readonly edge: Edge;
+      readonly proxies: HttpProxy;
+      readonly swarmBackups: SwarmBackups;
+    }>;
     readonly routes: ReceivedRoutes;
     readonly policy: () => HostPolicy;
     readonly hostFlows: HostFlows;
@@ -83,6 +90,10 @@ export function openNode(
         probe: async (host, until) => (await probeHost(host, until)) !== "silent",
       },
       services: [
+        provide(
+          BackupCalls,
+          later.opened.then(({ swarmBackups }) => swarmBackups.handlers),
+        ),
         provide(
           DoctorCalls,
           later.opened.then(({ doctor }) => doctor.handlers),

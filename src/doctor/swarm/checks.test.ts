@@ -24,7 +24,7 @@ function node(state: NodeStatus_State, labels = {}): SwarmResult {
 function volume(found: Partial<VolumeStatus>): SwarmResult {
   const names = { name: "data", service: "db", node: "host2", nodeId: "n2", taskNode: "host1", reason: "" };
   const copies = { otherCopies: [], leftoverCopies: [], supersededCopies: [] };
-  return findVolumeProblems([{ ...names, ...copies, move: null, state: "in use", ...found }]);
+  return findVolumeProblems([{ ...names, ...copies, move: null, backup: null, state: "in use", ...found }]);
 }
 
 function route(found: Partial<RouteReport>): SwarmResult {

@@ -14,6 +14,7 @@ import type {
   NodeTraffic,
   PolicyUpdate,
   RebalanceReport,
+  RestoredVolumes,
   ServiceChanges,
   ServiceLogLine,
   VersionReport,
@@ -23,6 +24,7 @@ import type { Config, Secret, Service } from "../../wire/gen/swarm_objects_pb.ts
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { requestMove } from "../volume-moves/phases.ts";
+import { switchToRestored } from "../volume-restores/switch.ts";
 import { rebindVolume } from "../volumes/rebind.ts";
 import { putVersion, versionedLabel } from "./data-versions.ts";
 import {
@@ -119,6 +121,11 @@ export class Services implements ServiceChanges, NodeStreams {
   moveVolume(request: VolumeRebinding): Promise<string> {
     const id = this.#newId();
     return this.#write((draft) => requestMove(draft, request, id));
+  }
+
+  switchToRestored(restored: RestoredVolumes): Promise<void> {
+    const id = this.#newId();
+    return this.#write((draft) => switchToRestored(draft, restored, id));
   }
 
   serviceLogs(...request: Parameters<NodeStreams["serviceLogs"]>): AsyncIterable<ServiceLogLine> {

@@ -6,16 +6,22 @@ import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type {
   DrainStatus,
   RegistryLogin,
+  RestoredVolumes,
+  RestorePlan,
+  RestoreRequest,
   ServicePlan,
   ServiceRecords,
   VolumeMoveStatus,
   VolumeStatus,
 } from "../../swarm/swarm.ts";
+import { type BackupOverview, backupOverviewOf } from "../../swarm/volumes/backups.ts";
 import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { loginFor } from "../dispatcher/registry-auth.ts";
 import { followDrain } from "../volume-moves/drain-status.ts";
+import { planRestore } from "../volume-restores/plan.ts";
+import { untilRestored } from "../volume-restores/switch.ts";
 import { withoutData } from "./data-writes.ts";
 import { findObject } from "./lookups.ts";
 import { checkPlan } from "./plan-check.ts";
@@ -94,6 +100,18 @@ export class CopiedRecords implements ServiceRecords {
 
   volumeMove(id: string, { wait }: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus> {
     return findMove(this.#objects, { id, wait }, signal);
+  }
+
+  async backups(): Promise<BackupOverview | undefined> {
+    return backupOverviewOf(this.#objects);
+  }
+
+  async planRestore(request: RestoreRequest): Promise<RestorePlan> {
+    return planRestore(this.#objects, request);
+  }
+
+  untilRestored(restored: RestoredVolumes, signal: AbortSignal): Promise<void> {
+    return untilRestored(this.#objects, restored, signal);
   }
 
   async resources<T>(kind: ResourceKind<T>): Promise<readonly Resource<T>[]> {

@@ -13,6 +13,7 @@ import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
 import { effectiveNameOf, isOneOff } from "../../swarm/state/one-off.ts";
 import { withoutOverwrite, withoutRepeatedOverwrite } from "../../swarm/state/overwrite-permission.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
+import { checkBackupLabels } from "../../swarm/volumes/backup-labels.ts";
 import { checkVolumesLabel } from "../../swarm/volumes/mounts.ts";
 import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -143,6 +144,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
     drainTimeoutMs(spec);
     checkVolumesLabel(spec);
+    checkBackupLabels(spec);
     checkAtMostOneLabel(spec, draft);
     checkNamedPorts(spec.annotations);
     checkEdgeLabels(draft, spec, serviceId);

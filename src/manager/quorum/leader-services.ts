@@ -39,6 +39,11 @@ export class LeaderServices extends CopiedRecords implements ServiceControl {
   );
   rebindVolume = this.#forward("rebindVolume", (leader, request) => leader.rebindVolume(request).then(noResult));
   moveVolume = this.#forward("moveVolume", (leader, request) => leader.moveVolume(request).then(({ id }) => id));
+  switchToRestored = this.#forward("switchToRestored", (leader, { volumes, ...nodes }) =>
+    leader
+      .switchToRestored({ ...nodes, volumes: volumes.map((one) => ({ ...one, services: [...one.services] })) })
+      .then(noResult),
+  );
   createSecret = this.#forward("createSecret", (leader, spec) => leader.createSecret({ spec }));
   updateSecret = this.#forward("updateSecret", (leader, id, version, spec) =>
     leader.updateSecret({ id, version, spec }).then(noResult),

@@ -1,10 +1,11 @@
 // Narrows the nodes for a task to those that have its volumes.
 import type { Draft, View } from "../../swarm/state/objects.ts";
-import { dataProblemOf } from "../../swarm/volumes/claims.ts";
+import { dataProblemOf, restoreAdviceOf } from "../../swarm/volumes/claims.ts";
 import {
   bindingsAt,
   describeLocation,
   hostnameIn,
+  isLostNode,
   type VolumeUse,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
@@ -222,6 +223,8 @@ function waitingReason(view: View, { task, uses, all }: Request): string | undef
   );
   const unmet = explain(task, available);
   const isApart = all.length === 0 && new Set(uses.flatMap(({ nodeIds }) => nodeIds)).size > 1;
-  const remedy = isApart ? "; bring them to one node with weft volume move or weft volume use" : "";
-  return `waiting for ${volumes.join(" and ")}${unmet === "" ? "" : ` (${unmet})`}${remedy}`;
+  const lost = uses.find(({ isKept, nodeIds }) => isKept && nodeIds.every((id) => isLostNode(view, id)));
+  const apart = isApart ? "bring them to one node with weft volume move or weft volume use" : undefined;
+  const remedy = (lost && restoreAdviceOf(view, lost.name)) ?? apart;
+  return `waiting for ${volumes.join(" and ")}${unmet === "" ? "" : ` (${unmet})`}${remedy ? `; ${remedy}` : ""}`;
 }

@@ -16,10 +16,13 @@ export interface VolumeGroup {
   readonly tasks: readonly Task[];
 }
 
-/** A volume, the other volumes of the tasks that use it, and so on. */
+/**
+ * A volume, the other volumes of the tasks that use it, and so on.
+ * @param nodeId is empty for services that have given their data up.
+ */
 export function groupOf(view: View, name: string, nodeId: string): VolumeGroup {
   const boundOn = (volume: string) =>
-    volumeRecordOf(view, volume).bindings.filter(({ location }) => location?.nodeId === nodeId);
+    volumeRecordOf(view, volume).bindings.filter(({ location }) => (location?.nodeId ?? "") === nodeId);
   const volumes = new Set([name]);
   const tasks = new Map<string, Task>();
   // The loop also visits the volumes that it adds.

@@ -82,6 +82,7 @@ export class VolumeAssignmentStreams {
         if (isKept(setAsideFrom)) of(nodeId).kept.push(setAsideFrom);
       for (const nodeId of boundIds) {
         const claim = claimOn({ name, record }, nodeId);
+        if (claim.accepts === Accepts.RESTORED) of(nodeId).kept.push(claim.setAsideAs);
         if (claim.accepts !== Accepts.IDENTICAL) {
           if (claim.identity !== undefined || claim.setAsideAs !== "") of(nodeId).claims.push(claim);
         } else if (hasIdentityOf(claim, copyOn(record, nodeId))) {

@@ -2,6 +2,7 @@
 // the identity, and from then on only an IDENTICAL one:
 //
 //   first use, upgrade, move, `weft volume use` ---> EXISTING --- the node reports the identity ---> IDENTICAL
+//                      `weft volume restore` ---> RESTORED --- the node reports the identity -------^
 //                                    another node reports a newer generation, and gets the binding ------^
 import { create } from "@bufbuild/protobuf";
 import { newSwarmId } from "../../base/ids.ts";

@@ -90,7 +90,7 @@ function chooseBindings(view: View, request: VolumeRebinding, tasks: readonly Ta
   return bindings;
 }
 
-function checkNotMoving(view: View, { name, nodeId }: VolumeRebinding): void {
+export function checkNotMoving(view: View, { name, nodeId }: Omit<VolumeRebinding, "service">): void {
   for (const move of movesOf(view, name)) {
     if (isUndecided(move)) {
       const cancel = shell`weft volume move ${name} ${nodeNameOf(view, move.sourceId)}`;

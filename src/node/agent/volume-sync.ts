@@ -6,8 +6,13 @@ import { hasCode } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import { oldCopyName } from "../../engine/mod.ts";
-import { isOlder } from "../../swarm/volumes/claims.ts";
-import type { VolumeAssignments, VolumeClaim, Volumes } from "../../wire/gen/volumes_pb.ts";
+import { hasIdentityOf, isOlder } from "../../swarm/volumes/claims.ts";
+import {
+  type VolumeAssignments,
+  type VolumeClaim,
+  VolumeClaim_Accepts,
+  type Volumes,
+} from "../../wire/gen/volumes_pb.ts";
 import { claimVolume, type TaskEngine } from "../tasks/mod.ts";
 import { planReport, type ReportedVolumes, volumesToReport } from "./volume-reports.ts";
 
@@ -73,7 +78,11 @@ async function apply(
 ): Promise<void> {
   const results = await Promise.allSettled([
     volumes.keep(kept),
-    ...claims.map((claim) => bringBack(volumes, claim).then(() => claimVolume(volumes, claim))),
+    ...claims.map((claim) =>
+      claim.accepts === VolumeClaim_Accepts.RESTORED
+        ? replaceByRestored(volumes, claim)
+        : bringBack(volumes, claim).then(() => claimVolume(volumes, claim)),
+    ),
     ...superseded.map((claim) => setAside(volumes, claim, log)),
   ]);
   // A conflict lasts until the volume changes, and managers show it.
@@ -85,6 +94,23 @@ async function bringBack(volumes: LocalVolumes, { name, setAsideAs }: VolumeClai
   if (setAsideAs === "") return;
   const copy = (await volumes.list()).find((volume) => volume.name === setAsideAs);
   if (copy?.setAsideFrom === name) await volumes.rename(setAsideAs, { name, labels: copy.labels });
+}
+
+/** The volume that has the name stays in place unless the restored one is there. */
+async function replaceByRestored(volumes: LocalVolumes, claim: VolumeClaim): Promise<void> {
+  const { name, setAsideAs, identity } = claim;
+  const all = await volumes.list();
+  const [current, restored] = [name, setAsideAs].map((wanted) => all.find((volume) => volume.name === wanted));
+  if (restored === undefined || identity === undefined || hasIdentityOf(claim, current)) return;
+  const { id, generation } = identity;
+  if (current !== undefined) {
+    const oldName = oldCopyName(name, generation.toString(36));
+    const isPlaceholder = current.lacksFiles === true && !(await volumes.hasFiles(name));
+    // A stopped container keeps even an empty volume from being removed.
+    if (isPlaceholder) await volumes.remove(name, true).catch(() => {});
+    await volumes.rename(name, { name: oldName, labels: current.labels, setAsideFrom: name });
+  }
+  await volumes.rename(setAsideAs, { name, labels: restored.labels, identity: { id, generation } });
 }
 
 async function setAside(volumes: LocalVolumes, { name, identity }: VolumeClaim, log: Log): Promise<void> {

@@ -7,7 +7,7 @@ export interface TaskEngine {
   readonly images: Pick<Images, "toRun" | "find" | "pull" | "events">;
   readonly volumes: Pick<
     HostVolumes,
-    "list" | "changes" | "identify" | "adopt" | "hasFiles" | "keep" | "isKept" | "rename"
+    "list" | "changes" | "identify" | "adopt" | "hasFiles" | "keep" | "isKept" | "rename" | "remove"
   >;
   readonly contents: TaskContents;
   /** The directory for tasks' secrets and configs, which are only in memory. */

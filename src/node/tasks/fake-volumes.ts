@@ -35,7 +35,11 @@ export class FakeVolumes implements Volumes {
     return volume;
   }
 
-  remove(name: string): void {
+  async remove(name: string): Promise<void> {
+    this.delete(name);
+  }
+
+  delete(name: string): void {
     this.records.delete(name);
     this.changed.emit();
   }

@@ -1,4 +1,5 @@
 import type { DescService } from "@bufbuild/protobuf";
+import { BackupCalls } from "../../wire/gen/node_backups_pb.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../wire/gen/node_flows_pb.ts";
@@ -11,6 +12,7 @@ import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 
 /** The services that nodes provide, and that the leader passes on for other managers. */
 export const nodeServices: readonly DescService[] = [
+  BackupCalls,
   DoctorCalls,
   EdgeCalls,
   FlowCalls,

@@ -1,11 +1,13 @@
 // Which volume a task with `weft.volumes=keep` may mount. Its node enforces this rule. Managers apply it to the node's
 // reports, so that a task waits instead of being rejected.
+
 import { create } from "@bufbuild/protobuf";
 import { shell } from "../../base/foreign-text.ts";
 import type { VolumeIdentity } from "../../engine/mod.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeClaim_Accepts as Accepts, type VolumeClaim, VolumeClaimSchema } from "../../wire/gen/volumes_pb.ts";
 import { hasCapability } from "../capabilities.ts";
+import { backupSettingsOf } from "../resources/backups.ts";
 import type { View } from "../state/objects.ts";
 import { bindingsAt, copyOn, describeLocation, hostnameIn, type VolumeUse } from "./locations.ts";
 
@@ -37,6 +39,7 @@ export function hasIdentityOf({ identity }: VolumeClaim, copy: Copy | undefined)
 export function mismatchOf(claim: VolumeClaim, copy: Copy | undefined): string | undefined {
   if (claim.accepts === Accepts.NONE) return "may be outdated, because the manager was restored from a backup";
   if (claim.accepts === Accepts.ANY || hasIdentityOf(claim, copy)) return undefined;
+  if (claim.accepts === Accepts.RESTORED) return "is being replaced by a backup";
   if (copy === undefined) return "is missing";
   if (copy.lacksFiles === true) return "was restored without its files";
   if (claim.accepts !== Accepts.IDENTICAL) return undefined;
@@ -75,12 +78,22 @@ export function dataProblemOf(view: Pick<View, "get">, volume: Named, nodeId: st
   if (node === undefined || !hasCapability(node, "volume-identity")) return undefined;
   const mismatch = mismatchOf(claim, copyOn(record, nodeId));
   if (mismatch === undefined) return undefined;
+  if (claim.accepts === Accepts.RESTORED) {
+    const remedy = `if that lasts, stop the containers that use it there, or repeat ${shell`weft volume restore ${name}`}`;
+    return `volume "${name}" on node ${hostname(nodeId)} ${mismatch}; ${remedy}`;
+  }
   const others = record.copies.map((copy) => copy.nodeId).filter((id) => id !== nodeId);
   const hint = others.length === 0 ? "" : ` (other copies: ${listed(others)})`;
-  const remedy = `restore it, then choose the copy with: ${use}; or give the data up: ${startEmpty}`;
+  const restore = restoreAdviceOf(view, name) ?? `restore it, then choose the copy with: ${use}`;
+  const remedy = `${restore}; or give the data up: ${startEmpty}`;
   // A node reports an anonymous volume only when it has got its identity.
   if (isAnonymousName(name) && claim.accepts === Accepts.EXISTING && record.copies.length === 0) {
     return `waiting for node ${hostname(nodeId)} to adopt volume "${name}"; only if docker volume ls there lacks it, ${remedy}`;
   }
   return `volume "${name}" on node ${hostname(nodeId)} ${mismatch}${hint}; ${remedy}`;
+}
+
+/** Undefined if the swarm has no backups. */
+export function restoreAdviceOf(view: Pick<View, "get">, name: string): string | undefined {
+  return backupSettingsOf(view) && `to go on with its last backup, run: ${shell`weft volume restore ${name}`}`;
 }

@@ -12,6 +12,7 @@ import { serviceLabels } from "../service-labels.ts";
 import { slotScope } from "../templates/task-scope.ts";
 
 const label = serviceLabels.volumes;
+const backupLabels = Object.values(serviceLabels).filter((name) => name.startsWith(serviceLabels.backup));
 /** For how many slots the name of a kept volume is tried. */
 const maxCheckedSlots = 100;
 
@@ -76,7 +77,7 @@ export function hasUnprotectedVolumes(spec: ServiceSpec | undefined): boolean {
 /** Warnings about settings that do not protect the service's data as they seem to. */
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
-  const misplaced = [label, serviceLabels.atMostOne]
+  const misplaced = [label, serviceLabels.atMostOne, ...backupLabels]
     .filter((name) => getOwn(containerOf(spec.task)?.labels, name) !== undefined)
     .filter((name) => getOwn(spec.annotations?.labels, name) === undefined)
     .map((name) => `label ${name} has no effect on containers: set it on the service, in a compose file under deploy`);
@@ -103,7 +104,7 @@ function startFirstWarnings(spec: ServiceSpec): readonly string[] {
     .map(({ source }) => `with start-first two tasks write to volume "${source}" during an update, ${reason}`);
 }
 
-function localMountsOf(spec: ServiceSpec | undefined, task: TaskSpec | undefined): readonly Mount[] {
+export function localMountsOf(spec: ServiceSpec | undefined, task: TaskSpec | undefined): readonly Mount[] {
   if (slotCountOf(spec) === undefined || spec?.annotations?.labels[label] === "ignore") return [];
   return (containerOf(task)?.mounts ?? []).filter(({ type, source, volumeOptions }) => {
     const { name = "", options = {} } = volumeOptions?.driverConfig ?? {};

@@ -1,9 +1,11 @@
 // Describes the volumes of services for users.
+
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { View } from "../state/objects.ts";
 import { isLive, stateOf } from "../state/tasks.ts";
 import type { VolumeStatus } from "../swarm.ts";
+import { backupVolumesOf } from "./backups.ts";
 import { dataProblemOf, hasIdentityOf } from "./claims.ts";
 import {
   bindingsAt,
@@ -50,11 +52,13 @@ export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
   const statuses = new Map<string, VolumeStatus>();
   const setAside = setAsideCopiesOf(view);
   const leftovers = leftoverCopiesOf(view);
+  const backups = new Map(backupVolumesOf(view).map(({ name, nodeId, status }) => [`${name} ${nodeId}`, status]));
   const add = (use: VolumeUse, task?: Task) => {
     const supersededCopies = supersededCopiesOf(view, use, setAside.get(use.name) ?? []);
     const leftoverCopies = leftovers.get(use.name) ?? [];
     statuses.set(`${use.name} ${use.binding.service}`, {
       ...statusOf(view, use, task),
+      backup: backups.get(`${use.name} ${use.binding.location?.nodeId}`) ?? null,
       supersededCopies,
       leftoverCopies,
     });
@@ -80,7 +84,7 @@ function statusOf(
   view: View,
   use: VolumeUse,
   task: Task | undefined,
-): Omit<VolumeStatus, "supersededCopies" | "leftoverCopies"> {
+): Omit<VolumeStatus, "backup" | "supersededCopies" | "leftoverCopies"> {
   const { name, record, binding } = use;
   const hostname = (id: string | undefined) => (id ? hostnameIn(view, record, id) : null);
   const others = record.copies.filter(({ nodeId }) => nodeId !== binding.location?.nodeId);

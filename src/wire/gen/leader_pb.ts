@@ -18,7 +18,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file leader.proto.
  */
 export const file_leader: GenFile = /*@__PURE__*/
-  fileDesc("CgxsZWFkZXIucHJvdG8SC3dlZnQubGVhZGVyIhcKB1JlZnVzYWwSDAoEY29kZRgBIAEoCSIXCglJZFJlcXVlc3QSCgoCaWQYASABKAkiFQoESnNvbhINCgV2YWx1ZRgBIAEoCSLPAQoSVXBkYXRlU3dhcm1SZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuQ2x1c3RlclNwZWMSDwoHdmVyc2lvbhgCIAEoBBI4CgZyb3RhdGUYAyABKAsyKC53ZWZ0LmxlYWRlci5VcGRhdGVTd2FybVJlcXVlc3QuUm90YXRpb24aPwoIUm90YXRpb24SDgoGd29ya2VyGAEgASgIEg8KB21hbmFnZXIYAiABKAgSEgoKdW5sb2NrX2tleRgDIAEoCCIuCglVbmxvY2tLZXkSFwoFdmFsdWUYASABKAlCA4ABAUgAiAEBQggKBl92YWx1ZSLfAQoRS2V5Um90YXRpb25SZXBvcnQSMwoGZ29zc2lwGAEgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxI3CgplbmNyeXB0aW9uGAIgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxIVCgd1cGRhdGVkGAMgAygJUgR0b2xkEgwKBGF3YXkYBCADKAkaNwoEVGFncxIQCghwcmV2aW91cxgBIAEoDRIPCgdzZW5kaW5nGAIgASgNEgwKBG5leHQYAyABKA0iXAoRVXBkYXRlTm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIqCgRzcGVjGAMgASgLMhwuZG9ja2VyLnN3YXJta2l0LnYxLk5vZGVTcGVjIi4KEVJlbW92ZU5vZGVSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWZvcmNlGAIgASgIIi0KEFF1ZXJ5Tm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAki/QEKFUVuYWJsZVVuZGVybGF5UmVxdWVzdBI9CghzZXR0aW5ncxgBIAEoCzIrLndlZnQubGVhZGVyLkVuYWJsZVVuZGVybGF5UmVxdWVzdC5TZXR0aW5ncxqkAQoIU2V0dGluZ3MSEwoGc3VibmV0GAEgASgJSACIAQESEQoEcG9ydBgCIAEoDUgBiAEBEhoKDWZhbGxiYWNrX3BvcnQYAyABKA1IAogBARIbCg5hbGxvd3NfcGFydGlhbBgEIAEoCEgDiAEBQgkKB19zdWJuZXRCBwoFX3BvcnRCEAoOX2ZhbGxiYWNrX3BvcnRCEQoPX2FsbG93c19wYXJ0aWFsIkUKFENyZWF0ZU5ldHdvcmtSZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya1NwZWMiRQoUQ3JlYXRlU2VydmljZVJlcXVlc3QSLQoEc3BlYxgBIAEoCzIfLmRvY2tlci5zd2FybWtpdC52MS5TZXJ2aWNlU3BlYyLXAQoUVXBkYXRlU2VydmljZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBItCgRzcGVjGAMgASgLMh8uZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2VTcGVjEjoKB29wdGlvbnMYBCABKAsyKS53ZWZ0LmxlYWRlci5VcGRhdGVTZXJ2aWNlUmVxdWVzdC5PcHRpb25zGjcKB09wdGlvbnMSEAoIcm9sbGJhY2sYASABKAkSGgoScmVnaXN0cnlfYXV0aF9mcm9tGAIgASgJIuEBChNVcGRhdGVQb2xpY3lSZXF1ZXN0EjgKB3VwZGF0ZXMYASADKAsyJy53ZWZ0LmxlYWRlci5VcGRhdGVQb2xpY3lSZXF1ZXN0LlVwZGF0ZRqPAQoGVXBkYXRlEgoKAmlkGAEgASgJEj0KA2FkZBgCIAMoCzIwLndlZnQubGVhZGVyLlVwZGF0ZVBvbGljeVJlcXVlc3QuVXBkYXRlLkFkZEVudHJ5Eg4KBnJlbW92ZRgDIAMoCRoqCghBZGRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjUKEFJlYmFsYW5jZVJlcXVlc3QSEAoIc2VydmljZXMYASADKAkSDwoHZHJ5X3J1bhgCIAEoCCKAAgoPUmViYWxhbmNlUmVwb3J0EjAKBW1vdmVzGAEgAygLMiEud2VmdC5sZWFkZXIuUmViYWxhbmNlUmVwb3J0Lk1vdmUSNQoHc2tpcHBlZBgCIAMoCzIkLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcG9ydC5Ta2lwcGVkGlsKBE1vdmUSDwoHc2VydmljZRgBIAEoCRIMCgRzbG90GAIgASgNEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkSDQoFb3JkZXIYBSABKAkSCwoDd2h5GAYgASgJGicKB1NraXBwZWQSDwoHc2VydmljZRgBIAEoCRILCgN3aHkYAiABKAkiRQoTUmViaW5kVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCSIgChJNb3ZlVm9sdW1lUmVzcG9uc2USCgoCaWQYASABKAkiQwoTQ3JlYXRlU2VjcmV0UmVxdWVzdBIsCgRzcGVjGAEgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLlNlY3JldFNwZWMiYAoTVXBkYXRlU2VjcmV0UmVxdWVzdBIKCgJpZBgBIAEoCRIPCgd2ZXJzaW9uGAIgASgEEiwKBHNwZWMYAyABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0U3BlYyJDChNDcmVhdGVDb25maWdSZXF1ZXN0EiwKBHNwZWMYASABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuQ29uZmlnU3BlYyJgChNVcGRhdGVDb25maWdSZXF1ZXN0EgoKAmlkGAEgASgJEg8KB3ZlcnNpb24YAiABKAQSLAoEc3BlYxgDIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5Db25maWdTcGVjIkIKEVB1dFZlcnNpb25SZXF1ZXN0EgwKBGtpbmQYASABKAkSDAoEbmFtZRgCIAEoCRIRCgRkYXRhGAMgASgMQgOAAQEiMgoNVmVyc2lvblJlcG9ydBIPCgd2ZXJzaW9uGAEgASgNEhAKCHNlcnZpY2VzGAIgAygJIjgKE1NhdmVSZWdpc3RyeVJlcXVlc3QSDgoGc2VydmVyGAEgASgJEhEKBGF1dGgYAiABKAlCA4ABASInChVSZW1vdmVSZWdpc3RyeVJlcXVlc3QSDgoGc2VydmVyGAEgASgJIj4KElB1dFJlc291cmNlUmVxdWVzdBIMCgRraW5kGAEgASgJEgwKBG5hbWUYAiABKAkSDAoEanNvbhgDIAEoCSIzChVSZW1vdmVSZXNvdXJjZVJlcXVlc3QSDAoEa2luZBgBIAEoCRIMCgRuYW1lGAIgASgJIrICChJTZXJ2aWNlTG9nc1JlcXVlc3QSOgoIc2VsZWN0b3IYASABKAsyKC53ZWZ0LmxlYWRlci5TZXJ2aWNlTG9nc1JlcXVlc3QuU2VsZWN0b3ISOAoHb3B0aW9ucxgCIAEoCzInLndlZnQubGVhZGVyLlNlcnZpY2VMb2dzUmVxdWVzdC5PcHRpb25zGjEKCFNlbGVjdG9yEhMKC3NlcnZpY2VfaWRzGAEgAygJEhAKCHRhc2tfaWRzGAIgAygJGnMKB09wdGlvbnMSDgoGc3Rkb3V0GAEgASgIEg4KBnN0ZGVychgCIAEoCBIOCgZmb2xsb3cYAyABKAgSEQoEdGFpbBgEIAEoAUgAiAEBEhIKBXNpbmNlGAUgASgJSAGIAQFCBwoFX3RhaWxCCAoGX3NpbmNlItgBCgdMb2dMaW5lEhIKCnNlcnZpY2VfaWQYASABKAkSDwoHbm9kZV9pZBgCIAEoCRIPCgd0YXNrX2lkGAMgASgJEg4KBnN0cmVhbRgEIAEoCRIMCgR0aW1lGAUgASgJEgwKBGRhdGEYBiABKAwSOAoKYXR0cmlidXRlcxgHIAMoCzIkLndlZnQubGVhZGVyLkxvZ0xpbmUuQXR0cmlidXRlc0VudHJ5GjEKD0F0dHJpYnV0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIssCCgtOb2RlVHJhZmZpYxIPCgdub2RlX2lkGAEgASgJEioKBHJvd3MYAiADKAsyHC53ZWZ0LmxlYWRlci5Ob2RlVHJhZmZpYy5Sb3caggEKBEZsb3cSDAoEcGVlchgBIAEoCRIMCgRwb3J0GAIgASgNEhEKCWlzX3NlcnZlZBgDIAEoCBIMCgRvcGVuGAQgASgBEg0KBWVuZGVkGAUgASgBEg4KBnNpbGVudBgGIAEoARIQCghyZWNlaXZlZBgHIAEoARIMCgRzZW50GAggASgBGnoKA1JvdxINCgVvd25lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhAKCHJlY2VpdmVkGAMgASgBEgwKBHNlbnQYBCABKAESMwoFZmxvd3MYBSADKAsyHS53ZWZ0LmxlYWRlci5Ob2RlVHJhZmZpYy5GbG93UgV0YWxrczLJEQoGTGVhZGVyEkYKC1VwZGF0ZVN3YXJtEh8ud2VmdC5sZWFkZXIuVXBkYXRlU3dhcm1SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ej4KDEdldFVubG9ja0tleRIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubGVhZGVyLlVubG9ja0tleRJLChFSb3RhdGVOZXR3b3JrS2V5cxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoeLndlZnQubGVhZGVyLktleVJvdGF0aW9uUmVwb3J0EkQKClVwZGF0ZU5vZGUSHi53ZWZ0LmxlYWRlci5VcGRhdGVOb2RlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJECgpSZW1vdmVOb2RlEh4ud2VmdC5sZWFkZXIuUmVtb3ZlTm9kZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSQAoOUmVsZWFzZU1hbmFnZXISFi53ZWZ0LmxlYWRlci5JZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSPQoJUXVlcnlOb2RlEh0ud2VmdC5sZWFkZXIuUXVlcnlOb2RlUmVxdWVzdBoRLndlZnQubGVhZGVyLkpzb24STAoORW5hYmxlVW5kZXJsYXkSIi53ZWZ0LmxlYWRlci5FbmFibGVVbmRlcmxheVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSQQoPRGlzYWJsZVVuZGVybGF5EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ek8KDUNyZWF0ZU5ldHdvcmsSIS53ZWZ0LmxlYWRlci5DcmVhdGVOZXR3b3JrUmVxdWVzdBobLmRvY2tlci5zd2FybWtpdC52MS5OZXR3b3JrEj8KDVJlbW92ZU5ldHdvcmsSFi53ZWZ0LmxlYWRlci5JZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTwoNQ3JlYXRlU2VydmljZRIhLndlZnQubGVhZGVyLkNyZWF0ZVNlcnZpY2VSZXF1ZXN0GhsuZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2USTwoNVXBkYXRlU2VydmljZRIhLndlZnQubGVhZGVyLlVwZGF0ZVNlcnZpY2VSZXF1ZXN0GhsuZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2USPwoNUmVtb3ZlU2VydmljZRIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJICgxVcGRhdGVQb2xpY3kSIC53ZWZ0LmxlYWRlci5VcGRhdGVQb2xpY3lSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkgKCVJlYmFsYW5jZRIdLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcXVlc3QaHC53ZWZ0LmxlYWRlci5SZWJhbGFuY2VSZXBvcnQSSAoMUmViaW5kVm9sdW1lEiAud2VmdC5sZWFkZXIuUmViaW5kVm9sdW1lUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJPCgpNb3ZlVm9sdW1lEiAud2VmdC5sZWFkZXIuUmViaW5kVm9sdW1lUmVxdWVzdBofLndlZnQubGVhZGVyLk1vdmVWb2x1bWVSZXNwb25zZRJMCgxDcmVhdGVTZWNyZXQSIC53ZWZ0LmxlYWRlci5DcmVhdGVTZWNyZXRSZXF1ZXN0GhouZG9ja2VyLnN3YXJta2l0LnYxLlNlY3JldBJICgxVcGRhdGVTZWNyZXQSIC53ZWZ0LmxlYWRlci5VcGRhdGVTZWNyZXRSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ej4KDFJlbW92ZVNlY3JldBIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJMCgxDcmVhdGVDb25maWcSIC53ZWZ0LmxlYWRlci5DcmVhdGVDb25maWdSZXF1ZXN0GhouZG9ja2VyLnN3YXJta2l0LnYxLkNvbmZpZxJICgxVcGRhdGVDb25maWcSIC53ZWZ0LmxlYWRlci5VcGRhdGVDb25maWdSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ej4KDFJlbW92ZUNvbmZpZxIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJICgpQdXRWZXJzaW9uEh4ud2VmdC5sZWFkZXIuUHV0VmVyc2lvblJlcXVlc3QaGi53ZWZ0LmxlYWRlci5WZXJzaW9uUmVwb3J0EkgKDFNhdmVSZWdpc3RyeRIgLndlZnQubGVhZGVyLlNhdmVSZWdpc3RyeVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTAoOUmVtb3ZlUmVnaXN0cnkSIi53ZWZ0LmxlYWRlci5SZW1vdmVSZWdpc3RyeVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSQQoLUHV0UmVzb3VyY2USHy53ZWZ0LmxlYWRlci5QdXRSZXNvdXJjZVJlcXVlc3QaES53ZWZ0LmxlYWRlci5Kc29uEkwKDlJlbW92ZVJlc291cmNlEiIud2VmdC5sZWFkZXIuUmVtb3ZlUmVzb3VyY2VSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkYKC1NlcnZpY2VMb2dzEh8ud2VmdC5sZWFkZXIuU2VydmljZUxvZ3NSZXF1ZXN0GhQud2VmdC5sZWFkZXIuTG9nTGluZTABEj0KB1RyYWZmaWMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0LmxlYWRlci5Ob2RlVHJhZmZpYzABYgZwcm90bzM", [file_google_protobuf_empty, file_swarm_objects, file_swarm_specs]);
+  fileDesc("CgxsZWFkZXIucHJvdG8SC3dlZnQubGVhZGVyIhcKB1JlZnVzYWwSDAoEY29kZRgBIAEoCSIXCglJZFJlcXVlc3QSCgoCaWQYASABKAkiFQoESnNvbhINCgV2YWx1ZRgBIAEoCSLPAQoSVXBkYXRlU3dhcm1SZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuQ2x1c3RlclNwZWMSDwoHdmVyc2lvbhgCIAEoBBI4CgZyb3RhdGUYAyABKAsyKC53ZWZ0LmxlYWRlci5VcGRhdGVTd2FybVJlcXVlc3QuUm90YXRpb24aPwoIUm90YXRpb24SDgoGd29ya2VyGAEgASgIEg8KB21hbmFnZXIYAiABKAgSEgoKdW5sb2NrX2tleRgDIAEoCCIuCglVbmxvY2tLZXkSFwoFdmFsdWUYASABKAlCA4ABAUgAiAEBQggKBl92YWx1ZSLfAQoRS2V5Um90YXRpb25SZXBvcnQSMwoGZ29zc2lwGAEgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxI3CgplbmNyeXB0aW9uGAIgASgLMiMud2VmdC5sZWFkZXIuS2V5Um90YXRpb25SZXBvcnQuVGFncxIVCgd1cGRhdGVkGAMgAygJUgR0b2xkEgwKBGF3YXkYBCADKAkaNwoEVGFncxIQCghwcmV2aW91cxgBIAEoDRIPCgdzZW5kaW5nGAIgASgNEgwKBG5leHQYAyABKA0iXAoRVXBkYXRlTm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBIqCgRzcGVjGAMgASgLMhwuZG9ja2VyLnN3YXJta2l0LnYxLk5vZGVTcGVjIi4KEVJlbW92ZU5vZGVSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWZvcmNlGAIgASgIIi0KEFF1ZXJ5Tm9kZVJlcXVlc3QSCgoCaWQYASABKAkSDQoFcXVlcnkYAiABKAki/QEKFUVuYWJsZVVuZGVybGF5UmVxdWVzdBI9CghzZXR0aW5ncxgBIAEoCzIrLndlZnQubGVhZGVyLkVuYWJsZVVuZGVybGF5UmVxdWVzdC5TZXR0aW5ncxqkAQoIU2V0dGluZ3MSEwoGc3VibmV0GAEgASgJSACIAQESEQoEcG9ydBgCIAEoDUgBiAEBEhoKDWZhbGxiYWNrX3BvcnQYAyABKA1IAogBARIbCg5hbGxvd3NfcGFydGlhbBgEIAEoCEgDiAEBQgkKB19zdWJuZXRCBwoFX3BvcnRCEAoOX2ZhbGxiYWNrX3BvcnRCEQoPX2FsbG93c19wYXJ0aWFsIkUKFENyZWF0ZU5ldHdvcmtSZXF1ZXN0Ei0KBHNwZWMYASABKAsyHy5kb2NrZXIuc3dhcm1raXQudjEuTmV0d29ya1NwZWMiRQoUQ3JlYXRlU2VydmljZVJlcXVlc3QSLQoEc3BlYxgBIAEoCzIfLmRvY2tlci5zd2FybWtpdC52MS5TZXJ2aWNlU3BlYyLXAQoUVXBkYXRlU2VydmljZVJlcXVlc3QSCgoCaWQYASABKAkSDwoHdmVyc2lvbhgCIAEoBBItCgRzcGVjGAMgASgLMh8uZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2VTcGVjEjoKB29wdGlvbnMYBCABKAsyKS53ZWZ0LmxlYWRlci5VcGRhdGVTZXJ2aWNlUmVxdWVzdC5PcHRpb25zGjcKB09wdGlvbnMSEAoIcm9sbGJhY2sYASABKAkSGgoScmVnaXN0cnlfYXV0aF9mcm9tGAIgASgJIuEBChNVcGRhdGVQb2xpY3lSZXF1ZXN0EjgKB3VwZGF0ZXMYASADKAsyJy53ZWZ0LmxlYWRlci5VcGRhdGVQb2xpY3lSZXF1ZXN0LlVwZGF0ZRqPAQoGVXBkYXRlEgoKAmlkGAEgASgJEj0KA2FkZBgCIAMoCzIwLndlZnQubGVhZGVyLlVwZGF0ZVBvbGljeVJlcXVlc3QuVXBkYXRlLkFkZEVudHJ5Eg4KBnJlbW92ZRgDIAMoCRoqCghBZGRFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIjUKEFJlYmFsYW5jZVJlcXVlc3QSEAoIc2VydmljZXMYASADKAkSDwoHZHJ5X3J1bhgCIAEoCCKAAgoPUmViYWxhbmNlUmVwb3J0EjAKBW1vdmVzGAEgAygLMiEud2VmdC5sZWFkZXIuUmViYWxhbmNlUmVwb3J0Lk1vdmUSNQoHc2tpcHBlZBgCIAMoCzIkLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcG9ydC5Ta2lwcGVkGlsKBE1vdmUSDwoHc2VydmljZRgBIAEoCRIMCgRzbG90GAIgASgNEgwKBGZyb20YAyABKAkSCgoCdG8YBCABKAkSDQoFb3JkZXIYBSABKAkSCwoDd2h5GAYgASgJGicKB1NraXBwZWQSDwoHc2VydmljZRgBIAEoCRILCgN3aHkYAiABKAkiRQoTUmViaW5kVm9sdW1lUmVxdWVzdBIMCgRuYW1lGAEgASgJEg8KB3NlcnZpY2UYAiABKAkSDwoHbm9kZV9pZBgDIAEoCSK6AQoXU3dpdGNoVG9SZXN0b3JlZFJlcXVlc3QSEQoJc291cmNlX2lkGAEgASgJEg8KB25vZGVfaWQYAiABKAkSPAoHdm9sdW1lcxgDIAMoCzIrLndlZnQubGVhZGVyLlN3aXRjaFRvUmVzdG9yZWRSZXF1ZXN0LlZvbHVtZRo9CgZWb2x1bWUSDAoEbmFtZRgBIAEoCRITCgtyZXN0b3JlZF9hcxgCIAEoCRIQCghzZXJ2aWNlcxgDIAMoCSIgChJNb3ZlVm9sdW1lUmVzcG9uc2USCgoCaWQYASABKAkiQwoTQ3JlYXRlU2VjcmV0UmVxdWVzdBIsCgRzcGVjGAEgASgLMh4uZG9ja2VyLnN3YXJta2l0LnYxLlNlY3JldFNwZWMiYAoTVXBkYXRlU2VjcmV0UmVxdWVzdBIKCgJpZBgBIAEoCRIPCgd2ZXJzaW9uGAIgASgEEiwKBHNwZWMYAyABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuU2VjcmV0U3BlYyJDChNDcmVhdGVDb25maWdSZXF1ZXN0EiwKBHNwZWMYASABKAsyHi5kb2NrZXIuc3dhcm1raXQudjEuQ29uZmlnU3BlYyJgChNVcGRhdGVDb25maWdSZXF1ZXN0EgoKAmlkGAEgASgJEg8KB3ZlcnNpb24YAiABKAQSLAoEc3BlYxgDIAEoCzIeLmRvY2tlci5zd2FybWtpdC52MS5Db25maWdTcGVjIkIKEVB1dFZlcnNpb25SZXF1ZXN0EgwKBGtpbmQYASABKAkSDAoEbmFtZRgCIAEoCRIRCgRkYXRhGAMgASgMQgOAAQEiMgoNVmVyc2lvblJlcG9ydBIPCgd2ZXJzaW9uGAEgASgNEhAKCHNlcnZpY2VzGAIgAygJIjgKE1NhdmVSZWdpc3RyeVJlcXVlc3QSDgoGc2VydmVyGAEgASgJEhEKBGF1dGgYAiABKAlCA4ABASInChVSZW1vdmVSZWdpc3RyeVJlcXVlc3QSDgoGc2VydmVyGAEgASgJIj4KElB1dFJlc291cmNlUmVxdWVzdBIMCgRraW5kGAEgASgJEgwKBG5hbWUYAiABKAkSDAoEanNvbhgDIAEoCSIzChVSZW1vdmVSZXNvdXJjZVJlcXVlc3QSDAoEa2luZBgBIAEoCRIMCgRuYW1lGAIgASgJIrICChJTZXJ2aWNlTG9nc1JlcXVlc3QSOgoIc2VsZWN0b3IYASABKAsyKC53ZWZ0LmxlYWRlci5TZXJ2aWNlTG9nc1JlcXVlc3QuU2VsZWN0b3ISOAoHb3B0aW9ucxgCIAEoCzInLndlZnQubGVhZGVyLlNlcnZpY2VMb2dzUmVxdWVzdC5PcHRpb25zGjEKCFNlbGVjdG9yEhMKC3NlcnZpY2VfaWRzGAEgAygJEhAKCHRhc2tfaWRzGAIgAygJGnMKB09wdGlvbnMSDgoGc3Rkb3V0GAEgASgIEg4KBnN0ZGVychgCIAEoCBIOCgZmb2xsb3cYAyABKAgSEQoEdGFpbBgEIAEoAUgAiAEBEhIKBXNpbmNlGAUgASgJSAGIAQFCBwoFX3RhaWxCCAoGX3NpbmNlItgBCgdMb2dMaW5lEhIKCnNlcnZpY2VfaWQYASABKAkSDwoHbm9kZV9pZBgCIAEoCRIPCgd0YXNrX2lkGAMgASgJEg4KBnN0cmVhbRgEIAEoCRIMCgR0aW1lGAUgASgJEgwKBGRhdGEYBiABKAwSOAoKYXR0cmlidXRlcxgHIAMoCzIkLndlZnQubGVhZGVyLkxvZ0xpbmUuQXR0cmlidXRlc0VudHJ5GjEKD0F0dHJpYnV0ZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIssCCgtOb2RlVHJhZmZpYxIPCgdub2RlX2lkGAEgASgJEioKBHJvd3MYAiADKAsyHC53ZWZ0LmxlYWRlci5Ob2RlVHJhZmZpYy5Sb3caggEKBEZsb3cSDAoEcGVlchgBIAEoCRIMCgRwb3J0GAIgASgNEhEKCWlzX3NlcnZlZBgDIAEoCBIMCgRvcGVuGAQgASgBEg0KBWVuZGVkGAUgASgBEg4KBnNpbGVudBgGIAEoARIQCghyZWNlaXZlZBgHIAEoARIMCgRzZW50GAggASgBGnoKA1JvdxINCgVvd25lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhAKCHJlY2VpdmVkGAMgASgBEgwKBHNlbnQYBCABKAESMwoFZmxvd3MYBSADKAsyHS53ZWZ0LmxlYWRlci5Ob2RlVHJhZmZpYy5GbG93UgV0YWxrczKbEgoGTGVhZGVyEkYKC1VwZGF0ZVN3YXJtEh8ud2VmdC5sZWFkZXIuVXBkYXRlU3dhcm1SZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ej4KDEdldFVubG9ja0tleRIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubGVhZGVyLlVubG9ja0tleRJLChFSb3RhdGVOZXR3b3JrS2V5cxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoeLndlZnQubGVhZGVyLktleVJvdGF0aW9uUmVwb3J0EkQKClVwZGF0ZU5vZGUSHi53ZWZ0LmxlYWRlci5VcGRhdGVOb2RlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJECgpSZW1vdmVOb2RlEh4ud2VmdC5sZWFkZXIuUmVtb3ZlTm9kZVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSQAoOUmVsZWFzZU1hbmFnZXISFi53ZWZ0LmxlYWRlci5JZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSPQoJUXVlcnlOb2RlEh0ud2VmdC5sZWFkZXIuUXVlcnlOb2RlUmVxdWVzdBoRLndlZnQubGVhZGVyLkpzb24STAoORW5hYmxlVW5kZXJsYXkSIi53ZWZ0LmxlYWRlci5FbmFibGVVbmRlcmxheVJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSQQoPRGlzYWJsZVVuZGVybGF5EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ek8KDUNyZWF0ZU5ldHdvcmsSIS53ZWZ0LmxlYWRlci5DcmVhdGVOZXR3b3JrUmVxdWVzdBobLmRvY2tlci5zd2FybWtpdC52MS5OZXR3b3JrEj8KDVJlbW92ZU5ldHdvcmsSFi53ZWZ0LmxlYWRlci5JZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTwoNQ3JlYXRlU2VydmljZRIhLndlZnQubGVhZGVyLkNyZWF0ZVNlcnZpY2VSZXF1ZXN0GhsuZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2USTwoNVXBkYXRlU2VydmljZRIhLndlZnQubGVhZGVyLlVwZGF0ZVNlcnZpY2VSZXF1ZXN0GhsuZG9ja2VyLnN3YXJta2l0LnYxLlNlcnZpY2USPwoNUmVtb3ZlU2VydmljZRIWLndlZnQubGVhZGVyLklkUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJICgxVcGRhdGVQb2xpY3kSIC53ZWZ0LmxlYWRlci5VcGRhdGVQb2xpY3lSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkgKCVJlYmFsYW5jZRIdLndlZnQubGVhZGVyLlJlYmFsYW5jZVJlcXVlc3QaHC53ZWZ0LmxlYWRlci5SZWJhbGFuY2VSZXBvcnQSSAoMUmViaW5kVm9sdW1lEiAud2VmdC5sZWFkZXIuUmViaW5kVm9sdW1lUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJPCgpNb3ZlVm9sdW1lEiAud2VmdC5sZWFkZXIuUmViaW5kVm9sdW1lUmVxdWVzdBofLndlZnQubGVhZGVyLk1vdmVWb2x1bWVSZXNwb25zZRJQChBTd2l0Y2hUb1Jlc3RvcmVkEiQud2VmdC5sZWFkZXIuU3dpdGNoVG9SZXN0b3JlZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTAoMQ3JlYXRlU2VjcmV0EiAud2VmdC5sZWFkZXIuQ3JlYXRlU2VjcmV0UmVxdWVzdBoaLmRvY2tlci5zd2FybWtpdC52MS5TZWNyZXQSSAoMVXBkYXRlU2VjcmV0EiAud2VmdC5sZWFkZXIuVXBkYXRlU2VjcmV0UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRI+CgxSZW1vdmVTZWNyZXQSFi53ZWZ0LmxlYWRlci5JZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSTAoMQ3JlYXRlQ29uZmlnEiAud2VmdC5sZWFkZXIuQ3JlYXRlQ29uZmlnUmVxdWVzdBoaLmRvY2tlci5zd2FybWtpdC52MS5Db25maWcSSAoMVXBkYXRlQ29uZmlnEiAud2VmdC5sZWFkZXIuVXBkYXRlQ29uZmlnUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRI+CgxSZW1vdmVDb25maWcSFi53ZWZ0LmxlYWRlci5JZFJlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkSSAoKUHV0VmVyc2lvbhIeLndlZnQubGVhZGVyLlB1dFZlcnNpb25SZXF1ZXN0Ghoud2VmdC5sZWFkZXIuVmVyc2lvblJlcG9ydBJICgxTYXZlUmVnaXN0cnkSIC53ZWZ0LmxlYWRlci5TYXZlUmVnaXN0cnlSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkwKDlJlbW92ZVJlZ2lzdHJ5EiIud2VmdC5sZWFkZXIuUmVtb3ZlUmVnaXN0cnlSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5EkEKC1B1dFJlc291cmNlEh8ud2VmdC5sZWFkZXIuUHV0UmVzb3VyY2VSZXF1ZXN0GhEud2VmdC5sZWFkZXIuSnNvbhJMCg5SZW1vdmVSZXNvdXJjZRIiLndlZnQubGVhZGVyLlJlbW92ZVJlc291cmNlUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRJGCgtTZXJ2aWNlTG9ncxIfLndlZnQubGVhZGVyLlNlcnZpY2VMb2dzUmVxdWVzdBoULndlZnQubGVhZGVyLkxvZ0xpbmUwARI9CgdUcmFmZmljEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghgud2VmdC5sZWFkZXIuTm9kZVRyYWZmaWMwAWIGcHJvdG8z", [file_google_protobuf_empty, file_swarm_objects, file_swarm_specs]);
 
 /**
  * A detail of gRPC errors: the leader or a node refused the request, with this code of base/errors.ts.
@@ -607,6 +607,62 @@ export const RebindVolumeRequestSchema: GenMessage<RebindVolumeRequest> = /*@__P
   messageDesc(file_leader, 16);
 
 /**
+ * See RestoredVolumes in swarm/swarm.ts.
+ *
+ * @generated from message weft.leader.SwitchToRestoredRequest
+ */
+export type SwitchToRestoredRequest = Message<"weft.leader.SwitchToRestoredRequest"> & {
+  /**
+   * @generated from field: string source_id = 1;
+   */
+  sourceId: string;
+
+  /**
+   * @generated from field: string node_id = 2;
+   */
+  nodeId: string;
+
+  /**
+   * @generated from field: repeated weft.leader.SwitchToRestoredRequest.Volume volumes = 3;
+   */
+  volumes: SwitchToRestoredRequest_Volume[];
+};
+
+/**
+ * Describes the message weft.leader.SwitchToRestoredRequest.
+ * Use `create(SwitchToRestoredRequestSchema)` to create a new message.
+ */
+export const SwitchToRestoredRequestSchema: GenMessage<SwitchToRestoredRequest> = /*@__PURE__*/
+  messageDesc(file_leader, 17);
+
+/**
+ * @generated from message weft.leader.SwitchToRestoredRequest.Volume
+ */
+export type SwitchToRestoredRequest_Volume = Message<"weft.leader.SwitchToRestoredRequest.Volume"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string restored_as = 2;
+   */
+  restoredAs: string;
+
+  /**
+   * @generated from field: repeated string services = 3;
+   */
+  services: string[];
+};
+
+/**
+ * Describes the message weft.leader.SwitchToRestoredRequest.Volume.
+ * Use `create(SwitchToRestoredRequest_VolumeSchema)` to create a new message.
+ */
+export const SwitchToRestoredRequest_VolumeSchema: GenMessage<SwitchToRestoredRequest_Volume> = /*@__PURE__*/
+  messageDesc(file_leader, 17, 0);
+
+/**
  * @generated from message weft.leader.MoveVolumeResponse
  */
 export type MoveVolumeResponse = Message<"weft.leader.MoveVolumeResponse"> & {
@@ -621,7 +677,7 @@ export type MoveVolumeResponse = Message<"weft.leader.MoveVolumeResponse"> & {
  * Use `create(MoveVolumeResponseSchema)` to create a new message.
  */
 export const MoveVolumeResponseSchema: GenMessage<MoveVolumeResponse> = /*@__PURE__*/
-  messageDesc(file_leader, 17);
+  messageDesc(file_leader, 18);
 
 /**
  * @generated from message weft.leader.CreateSecretRequest
@@ -638,7 +694,7 @@ export type CreateSecretRequest = Message<"weft.leader.CreateSecretRequest"> & {
  * Use `create(CreateSecretRequestSchema)` to create a new message.
  */
 export const CreateSecretRequestSchema: GenMessage<CreateSecretRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 18);
+  messageDesc(file_leader, 19);
 
 /**
  * @generated from message weft.leader.UpdateSecretRequest
@@ -665,7 +721,7 @@ export type UpdateSecretRequest = Message<"weft.leader.UpdateSecretRequest"> & {
  * Use `create(UpdateSecretRequestSchema)` to create a new message.
  */
 export const UpdateSecretRequestSchema: GenMessage<UpdateSecretRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 19);
+  messageDesc(file_leader, 20);
 
 /**
  * @generated from message weft.leader.CreateConfigRequest
@@ -682,7 +738,7 @@ export type CreateConfigRequest = Message<"weft.leader.CreateConfigRequest"> & {
  * Use `create(CreateConfigRequestSchema)` to create a new message.
  */
 export const CreateConfigRequestSchema: GenMessage<CreateConfigRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 20);
+  messageDesc(file_leader, 21);
 
 /**
  * @generated from message weft.leader.UpdateConfigRequest
@@ -709,7 +765,7 @@ export type UpdateConfigRequest = Message<"weft.leader.UpdateConfigRequest"> & {
  * Use `create(UpdateConfigRequestSchema)` to create a new message.
  */
 export const UpdateConfigRequestSchema: GenMessage<UpdateConfigRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 21);
+  messageDesc(file_leader, 22);
 
 /**
  * @generated from message weft.leader.PutVersionRequest
@@ -738,7 +794,7 @@ export type PutVersionRequest = Message<"weft.leader.PutVersionRequest"> & {
  * Use `create(PutVersionRequestSchema)` to create a new message.
  */
 export const PutVersionRequestSchema: GenMessage<PutVersionRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 22);
+  messageDesc(file_leader, 23);
 
 /**
  * @generated from message weft.leader.VersionReport
@@ -760,7 +816,7 @@ export type VersionReport = Message<"weft.leader.VersionReport"> & {
  * Use `create(VersionReportSchema)` to create a new message.
  */
 export const VersionReportSchema: GenMessage<VersionReport> = /*@__PURE__*/
-  messageDesc(file_leader, 23);
+  messageDesc(file_leader, 24);
 
 /**
  * @generated from message weft.leader.SaveRegistryRequest
@@ -784,7 +840,7 @@ export type SaveRegistryRequest = Message<"weft.leader.SaveRegistryRequest"> & {
  * Use `create(SaveRegistryRequestSchema)` to create a new message.
  */
 export const SaveRegistryRequestSchema: GenMessage<SaveRegistryRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 24);
+  messageDesc(file_leader, 25);
 
 /**
  * @generated from message weft.leader.RemoveRegistryRequest
@@ -801,7 +857,7 @@ export type RemoveRegistryRequest = Message<"weft.leader.RemoveRegistryRequest">
  * Use `create(RemoveRegistryRequestSchema)` to create a new message.
  */
 export const RemoveRegistryRequestSchema: GenMessage<RemoveRegistryRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 25);
+  messageDesc(file_leader, 26);
 
 /**
  * @generated from message weft.leader.PutResourceRequest
@@ -828,7 +884,7 @@ export type PutResourceRequest = Message<"weft.leader.PutResourceRequest"> & {
  * Use `create(PutResourceRequestSchema)` to create a new message.
  */
 export const PutResourceRequestSchema: GenMessage<PutResourceRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 26);
+  messageDesc(file_leader, 27);
 
 /**
  * @generated from message weft.leader.RemoveResourceRequest
@@ -850,7 +906,7 @@ export type RemoveResourceRequest = Message<"weft.leader.RemoveResourceRequest">
  * Use `create(RemoveResourceRequestSchema)` to create a new message.
  */
 export const RemoveResourceRequestSchema: GenMessage<RemoveResourceRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 27);
+  messageDesc(file_leader, 28);
 
 /**
  * @generated from message weft.leader.ServiceLogsRequest
@@ -872,7 +928,7 @@ export type ServiceLogsRequest = Message<"weft.leader.ServiceLogsRequest"> & {
  * Use `create(ServiceLogsRequestSchema)` to create a new message.
  */
 export const ServiceLogsRequestSchema: GenMessage<ServiceLogsRequest> = /*@__PURE__*/
-  messageDesc(file_leader, 28);
+  messageDesc(file_leader, 29);
 
 /**
  * @generated from message weft.leader.ServiceLogsRequest.Selector
@@ -894,7 +950,7 @@ export type ServiceLogsRequest_Selector = Message<"weft.leader.ServiceLogsReques
  * Use `create(ServiceLogsRequest_SelectorSchema)` to create a new message.
  */
 export const ServiceLogsRequest_SelectorSchema: GenMessage<ServiceLogsRequest_Selector> = /*@__PURE__*/
-  messageDesc(file_leader, 28, 0);
+  messageDesc(file_leader, 29, 0);
 
 /**
  * @generated from message weft.leader.ServiceLogsRequest.Options
@@ -933,7 +989,7 @@ export type ServiceLogsRequest_Options = Message<"weft.leader.ServiceLogsRequest
  * Use `create(ServiceLogsRequest_OptionsSchema)` to create a new message.
  */
 export const ServiceLogsRequest_OptionsSchema: GenMessage<ServiceLogsRequest_Options> = /*@__PURE__*/
-  messageDesc(file_leader, 28, 1);
+  messageDesc(file_leader, 29, 1);
 
 /**
  * @generated from message weft.leader.LogLine
@@ -982,7 +1038,7 @@ export type LogLine = Message<"weft.leader.LogLine"> & {
  * Use `create(LogLineSchema)` to create a new message.
  */
 export const LogLineSchema: GenMessage<LogLine> = /*@__PURE__*/
-  messageDesc(file_leader, 29);
+  messageDesc(file_leader, 30);
 
 /**
  * Rates are in bytes per second.
@@ -1006,7 +1062,7 @@ export type NodeTraffic = Message<"weft.leader.NodeTraffic"> & {
  * Use `create(NodeTrafficSchema)` to create a new message.
  */
 export const NodeTrafficSchema: GenMessage<NodeTraffic> = /*@__PURE__*/
-  messageDesc(file_leader, 30);
+  messageDesc(file_leader, 31);
 
 /**
  * @generated from message weft.leader.NodeTraffic.Flow
@@ -1058,7 +1114,7 @@ export type NodeTraffic_Flow = Message<"weft.leader.NodeTraffic.Flow"> & {
  * Use `create(NodeTraffic_FlowSchema)` to create a new message.
  */
 export const NodeTraffic_FlowSchema: GenMessage<NodeTraffic_Flow> = /*@__PURE__*/
-  messageDesc(file_leader, 30, 0);
+  messageDesc(file_leader, 31, 0);
 
 /**
  * @generated from message weft.leader.NodeTraffic.Row
@@ -1095,7 +1151,7 @@ export type NodeTraffic_Row = Message<"weft.leader.NodeTraffic.Row"> & {
  * Use `create(NodeTraffic_RowSchema)` to create a new message.
  */
 export const NodeTraffic_RowSchema: GenMessage<NodeTraffic_Row> = /*@__PURE__*/
-  messageDesc(file_leader, 30, 1);
+  messageDesc(file_leader, 31, 1);
 
 /**
  * The response to a unary call has the header `weft-index`, the number of the leader's last write. The caller waits until
@@ -1254,6 +1310,14 @@ export const Leader: GenService<{
     methodKind: "unary";
     input: typeof RebindVolumeRequestSchema;
     output: typeof MoveVolumeResponseSchema;
+  },
+  /**
+   * @generated from rpc weft.leader.Leader.SwitchToRestored
+   */
+  switchToRestored: {
+    methodKind: "unary";
+    input: typeof SwitchToRestoredRequestSchema;
+    output: typeof EmptySchema;
   },
   /**
    * @generated from rpc weft.leader.Leader.CreateSecret

@@ -1,4 +1,5 @@
 // Calls every route below /weft in a real swarm, and compares the responses with the contract.
+
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { Readable } from "node:stream";
@@ -9,6 +10,7 @@ import type { Environment } from "../../../src/cli/context.ts";
 import { restartOf, upgradeAtDaemon } from "../../../src/cli/daemon.ts";
 import { openWeft, type WeftRequest } from "../../../src/cli/weft-api.ts";
 import { contract } from "../../../tools/api/json-schema.ts";
+import { openLabStorage } from "../../support/backup-storage.ts";
 import { taskNamespace, webService, weftOk } from "../../support/edge.ts";
 import { eventually, withLab } from "../../support/lab.ts";
 import { withLabRegistry } from "../../support/lab-registry.ts";
@@ -193,6 +195,32 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         check("POST /weft/drain", line);
         break;
       }
+    });
+
+    await t.test("the swarm's backups", async () => {
+      await using storage = await openLabStorage("rest", lab);
+      const location = storage.location.replace("//", `//shop:${storage.secret}@`);
+      const repository = { location, password: randomBytes(20).toString("hex") };
+      const follow = async <Name extends RouteName>(name: Name, input: WeftRequest<Name>, host = 1) => {
+        const lines = await Array.fromAsync((await open(name, input, host)).lines());
+        assert.ok(lines.length > 0);
+        for (const line of lines) check(name, line);
+      };
+      await call("POST /weft/backups/probe", { body: { repository } });
+      await call("POST /weft/backups/enable", { body: { repository } });
+      await eventually("the volume is saved", async () => {
+        return (await call("GET /weft/backups", {})).volumes.some(({ status }) => status.savedAt !== null);
+      });
+      await follow("POST /weft/backups/run", { body: { names: [] } });
+      await follow("POST /weft/backups/prune", {});
+      await call("GET /weft/backups/snapshots", {});
+      await call("GET /weft/volumes", { query: {} });
+      await follow("POST /weft/backups/verify", { body: { names: ["data"] } });
+      await follow("POST /weft/volumes/restore", { body: { names: ["data"], dryRun: true } });
+      await call("POST /weft/backups/disable", {});
+      // Its lines have the schema of the others. swarm-backup/recovery has an empty host for it.
+      const recovery = open("POST /weft/backups/recover", { body: { repository, advertiseAddress: "eth0" } });
+      await assert.rejects(recovery, /this host is not empty/);
     });
 
     assert.deepEqual([...uncalled], []);

@@ -1,0 +1,88 @@
+import * as z from "zod";
+import {
+  backupsEnableBody,
+  backupsProbeBody,
+  backupsRecoverBody,
+  backupsRunBody,
+  backupsVerifyBody,
+  restoreVolumesBody,
+} from "./bodies.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+export const backupStatus = namedObject("BackupStatus", {
+  savedAt: z.string().nullable().describe("The time of the data in the last good snapshot."),
+  overdueAt: z.string().nullable().describe("From this time on it is overdue. Null if no backup is expected."),
+  error: z.string().describe("Why the next backup cannot be made, or why the last one failed."),
+});
+export type BackupStatus = JsonOf<typeof backupStatus>;
+
+const swarmBackups = namedObject("SwarmBackups", {
+  mode: z.enum(["held", "off", "on"]).describe("They are `held` if another swarm may be writing to the repository."),
+  repository: z.string().nullable().describe("Without its password. Null if the secret that has it was removed."),
+  intervalMs: z.number(),
+  keepDays: z.number(),
+  volumes: z.array(
+    z.object({
+      name: z.string(),
+      node: z.string(),
+      intervalMs: z.number().nullable().describe("Null if a label leaves it out."),
+      status: backupStatus,
+    }),
+  ),
+  records: backupStatus,
+  prune: backupStatus.describe("The removal of expired snapshots."),
+});
+export type SwarmBackupsStatus = JsonOf<typeof swarmBackups>;
+
+const progress = namedObject("BackupProgress", {
+  state: z
+    .enum(["done", "failed", "restarting", "running"])
+    .describe("It is `running` in all lines but the last. After `restarting`, repeat the request when weftd is back."),
+  message: z.string().describe("A step, or the reason of the failure, in human-readable form."),
+});
+
+export const swarmBackupOperations = {
+  "GET /weft/backups": { summary: "Show the settings and the state of the swarm's backups", response: swarmBackups },
+  "POST /weft/backups/probe": {
+    summary: "Test a repository without changing it",
+    body: backupsProbeBody,
+    response: z.object({
+      content: z.enum(["empty", "other", "own"]).describe("It has `own` backups if the swarm knows their password."),
+    }),
+  },
+  "POST /weft/backups/enable": {
+    summary: "Enable backups, or change their settings",
+    body: backupsEnableBody,
+    response: swarmBackups,
+  },
+  "POST /weft/backups/disable": { summary: "Stop making backups", response: swarmBackups },
+  "GET /weft/backups/snapshots": {
+    summary: "List the snapshots in the repository, the oldest first",
+    response: z.object({
+      volumes: z.array(
+        z.object({ name: z.string(), time: z.string(), bytes: z.number(), services: z.array(z.string()) }),
+      ),
+      records: z.array(z.object({ time: z.string(), images: z.number() })),
+    }),
+  },
+  "POST /weft/backups/run": { summary: "Back up now", body: backupsRunBody, stream: "lines", response: progress },
+  "POST /weft/backups/prune": { summary: "Remove expired snapshots now", stream: "lines", response: progress },
+  "POST /weft/backups/verify": {
+    summary: "Restore the newest snapshots into scratch directories, and check them",
+    body: backupsVerifyBody,
+    stream: "lines",
+    response: progress,
+  },
+  "POST /weft/backups/recover": {
+    summary: "Bring a lost swarm back on an empty host",
+    body: backupsRecoverBody,
+    stream: "lines",
+    response: progress,
+  },
+  "POST /weft/volumes/restore": {
+    summary: "Restore volumes from the swarm's backups, and start their services with them",
+    body: restoreVolumesBody,
+    stream: "lines",
+    response: progress,
+  },
+} satisfies Operations;

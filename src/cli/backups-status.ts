@@ -1,0 +1,66 @@
+// The state of the swarm's backups as text. Pure.
+import type { BackupStatus, SwarmBackupsStatus } from "../api/mod.ts";
+import { formatGoDuration } from "../base/go-values.ts";
+import { ageOf } from "../base/human-duration.ts";
+import { table } from "./output.ts";
+
+export const resumeAdvice =
+  "Backups are held, because another swarm has written to this repository. When that swarm is gone for good, run: weft backups enable";
+
+export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): string {
+  const { volumes, records, intervalMs } = backups;
+  const row = (name: string, node: string, everyMs: number | null, status: BackupStatus) => [
+    name,
+    node,
+    everyMs === null ? "left out" : intervalText(everyMs),
+    backupAge(status, nowMs),
+  ];
+  const rows = [
+    ...volumes.map((volume) => row(volume.name, volume.node, volume.intervalMs, volume.status)),
+    row("(records and images)", "", intervalMs, records),
+  ];
+  const errors = itemsOf(backups).flatMap(({ name, status }) =>
+    status.error === "" ? [] : `${name}: ${status.error}\n`,
+  );
+  return `${formatSettings(backups)}\n\n${table([["VOLUME", "NODE", "EVERY", "LAST BACKUP"], ...rows])}${errors.join("")}`;
+}
+
+export function formatSettings({ mode, repository, intervalMs, keepDays }: SwarmBackupsStatus): string {
+  const where = `Repository: ${repository ?? "unknown, because the secret with its password was removed"}`;
+  if (mode === "held") return `${where}\n${resumeAdvice}`;
+  if (mode === "off")
+    return `${where}\nBackups are off. Snapshots stay, and can be restored. To go on, run: weft backups enable`;
+  const kept =
+    keepDays === 0 ? "No snapshot is removed." : `The last 24 snapshots stay, and one a day for ${keepDays} days.`;
+  return `${where}\nBackups are made every ${intervalText(intervalMs)}. ${kept}`;
+}
+
+/** Whether backups are on, and none has failed or is overdue. */
+export function areBackupsWell(backups: SwarmBackupsStatus, nowMs: number): boolean {
+  const isWell = ({ status }: { readonly status: BackupStatus }) => status.error === "" && !isOverdue(status, nowMs);
+  return backups.mode === "on" && backups.repository !== null && itemsOf(backups).every(isWell);
+}
+
+export function backupAge(status: BackupStatus, nowMs: number): string {
+  const age = status.savedAt === null ? "none" : ageOf(Date.parse(status.savedAt), nowMs);
+  if (isOverdue(status, nowMs)) return `${age} (overdue)`;
+  return status.error === "" ? age : `${age} (failing)`;
+}
+
+function itemsOf({ volumes, records, prune }: SwarmBackupsStatus) {
+  return [
+    ...volumes,
+    { name: "records and images", status: records },
+    { name: "removal of expired snapshots", status: prune },
+  ];
+}
+
+function isOverdue({ overdueAt }: BackupStatus, nowMs: number): boolean {
+  return overdueAt !== null && Date.parse(overdueAt) <= nowMs;
+}
+
+function intervalText(ms: number): string {
+  return formatGoDuration(ms)
+    .replace(/(?<=m)0s$/, "")
+    .replace(/(?<=h)0m$/, "");
+}

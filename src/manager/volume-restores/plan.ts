@@ -1,0 +1,114 @@
+// Decides which volumes a restore from a backup replaces, and on which node.
+import { EngineError } from "../../base/errors.ts";
+import { shell } from "../../base/foreign-text.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
+import type { View } from "../../swarm/state/objects.ts";
+import type { RestorePlan, RestoreRequest } from "../../swarm/swarm.ts";
+import {
+  bindingsAt,
+  copyOn,
+  hasCopyOn,
+  isLostNode,
+  nodeNameOf,
+  servicesOf,
+  unavailabilityOf,
+  volumeRecordOf,
+  volumeUsesOf,
+} from "../../swarm/volumes/locations.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
+import { groupOf, type VolumeGroup } from "../volume-moves/group.ts";
+import { preferredTarget, targetProblemOf } from "../volume-moves/targets.ts";
+import { checkNotMoving } from "../volumes/rebind.ts";
+
+/** @throws {EngineError} if the services could not start with the restored volumes. */
+export function planRestore(view: View, request: RestoreRequest): RestorePlan {
+  const sourceId = sourceOf(view, request);
+  const groups = request.names.map((name) => groupOf(view, name, sourceId));
+  const tasks = new Map(groups.flatMap((one) => one.tasks).map((task) => [`${task.serviceId}/${task.slot}`, task]));
+  const together = sourceId === "" ? request.names : [...new Set(groups.flatMap(({ volumes }) => volumes))];
+  const group = { nodeId: sourceId, volumes: together, tasks: [...tasks.values()] };
+  const nodeId = targetOf(view, group, request.nodeId);
+  const others = nodeId === sourceId ? [] : together.filter((name) => !request.names.includes(name));
+  if (others.length > 0 && !isLostNode(view, sourceId)) {
+    const found = `its services also need ${others.join(", ")} from node ${nodeNameOf(view, sourceId)}`;
+    const remedy = "name those too, or restore it where it is and then run weft volume move";
+    throw new EngineError("conflict", `cannot restore ${request.names.join(", ")} elsewhere: ${found}; ${remedy}`);
+  }
+  const volumes = [...request.names, ...others].map((name) => {
+    checkReplaceable(view, { name, sourceId, nodeId });
+    const idsOf = (bindings: readonly VolumeBinding[]) => bindings.flatMap(({ claim }) => claim?.identity?.id ?? []);
+    const replaced = replacedBindingsOf(view, name, sourceId);
+    const staying = volumeRecordOf(view, name).bindings.filter((one) => one.location && !replaced.includes(one));
+    const own = idsOf(replaced);
+    const foreignIds = idsOf(staying).filter((id) => !own.includes(id));
+    return { name, services: replaced.map(({ service }) => service), foreignIds };
+  });
+  return { sourceId, nodeId, node: nodeNameOf(view, nodeId), volumes };
+}
+
+/** The bindings that get the restored volume: those at the source, and those that have no data. */
+export function replacedBindingsOf(view: View, name: string, sourceId: string): readonly VolumeBinding[] {
+  return volumeRecordOf(view, name).bindings.filter(({ location }) => (location?.nodeId ?? sourceId) === sourceId);
+}
+
+/** The node that has or had the data; empty if none does. */
+function sourceOf(view: View, { names, service }: RestoreRequest): string {
+  const nodeIds = names.flatMap((name) => {
+    const all = volumeRecordOf(view, name).bindings.filter((one) => service === "" || one.service === service);
+    if (service !== "" && all.length === 0) {
+      throw new EngineError("not-found", `service ${service} has not used volume "${name}": see weft volume ls`);
+    }
+    const existing = servicesOf(view, all);
+    const current = existing.size === 0 ? all : all.filter((binding) => existing.has(binding.service));
+    return current.flatMap(({ location }) => location?.nodeId ?? []);
+  });
+  const [nodeId = "", other] = new Set(nodeIds);
+  if (other === undefined) return nodeId;
+  const remedy = names.length > 1 ? "restore them one at a time" : "name one service with --service";
+  throw new EngineError("conflict", `services have ${names.join(", ")} on different nodes: ${remedy}`);
+}
+
+function targetOf(view: View, group: VolumeGroup, wantedId: string): string {
+  const isSourceUp = view.get("node", group.nodeId)?.status?.state === NodeStatus_State.READY;
+  // A node that is only reconnecting still has the data.
+  const chosenId = wantedId || (isSourceUp || !isLostNode(view, group.nodeId) ? group.nodeId : "");
+  const nodes = view.list("node").filter(({ id }) => chosenId === "" || id === chosenId);
+  const fitting = nodes.filter(({ id }) => problemOf(view, group, id) === undefined);
+  const free = fitting.filter(({ id }) => !group.volumes.some((name) => hasCopyOn(volumeRecordOf(view, name), id)));
+  const target = preferredTarget(view, group, free.length > 0 ? free : fitting);
+  if (target !== undefined) return target.id;
+  const reasons = nodes.slice(0, 5).map(({ id }) => `node ${nodeNameOf(view, id)} ${problemOf(view, group, id)}`);
+  throw new EngineError("conflict", `cannot restore ${group.volumes.join(", ")}: ${reasons.join("; ")}`);
+}
+
+/** Why the node cannot take the volumes, as words that follow its name. */
+function problemOf(view: View, group: VolumeGroup, nodeId: string): string | undefined {
+  const node = view.get("node", nodeId);
+  if (node?.status?.state !== NodeStatus_State.READY) return `is ${unavailabilityOf(view, nodeId)}`;
+  if (!hasCapability(node, "backups")) return "runs dockerd or a release of Weft that cannot restore volumes";
+  if (nodeId === group.nodeId) return undefined;
+  const elsewhere = group.tasks
+    .flatMap((task) => volumeUsesOf(view, task))
+    .find(({ name, binding }) => !group.volumes.includes(name) && (binding.location?.nodeId ?? nodeId) !== nodeId);
+  if (elsewhere !== undefined) return `lacks volume "${elsewhere.name}", which the same service needs`;
+  return targetProblemOf(view, group, nodeId);
+}
+
+/** @throws {EngineError} if the volume's name on the node is not free for a restored copy. */
+export function checkReplaceable(
+  view: View,
+  { name, sourceId, nodeId }: { readonly name: string; readonly sourceId: string; readonly nodeId: string },
+): void {
+  checkNotMoving(view, { name, nodeId });
+  const record = volumeRecordOf(view, name);
+  const where = `volume "${name}" on node ${nodeNameOf(view, nodeId)}`;
+  if (copyOn(record, nodeId)?.isMounted === true) {
+    const remedy = `restore it beside that, and copy the files: ${shell`weft volume restore ${name} --as NEW`}`;
+    throw new EngineError("conflict", `${where} mounts a directory or device; ${remedy}`);
+  }
+  const [other] = nodeId === sourceId ? [] : bindingsAt(record, nodeId);
+  if (other !== undefined) {
+    throw new EngineError("conflict", `service ${other.service} has other data in ${where}: choose another node`);
+  }
+}

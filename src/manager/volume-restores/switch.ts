@@ -1,0 +1,59 @@
+// Gives services the volumes that a node has restored under other names. One write decides for all of them. The rest
+// follows from the claims, also after a crash: tasks stop, and the node renames the volumes.
+import { EngineError } from "../../base/errors.ts";
+import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
+import type { RestoredVolumes } from "../../swarm/swarm.ts";
+import { claimOn } from "../../swarm/volumes/claims.ts";
+import { bindingsAt, isLostNode, nodeNameOf, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
+import { VolumeClaim_Accepts as Accepts } from "../../wire/gen/volumes_pb.ts";
+import { bindServices, nextClaim, putVolumeRecord } from "../volumes/bindings.ts";
+import { followTasks } from "../volumes/task-history.ts";
+import { checkReplaceable, replacedBindingsOf } from "./plan.ts";
+
+/** @throws {EngineError} `conflict` if the data has gone to another node since the restore was planned. */
+export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: RestoredVolumes, newId: string): void {
+  if (isLostNode(draft, nodeId)) throw new EngineError("conflict", `node ${nodeNameOf(draft, nodeId)} is down`);
+  for (const { name, restoredAs, services } of volumes) {
+    checkReplaceable(draft, { name, sourceId, nodeId });
+    const record = volumeRecordOf(draft, name);
+    const bindings = replacedBindingsOf(draft, name, sourceId);
+    if (!services.every((service) => bindings.some((binding) => binding.service === service))) {
+      throw new EngineError("conflict", `services have got another copy of volume "${name}" during the restore`);
+    }
+    const [id] = bindings.flatMap(({ claim }) => claim?.identity?.id ?? []);
+    // A newer generation of an identity that other services go on with would supersede their copy.
+    const isShared = record.bindings.some(
+      (other) => other.location && !bindings.includes(other) && other.claim?.identity?.id === id,
+    );
+    const next = nextClaim(draft, record, id === undefined || isShared ? newId : id);
+    const claim = { ...next, accepts: Accepts.RESTORED, setAsideAs: restoredAs };
+    bindServices(draft, name, { services: bindings.map(({ service }) => service), nodeId, claim });
+    putVolumeRecord(draft, name, { ...volumeRecordOf(draft, name), unreportedNodeIds: [] });
+    for (const service of servicesOf(draft, bindings).values()) followTasks(draft, service.id);
+  }
+}
+
+/** Resolves when the node has renamed the volumes. @throws {EngineError} if it is lost, or another copy is chosen. */
+export async function untilRestored(
+  objects: ObjectStore,
+  restored: RestoredVolumes,
+  signal: AbortSignal,
+): Promise<void> {
+  const isOver = () => isLostNode(objects, restored.nodeId) || !statesOf(objects, restored).includes("pending");
+  if (!isOver()) await objects.changes.until(isOver, signal);
+  const states = statesOf(objects, restored);
+  if (states.every((state) => state === "done")) return;
+  const text = states.includes("cancelled")
+    ? "another command has chosen a different copy"
+    : `node ${nodeNameOf(objects, restored.nodeId)} is down; the restore continues when it is back`;
+  throw new EngineError("conflict", text);
+}
+
+function statesOf(view: View, { nodeId, volumes }: RestoredVolumes): readonly ("pending" | "done" | "cancelled")[] {
+  return volumes.map(({ name, restoredAs }) => {
+    const record = volumeRecordOf(view, name);
+    const { accepts, setAsideAs } = claimOn({ name, record }, nodeId);
+    if (accepts === Accepts.RESTORED) return setAsideAs === restoredAs ? "pending" : "cancelled";
+    return bindingsAt(record, nodeId).length > 0 && accepts === Accepts.IDENTICAL ? "done" : "cancelled";
+  });
+}

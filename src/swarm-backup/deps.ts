@@ -1,0 +1,25 @@
+import type { Backups } from "../backup/mod.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Log } from "../base/log.ts";
+import type { Random } from "../base/random.ts";
+import type { ConsistentCopies, Containers, HostVolumes, Images } from "../engine/mod.ts";
+import type { Swarm } from "../swarm/mod.ts";
+import type { Restic } from "./restic.ts";
+
+export interface SwarmBackupDeps {
+  readonly swarm: Swarm;
+  /** The backups of this host, whose file format holds the managers' records. */
+  readonly backups: Pick<Backups, "takeRecords" | "read" | "occupants" | "restore">;
+  readonly images: Pick<Images, "list" | "toRun" | "save" | "load" | "tag">;
+  readonly volumes: Pick<HostVolumes, "list" | "stage">;
+  readonly containers: Pick<Containers, "list" | "execs">;
+  readonly copies: Pick<ConsistentCopies, "of">;
+  readonly restic: Restic;
+  readonly dataRoot: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Log;
+}
+
+/** Gets a line for the user after each step. */
+export type Report = (line: string) => void;

@@ -1,0 +1,100 @@
+// Runs a service's own command that prints its volume as a tar, and unpacks that. The snapshot is then like any other.
+import { mkdir } from "node:fs/promises";
+import { dirname, join } from "node:path";
+import { Readable } from "node:stream";
+import { extractOptions } from "../backup/mod.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
+import { countSpentBytes } from "../base/spent-buffers.ts";
+import { confine, reserveFreeSpace, type Volume } from "../engine/mod.ts";
+import type { SwarmBackupDeps } from "./deps.ts";
+import { runConfined } from "./process.ts";
+
+interface Dump {
+  readonly containerId: string;
+  readonly command: string;
+  readonly volume: Volume;
+  /** An empty directory. Its parent is used too. */
+  readonly directory: string;
+}
+
+/** A command may prepare its files before it prints any. */
+const stallTimeoutMs = 3_600_000;
+/** tar accepts an archive that is cut off between two files. */
+const endMarker = Buffer.alloc(1024);
+
+/**
+ * A tar with other paths than the volume's would be restored where the program does not look, and it would start empty.
+ * Tars often lack the top directory, whose owner and mode databases check.
+ */
+const finish = `cd /data
+for name in * .[!.]*; do
+  [ -e "$name" ] && [ -e "/volume/$name" ] || continue
+  chown --reference=/volume . && exec chmod --reference=/volume .
+done
+echo "the tar has none of the names at the top of the volume, such as $(ls -A /volume | head -n 1)" >&2
+exit 1`;
+
+/** @throws {EngineError} with the command's error output. */
+export async function dumpVolume(deps: SwarmBackupDeps, dump: Dump, signal: AbortSignal): Promise<void> {
+  const { clock } = deps;
+  const root = join(dirname(dump.directory), "root");
+  await mkdir(root);
+  const mounts = [
+    { source: dump.directory, target: "/data", access: "rw" },
+    { source: dump.volume.mountpoint, target: "/volume", access: "ro" },
+  ] as const;
+  const run = (command: readonly string[], until: AbortSignal, input?: AsyncIterable<Uint8Array>) => {
+    const explain = (errors: string) => errors.trim().split("\n")[0] ?? "";
+    const words = confine(command, { root, mounts });
+    return Array.fromAsync(runConfined({ words, input, stallTimeoutMs, clock, explain }, until));
+  };
+  try {
+    await using output = await startCommand(deps, dump);
+    // With --ignore-zeros, tar reads to the end of its input, which comes only after the command has succeeded.
+    const tar = ["tar", ...extractOptions, "--ignore-zeros", "--directory=/data"];
+    await reserveFreeSpace({ path: root, clock }, (until) => run(tar, until, output.chunks), signal);
+    await run(["sh", "-c", finish], signal);
+  } catch (cause) {
+    signal.throwIfAborted();
+    const text = `the command of weft.backup.dump must print the files of volume "${dump.volume.name}" as a tar`;
+    throw new EngineError("conflict", `${text}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+async function startCommand({ containers: { execs } }: SwarmBackupDeps, { containerId, command }: Dump) {
+  const id = await execs.create(containerId, {
+    command: ["sh", "-c", command],
+    attachStdin: false,
+    attachStdout: true,
+    attachStderr: true,
+    tty: false,
+    env: [],
+    user: "",
+    workingDirectory: "",
+    privileged: false,
+    detachKeys: "",
+  });
+  const attached = await execs.start(id, { detach: false });
+  let errors = "";
+  attached?.stderr?.on("data", (chunk: Buffer) => {
+    errors = `${errors}${chunk}`.slice(-300);
+  });
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    let end = Buffer.alloc(0);
+    for await (const chunk of (attached?.stdout ?? Readable.from([])) as AsyncIterable<Uint8Array>) {
+      countSpentBytes(chunk.length);
+      end = Buffer.concat([end, chunk.subarray(-endMarker.length)]).subarray(-endMarker.length);
+      yield chunk;
+    }
+    const { exitCode } = execs.find(id);
+    if (exitCode !== 0) throw new EngineError("conflict", `it ended with status ${exitCode}: ${errors.trim()}`);
+    if (!end.equals(endMarker)) throw new EngineError("conflict", "its output lacks the end of a tar");
+  }
+  return {
+    chunks: chunks(),
+    async [Symbol.asyncDispose]() {
+      attached?.close();
+      await execs.kill(id).catch(() => {}); // its container is gone
+    },
+  };
+}

@@ -1,0 +1,170 @@
+// The leader's jobs. Each holds a repository only while it uses it, so a prune fails no backup, and no backup a prune.
+
+import { createWriteStream } from "node:fs";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { pipeline } from "node:stream/promises";
+import { KeyedMutex } from "../base/async.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
+import type { BackupSettings, BackupVolume } from "../swarm/mod.ts";
+import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
+import { responseOf } from "./calls.ts";
+import { readCatalogue, recordsTags, type SavedVolume, savedVolume, volumeTags } from "./catalogue.ts";
+import type { SwarmBackupDeps } from "./deps.ts";
+import { describeSwarm, imagesToSave, recordsPaths, saveImages } from "./records.ts";
+import type { Repository } from "./repository.ts";
+import type { Snapshot, SnapshotSource } from "./restic.ts";
+import { planExpiry } from "./retention.ts";
+import type { Job } from "./schedule.ts";
+import { openScratch } from "./scratch.ts";
+import { readRepository } from "./settings.ts";
+
+export interface JobOutcome {
+  readonly savedAtMs: number;
+  /** Says what it had to leave out. Empty if nothing. */
+  readonly warning: string;
+}
+
+const defaultMaxPauseMs = 10_000;
+/** A tag is one argument of a program, and Linux allows 128 KiB for that. */
+const maxEntryLength = 64_000;
+
+export class Jobs {
+  readonly #deps: SwarmBackupDeps;
+  readonly #mutex = new KeyedMutex();
+
+  constructor(deps: SwarmBackupDeps) {
+    this.#deps = deps;
+  }
+
+  /** @throws {EngineError} with the reason for the user. */
+  async run(job: Job, settings: BackupSettings, signal: AbortSignal): Promise<JobOutcome> {
+    const repository = await readRepository(this.#deps, settings);
+    const swarm = repository.ofSwarm();
+    // The failure may have come from a stale lock. And no service is paused again before the storage is known to work.
+    if (job.items.some(({ result }) => (result?.failures ?? 0) > 0)) {
+      await this.#holding([swarm], () => this.#deps.restic.unlock(swarm, signal));
+    }
+    if (job.kind === "volumes") return await this.#saveVolumes(repository, job, signal);
+    if (job.kind === "records") return await this.#saveRecords(repository, signal);
+    return await this.#prune(repository, settings.keepDays, signal);
+  }
+
+  #saveVolumes(repository: Repository, { nodeId, items }: Extract<Job, { kind: "volumes" }>, signal: AbortSignal) {
+    const { swarm, restic, clock } = this.#deps;
+    const repositories = items.map(({ name }) => repository.ofVolume(name));
+    return this.#holding(repositories, async () => {
+      for (const { name } of items.filter(({ result }) => result?.failures !== 0)) {
+        const isNew = await restic.ensure(repository.ofVolume(name), signal);
+        if (!isNew) await restic.unlock(repository.ofVolume(name), signal);
+      }
+      const pauses = items.flatMap(({ maxPauseMs }) => maxPauseMs ?? []);
+      const request = {
+        volumes: items.map(({ name, identity }) => ({
+          name,
+          identity,
+          repository: repository.ofVolume(name).reveal(),
+        })),
+        maxPauseMs: pauses.length === 0 ? defaultMaxPauseMs : Math.min(...pauses),
+        dump: items[0]?.dump,
+      };
+      const startMs = clock.wall().getTime();
+      const { snapshots } = await responseOf(swarm.nodeClient(BackupCalls, nodeId).saveVolumes(request, signal));
+      const elapsedMs = clock.wall().getTime() - startMs;
+      const saved = items.map((volume) => {
+        const { id, bytes, labels, copiedAfterMs = 0 } = snapshots.find(({ name }) => name === volume.name) ?? {};
+        const timeMs = startMs + Math.ceil(Math.min(Math.max(copiedAfterMs, 0), elapsedMs));
+        return checkSaved(volume, { snapshotId: id, bytes, labels, timeMs });
+      });
+      const source = { fileName: "volumes.json", input: Readable.from([Buffer.from(JSON.stringify(saved))]) };
+      await this.#addEntry(repository, { source, tags: volumeTags(saved) }, signal);
+      return { savedAtMs: Math.min(...saved.map(({ timeMs }) => timeMs)), warning: "" };
+    });
+  }
+
+  /** The records are copied first, so the images are those of the same or a later state. */
+  async #saveRecords(repository: Repository, signal: AbortSignal): Promise<JobOutcome> {
+    const { swarm, backups, clock } = this.#deps;
+    const savedAtMs = clock.wall().getTime();
+    await using scratch = await openScratch(this.#deps);
+    const { chunks, unlockKey } = await backups.takeRecords(signal);
+    await pipeline(chunks, createWriteStream(join(scratch.directory, recordsPaths.fileName), { mode: 0o600 }), {
+      signal,
+    });
+    const records = await describeSwarm(swarm, { isLocked: unlockKey !== undefined });
+    const images = await imagesToSave(this.#deps);
+    const warning = await saveImages(this.#deps, { repository: repository.ofImages(), images }, signal).then(
+      () => "",
+      (error: unknown) => `the records were saved, but not all images: ${messageOf(error)}`,
+    );
+    const files = new Map(unlockKey === undefined ? [] : [[recordsPaths.unlockKey, unlockKey.reveal()]]);
+    const source = { directory: scratch.directory, files };
+    await this.#addEntry(repository, { source, tags: recordsTags(records, images) }, signal);
+    return { savedAtMs, warning };
+  }
+
+  /** Entries are removed last, so that an interrupted prune is repeated. */
+  async #prune(repository: Repository, keepDays: number, signal: AbortSignal): Promise<JobOutcome> {
+    const { restic, clock } = this.#deps;
+    const savedAtMs = clock.wall().getTime();
+    const [swarm, images] = [repository.ofSwarm(), repository.ofImages()];
+    const catalogue = readCatalogue(await restic.snapshots(swarm, signal));
+    const problems: string[] = [];
+    const note = (error: unknown) => {
+      signal.throwIfAborted();
+      problems.push(messageOf(error));
+    };
+    const stored = new Map<string, readonly Snapshot[]>();
+    // A user may delete the repository of a volume that is gone for good.
+    const list = async (own: Repository) =>
+      (await restic.idOf(own, signal)) === undefined ? [] : restic.snapshots(own, signal);
+    for (const name of new Set(catalogue.volumes.map((volume) => volume.name))) {
+      await list(repository.ofVolume(name)).then((snapshots) => stored.set(name, snapshots), note);
+    }
+    const forget = (own: Repository, ids: readonly string[]) =>
+      this.#holding([own], () => restic.forget(own, ids, signal));
+    for (const [name, ids] of planExpiry(catalogue, { stored, keepDays }).snapshotIds) {
+      await forget(repository.ofVolume(name), ids).catch((error: unknown) => {
+        note(error);
+        stored.delete(name);
+      });
+    }
+    const { entryIds, keptImageIds } = planExpiry(catalogue, { stored, keepDays });
+    await forget(swarm, entryIds);
+    const unused = (await list(images)).filter(({ tags }) => !tags.some((id) => keptImageIds.has(id)));
+    if (catalogue.records.length > 0)
+      await forget(
+        images,
+        unused.map(({ id }) => id),
+      );
+    if (problems.length > 0) throw new EngineError("unavailable", problems.slice(0, 2).join("; "));
+    return { savedAtMs, warning: "" };
+  }
+
+  async #addEntry(
+    repository: Repository,
+    entry: { readonly source: SnapshotSource; readonly tags: readonly string[] },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const swarm = repository.ofSwarm();
+    await this.#holding([swarm], () => this.#deps.restic.backup(swarm, entry, signal));
+  }
+
+  /** Volumes' repositories are taken in one order, and `swarm` is taken last. */
+  #holding<T>(repositories: readonly Repository[], act: () => Promise<T>): Promise<T> {
+    const names = repositories.map(({ name }) => name).sort((a, b) => (a < b ? -1 : 1));
+    return names.reduceRight((inner, name) => () => this.#mutex.run(name, inner), act)();
+  }
+}
+
+/** A node's response is checked like any other data that it sends. */
+function checkSaved({ name, identity, services, node }: BackupVolume, response: object): SavedVolume {
+  const { data } = savedVolume.safeParse({ name, identity, services, ...response });
+  if (data === undefined) {
+    throw new EngineError("conflict", `node ${node} has saved no snapshot of volume "${name}": run weft doctor there`);
+  }
+  if (JSON.stringify(data).length > maxEntryLength) {
+    throw new EngineError("exhausted", `the labels of volume "${name}" have more than ${maxEntryLength} characters`);
+  }
+  return data;
+}

@@ -1,0 +1,119 @@
+// The managers' records are saved with a description of the swarm, and with the images that are in no registry.
+import { Readable } from "node:stream";
+import { EngineError, hasCode, messageOf } from "../base/errors.ts";
+import { Secret } from "../base/secret.ts";
+import { currentLocalImageOf, isProxyService, localImagesOf, releaseImageKind, type Swarm } from "../swarm/mod.ts";
+import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
+import type { RecordsEntry, SavedImage, SavedRecords } from "./catalogue.ts";
+import type { SwarmBackupDeps } from "./deps.ts";
+import type { Repository } from "./repository.ts";
+
+/** In a snapshot: a file of `weft backup` below `/data`, and the key that opens it if the swarm locks its managers. */
+export const recordsPaths = { fileName: "records.weft", unlockKey: "/unlock-key" };
+const imageFileName = "image.tar";
+const maxDescribedNodes = 50;
+
+export async function describeSwarm(swarm: Swarm, { isLocked }: { readonly isLocked: boolean }): Promise<SavedRecords> {
+  const { cluster, nodeId } = swarm.info();
+  const nodes = (await swarm.nodes())
+    .map(({ id, role, description, status }) => ({
+      name: description?.hostname ?? id,
+      address: status?.addr ?? "",
+      isManager: role === NodeRole.MANAGER,
+    }))
+    .sort((a, b) => Number(b.isManager) - Number(a.isManager));
+  return { swarmId: cluster?.id ?? "", nodeId, isLocked, nodes: nodes.slice(0, maxDescribedNodes) };
+}
+
+/** The images that nodes get from the managers, and those of services that this manager has and no registry is known to have. */
+export async function imagesToSave({ swarm, images }: SwarmBackupDeps): Promise<readonly SavedImage[]> {
+  const services = (await swarm.control().services()).filter((service) => !isProxyService(service));
+  const here = new Map((await images.list()).map((image) => [image.id, image]));
+  const names = services.flatMap((service) => {
+    const runtime = service.spec?.task?.runtime;
+    return runtime?.case === "container" && currentLocalImageOf(service) === undefined ? runtime.value.image : [];
+  });
+  const named: string[] = [];
+  for (const name of new Set(names)) {
+    const id = await images.toRun(name).then(
+      (image) => image.id,
+      () => "",
+    );
+    if (here.get(id)?.repoDigests.length === 0) named.push(id);
+  }
+  const released = (await swarm.control().resources(releaseImageKind))
+    .filter(({ name, value }) => value.expiry === undefined && here.has(name))
+    .map(({ name }) => name);
+  const ids = new Set([...services.flatMap(localImagesOf), ...released, ...named]);
+  return [...ids].map((id) => ({ id, names: [...(here.get(id)?.repoTags ?? [])] }));
+}
+
+/** Each image is saved once, with its id as its tag. @throws {EngineError} after all were tried. */
+export async function saveImages(
+  { restic, images: local }: SwarmBackupDeps,
+  { repository, images }: { readonly repository: Repository; readonly images: readonly SavedImage[] },
+  signal: AbortSignal,
+): Promise<void> {
+  if (images.length === 0) return;
+  await restic.ensure(repository, signal);
+  const saved = new Set((await restic.snapshots(repository, signal)).flatMap(({ tags }) => tags));
+  const missing = images.filter(({ id }) => !saved.has(id));
+  if (missing.length > 0) await restic.unlock(repository, signal);
+  const problems: string[] = [];
+  for (const { id } of missing) {
+    try {
+      const input = await local.save([id], {}, signal);
+      await restic.backup(repository, { source: { fileName: imageFileName, input }, tags: [id] }, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      problems.push(hasCode(error, "not-found") ? `the leader does not have ${id}` : messageOf(error));
+    }
+  }
+  if (problems.length > 0) throw new EngineError("unavailable", problems.slice(0, 2).join("; "));
+}
+
+/** Calls `read` with each image of the records. @returns why some could not be read. */
+export async function readImages(
+  { restic }: SwarmBackupDeps,
+  request: {
+    readonly repository: Repository;
+    readonly images: readonly SavedImage[];
+    readonly read: (image: SavedImage, archive: Readable) => Promise<void>;
+  },
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  if (request.images.length === 0) return [];
+  const repository = request.repository.ofImages();
+  const snapshots = await restic.snapshots(repository, signal);
+  const problems: string[] = [];
+  for (const image of request.images) {
+    try {
+      const id = snapshots.findLast(({ tags }) => tags.includes(image.id))?.id;
+      if (id === undefined) throw new EngineError("not-found", "it is not in the repository");
+      await using archive = Readable.from(restic.dump(repository, { id, path: `/${imageFileName}` }, signal), {
+        objectMode: false,
+      });
+      await request.read(image, archive);
+    } catch (error) {
+      signal.throwIfAborted();
+      problems.push(`cannot read image ${image.names[0] ?? image.id}: ${messageOf(error)}`);
+    }
+  }
+  return problems;
+}
+
+/** The file with the records, and its key. */
+export async function openRecords(
+  { restic }: SwarmBackupDeps,
+  {
+    repository,
+    entry,
+  }: { readonly repository: Repository; readonly entry: Pick<RecordsEntry, "entryId" | "isLocked"> },
+  signal: AbortSignal,
+): Promise<{ readonly file: AsyncIterable<Uint8Array>; readonly key: Secret<string> | undefined }> {
+  const dump = (path: string) => restic.dump(repository.ofSwarm(), { id: entry.entryId, path }, signal);
+  const key = entry.isLocked
+    ? Buffer.concat(await Array.fromAsync(dump(recordsPaths.unlockKey))).toString()
+    : undefined;
+  return { file: dump(`/data/${recordsPaths.fileName}`), key: key === undefined ? undefined : new Secret(key) };
+}

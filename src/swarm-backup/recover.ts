@@ -1,0 +1,196 @@
+// Brings a swarm back from its repository. A file in the data root has the phase, so the same request continues:
+//
+//   no file --- images and records are restored, weftd restarts ---> records
+//   records --- this host is the only manager, backups are held, lost nodes are removed ---> volumes
+//   volumes --- each kept volume is restored ---> no file
+import { readFile, rm } from "node:fs/promises";
+import { join } from "node:path";
+import * as z from "zod";
+import { writeFileAtomic } from "../base/atomic-file.ts";
+import { crashPoint } from "../base/crash-point.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
+import { tryParseIp } from "../base/ip.ts";
+import { parseJson, probeHost } from "../swarm/mod.ts";
+import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
+import type { RecordsEntry } from "./catalogue.ts";
+import type { Report, SwarmBackupDeps } from "./deps.ts";
+import { openRecords, readImages } from "./records.ts";
+import type { Repository } from "./repository.ts";
+import { describeSnapshot, restoreVolumes, type Source } from "./restore-volumes.ts";
+import { fetchCatalogue, readOverview, requireRepositoryId, storeRepository } from "./settings.ts";
+
+export interface RecoverRequest {
+  readonly repository: Repository;
+  readonly advertiseAddress: string;
+  readonly atMs?: number | undefined;
+  /** Whether only the managers are lost. Other nodes may then have newer data, so no volume is restored. */
+  readonly keepNodes?: boolean | undefined;
+  readonly report: Report;
+}
+
+const fileName = "recovery.json";
+const recovery = z.object({
+  phase: z.enum(["records", "volumes"]),
+  nodeId: z.string(),
+  entryId: z.string(),
+  isLocked: z.boolean(),
+  atMs: z.number().optional(),
+  keepNodes: z.boolean(),
+});
+type Recovery = z.infer<typeof recovery>;
+
+const pathIn = (dataRoot: string) => join(dataRoot, "weft", fileName);
+
+/** Undefined unless a recovery of this host's swarm is unfinished. */
+export async function readRecovery({ dataRoot, swarm }: SwarmBackupDeps): Promise<Recovery | undefined> {
+  const found = recovery.safeParse(parseJson(await readFile(pathIn(dataRoot), "utf8").catch(() => ""))).data;
+  const { state, nodeId } = swarm.info();
+  return state !== "inactive" && (nodeId === "" || nodeId === found?.nodeId) ? found : undefined;
+}
+
+/** @returns `restart` if weftd must restart, and the request be repeated. */
+export async function recoverSwarm(
+  deps: SwarmBackupDeps,
+  request: RecoverRequest,
+  signal: AbortSignal,
+): Promise<"restart" | "done"> {
+  const state = await readRecovery(deps);
+  if (state === undefined) {
+    await restoreRecords(deps, request, signal);
+    return "restart";
+  }
+  const source = { ...request, catalogue: await fetchCatalogue(deps, request.repository, signal) };
+  if (state.phase === "records") {
+    await takeOverSwarm(deps, { ...request, state }, signal);
+    await writeFileAtomic(pathIn(deps.dataRoot), JSON.stringify({ ...state, phase: "volumes" }));
+    crashPoint("recovery.manager");
+  }
+  if (state.keepNodes) request.report("no volume was restored; for those on lost nodes, run weft volume restore");
+  else await restoreLostVolumes(deps, { ...source, atMs: state.atMs }, signal);
+  await rm(pathIn(deps.dataRoot));
+  return "done";
+}
+
+async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, signal: AbortSignal): Promise<void> {
+  const { backups, images } = deps;
+  const { repository, atMs, keepNodes = false, report } = request;
+  const occupants = await backups.occupants();
+  if (occupants.length > 0) {
+    throw new EngineError(
+      "conflict",
+      `nothing was restored, because this host is not empty: it has ${occupants.join(", ")}`,
+    );
+  }
+  const { records } = await fetchCatalogue(deps, repository, signal);
+  const entry = records.findLast(({ timeMs }) => timeMs <= (atMs ?? timeMs));
+  if (entry === undefined) {
+    throw new EngineError(
+      "not-found",
+      `${repository.name} has no snapshot of a swarm${atMs === undefined ? "" : " from that time or before"}`,
+    );
+  }
+  await checkIsLost(entry, request, signal);
+  report(describeSnapshot(deps, { name: "the swarm", timeMs: entry.timeMs }));
+  const read: Parameters<typeof readImages>[1]["read"] = async ({ id, names }, archive) => {
+    await images.load(archive, () => {}, signal);
+    for (const name of names) await images.tag(id, name);
+  };
+  const here = new Set((await images.list()).map(({ id }) => id));
+  const missing = entry.images.filter(({ id, names }) => !here.has(id) || names.length > 0);
+  for (const problem of await readImages(deps, { repository, images: missing, read }, signal))
+    report(`warning: ${problem}`);
+  const { nodeId, entryId, isLocked } = entry;
+  const state: Recovery = { phase: "records", nodeId, entryId, isLocked, atMs, keepNodes };
+  const { file, key } = await openRecords(deps, { repository, entry }, signal);
+  const { contents } = await backups.restore(
+    { file, key, notes: new Map([[fileName, JSON.stringify(state)]]) },
+    signal,
+  );
+  const { services, secrets, configs } = contents.swarm;
+  report(
+    `restored ${services.length} services, ${secrets} secrets, ${configs} configs and ${entry.images.length} images`,
+  );
+}
+
+/** The restored manager has the swarm's keys. It would take the nodes of a swarm that still runs. */
+async function checkIsLost({ nodes }: RecordsEntry, { keepNodes }: RecoverRequest, signal: AbortSignal): Promise<void> {
+  const probed = nodes.filter(
+    ({ address, isManager }) => tryParseIp(address) !== undefined && (isManager || !keepNodes),
+  );
+  const results = await Promise.all(probed.map(({ address }) => probeHost(address, signal)));
+  const running = probed.find((_, index) => results[index] === "listening");
+  if (running === undefined) return;
+  const remedy = running.isManager
+    ? "if it has lost its quorum, run docker swarm init --force-new-cluster there"
+    : "shut it down, or add --keep-nodes if only the managers are lost";
+  const node = `${running.isManager ? "manager" : "node"} ${running.name} (${running.address})`;
+  throw new EngineError("conflict", `nothing was restored, because the swarm's ${node} still runs: ${remedy}`);
+}
+
+async function takeOverSwarm(
+  deps: SwarmBackupDeps,
+  request: RecoverRequest & { readonly state: Recovery },
+  signal: AbortSignal,
+): Promise<void> {
+  const { swarm } = deps;
+  const { repository, state, advertiseAddress, report } = request;
+  if (swarm.info().state === "locked") {
+    const { key } = await openRecords(deps, { repository, entry: state }, signal);
+    if (key !== undefined) await swarm.unlock(key, signal);
+  }
+  const unchanged = {
+    listenAddress: "",
+    dataPathAddress: "",
+    dataPathPort: 0,
+    autoLock: false,
+    defaultAddressPools: [],
+    subnetSize: 0,
+  };
+  await swarm.init(
+    { ...unchanged, advertiseAddress, forceNewCluster: true, availability: "active", spec: undefined },
+    signal,
+  );
+  // The storage may have other credentials now, or be a copy.
+  const repositoryId = await requireRepositoryId(deps, repository, signal);
+  await storeRepository(deps, repository, { ...(await readOverview(deps)).settings, repositoryId, mode: "held" });
+  report(`this host is the swarm's only manager, at ${swarm.info().nodeAddress}`);
+  if (state.keepNodes) return;
+  const lost = (await swarm.nodes()).filter(
+    ({ id, status }) => id !== state.nodeId && status?.state !== NodeStatus_State.READY,
+  );
+  for (const { id } of lost) await swarm.removeNode(id, true);
+  if (lost.length > 0)
+    report(`removed the lost nodes ${lost.map(({ description }) => description?.hostname).join(", ")}`);
+}
+
+/** One volume that fails stops no other. */
+async function restoreLostVolumes(
+  deps: SwarmBackupDeps,
+  source: Source & { readonly atMs: number | undefined },
+  signal: AbortSignal,
+): Promise<void> {
+  const failed: string[] = [];
+  for (const {
+    name,
+    services: [service = ""],
+  } of (await readOverview(deps)).volumes) {
+    // It may have been restored together with an earlier one.
+    const volume = (await readOverview(deps)).volumes.find(
+      (one) => one.name === name && one.services.includes(service),
+    );
+    if (volume === undefined || volume.hasData) continue;
+    try {
+      await restoreVolumes(deps, { ...source, names: [name], service, only: true }, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      failed.push(name);
+      source.report(`${name}: ${messageOf(error)}`);
+    }
+  }
+  if (failed.length === 0) return;
+  const remedy = "add the nodes that their services need and run this command again, or use weft volume start-empty";
+  throw new EngineError(
+    "conflict",
+    `the swarm runs, but the services of ${failed.join(", ")} wait for their data: ${remedy}`,
+  );
+}

@@ -1,0 +1,71 @@
+// Decides which snapshots expire. The rules count snapshots and do not know the present, so nothing expires because
+// backups have stopped or a clock is wrong. Pure.
+import type { Catalogue, VolumeEntry } from "./catalogue.ts";
+import type { Snapshot } from "./restic.ts";
+
+const recentCount = 24;
+const dayMs = 86_400_000;
+
+export interface Expiry {
+  /** Snapshots of the repository `swarm`. */
+  readonly entryIds: readonly string[];
+  /** Snapshots of volumes' repositories, by the volume's name. */
+  readonly snapshotIds: ReadonlyMap<string, readonly string[]>;
+  /** The images that the remaining records need. */
+  readonly keptImageIds: ReadonlySet<string>;
+}
+
+/** @param stored what each volume's repository has. Nothing of a volume that is missing here expires. */
+export function planExpiry(
+  { volumes, records }: Catalogue,
+  { stored, keepDays }: { readonly stored: ReadonlyMap<string, readonly Snapshot[]>; readonly keepDays: number },
+): Expiry {
+  const isStored = ({ name, snapshotId }: VolumeEntry) => stored.get(name)?.some(({ id }) => id.startsWith(snapshotId));
+  const series = Map.groupBy(volumes.filter(isStored), ({ name, identity }) => `${name} ${identity.id}`);
+  const keptRecords = [...Map.groupBy(records, ({ swarmId }) => swarmId).values()].flatMap((all) =>
+    retained(all, keepDays),
+  );
+  const kept = new Set(
+    [
+      ...keptRecords,
+      ...[...series.values()].flatMap((all) => retainedOfVolume(all, keepDays)),
+      ...volumes.filter(({ name }) => !stored.has(name)),
+    ].map(({ entryId }) => entryId),
+  );
+  const byName = Map.groupBy(volumes, ({ name }) => name);
+  const expiredOf = (name: string, snapshots: readonly Snapshot[]) => {
+    const entries = byName.get(name) ?? [];
+    const oldest = entries.find((entry) => kept.has(entry.entryId) && isStored(entry));
+    // An incomplete snapshot is in no entry. Neither is one that is being saved now.
+    return snapshots.filter(({ id, timeMs }) => {
+      const own = entries.filter(({ snapshotId }) => id.startsWith(snapshotId));
+      return own.length > 0 ? own.every(({ entryId }) => !kept.has(entryId)) : timeMs < (oldest?.timeMs ?? 0);
+    });
+  };
+  return {
+    entryIds: [...new Set([...volumes, ...records].map(({ entryId }) => entryId)).difference(kept)],
+    snapshotIds: new Map([...stored].map(([name, all]) => [name, expiredOf(name, all).map(({ id }) => id)])),
+    keptImageIds: new Set(keptRecords.flatMap(({ images }) => images.map(({ id }) => id))),
+  };
+}
+
+/** Also the last state before a restore or an empty start, which may be all that is left of the former data. */
+function retainedOfVolume(all: readonly VolumeEntry[], keepDays: number): readonly VolumeEntry[] {
+  const usual = retained(all, keepDays);
+  const sinceDay = Math.min(...usual.map(dayOf));
+  const generations = lastOfEach(all, ({ identity }) => identity.generation);
+  return [...usual, ...generations.filter((entry) => dayOf(entry) >= sinceDay)];
+}
+
+/** The newest ones, and the last one of each of the newest days that have any. @param all the oldest first. */
+function retained<T extends { readonly timeMs: number }>(all: readonly T[], keepDays: number): readonly T[] {
+  return [...all.slice(-recentCount), ...lastOfEach(all, dayOf).slice(-(keepDays + 1))];
+}
+
+function lastOfEach<T>(all: readonly T[], keyOf: (one: T) => number): readonly T[] {
+  return [...new Map(all.map((one) => [keyOf(one), one])).values()];
+}
+
+function dayOf({ timeMs }: { readonly timeMs: number }): number {
+  return Math.floor(timeMs / dayMs);
+}

@@ -1,0 +1,77 @@
+// Decides which jobs the leader starts. It needs only the swarm's records, so a new leader goes on where the last one
+// was. Pure.
+import { backoffMs } from "../base/retry.ts";
+import type { BackupItem, BackupOverview, BackupVolume } from "../swarm/mod.ts";
+
+export type Job =
+  | { readonly kind: "volumes"; readonly nodeId: string; readonly items: readonly BackupVolume[] }
+  | { readonly kind: "records" | "prune"; readonly items: readonly BackupItem[] };
+
+/** One large upload must not hold up the other volumes of its node. Each job needs space for its copy. */
+const maxJobsPerNode = 2;
+/** The shortest time between two attempts. It doubles with each failure, because an attempt may pause a service. */
+const firstDelayMs = 60_000;
+
+export function jobsOf({ volumes, records, prune }: BackupOverview): readonly Job[] {
+  const groups = groupsOf(volumes.filter(({ intervalMs, isBlocked }) => intervalMs !== undefined && !isBlocked));
+  return [
+    ...groups.map((items): Job => ({ kind: "volumes", nodeId: items[0]?.nodeId ?? "", items })),
+    { kind: "records", items: [records] },
+    { kind: "prune", items: [prune] },
+  ];
+}
+
+export interface ScheduleState {
+  readonly nowMs: number;
+  readonly running: readonly Job[];
+  /** The keys of items that a user wants now. */
+  readonly requested: ReadonlySet<string>;
+}
+
+/** @returns the jobs to start now, and the time at which another one becomes due. */
+export function planJobs(
+  overview: BackupOverview,
+  { nowMs, running, requested }: ScheduleState,
+): { readonly start: readonly Job[]; readonly nextAtMs: number } {
+  const busy = new Set(running.flatMap(({ items }) => items.map(({ key }) => key)));
+  const dueOf = (item: BackupItem) => (requested.has(item.key) ? 0 : dueAtOf(item, nowMs));
+  const waiting = jobsOf(overview)
+    .filter(({ items }) => !items.some(({ key }) => busy.has(key)))
+    .map((job) => ({ job, dueAtMs: Math.min(...job.items.map(dueOf)) }))
+    .sort((a, b) => a.dueAtMs - b.dueAtMs);
+  const start: Job[] = [];
+  for (const { job } of waiting.filter(({ dueAtMs }) => dueAtMs <= nowMs)) {
+    if (fitsBeside(job, [...running, ...start])) start.push(job);
+  }
+  const later = waiting.find(({ dueAtMs }) => dueAtMs > nowMs);
+  return { start, nextAtMs: later?.dueAtMs ?? Number.POSITIVE_INFINITY };
+}
+
+function fitsBeside(job: Job, others: readonly Job[]): boolean {
+  // A prune must not remove an image that the records which are being saved rely on.
+  if (job.kind !== "volumes") return others.every(({ kind }) => kind === "volumes");
+  return others.filter((other) => other.kind === "volumes" && other.nodeId === job.nodeId).length < maxJobsPerNode;
+}
+
+function dueAtOf({ intervalMs, revision, result }: BackupItem, nowMs: number): number {
+  if (intervalMs === undefined) return Number.POSITIVE_INFINITY;
+  // A time in the future is from a leader whose clock was wrong.
+  if (result === undefined || result.attemptedAtMs > nowMs + firstDelayMs) return 1;
+  const { savedAtMs = 0, attemptedAtMs, failures } = result;
+  const delayMs = backoffMs({ firstMs: firstDelayMs, maxMs: intervalMs }, Math.max(failures - 1, 0));
+  if (failures > 0 || result.revision !== revision) return attemptedAtMs + delayMs;
+  return savedAtMs + intervalMs;
+}
+
+/** Joins the volumes of a node that have a common writer. One with a dump stays alone. */
+function groupsOf(volumes: readonly BackupVolume[]): readonly (readonly BackupVolume[])[] {
+  const groups = new Map(volumes.map((volume) => [volume, [volume]]));
+  const writes = volumes
+    .filter(({ dump }) => dump === undefined)
+    .flatMap((volume) => volume.writers.map((writer) => ({ volume, key: `${volume.nodeId} ${writer}` })));
+  for (const together of Map.groupBy(writes, ({ key }) => key).values()) {
+    const joined = [...new Set(together.flatMap(({ volume }) => groups.get(volume) ?? []))];
+    for (const volume of joined) groups.set(volume, joined);
+  }
+  return [...new Set(groups.values())];
+}

@@ -1,0 +1,164 @@
+// Runs the jobs that are due while this manager leads, and stores their results in the swarm.
+import { withSignal } from "../base/async.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
+import { Scope } from "../base/scope.ts";
+import { Wakeup } from "../base/wakeup.ts";
+import {
+  type BackupItem,
+  type BackupOverview,
+  type BackupResult,
+  type BackupSettings,
+  backupResultKind,
+  backupSettingsKind,
+} from "../swarm/mod.ts";
+import type { SwarmBackupDeps } from "./deps.ts";
+import { type JobOutcome, Jobs } from "./jobs.ts";
+import { readRecovery } from "./recover.ts";
+import { type Job, jobsOf, planJobs } from "./schedule.ts";
+
+/** Not every change that makes a job due is reported, such as a volume's new identity. */
+const maxSleepMs = 60_000;
+/** Tasks change in bursts, and a round reads all kept volumes. */
+const minSleepMs = 500;
+const maxErrorLength = 1000;
+
+type Outcome = JobOutcome | { readonly error: unknown };
+type Waiter = PromiseWithResolvers<string>;
+
+export class Scheduler {
+  readonly #deps: SwarmBackupDeps;
+  readonly #jobs: Jobs;
+  readonly #wakeup = new Wakeup();
+  /** Each with the secret by which it reaches the repository. */
+  readonly #running = new Map<Job, { readonly secret: string; readonly stop: AbortController }>();
+  /** The callers that wait for the next job of an item, by its key. */
+  readonly #requested = new Map<string, Waiter>();
+
+  constructor(deps: SwarmBackupDeps) {
+    this.#deps = deps;
+    this.#jobs = new Jobs(deps);
+  }
+
+  /** Resolves with each item's error, or an empty text, when a job that began after this call has ended for it. */
+  async runNow(keys: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+    const ended = keys.map((key) => {
+      const waiter = this.#requested.get(key) ?? Promise.withResolvers<string>();
+      this.#requested.set(key, waiter);
+      return waiter.promise;
+    });
+    this.#wakeup.notify();
+    return await withSignal(Promise.all(ended), signal);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { swarm, clock, log } = this.#deps;
+    // Without backups, nothing but a request or new settings wakes the loop.
+    const isEnabled = () => swarm.resources.list(backupSettingsKind).some(({ value }) => value.mode === "on");
+    let isActive = false;
+    using _changes = swarm.changes(() => isActive && this.#wakeup.notify());
+    using _settings = swarm.resources.changes.listen(
+      (kinds) => kinds.has(backupSettingsKind.name) && this.#wakeup.notify(),
+    );
+    await using scope = new Scope({ clock, log, parent: signal });
+    for (;;) {
+      isActive = isEnabled();
+      const sleepMs = await this.#round(scope);
+      if (!isActive) await this.#wakeup.wait(signal);
+      else if (await this.#wakeup.waitAtMost(sleepMs, clock, signal)) {
+        if (this.#requested.size === 0) await clock.sleep(minSleepMs, signal);
+      }
+    }
+  }
+
+  /** @returns the time until the next round. */
+  async #round(scope: Scope): Promise<number> {
+    const overview = await this.#overviewWhileLeading();
+    for (const { secret, stop } of this.#running.values()) {
+      if (secret !== overview?.settings.secret)
+        stop.abort(new EngineError("conflict", "the settings or the leader have changed"));
+    }
+    const possible = new Set(overview ? jobsOf(overview).flatMap(({ items }) => items.map(({ key }) => key)) : []);
+    const impossible = new EngineError("unavailable", "the backup cannot run any more: see weft backups status");
+    for (const waiter of this.#takeWaiters([...this.#requested.keys()].filter((key) => !possible.has(key))))
+      waiter.reject(impossible);
+    if (overview === undefined) return maxSleepMs;
+    const nowMs = this.#deps.clock.wall().getTime();
+    const state = { nowMs, running: [...this.#running.keys()], requested: new Set(this.#requested.keys()) };
+    const { start, nextAtMs } = planJobs(overview, state);
+    for (const job of start) scope.run("backup", (until) => this.#runJob(job, overview.settings, until));
+    return Math.min(nextAtMs - nowMs, maxSleepMs);
+  }
+
+  /** Undefined unless this manager is to make backups. */
+  async #overviewWhileLeading(): Promise<BackupOverview | undefined> {
+    const { swarm } = this.#deps;
+    const { controlAvailable, isLeaderless, nodeId } = swarm.info();
+    if (!controlAvailable || isLeaderless) return undefined;
+    try {
+      if ((await swarm.findNode(nodeId)).managerStatus?.leader !== true) return undefined;
+      // Records from the repository say that backups are on, until the recovery has changed that.
+      if ((await readRecovery(this.#deps))?.phase === "records") return undefined;
+      const overview = await swarm.control().backups();
+      return overview?.settings.mode === "on" ? overview : undefined;
+    } catch (error) {
+      if (error instanceof EngineError) return undefined;
+      throw error;
+    }
+  }
+
+  async #runJob(job: Job, settings: BackupSettings, closed: AbortSignal): Promise<void> {
+    const { clock, log } = this.#deps;
+    const stop = new AbortController();
+    const signal = AbortSignal.any([closed, stop.signal]);
+    this.#running.set(job, { secret: settings.secret, stop });
+    const waiters = this.#takeWaiters(job.items.map(({ key }) => key));
+    try {
+      const outcome = await this.#jobs.run(job, settings, signal).catch((error: unknown) => {
+        signal.throwIfAborted();
+        log.warn("a backup job has failed", { job: job.kind, error });
+        return { error };
+      });
+      await this.#store(job, settings, outcome);
+      for (const waiter of waiters) waiter.resolve(errorOf(outcome));
+    } catch (error) {
+      for (const waiter of waiters) waiter.reject(error);
+      if (!signal.aborted) log.warn("cannot store the result of a backup job", { error });
+      // Without a stored result the job is still due.
+      await clock.sleep(maxSleepMs, signal).catch(() => {});
+    } finally {
+      this.#running.delete(job);
+      this.#wakeup.notify();
+    }
+  }
+
+  async #store(job: Job, { repositoryId }: BackupSettings, outcome: Outcome): Promise<void> {
+    const control = this.#deps.swarm.control();
+    const attemptedAtMs = this.#deps.clock.wall().getTime();
+    const resultOf = ({ revision, result: last }: BackupItem): BackupResult => {
+      const changed = { repositoryId, attemptedAtMs, error: errorOf(outcome) };
+      return "error" in outcome
+        ? { revision: "", ...last, ...changed, failures: (last?.failures ?? 0) + 1 }
+        : { ...changed, revision, savedAtMs: outcome.savedAtMs, failures: 0 };
+    };
+    for (const item of job.items)
+      await control.putResource(backupResultKind.name, item.key, JSON.stringify(resultOf(item)));
+    if (job.kind !== "records") return;
+    const overview = await control.backups();
+    const current = new Set(
+      overview ? [...overview.volumes, overview.records, overview.prune].map(({ key }) => key) : [],
+    );
+    for (const { name } of await control.resources(backupResultKind)) {
+      if (!current.has(name)) await control.removeResource(backupResultKind.name, name);
+    }
+  }
+
+  #takeWaiters(keys: readonly string[]): readonly Waiter[] {
+    const waiters = keys.flatMap((key) => this.#requested.get(key) ?? []);
+    for (const key of keys) this.#requested.delete(key);
+    return waiters;
+  }
+}
+
+function errorOf(outcome: Outcome): string {
+  return ("error" in outcome ? messageOf(outcome.error) : outcome.warning).slice(0, maxErrorLength);
+}

@@ -1,0 +1,166 @@
+// Switches backups on and off, and keeps the repository with its credentials in a secret of the swarm.
+
+import { create } from "@bufbuild/protobuf";
+import * as z from "zod";
+import { EngineError, hasCode } from "../base/errors.ts";
+import { formatGoDuration } from "../base/go-values.ts";
+import { newSwarmId } from "../base/ids.ts";
+import {
+  type BackupOverview,
+  type BackupSettings,
+  backupSettingsKind,
+  backupSettingsName,
+  managersOnlyLabel,
+  maxIntervalMs,
+  minIntervalMs,
+  parseJson,
+} from "../swarm/mod.ts";
+import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
+import { type Catalogue, readCatalogue } from "./catalogue.ts";
+import type { SwarmBackupDeps } from "./deps.ts";
+import { Repository } from "./repository.ts";
+
+export interface EnableRequest {
+  /** Undefined keeps the current one. */
+  readonly repository?: Repository | undefined;
+  readonly intervalMs?: number | undefined;
+  readonly keepDays?: number | undefined;
+}
+
+const defaults = { intervalMs: 3_600_000, keepDays: 30 };
+/** A node can try passwords quickly, because it knows one that is derived from this one. */
+const minPasswordLength = 24;
+const maxClockErrorMs = 86_400_000;
+
+/** @throws {EngineError} `conflict` if backups were never enabled. */
+export async function readOverview({ swarm }: SwarmBackupDeps): Promise<BackupOverview> {
+  const overview = await swarm.control().backups();
+  if (overview !== undefined) return overview;
+  throw new EngineError("conflict", "this swarm has no backups: run weft backups enable REPOSITORY");
+}
+
+/** @throws {EngineError} `not-found` if its secret was removed. */
+export async function readRepository({ swarm }: SwarmBackupDeps, { secret }: BackupSettings): Promise<Repository> {
+  const control = swarm.control();
+  const found = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === secret);
+  if (found === undefined) {
+    const remedy = "run weft backups enable REPOSITORY --password-file FILE";
+    throw new EngineError("not-found", `the secret ${secret} with the repository's password was removed: ${remedy}`);
+  }
+  const text = Buffer.from((await control.secretData(found.id)).reveal()).toString();
+  return new Repository(z.record(z.string(), z.string()).parse(parseJson(text)));
+}
+
+/** @throws {EngineError} `not-found` if the storage has no backups. */
+export async function requireRepositoryId(
+  { restic }: SwarmBackupDeps,
+  repository: Repository,
+  signal: AbortSignal,
+): Promise<string> {
+  const id = await restic.idOf(repository.ofSwarm(), signal);
+  if (id === undefined) throw new EngineError("not-found", `${repository.name} has no backups of Weft: check its path`);
+  return id;
+}
+
+export async function fetchCatalogue(
+  deps: SwarmBackupDeps,
+  repository: Repository,
+  signal: AbortSignal,
+): Promise<Catalogue> {
+  // This request fails sooner than the list.
+  await requireRepositoryId(deps, repository, signal);
+  const { volumes, records } = readCatalogue(await deps.restic.snapshots(repository.ofSwarm(), signal));
+  // A snapshot from a leader whose clock was far ahead would stay the newest.
+  const maxTimeMs = deps.clock.wall().getTime() + maxClockErrorMs;
+  const isPast = ({ timeMs }: { readonly timeMs: number }) => timeMs <= maxTimeMs;
+  return { volumes: volumes.filter(isPast), records: records.filter(isPast) };
+}
+
+/** Tests the storage. @returns whether it has backups, and whether the swarm knows their password. */
+export async function probeRepository(
+  deps: SwarmBackupDeps,
+  repository: Repository,
+  signal: AbortSignal,
+): Promise<"empty" | "own" | "other"> {
+  const password = (await storedPassword(deps)) ?? "none";
+  try {
+    const id = await deps.restic.idOf(new Repository({ ...repository.reveal(), password }).ofSwarm(), signal);
+    return id === undefined ? "empty" : "own";
+  } catch (error) {
+    if (hasCode(error, "forbidden")) return "other";
+    throw error;
+  }
+}
+
+/** A repository without a password gets the current one. After a failure, backups go on as before. */
+export async function enableBackups(deps: SwarmBackupDeps, request: EnableRequest, signal: AbortSignal): Promise<void> {
+  const { restic, swarm } = deps;
+  const current = request.repository
+    ? (await swarm.control().backups())?.settings
+    : (await readOverview(deps)).settings;
+  const { intervalMs = (current ?? defaults).intervalMs, keepDays = (current ?? defaults).keepDays } = request;
+  if (intervalMs < minIntervalMs || intervalMs > maxIntervalMs) {
+    throw new EngineError("invalid", `the interval is ${formatGoDuration(intervalMs)}: expected from 1m to 744h`);
+  }
+  if (request.repository === undefined && current !== undefined) {
+    await requireRepositoryId(deps, await readRepository(deps, current), signal);
+    return await putSettings(deps, { ...current, intervalMs, keepDays, mode: "on" });
+  }
+  const given = request.repository?.reveal();
+  const password = given?.password || ((await storedPassword(deps)) ?? "");
+  if (password.length < minPasswordLength) {
+    throw new EngineError("invalid", `the repository's password must have at least ${minPasswordLength} characters`);
+  }
+  const repository = new Repository({ ...given, password });
+  const isNew = await restic.ensure(repository.ofSwarm(), signal);
+  const repositoryId = await requireRepositoryId(deps, repository, signal);
+  const last = isNew ? undefined : readCatalogue(await restic.snapshots(repository.ofSwarm(), signal)).records.at(-1);
+  const isOwn =
+    current?.repositoryId === repositoryId
+      ? current.mode !== "held"
+      : last === undefined || last.swarmId === swarm.info().cluster?.id;
+  await storeRepository(deps, repository, { repositoryId, intervalMs, keepDays, mode: isOwn ? "on" : "held" });
+}
+
+export async function disableBackups(deps: SwarmBackupDeps): Promise<void> {
+  await putSettings(deps, { ...(await readOverview(deps)).settings, mode: "off" });
+}
+
+/** The settings change to a new secret in one write, so an interruption leaves the old ones whole. */
+export async function storeRepository(
+  deps: SwarmBackupDeps,
+  repository: Repository,
+  settings: Omit<BackupSettings, "secret" | "sinceMs">,
+): Promise<void> {
+  const control = deps.swarm.control();
+  const name = `weft-backups-${newSwarmId(deps.random).slice(0, 8)}`;
+  const data = Buffer.from(JSON.stringify(repository.reveal()));
+  const before = (await control.backups())?.settings.secret;
+  await control.createSecret(
+    create(SecretSpecSchema, { annotations: { name, labels: { [managersOnlyLabel]: "true" } }, data }),
+  );
+  await putSettings(deps, { ...settings, secret: name });
+  for (const { id } of (await control.secrets()).filter(({ spec }) => spec?.annotations?.name === before)) {
+    await control
+      .removeSecret(id)
+      .catch((error: unknown) => deps.log.warn("cannot remove a former secret of backups", { error }));
+  }
+}
+
+async function putSettings(
+  { swarm, clock }: SwarmBackupDeps,
+  settings: Omit<BackupSettings, "sinceMs">,
+): Promise<void> {
+  const json = JSON.stringify({ ...settings, sinceMs: clock.wall().getTime() });
+  await swarm.control().putResource(backupSettingsKind.name, backupSettingsName, json);
+}
+
+async function storedPassword(deps: SwarmBackupDeps): Promise<string | undefined> {
+  const settings = (await deps.swarm.control().backups())?.settings;
+  try {
+    return settings && (await readRepository(deps, settings)).reveal().password;
+  } catch (error) {
+    if (hasCode(error, "not-found")) return undefined;
+    throw error;
+  }
+}

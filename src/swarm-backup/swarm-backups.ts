@@ -1,0 +1,142 @@
+import { EngineError, hasCode, messageOf } from "../base/errors.ts";
+import { Scope } from "../base/scope.ts";
+import type { BackupOverview, NodeHandlers } from "../swarm/mod.ts";
+import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
+import { responseOf } from "./calls.ts";
+import type { Catalogue } from "./catalogue.ts";
+import type { Report, SwarmBackupDeps } from "./deps.ts";
+import { nodeHandlers } from "./node-handlers.ts";
+import { type RecoverRequest, recoverSwarm } from "./recover.ts";
+import type { Repository } from "./repository.ts";
+import { restoreVolumes, type VolumeRestoreRequest } from "./restore-volumes.ts";
+import { Scheduler } from "./scheduler.ts";
+import {
+  disableBackups,
+  type EnableRequest,
+  enableBackups,
+  fetchCatalogue,
+  probeRepository,
+  readOverview,
+  readRepository,
+} from "./settings.ts";
+import { type VerifyRequest, verifyBackups } from "./verify.ts";
+
+/** All methods but `recover` work on any manager. They throw an `EngineError` with the reason for the user. */
+export interface SwarmBackups extends AsyncDisposable {
+  /** This node's side of managers' calls. */
+  readonly handlers: NodeHandlers<typeof BackupCalls>;
+  /** Tests storage without changing it. It has no backups, those whose password the swarm knows, or others. */
+  probe(repository: Repository, signal: AbortSignal): Promise<"empty" | "own" | "other">;
+  enable(request: EnableRequest, signal: AbortSignal): Promise<void>;
+  disable(): Promise<void>;
+  /** The repository's name is null if its secret was removed. */
+  status(): Promise<BackupOverview & { readonly repository: string | null }>;
+  list(signal: AbortSignal): Promise<Catalogue>;
+  /** Saves these volumes now; without names, all and the records. */
+  run(request: { readonly names: readonly string[]; readonly report: Report }, signal: AbortSignal): Promise<void>;
+  prune(signal: AbortSignal): Promise<void>;
+  verify(request: VerifyRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
+  restoreVolumes(request: VolumeRestoreRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
+  /** On an empty host. After `restart`, weftd must restart and get the same request again. */
+  recover(request: RecoverRequest, signal: AbortSignal): Promise<"restart" | "done">;
+}
+
+export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
+  const scope = new Scope(deps);
+  const scheduler = new Scheduler(deps);
+  scope.keep("backups", (signal) => scheduler.run(signal));
+  const openSource = async (signal: AbortSignal) => {
+    const repository = await readRepository(deps, (await readOverview(deps)).settings);
+    return { repository, catalogue: await fetchCatalogue(deps, repository, signal) };
+  };
+  let isRecovering = false;
+  return {
+    handlers: {
+      ...nodeHandlers(deps),
+      async *runJobs({ keys }, signal) {
+        yield { errors: await scheduler.runNow(keys, signal) };
+      },
+    },
+    probe: (repository, signal) => probeRepository(deps, repository, signal),
+    enable: (request, signal) => enableBackups(deps, request, signal),
+    disable: () => disableBackups(deps),
+    async status() {
+      const overview = await readOverview(deps);
+      try {
+        return { ...overview, repository: (await readRepository(deps, overview.settings)).name };
+      } catch (error) {
+        if (hasCode(error, "not-found")) return { ...overview, repository: null };
+        throw error;
+      }
+    },
+    list: async (signal) => (await openSource(signal)).catalogue,
+    run: (request, signal) => saveNow(deps, request, signal),
+    async prune(signal) {
+      if ((await readOverview(deps)).prune.intervalMs === undefined) {
+        throw new EngineError("conflict", "no snapshot expires with --keep 0: change that with weft backups enable");
+      }
+      const [error] = await runOnLeader(deps, ["prune"], signal);
+      if (error) throw new EngineError("unavailable", error);
+    },
+    verify: async (request, signal) => verifyBackups(deps, { ...request, ...(await openSource(signal)) }, signal),
+    restoreVolumes: async (request, signal) =>
+      restoreVolumes(deps, { ...request, ...(await openSource(signal)) }, signal),
+    async recover(request, signal) {
+      if (isRecovering) throw new EngineError("conflict", "another recovery is running on this host");
+      isRecovering = true;
+      try {
+        return await recoverSwarm(deps, request, signal);
+      } finally {
+        isRecovering = false;
+      }
+    },
+    [Symbol.asyncDispose]: () => scope[Symbol.asyncDispose](),
+  };
+}
+
+async function saveNow(
+  deps: SwarmBackupDeps,
+  { names, report }: Parameters<SwarmBackups["run"]>[0],
+  signal: AbortSignal,
+): Promise<void> {
+  const all = (await readOverview(deps)).volumes.filter(({ intervalMs }) => intervalMs !== undefined);
+  const unknown = names.find((name) => !all.some((volume) => volume.name === name));
+  if (unknown !== undefined) {
+    throw new EngineError("not-found", `volume ${JSON.stringify(unknown)} is not backed up: see weft backups status`);
+  }
+  const chosen = all.filter(({ name }) => names.length === 0 || names.includes(name));
+  const records = { key: "records", name: "records and images" };
+  const items = [...chosen.filter(({ isBlocked }) => !isBlocked), ...(names.length === 0 ? [records] : [])];
+  const errors = await runOnLeader(
+    deps,
+    items.map(({ key }) => key),
+    signal,
+  );
+  const results = [
+    ...chosen.flatMap(({ name, isBlocked, status }) => (isBlocked ? { name, error: status.error } : [])),
+    ...items.map(({ name }, index) => ({ name, error: errors[index] ?? "" })),
+  ];
+  for (const { name, error } of results) report(`${name}: ${error || "saved"}`);
+  const failed = results.filter(({ error }) => error !== "").map(({ name }) => name);
+  if (failed.length > 0) throw new EngineError("unavailable", `cannot back up ${failed.join(", ")}`);
+}
+
+/** @returns each job's error, or an empty text. */
+async function runOnLeader(
+  deps: SwarmBackupDeps,
+  keys: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { swarm } = deps;
+  const { settings } = await readOverview(deps);
+  if (settings.mode !== "on")
+    throw new EngineError("conflict", `backups are ${settings.mode}: see weft backups status`);
+  const leader = (await swarm.nodes()).find(({ managerStatus }) => managerStatus?.leader === true);
+  if (leader === undefined) throw new EngineError("unavailable", "the swarm has no leader: see docker node ls");
+  try {
+    return (await responseOf(swarm.nodeClient(BackupCalls, leader.id).runJobs({ keys }, signal))).errors;
+  } catch (cause) {
+    if (!(cause instanceof EngineError)) throw cause;
+    throw new EngineError(cause.code, `the leader has not finished the backup: ${messageOf(cause)}`, { cause });
+  }
+}

@@ -1,0 +1,65 @@
+// The swarm's records about backups. Every node gets them, so the repository and its password are in a secret.
+import { createHash } from "node:crypto";
+import * as z from "zod";
+import type { View } from "../state/objects.ts";
+import { parseJson, type ResourceKind, resourceId } from "./kind.ts";
+
+const settings = z.object({
+  /** Backups are `held` if another swarm may be writing to the repository. Restores work in every mode. */
+  mode: z.enum(["on", "off", "held"]),
+  /** When the mode was set. */
+  sinceMs: z.number(),
+  /** The name of the secret. */
+  secret: z.string(),
+  /** restic's id of the repository with the catalogue. */
+  repositoryId: z.string(),
+  intervalMs: z.number(),
+  /** For how many days a snapshot stays. With 0, none is removed. */
+  keepDays: z.number(),
+});
+export type BackupSettings = z.infer<typeof settings>;
+
+export const backupSettingsName = "default";
+export const backupSettingsKind: ResourceKind<BackupSettings> = {
+  name: "backup-settings",
+  noun: "backup setting",
+  schema: settings,
+};
+
+const result = z.object({
+  repositoryId: z.string(),
+  /** The time of the data in the last good snapshot. */
+  savedAtMs: z.number().optional(),
+  /** The state that this snapshot has. A different one is saved without waiting for the interval. */
+  revision: z.string(),
+  /** When the last attempt ended. */
+  attemptedAtMs: z.number(),
+  /** The number of attempts in a row that have failed. */
+  failures: z.number(),
+  /** Why the last attempt failed, or what it had to leave out. */
+  error: z.string(),
+});
+export type BackupResult = z.infer<typeof result>;
+
+/** Named by `resultNameOf` for a volume, or `records` or `prune`. */
+export const backupResultKind: ResourceKind<BackupResult> = { name: "backup-result", noun: "backup", schema: result };
+
+/** The identity tells unrelated volumes of one name apart. It is hashed because names of resources are short. */
+export function resultNameOf(volume: string, identityId: string): string {
+  return createHash("sha256").update(`${volume} ${identityId}`).digest("hex").slice(0, 32);
+}
+
+export function backupSettingsOf(view: Pick<View, "get">): BackupSettings | undefined {
+  return read(view, backupSettingsKind, backupSettingsName);
+}
+
+/** Undefined until there was an attempt with the current repository. */
+export function backupResultOf(view: Pick<View, "get">, name: string): BackupResult | undefined {
+  const found = read(view, backupResultKind, name);
+  return found?.repositoryId === backupSettingsOf(view)?.repositoryId ? found : undefined;
+}
+
+function read<T>(view: Pick<View, "get">, kind: ResourceKind<T>, name: string): T | undefined {
+  const json = view.get("resource", resourceId(kind.name, name))?.spec?.json;
+  return json === undefined ? undefined : kind.schema.safeParse(parseJson(json)).data;
+}
