@@ -1,0 +1,125 @@
+// A swarm with three locked managers is lost, and comes back on a fourth host from its repository alone.
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { test } from "node:test";
+import { enableBackups, openLabStorage, weftWith } from "../../support/backup-storage.ts";
+import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
+import "../../support/etcd.ts";
+import { eventually, restart, succeeds, withLab } from "../../support/lab.ts";
+import { votersOf } from "../../support/managers.ts";
+import { sh } from "../../support/volume-files.ts";
+
+test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, async (t) => {
+  await withLab("wrecover", 4, async (lab) => {
+    await using storage = await openLabStorage("sftp", lab);
+    const create = (name: string, ...options: readonly string[]) =>
+      lab.ok(
+        1,
+        "service",
+        "create",
+        "-d",
+        "--init",
+        "--name",
+        name,
+        "--label",
+        "weft.volumes=keep",
+        "--mount",
+        `src=${name},dst=/data`,
+        ...options,
+        "sleep",
+        "10000",
+      );
+    const inTask = async (host: number, service: string, script: string) => {
+      const id = await eventually(
+        `${service} runs on host${host}`,
+        async () => (await lab.ok(host, "ps", "-q", "--filter", `name=^${service}\\.`)) || false,
+      );
+      return await lab.ok(host, "exec", id, "sh", "-c", script);
+    };
+
+    await lab.ok(1, "swarm", "init", "--autolock", "--advertise-addr", lab.host(1).address);
+    const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");
+    for (const host of [2, 3]) await lab.ok(host, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
+    await eventually("three managers vote", async () => (await votersOf(lab.host(1))) === 3);
+    await lab.ok(1, "run", "--name", "base", "toolbox", "sh", "-c", "echo built >/built");
+    await lab.ok(1, "commit", "base", "site");
+    await sh('echo hush >"$1"', join(storage.scratch, "secret"));
+    await lab.ok(1, "secret", "create", "key", join(storage.scratch, "secret"));
+    await lab.ok(1, "node", "update", "--label-add", "second=true", "host2");
+    await create("site", "--label", "weft.image=local", "--secret", "key", "site");
+    await create("pinned", "--no-resolve-image", "--constraint", "node.labels.second==true", "toolbox");
+    const siteHost = await eventually(
+      "site runs",
+      async () =>
+        Number(
+          /^host(\d) Running/.exec(
+            await lab.ok(1, "service", "ps", "site", "--format", "{{.Node}} {{.CurrentState}}"),
+          )?.[1],
+        ) || false,
+    );
+    await inTask(siteHost, "site", "echo orders >/data/file");
+    await inTask(2, "pinned", "echo invoices >/data/file");
+    const passwordFile = await enableBackups(lab, storage);
+    const recover = (...options: readonly string[]) =>
+      weftWith(
+        storage,
+        lab.host(4),
+        "backups",
+        "recover",
+        storage.location,
+        ...storage.options,
+        "--advertise-addr",
+        lab.host(4).address,
+        "--password-file",
+        ...options,
+      );
+
+    await t.test("any manager makes a backup, and the next leader goes on", async () => {
+      await succeeds("run on host2", () => weftOn(lab, 2, "backups", "run"));
+      await assertRefused(
+        recover(passwordFile),
+        /nothing was restored, because the swarm's manager host\d .* still runs/,
+      );
+      await weftOk(lab, "backups", "verify");
+      await restart(lab, 1);
+      await inTask(2, "pinned", "echo more >>/data/file");
+      await eventually(
+        "another leader saves it",
+        async () => (await weftOn(lab, 3, "backups", "run", "pinned")).code === 0,
+      );
+    });
+
+    for (const host of [1, 2, 3]) await lab.powerOff(host);
+
+    await t.test("a wrong password changes nothing", async () => {
+      await assertRefused(recover(join(storage.scratch, "secret")), /wrong password/);
+      assert.equal(await lab.ok(4, "info", "-f", "{{.Swarm.LocalNodeState}}"), "inactive");
+    });
+
+    await t.test("one command brings back services, secrets, images and data", async () => {
+      await assertRefused(
+        recover(passwordFile),
+        /restored site on host4[\s\S]*the services of pinned wait for their data|pinned: cannot restore[\s\S]*restored site on host4/,
+      );
+      assert.equal(await inTask(4, "site", "cat /built /run/secrets/key /data/file"), "built\nhush\norders");
+      assert.equal(await lab.ok(4, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"), "host4 Leader");
+    });
+
+    await t.test("the same command restores the rest when a node fits, and leaves what runs", async () => {
+      await inTask(4, "site", "echo new >>/data/file");
+      await lab.ok(4, "node", "update", "--label-add", "second=true", "host4");
+      assert.match(await succeeds("recover", () => recover(passwordFile)), /restored pinned on host4/);
+      assert.equal(await inTask(4, "pinned", "cat /data/file"), "invoices\nmore");
+      assert.equal(await inTask(4, "site", "cat /data/file"), "orders\nnew");
+      await assertRefused(recover(passwordFile), /this host is not empty/);
+    });
+
+    await t.test("the recovered swarm writes to the repository only after it is enabled again", async () => {
+      await assertRefused(weftOn(lab, 4, "backups", "status"), /Backups are held/);
+      await assertRefused(weftOn(lab, 4, "backups", "run"), /backups are held/);
+      await succeeds("enable", () => weftOn(lab, 4, "backups", "enable"));
+      await succeeds("run", () => weftOn(lab, 4, "backups", "run"));
+      await succeeds("status", () => weftOn(lab, 4, "backups", "status"));
+    });
+  });
+});

@@ -1,0 +1,223 @@
+// Backups of kept volumes in a swarm of three hosts, and their restore. Plain restic reads the repository from outside.
+import assert from "node:assert/strict";
+import { createHmac } from "node:crypto";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { test } from "node:test";
+import type { SwarmBackupsStatus } from "../../../src/api/mod.ts";
+import { formSwarm } from "../../support/app-image.ts";
+import { enableBackups, openLabStorage, weftWith, withoutS3 } from "../../support/backup-storage.ts";
+import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
+import { command, eventually, withLab } from "../../support/lab.ts";
+import { sh } from "../../support/volume-files.ts";
+
+/** Each number goes into `wal` before `data`, so copies from one moment differ by at most the last line. */
+const writer = `n=$(tail -n 1 /data/rows 2>/dev/null); cp /data/rows /wal/rows 2>/dev/null
+while :; do n=$((n + 1)); echo $n >>/wal/rows; echo $n >>/data/rows; usleep 20000; done`;
+
+test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_000 }, async (t) => {
+  await withLab("wbackups", 3, async (lab) => {
+    await using storage = await openLabStorage(withoutS3 ? "rest" : "s3", lab);
+    const files = (host: number, name: string) => join(lab.host(host).dataRoot, "volumes", name, "_data");
+    const rows = (host: number, name = "data") => {
+      const path = join(files(host, name), "rows");
+      return existsSync(path) ? readFileSync(path, "utf8").split("\n").length - 1 : 0;
+    };
+    const untilWrites = async (host: number) => {
+      const before = rows(host);
+      await eventually(`db writes on host${host}`, () => rows(host) > before + 10);
+    };
+    const volumesOn = async (host: number) => (await lab.ok(host, "volume", "ls", "-q")).split("\n");
+    const status = async () =>
+      JSON.parse((await weftOn(lab, 1, "backups", "status", "--json")).stdout) as SwarmBackupsStatus;
+    const create = (name: string, options: string, script: string) =>
+      lab.ok(
+        1,
+        "service",
+        "create",
+        "-d",
+        "--no-resolve-image",
+        "--init",
+        "--name",
+        name,
+        "--label",
+        "weft.volumes=keep",
+        ...options.split(" "),
+        "toolbox",
+        "sh",
+        "-c",
+        script,
+      );
+    const restic = (directory: string, password: string, ...words: readonly string[]) =>
+      command([
+        "env",
+        `RESTIC_PASSWORD=${password}`,
+        "restic",
+        "--no-cache",
+        "--no-lock",
+        "-r",
+        join(storage.directory, directory),
+        ...words,
+      ]);
+    let password = "";
+    const derived = (directory: string) => createHmac("sha256", password).update(directory).digest("hex");
+
+    await formSwarm(lab);
+    await lab.ok(2, "volume", "create", "--label", "of=shop", "data");
+    await create("db", "--constraint node.role==worker --mount src=data,dst=/data --mount src=wal,dst=/wal", writer);
+    await untilWrites(2);
+
+    await t.test("what cannot work is refused, and changes nothing", async () => {
+      const enable = (...words: readonly string[]) => weftWith(storage, lab.host(1), "backups", "enable", ...words);
+      await assertRefused(weftOn(lab, 1, "volume", "restore", "data"), /has no backups: run weft backups enable/);
+      await assertRefused(enable("/srv/backups"), /expected storage that every node reaches/);
+      await assertRefused(enable(storage.location, "--every", "10s"), /expected from 1m/);
+      await assertRefused(weftOn(lab, 1, "backup", "enable", storage.location), /weft backups enable/);
+      await assertRefused(weftWith(storage, lab.host(2), "backups", "enable", storage.location), /not a swarm manager/);
+      await assertRefused(
+        lab.docker(1, "service", "update", "-d", "--label-add", "weft.backup.every=often", "db"),
+        /is not a duration/,
+      );
+      assert.equal(existsSync(storage.directory), false);
+      assert.equal(await lab.ok(1, "secret", "ls", "-q"), "");
+    });
+
+    await t.test("the first backup starts by itself, and a volume's password opens nothing else", async () => {
+      const before = rows(2);
+      password = readFileSync(await enableBackups(lab, storage), "utf8").trim();
+      await eventually("all is saved", async () => {
+        const { volumes, records } = await status();
+        return (
+          volumes.length === 2 &&
+          [records, ...volumes.map((one) => one.status)].every(({ savedAt }) => savedAt !== null)
+        );
+      });
+      assert.match(await weftOk(lab, "volume", "ls"), /LAST BACKUP.*\ndata +db +host2 .* in use +.* ago\n/);
+      const saved = await restic("volume-data", derived("volume-data"), "dump", "latest", "/data/rows");
+      assert.ok(saved.stdout.split("\n").length > before, saved.output);
+      for (const other of ["swarm", "images", "volume-wal"]) {
+        await assertRefused(restic(other, derived("volume-data"), "snapshots"), /wrong password/);
+      }
+      assert.equal((await restic("swarm", password, "check")).code, 0);
+      await assertRefused(
+        weftWith({ variables: storage.variables }, lab.host(1), "backups", "run", "none"),
+        /"none" is not backed up/,
+      );
+    });
+
+    let firstTime = "";
+    await t.test("an earlier state replaces the volumes in place, and what was there is set aside", async () => {
+      firstTime = new Date().toISOString();
+      await sh('touch "$1/later"', files(2, "data"));
+      await weftOk(lab, "backups", "run", "data");
+      await assertRefused(weftOn(lab, 1, "volume", "restore", "data"), /saved together with wal.*name all of them/);
+      await assertRefused(
+        weftOn(lab, 1, "volume", "restore", "data", "--at", "48h"),
+        /no snapshot of volume "data" from/,
+      );
+      await lab.ok(2, "run", "-d", "--init", "--name", "reader", "-v", "wal:/wal:ro", "toolbox", "sleep", "1000");
+      await assertRefused(weftOn(lab, 1, "volume", "restore", "data", "wal"), /container reader uses volume "wal"/);
+      await lab.ok(2, "rm", "-f", "reader");
+      const before = rows(2);
+      assert.match(
+        await weftOk(lab, "volume", "restore", "data", "wal", "--at", firstTime),
+        /data: the snapshot is from .* ago/,
+      );
+      await untilWrites(2);
+      assert.equal(existsSync(join(files(2, "data"), "later")), false);
+      assert.equal(await lab.ok(2, "volume", "inspect", "-f", "{{.Labels.of}}", "data"), "shop");
+      await lab.ok(2, "volume", "prune", "-af");
+      const old = (await volumesOn(2)).find((name) => name.startsWith("data.old-")) ?? "";
+      assert.ok(rows(2, old) >= before && existsSync(join(files(2, old), "later")));
+    });
+
+    await t.test("volumes of one container are from one moment, and can be restored beside it", async () => {
+      await weftOk(lab, "backups", "run");
+      for (const name of ["data", "wal"]) await weftOk(lab, "volume", "restore", name, "--as", `${name}-copy`);
+      assert.ok(rows(1, "data-copy") > 0);
+      assert.ok([0, 1].includes(rows(1, "wal-copy") - rows(1, "data-copy")));
+    });
+
+    await t.test("a dump replaces the pause, and one that is no tar of the volume makes no snapshot", async () => {
+      const dumpWith = (script: string) =>
+        lab.ok(1, "service", "update", "-d", "--label-add", `weft.backup.dump=${script}`, "files");
+      await create(
+        "files",
+        "--constraint node.role==manager --mount src=files,dst=/files",
+        "echo live >/files/state; sleep 10000",
+      );
+      await eventually("it is saved", async () => (await weftOn(lab, 1, "backups", "run", "files")).code === 0);
+      const count = async () => (await weftOk(lab, "backups", "ls", "files")).split("\n").length;
+      const before = await count();
+      for (const [script, message] of [
+        ["echo 'create table t'", /must print the files of volume "files" as a tar/],
+        ["tar c -C /files .; echo no space >&2; exit 3", /status 3: no space/],
+        ["tar c /files", /none of the names at the top of the volume, such as state/],
+      ] as const) {
+        await dumpWith(script);
+        await assertRefused(weftOn(lab, 1, "backups", "run", "files"), message);
+      }
+      assert.equal(await count(), before);
+      await assertRefused(weftOn(lab, 1, "backups", "status"), /files .*\(failing\)/);
+      await dumpWith(
+        "mkdir -p /tmp/d; echo dumped >/tmp/d/state; head -c 30000000 /dev/zero >/tmp/d/big; tar c -C /tmp/d .",
+      );
+      await weftOk(lab, "backups", "run", "files");
+      assert.equal(
+        (await restic("volume-files", derived("volume-files"), "dump", "latest", "/data/state")).stdout,
+        "dumped\n",
+      );
+    });
+
+    await t.test("while the storage hangs, the service runs", async () => {
+      storage.signal("SIGSTOP");
+      const running = weftOn(lab, 1, "backups", "run", "data");
+      const root = join(lab.host(2).execRoot, "restic");
+      await eventually("restic runs on host2", () => readdirSync(root).length > 0);
+      await untilWrites(2);
+      storage.signal("SIGCONT");
+      assert.equal((await running).code, 0);
+    });
+
+    await t.test("after the loss of its host, one command runs the service elsewhere", async () => {
+      const saved = rows(2);
+      await weftOk(lab, "backups", "run");
+      await lab.powerOff(2);
+      await eventually("the task names the command", async () =>
+        /run: weft volume restore (data|wal)/.test(await lab.ok(1, "service", "ps", "db", "--no-trunc")),
+      );
+      const lost = rows(2);
+      assert.match(await weftOk(lab, "volume", "restore", "data"), /restored data, wal on host3/);
+      assert.ok(rows(3) >= saved);
+      await untilWrites(3);
+      await lab.powerOn(2);
+      await eventually("host2 sets its copy aside", async () => !(await volumesOn(2)).includes("data"));
+      assert.ok((await volumesOn(2)).some((name) => name.startsWith("data.old-") && rows(2, name) >= lost));
+      await weftOk(lab, "backups", "run");
+      assert.equal((await status()).volumes.find(({ name }) => name === "data")?.node, "host3");
+    });
+
+    await t.test("verify notices a damaged repository, and a failed restore leaves the service alone", async () => {
+      await weftOk(lab, "backups", "prune");
+      assert.equal((await weftOk(lab, "backups", "verify")).match(/: intact$/gm)?.length, 4);
+      const task = () => lab.ok(1, "service", "ps", "-q", "db");
+      const before = await task();
+      await sh(
+        'for file in "$1"/volume-wal/data/*/*; do chmod u+w "$file"; printf damage | dd of="$file" bs=1 seek=20 conv=notrunc status=none; done',
+        storage.directory,
+      );
+      await assertRefused(
+        weftOn(lab, 1, "backups", "verify"),
+        /data: .*intact[\s\S]*cannot restore the newest backup of wal/,
+      );
+      await assertRefused(weftOn(lab, 1, "volume", "restore", "wal", "data"), /restic restore on .*volume-wal/);
+      assert.equal(await task(), before);
+      assert.deepEqual(readdirSync(join(lab.host(3).dataRoot, "volumes")).sort(), ["data", "wal"]);
+    });
+
+    for (const { logFile } of lab.hosts) {
+      const log = readFileSync(logFile, "utf8");
+      assert.ok([password, derived("volume-data"), storage.secret].every((secret) => !log.includes(secret)));
+    }
+  });
+});
