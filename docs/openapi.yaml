@@ -4581,6 +4581,20 @@ components:
         message:
           type: string
           description: A step, or the reason of the failure, in human-readable form.
+        snapshot:
+          description: "In a restore of volumes: the snapshot that was chosen for one, and the node that gets it."
+          type: object
+          properties:
+            volume:
+              type: string
+            time:
+              type: string
+            node:
+              type: string
+          required:
+            - volume
+            - time
+            - node
       required:
         - state
         - message

@@ -149,12 +149,14 @@ export const volumeRestoreCommand: Command = {
     service: { value: "NAME", about: "restore this service's copy, if several nodes have one" },
     only: { about: "let volumes that were saved together with these keep their current data", excludes: ["as"] },
     "dry-run": { about: "show the snapshot and the node; change nothing" },
+    json: { ...json, requires: ["dry-run"] },
   },
   example: "weft volume restore shop_data --at 3h",
   run: async ({ words, value, has }, signal) => {
     const choice = { node: value("node"), as: value("as"), service: value("service"), at: timeOf(value("at")) };
     const body = { names: [...new Set(words)], ...choice, only: has("only"), dryRun: has("dry-run") };
-    await follow("POST /weft/volumes/restore", { body }, signal);
+    const { snapshots } = await follow("POST /weft/volumes/restore", { body, isQuiet: has("json") }, signal);
+    if (has("json")) print("", snapshots, true);
     return 0;
   },
 };
@@ -242,15 +244,21 @@ async function recover(given: ParsedArguments, signal: AbortSignal): Promise<num
 type ProgressRoute = `POST /weft/${"volumes/restore" | `backups/${"run" | "prune" | "verify" | "recover"}`}`;
 
 /** Prints the steps of a request. @throws {EngineError} if it fails. */
-async function follow<Name extends ProgressRoute>(name: Name, request: InputOf<Name>, signal: AbortSignal) {
+async function follow<Name extends ProgressRoute>(
+  name: Name,
+  request: InputOf<Name> & { readonly isQuiet?: boolean },
+  signal: AbortSignal,
+) {
   const response = await openWeft<ProgressRoute>(name, request as InputOf<ProgressRoute>, signal);
   // The response has no socket any more when it was read.
   const { socket } = response.reply;
+  const snapshots: object[] = [];
   let end: { readonly state: string; readonly message: string } | undefined;
   try {
     for await (const line of response.lines()) {
-      if (line.state === "running") printLine(line.message);
-      else end = line;
+      if (line.snapshot !== undefined) snapshots.push(line.snapshot);
+      if (line.state !== "running") end = line;
+      else if (request.isQuiet !== true) printLine(line.message);
     }
     if (end === undefined) throw new Error("weftd has ended its response");
   } catch (cause) {
@@ -260,7 +268,7 @@ async function follow<Name extends ProgressRoute>(name: Name, request: InputOf<N
     });
   }
   if (end.state === "failed") throw new EngineError("conflict", end.message);
-  return { state: end.state, socket };
+  return { state: end.state, socket, snapshots };
 }
 
 /** A time without a zone is refused, because the hosts' zone and the user's may differ. */

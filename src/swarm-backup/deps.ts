@@ -22,4 +22,11 @@ export interface SwarmBackupDeps {
 }
 
 /** Gets a line for the user after each step. */
-export type Report = (line: string) => void;
+export type Report = (line: string, snapshot?: ChosenSnapshot) => void;
+
+/** The snapshot that a restore uses, and the node that gets it. */
+export interface ChosenSnapshot {
+  readonly volume: string;
+  readonly time: string;
+  readonly node: string;
+}

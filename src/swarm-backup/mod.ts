@@ -3,6 +3,8 @@
  * and images that are in no registry. The leader decides when, and what counts as a good snapshot. Restores of volumes
  * and of the swarm start here too. Which copy of a volume a service then gets is decided in `manager/volume-restores/`.
  */
+
+export type { Report } from "./deps.ts";
 export { Repository } from "./repository.ts";
 export { Restic } from "./restic.ts";
 export { openSwarmBackups, type SwarmBackups } from "./swarm-backups.ts";

@@ -3,6 +3,7 @@
 //   no file --- images and records are restored, weftd restarts ---> records
 //   records --- this host is the only manager, backups are held, lost nodes are removed ---> volumes
 //   volumes --- each kept volume is restored ---> no file
+
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import * as z from "zod";
@@ -10,6 +11,7 @@ import { writeFileAtomic } from "../base/atomic-file.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { tryParseIp } from "../base/ip.ts";
+import { Secret } from "../base/secret.ts";
 import { parseJson, probeHost } from "../swarm/mod.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import type { RecordsEntry } from "./catalogue.ts";
@@ -136,7 +138,10 @@ async function takeOverSwarm(
   const { repository, state, advertiseAddress, report } = request;
   if (swarm.info().state === "locked") {
     const { key } = await openRecords(deps, { repository, entry: state }, signal);
-    if (key !== undefined) await swarm.unlock(key, signal);
+    await swarm.unlock(key ?? new Secret(""), signal).catch((error: unknown) => {
+      // One of several managers is unlocked, and then finds no leader.
+      if (swarm.info().state === "locked") throw error;
+    });
   }
   const unchanged = {
     listenAddress: "",

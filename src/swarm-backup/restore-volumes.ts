@@ -43,7 +43,7 @@ export async function restoreVolumes(
   const plan = await control.planRestore({ names, service, nodeId });
   const chosen = chooseSnapshots(plan, request);
   for (const { name } of chosen) await checkNoOtherUsers(deps, { plan, name }, signal);
-  for (const { entry } of chosen) report(describeSnapshot(deps, entry));
+  for (const { entry } of chosen) reportChoice(deps, { entry, node: plan.node, report });
   if (request.dryRun === true) return report(`it would be restored on ${plan.node}; nothing was changed`);
   report(`restoring on ${plan.node}`);
   const tag = newSwarmId(deps.random);
@@ -159,7 +159,7 @@ async function restoreBeside(
   );
   const entry = requireSnapshot({ ...request, catalogue: { ...request.catalogue, volumes } }, { name, foreignIds: [] });
   const { id, description } = await deps.swarm.findNode(request.nodeId ?? deps.swarm.info().nodeId);
-  report(describeSnapshot(deps, entry));
+  reportChoice(deps, { entry, node: description?.hostname ?? id, report });
   if (request.dryRun === true) return report(`it would be restored on ${description?.hostname}; nothing was changed`);
   // Labels say which stack owns a volume, and that does not hold under another name.
   await download(deps, { ...request, entry: { ...entry, labels: {} }, nodeId: id, name: as }, signal);
@@ -180,6 +180,13 @@ export async function download(
   const { snapshotId, labels } = entry;
   const request = { repository: repository.ofVolume(entry.name).reveal(), snapshotId, name, labels };
   await responseOf(swarm.nodeClient(BackupCalls, nodeId).restoreSnapshot(request, signal));
+}
+
+function reportChoice(
+  deps: SwarmBackupDeps,
+  { entry, node, report }: { readonly entry: VolumeEntry; readonly node: string; readonly report: Report },
+): void {
+  report(describeSnapshot(deps, entry), { volume: entry.name, time: new Date(entry.timeMs).toISOString(), node });
 }
 
 export function describeSnapshot(

@@ -39,6 +39,10 @@ const progress = namedObject("BackupProgress", {
     .enum(["done", "failed", "restarting", "running"])
     .describe("It is `running` in all lines but the last. After `restarting`, repeat the request when weftd is back."),
   message: z.string().describe("A step, or the reason of the failure, in human-readable form."),
+  snapshot: z
+    .object({ volume: z.string(), time: z.string(), node: z.string() })
+    .optional()
+    .describe("In a restore of volumes: the snapshot that was chosen for one, and the node that gets it."),
 });
 
 export const swarmBackupOperations = {

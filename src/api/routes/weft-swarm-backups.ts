@@ -1,7 +1,7 @@
 import * as z from "zod";
 import { AsyncQueue } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
-import { Repository } from "../../swarm-backup/mod.ts";
+import { type Report, Repository } from "../../swarm-backup/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import {
   backupsEnableBody,
@@ -101,12 +101,12 @@ async function statusOf({ swarmBackups }: ApiModules) {
 }
 
 /** A failure before the first step is the response's status. A later one is its last line. */
-async function progressOf(work: (report: (message: string) => void) => Promise<unknown>): Promise<Reply> {
+async function progressOf(work: (report: Report) => Promise<unknown>): Promise<Reply> {
   const lines = new AsyncQueue<Progress>();
   const begun = Promise.withResolvers<void>();
-  const ended = work((message) => {
+  const ended = work((message, snapshot) => {
     begun.resolve();
-    lines.push({ state: "running", message });
+    lines.push({ state: "running", message, snapshot });
   });
   await Promise.race([begun.promise, ended]);
   const last = ended

@@ -187,6 +187,11 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
         /run: weft volume restore (data|wal)/.test(await lab.ok(1, "service", "ps", "db", "--no-trunc")),
       );
       const lost = rows(2);
+      const chosen = JSON.parse(await weftOk(lab, "volume", "restore", "data", "--dry-run", "--json"));
+      assert.deepEqual(
+        chosen.map((one: Record<string, string>) => `${one["volume"]} ${one["node"]}`),
+        ["data host3", "wal host3"],
+      );
       assert.match(await weftOk(lab, "volume", "restore", "data"), /restored data, wal on host3/);
       assert.ok(rows(3) >= saved);
       await untilWrites(3);
