@@ -165,13 +165,19 @@ function itemOf(
 ): BackupItem {
   const result = backupResultOf(view, item.key);
   const isExpected = backupSettingsOf(view)?.mode === "on" && item.intervalMs !== undefined;
-  const overdueMs = (result?.savedAtMs ?? sinceMs) + 2 * (item.intervalMs ?? 0) + graceMs;
+  const overdueMs = (trustedSaveMs(result) ?? sinceMs) + 2 * (item.intervalMs ?? 0) + graceMs;
   const status = {
     savedAt: result?.savedAtMs === undefined ? null : new Date(result.savedAtMs).toISOString(),
     overdueAt: isExpected ? new Date(overdueMs).toISOString() : null,
     error: isExpected ? (result?.error ?? "") : "",
   };
   return { ...item, result, status };
+}
+
+/** A snapshot is not newer than the last attempt, unless the clock was set back. After a failure its age is unknown. */
+function trustedSaveMs(result: BackupResult | undefined): number | undefined {
+  if (result?.savedAtMs === undefined || result.savedAtMs <= result.attemptedAtMs) return result?.savedAtMs;
+  return result.failures === 0 ? result.attemptedAtMs : undefined;
 }
 
 /** Changes with what users deploy and with the places of volumes, but not with tasks. */

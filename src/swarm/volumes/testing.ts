@@ -8,6 +8,7 @@ import {
   ServiceSchema,
   type Task,
   TaskSchema,
+  WeftResourceSchema,
   WeftVolumeMoveSchema,
   WeftVolumeSchema,
 } from "../../wire/gen/swarm_objects_pb.ts";
@@ -19,6 +20,8 @@ import {
   type VolumeRecordSchema,
 } from "../../wire/gen/volumes_pb.ts";
 import { ownCapabilities } from "../capabilities.ts";
+import { type BackupSettings, backupSettingsKind, backupSettingsName } from "../resources/backups.ts";
+import { type ResourceKind, resourceId } from "../resources/kind.ts";
 import { type Draft, ObjectStore } from "../state/objects.ts";
 import { volumeRecordOf } from "./locations.ts";
 
@@ -54,12 +57,23 @@ export function putNode(
   draft.put("node", create(NodeSchema, { id, description, status: { state }, spec: { availability } }));
 }
 
-export function putService(draft: Draft, name: string, { isKept = true, volumes = ["data"] } = {}): void {
-  const mounts = volumes.map((source) => ({ type: Mount_Type.VOLUME, source }));
+export function putService(
+  draft: Draft,
+  name: string,
+  {
+    isKept = true,
+    volumes = ["data"],
+    readonly = false,
+    replicas = 1n,
+    labels = {},
+    constraints = [] as string[],
+  } = {},
+): void {
+  const mounts = volumes.map((source) => ({ type: Mount_Type.VOLUME, source, readonly }));
   const spec = {
-    annotations: { name, labels: isKept ? { "weft.volumes": "keep" } : {} },
-    task: { runtime: { case: "container", value: { mounts } } },
-    mode: { case: "replicated", value: { replicas: 1n } },
+    annotations: { name, labels: isKept ? { "weft.volumes": "keep", ...labels } : labels },
+    task: { runtime: { case: "container", value: { mounts } }, placement: { constraints } },
+    mode: { case: "replicated", value: { replicas } },
   } as const;
   draft.put("service", create(ServiceSchema, { id: name, spec }));
 }
@@ -96,6 +110,17 @@ export function putMove(
   { id = "move", sourceId = "n1", targetId = "n2", volumes = ["data"], number = 1 } = {},
 ): void {
   draft.put("move", create(WeftVolumeMoveSchema, { id, spec: { phase, sourceId, targetId, volumes, number } }));
+}
+
+export function putResource<T>(draft: Draft, kind: ResourceKind<T>, name: string, value: T): void {
+  const spec = { kind: kind.name, annotations: { name }, json: JSON.stringify(value) };
+  draft.put("resource", create(WeftResourceSchema, { id: resourceId(kind.name, name), spec }));
+}
+
+/** Enables hourly backups in the repository `r`. */
+export function putBackupSettings(draft: Draft, changes: Partial<BackupSettings> = {}): void {
+  const settings = { sinceMs: draft.nowMs, secret: "s", repositoryId: "r", intervalMs: 3_600_000, keepDays: 7 };
+  putResource(draft, backupSettingsKind, backupSettingsName, { ...settings, mode: "on", ...changes });
 }
 
 /** `a:2` is the second generation of the data `a`. */
