@@ -15,6 +15,7 @@ import {
   volumeRecordOf,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
+import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
 import { groupOf, type VolumeGroup } from "../volume-moves/group.ts";
@@ -24,7 +25,14 @@ import { checkNotMoving } from "../volumes/rebind.ts";
 /** @throws {EngineError} if the services could not start with the restored volumes. */
 export function planRestore(view: View, request: RestoreRequest): RestorePlan {
   const sourceId = sourceOf(view, request);
-  const groups = request.names.map((name) => groupOf(view, name, sourceId));
+  const chosenOf = (name: string) => chosenBindingsOf(view, name, { sourceId, service: request.service });
+  const groups = request.names.map((name) => {
+    const services = servicesOf(view, chosenOf(name));
+    const { volumes, tasks } = groupOf(view, name, sourceId);
+    const isChosen = (task: Task) => services.has(task.serviceAnnotations?.name ?? "");
+    // Without a source, the group also has the services that have given up another volume of this name.
+    return { volumes, tasks: sourceId === "" ? tasks.filter(isChosen) : tasks };
+  });
   const tasks = new Map(groups.flatMap((one) => one.tasks).map((task) => [`${task.serviceId}/${task.slot}`, task]));
   const together = sourceId === "" ? request.names : [...new Set(groups.flatMap(({ volumes }) => volumes))];
   const group = { nodeId: sourceId, volumes: together, tasks: [...tasks.values()] };
@@ -37,31 +45,52 @@ export function planRestore(view: View, request: RestoreRequest): RestorePlan {
   }
   const volumes = [...request.names, ...others].map((name) => {
     checkReplaceable(view, { name, sourceId, nodeId });
-    const idsOf = (bindings: readonly VolumeBinding[]) => bindings.flatMap(({ claim }) => claim?.identity?.id ?? []);
-    const replaced = replacedBindingsOf(view, name, sourceId);
-    const staying = volumeRecordOf(view, name).bindings.filter((one) => one.location && !replaced.includes(one));
-    const own = idsOf(replaced);
-    const foreignIds = idsOf(staying).filter((id) => !own.includes(id));
+    const replaced = chosenOf(name);
+    const foreignIds = [...idsOf(volumeRecordOf(view, name).bindings).difference(idsOf(replaced))];
     return { name, services: replaced.map(({ service }) => service), foreignIds };
   });
   return { sourceId, nodeId, node: nodeNameOf(view, nodeId), volumes };
 }
 
-/** The bindings that get the restored volume: those at the source, and those that have no data. */
+/** The bindings that may get the restored volume: those at the source, and those that have no data. */
 export function replacedBindingsOf(view: View, name: string, sourceId: string): readonly VolumeBinding[] {
   return volumeRecordOf(view, name).bindings.filter(({ location }) => (location?.nodeId ?? sourceId) === sourceId);
+}
+
+/** A service that has given up another volume of this name gets neither this one, nor lends it its snapshots. */
+function chosenBindingsOf(
+  view: View,
+  name: string,
+  { sourceId, service }: { readonly sourceId: string; readonly service: string },
+): readonly VolumeBinding[] {
+  const all = replacedBindingsOf(view, name, sourceId);
+  const meant = meantBindingsOf(view, all, service);
+  const ids = idsOf([...meant, ...all.filter(({ location }) => location)]);
+  if (service === "" && ids.size > 1 && meant.some(({ location }) => !location)) {
+    throw new EngineError("conflict", `services have had different volumes "${name}": name one service with --service`);
+  }
+  return all.filter((binding) => ids.size === 0 || idsOf([binding]).isSubsetOf(ids));
+}
+
+/** The named service's binding. Without a name, removed services count only if there are no others. */
+function meantBindingsOf(view: View, bindings: readonly VolumeBinding[], service: string): readonly VolumeBinding[] {
+  if (service !== "") return bindings.filter((binding) => binding.service === service);
+  const existing = servicesOf(view, bindings);
+  return existing.size === 0 ? bindings : bindings.filter((binding) => existing.has(binding.service));
+}
+
+function idsOf(bindings: readonly VolumeBinding[]): ReadonlySet<string> {
+  return new Set(bindings.flatMap(({ claim }) => claim?.identity?.id ?? []));
 }
 
 /** The node that has or had the data; empty if none does. */
 function sourceOf(view: View, { names, service }: RestoreRequest): string {
   const nodeIds = names.flatMap((name) => {
-    const all = volumeRecordOf(view, name).bindings.filter((one) => service === "" || one.service === service);
-    if (service !== "" && all.length === 0) {
+    const meant = meantBindingsOf(view, volumeRecordOf(view, name).bindings, service);
+    if (service !== "" && meant.length === 0) {
       throw new EngineError("not-found", `service ${service} has not used volume "${name}": see weft volume ls`);
     }
-    const existing = servicesOf(view, all);
-    const current = existing.size === 0 ? all : all.filter((binding) => existing.has(binding.service));
-    return current.flatMap(({ location }) => location?.nodeId ?? []);
+    return meant.flatMap(({ location }) => location?.nodeId ?? []);
   });
   const [nodeId = "", other] = new Set(nodeIds);
   if (other === undefined) return nodeId;
@@ -87,6 +116,8 @@ function problemOf(view: View, group: VolumeGroup, nodeId: string): string | und
   const node = view.get("node", nodeId);
   if (node?.status?.state !== NodeStatus_State.READY) return `is ${unavailabilityOf(view, nodeId)}`;
   if (!hasCapability(node, "backups")) return "runs dockerd or a release of Weft that cannot restore volumes";
+  // The tasks would stop, and no others could start.
+  if (unavailabilityOf(view, nodeId) === "paused") return "is paused: make it active";
   if (nodeId === group.nodeId) return undefined;
   const elsewhere = group.tasks
     .flatMap((task) => volumeUsesOf(view, task))
