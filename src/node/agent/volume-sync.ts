@@ -5,7 +5,7 @@ import type { Clock } from "../../base/clock.ts";
 import { hasCode } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { Wakeup } from "../../base/wakeup.ts";
-import { oldCopyName } from "../../engine/mod.ts";
+import { oldCopyName, type Volume } from "../../engine/mod.ts";
 import { hasIdentityOf, isOlder } from "../../swarm/volumes/claims.ts";
 import {
   type VolumeAssignments,
@@ -104,7 +104,7 @@ async function replaceByRestored(volumes: LocalVolumes, claim: VolumeClaim): Pro
   if (restored === undefined || identity === undefined || hasIdentityOf(claim, current)) return;
   const { id, generation } = identity;
   if (current !== undefined) {
-    const oldName = oldCopyName(name, generation.toString(36));
+    const oldName = freeOldName(all, { name, generation });
     const isPlaceholder = current.lacksFiles === true && !(await volumes.hasFiles(name));
     // A stopped container keeps even an empty volume from being removed.
     if (isPlaceholder) await volumes.remove(name, true).catch(() => {});
@@ -117,9 +117,18 @@ async function setAside(volumes: LocalVolumes, { name, identity }: VolumeClaim, 
   const all = await volumes.list();
   const copy = all.find((volume) => volume.name === name);
   if (copy === undefined || identity === undefined || !isOlder(copy.identity, identity)) return;
-  // Names made of generations sort by age.
-  const newName = oldCopyName(name, identity.generation.toString(36));
-  if (all.some((volume) => volume.name === newName)) return;
+  const newName = freeOldName(all, { name, generation: identity.generation });
   await volumes.rename(name, { name: newName, labels: copy.labels, setAsideFrom: name });
   log.warn("a superseded copy of a volume is set aside", { volume: name, as: newName });
+}
+
+/** Names made of generations sort by age. A rename that is repeated after a crash gets the same one. */
+function freeOldName(
+  all: readonly Volume[],
+  { name, generation }: { readonly name: string; readonly generation: number },
+): string {
+  for (let number = generation; ; number++) {
+    const oldName = oldCopyName(name, number.toString(36).slice(-8));
+    if (!all.some((volume) => volume.name === oldName)) return oldName;
+  }
 }
