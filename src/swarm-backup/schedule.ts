@@ -17,7 +17,7 @@ export function jobsOf({ volumes, records, prune }: BackupOverview): readonly Jo
   return [
     ...groups.map((items): Job => ({ kind: "volumes", nodeId: items[0]?.nodeId ?? "", items })),
     { kind: "records", items: [records] },
-    { kind: "prune", items: [prune] },
+    ...(prune.intervalMs === undefined ? [] : [{ kind: "prune", items: [prune] } as const]),
   ];
 }
 
@@ -60,7 +60,8 @@ function dueAtOf({ intervalMs, revision, result }: BackupItem, nowMs: number): n
   const { savedAtMs = 0, attemptedAtMs, failures } = result;
   const delayMs = backoffMs({ firstMs: firstDelayMs, maxMs: intervalMs }, Math.max(failures - 1, 0));
   if (failures > 0 || result.revision !== revision) return attemptedAtMs + delayMs;
-  return savedAtMs + intervalMs;
+  // The clock may have been set back during the job.
+  return Math.min(savedAtMs, attemptedAtMs) + intervalMs;
 }
 
 /** Joins the volumes of a node that have a common writer. One with a dump stays alone. */
