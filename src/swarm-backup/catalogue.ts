@@ -73,7 +73,8 @@ export function readCatalogue(snapshots: readonly Snapshot[]): Catalogue {
       images: decode(tags, "image", savedImage),
     })),
   );
-  return { volumes: volumes.sort((a, b) => a.timeMs - b.timeMs), records };
+  const byTime = (a: { timeMs: number }, b: { timeMs: number }) => a.timeMs - b.timeMs;
+  return { volumes: volumes.sort(byTime), records: records.sort(byTime) };
 }
 
 /**

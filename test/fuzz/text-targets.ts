@@ -26,6 +26,8 @@ import { withRules } from "../../src/http-routing/proxy-sets.ts";
 import { readService } from "../../src/http-routing/service.ts";
 import { swarmFacts } from "../../src/http-routing/swarm-facts.ts";
 import { formatRules, parseRules } from "../../src/network/mod.ts";
+import { readCatalogue, volumeTags } from "../../src/swarm-backup/catalogue.ts";
+import { Repository } from "../../src/swarm-backup/repository.ts";
 import { ServiceSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
 import { decodeChunked } from "../../src/wire/http/hijack.ts";
 import type { Target } from "./fuzz.ts";
@@ -239,6 +241,39 @@ export const textTargets: readonly Target[] = [
     parse(input) {
       const count = decodeCount(input.toString());
       assert.equal(decodeCount(encodeCount(count)), count);
+    },
+  },
+  {
+    name: "backup-catalogue",
+    samples: [
+      '{"name":"data","identity":{"id":"a","generation":1},"snapshotId":"0123abcd","timeMs":2000,"bytes":5,"services":["db"],"labels":{"a":"b"}}',
+      '{"swarmId":"s","nodeId":"n","isLocked":false,"nodes":[{"name":"h","address":"10.0.0.1","isManager":true}]}',
+      `{"id":"sha256:${"0".repeat(64)}","names":["web:1"]}`,
+    ],
+    refusals: [],
+    parse(input) {
+      const read = (tags: readonly string[]) => readCatalogue([{ id: "e", timeMs: 0, tags }]).volumes;
+      const values = [input.toString("base64url"), input.toString()];
+      const volumes = read(["volume", "records", "image"].flatMap((kind) => values.map((text) => `${kind}=${text}`)));
+      for (const { timeMs } of volumes) assert.doesNotThrow(() => new Date(timeMs).toISOString());
+      assert.equal(JSON.stringify(read(volumeTags(volumes))), JSON.stringify(volumes));
+    },
+  },
+  {
+    name: "backup-repository",
+    samples: [
+      "s3:https://s3.example/bucket/path",
+      "sftp:me@host.example:/srv/weft",
+      "sftp://me@host.example:2222//srv",
+      "rest:https://me:secret@host.example:8000/path/",
+    ],
+    refusals: [EngineError],
+    parse(input) {
+      const credentials = { password: "p", s3KeyId: "i", s3Secret: "s", sshKey: "k", knownHosts: "h" };
+      const repository = new Repository({ ...credentials, location: input.toString() });
+      const { location } = repository.reveal();
+      assert.match(location, /^(s3|sftp|rest):\S+$/);
+      assert.ok(repository.ofVolume("data").reveal().location.startsWith(location));
     },
   },
 ];
