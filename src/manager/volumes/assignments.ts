@@ -19,7 +19,7 @@ export class VolumeAssignmentStreams {
   readonly #view: View;
   /** The volumes in the spec of each service with `weft.volumes=keep`, by the service's name. */
   readonly #keptBy = new Map<string, readonly string[]>();
-  /** The names of the volumes that have a binding or a copy that was set aside. */
+  /** The names of the volumes that have a binding, or a copy that was set aside or restored. */
   readonly #relevant = new Set<string>();
   readonly #changed = new Condition();
   /** By node id; undefined after a change. */
@@ -37,7 +37,8 @@ export class VolumeAssignmentStreams {
       if (after !== undefined && keepsVolumes(after)) this.#keptBy.set(nameOf(after), keptVolumesOf(after));
     } else if (change.kind === "volume") {
       const { bindings = [], copies = [] } = change.after?.spec ?? {};
-      if (bindings.length > 0 || copies.some(({ setAsideFrom }) => setAsideFrom !== "")) this.#relevant.add(change.id);
+      const isCopy = copies.some(({ setAsideFrom }) => setAsideFrom !== "" || restoredFor(change.id) !== undefined);
+      if (bindings.length > 0 || isCopy) this.#relevant.add(change.id);
       else this.#relevant.delete(change.id);
     } else if (change.kind !== "move") return;
     this.#planned = undefined;
@@ -77,7 +78,9 @@ export class VolumeAssignmentStreams {
         ...record.copies.map(({ nodeId }) => nodeId),
         ...moves.map(({ targetId }) => targetId),
       ];
-      if (isKept(name)) for (const nodeId of new Set(holders)) of(nodeId).kept.push(name);
+      // A restored copy waits for the other downloads before any claim names it.
+      if (isKept(name) || isKept(restoredFor(name) ?? name))
+        for (const nodeId of new Set(holders)) of(nodeId).kept.push(name);
       for (const { nodeId, setAsideFrom } of record.copies)
         if (isKept(setAsideFrom)) of(nodeId).kept.push(setAsideFrom);
       for (const nodeId of boundIds) {
@@ -102,6 +105,11 @@ function supersededBy(
   return record.copies
     .filter((copy) => isOlder(copy.identity, identity) && !moves.some((move) => nodeToCleanUp(move) === copy.nodeId))
     .map(({ nodeId }) => nodeId);
+}
+
+/** The volume for which `restoredCopyName` gives this name. */
+function restoredFor(name: string): string | undefined {
+  return /^(.+)\.restored-[a-z0-9]{8}$/.exec(name)?.[1];
 }
 
 function nameOf(spec: ServiceSpec | undefined): string {
