@@ -1,7 +1,7 @@
 // Plays steps on a cluster, and checks the manual's promises after each. It knows only rows, and nothing of bindings or
 // identities.
 import assert from "node:assert/strict";
-import { describeStep, hosts, type Step, volumeName } from "./steps.ts";
+import { type BackupStep, describeStep, hosts, isBackupStep, type Step, volumeName } from "./steps.ts";
 
 export interface Copy {
   readonly host: number;
@@ -9,12 +9,23 @@ export interface Copy {
   readonly rows: readonly number[];
 }
 
+/** The swarm's backups. Each method returns undefined or false if nothing was done. */
+export interface Snapshots {
+  /** @returns the copy that was saved. */
+  save(): Promise<Copy | undefined>;
+  /** @returns the new volume. */
+  download(step: Extract<BackupStep, { kind: "download" }>): Promise<Copy | undefined>;
+  /** Gives the services the last download. */
+  switchOver(): Promise<boolean>;
+}
+
 /** Real or simulated hosts. */
 export interface Cluster {
+  readonly snapshots?: Snapshots;
   readonly cutOff: ReadonlySet<number>;
   readonly outside: ReadonlySet<number>;
   /** @returns false if the command was refused. */
-  apply(step: Step): Promise<boolean>;
+  apply(step: Exclude<Step, BackupStep>): Promise<boolean>;
   /** Writes a row from a one-off container. @returns whether that was acknowledged. */
   runOneOff(row: number, options: { readonly isAbandoned: boolean }): Promise<boolean>;
   /** Lets the swarm work until nothing changes any more, or for the given time. */
@@ -32,10 +43,14 @@ export interface Cluster {
 }
 
 /** Rows with which a task may run, and the host that had them last. */
-type Choice = Omit<Copy, "name">;
+interface Choice extends Omit<Copy, "name"> {
+  /** The rows are a snapshot's, so the task may have no others. */
+  readonly isExact?: true;
+}
 const empty: Choice = { host: 0, rows: [] };
 
-const hasAll = (copy: Choice, { rows }: Pick<Choice, "rows">) => rows.every((row) => copy.rows.includes(row));
+const hasAll = (copy: Choice, { rows, isExact }: Choice) =>
+  rows.every((row) => copy.rows.includes(row)) && (!isExact || copy.rows.length === rows.length);
 
 export class History {
   readonly #cluster: Cluster;
@@ -47,6 +62,9 @@ export class History {
   readonly #backedUp = new Set<number>();
   /** The hosts for which the service existed when they were last connected. */
   readonly #knowsService = new Set<number>();
+  /** The rows of each snapshot, the oldest first. */
+  readonly #saved: (readonly number[])[] = [];
+  #downloaded: Copy | undefined;
   #lastRow = 0;
   #mayNeedOperator = false;
   #isSettled = true;
@@ -74,6 +92,11 @@ export class History {
     if ((await cluster.writers()).length > 0) return;
     const reason = (await cluster.service())?.reason;
     this.#assert(this.#mayNeedOperator, `the service waits although nothing was lost: ${reason}`);
+    if (reason?.includes("weft volume restore") && this.#saved.length > 0) {
+      await this.play([{ kind: "download", skipped: 0, to: 0 }, { kind: "switch" }]);
+      this.#assert((await cluster.writers()).length === 1, `no restore helps: ${(await cluster.service())?.reason}`);
+      return;
+    }
     const copy = (await cluster.copies()).findLast(({ name, rows }) => name === volumeName && rows.length > 0);
     await this.play([
       copy ? { kind: "use", host: copy.host } : { kind: "start empty" },
@@ -98,6 +121,7 @@ export class History {
   }
 
   async #apply(step: Step): Promise<void> {
+    if (isBackupStep(step)) return await this.#applyToSnapshots(step);
     const cluster = this.#cluster;
     const hadService = (await cluster.service()) !== undefined;
     const before = await cluster.copies();
@@ -123,7 +147,50 @@ export class History {
     if (step.kind === "prune" && !(hadService && this.#knowsService.has(step.host))) {
       this.#mayNeedOperator = true;
       this.#acceptLoss(loss, [empty]);
+    } else if (step.kind === "prune") {
+      this.#assert(this.#hasDownload(copies) || !this.#hasDownload(before), "prune has removed the restored copy");
     }
+  }
+
+  async #applyToSnapshots(step: BackupStep): Promise<void> {
+    const snapshots = this.#cluster.snapshots ?? assert.fail("this cluster has no backups");
+    const note = (result: unknown) => this.#log.push(`${describeStep(step)}${result ? "" : " (refused)"}`);
+    if (step.kind === "snapshot") {
+      const copy = await snapshots.save();
+      note(copy);
+      if (copy === undefined) return;
+      const isCurrent = this.#choices.some((choice) => hasAll(copy, choice));
+      this.#assert(isCurrent, `the snapshot from host ${copy.host} lacks acknowledged rows`);
+      this.#saved.push(copy.rows);
+    } else if (step.kind === "download") {
+      const copy = await snapshots.download(step);
+      this.#downloaded = copy ?? this.#downloaded;
+      note(copy);
+      if (copy === undefined) return;
+      this.#assert(`${copy.rows}` === `${this.#saved.at(-1 - step.skipped)}`, "another snapshot was restored");
+      this.#assert(step.to === 0 || step.to === copy.host, "it was restored on another node");
+      // A volume that no service has used gets its own name at once.
+      if (copy.name === volumeName) this.#choices = [...this.#choices, copy];
+    } else {
+      const isDone = await snapshots.switchOver();
+      note(isDone);
+      if (isDone) this.#choices = [{ ...(this.#downloaded ?? assert.fail()), isExact: true }];
+    }
+  }
+
+  #hasDownload(copies: readonly Copy[]): boolean {
+    return copies.some(({ host, name }) => host === this.#downloaded?.host && name === this.#downloaded.name);
+  }
+
+  #checkReason(reason: string, copies: readonly Copy[]): void {
+    const { cutOff, outside } = this.#cluster;
+    const isAway = (host: number) => cutOff.has(host) || outside.has(host);
+    this.#assert(reason !== "", "no task runs, and no reason is shown");
+    const [, down] = /node host(\d), which is down/.exec(reason) ?? [];
+    this.#assert(down === undefined || isAway(Number(down)), `the node is up: ${reason}`);
+    const [, replacing] = /node host(\d) is being replaced/.exec(reason) ?? [];
+    const isStuck = replacing !== undefined && !isAway(Number(replacing)) && !this.#mayNeedOperator;
+    this.#assert(!isStuck, `the node ${this.#hasDownload(copies) ? "has" : "lacks"} the restored copy: ${reason}`);
   }
 
   /** A one-off container is held to the same promise as a task. */
@@ -131,7 +198,8 @@ export class History {
     const row = ++this.#lastRow;
     if (!(await this.#cluster.runOneOff(row, { isAbandoned: hurryMs !== undefined }))) return false;
     const copy = (await this.#cluster.copies()).find(({ name, rows }) => name === volumeName && rows.includes(row));
-    const isValid = copy !== undefined && this.#choices.some((choice) => hasAll(copy, choice));
+    const before = copy && { ...copy, rows: copy.rows.filter((other) => other !== row) };
+    const isValid = before !== undefined && this.#choices.some((choice) => hasAll(before, choice));
     this.#assert(isValid, `the one-off container on host ${copy?.host} lacks acknowledged rows`);
     this.#stored = [...this.#stored, row];
     this.#choices = copy === undefined ? [] : [copy];
@@ -164,15 +232,19 @@ export class History {
     const deleted = this.#stored.filter((row) => !copies.some(({ rows }) => rows.includes(row)));
     this.#assert(deleted.length === 0, `no disk has the rows ${deleted}`);
     if (this.#isSettled && service?.replicas === 1 && connected.length === 0) {
-      this.#assert(service.reason !== "", "no task runs, and no reason is shown");
+      this.#checkReason(service.reason, copies);
     }
     for (const host of writers) {
       const copy = copies.find((one) => one.host === host && one.name === volumeName) ?? empty;
       const isValid = this.#choices.some((choice) => hasAll(copy, choice));
+      const isRestoring = this.#choices.some(({ isExact }) => isExact);
+      // The task from before a restore takes a moment to stop.
+      if (isRestoring && !this.#isSettled) continue;
       this.#assert(isValid || !connected.includes(host), `the task on host ${host} lacks acknowledged rows`);
       const row = ++this.#lastRow;
       if (!(await cluster.write(host, row))) continue;
       this.#stored = [...this.#stored, row];
+      if (isRestoring && !isValid) continue;
       const next = { host, rows: [...copy.rows, row] };
       this.#choices = connected.includes(host) ? [next] : this.#choices.map((one) => (one.host === host ? next : one));
     }

@@ -1,6 +1,9 @@
 import type { Step } from "./steps.ts";
 
-export const on = (kind: Extract<Step, { host: number }>["kind"], host: number): Step => ({ kind, host });
+export const on = (kind: Extract<Step, { host: number }>["kind"], host: number): Extract<Step, { host: number }> => ({
+  kind,
+  host,
+});
 export const deploy: Step = { kind: "deploy", service: "db" };
 
 /** Histories in which release 0.3.0 loses data. They can follow each other on one cluster. */

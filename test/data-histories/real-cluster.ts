@@ -10,7 +10,7 @@ import { weft } from "../support/doctor.ts";
 import { weftOn } from "../support/edge.ts";
 import { command, eventually, type Result, succeeds, type TestLab } from "../support/lab.ts";
 import type { Cluster, Copy } from "./history.ts";
-import { hosts, type Step, volumeName } from "./steps.ts";
+import { type BackupStep, hosts, type Step, volumeName } from "./steps.ts";
 
 const overlapFile = "two-writers";
 /** Holds a lock on the volume until two seconds after the signal to stop. */
@@ -38,7 +38,7 @@ export class RealCluster implements Cluster {
     return new RealCluster(lab);
   }
 
-  async apply(step: Step): Promise<boolean> {
+  async apply(step: Exclude<Step, BackupStep>): Promise<boolean> {
     return (await this.#run(step)).code === 0;
   }
 
@@ -97,7 +97,7 @@ export class RealCluster implements Cluster {
     return { replicas, reason };
   }
 
-  async #run(step: Step): Promise<Result> {
+  async #run(step: Exclude<Step, BackupStep>): Promise<Result> {
     const lab = this.#lab;
     const [service] = await this.#listed();
     const host = "host" in step ? step.host : 1;

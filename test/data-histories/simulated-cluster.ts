@@ -17,6 +17,7 @@ import { ownCapabilities } from "../../src/swarm/capabilities.ts";
 import { type Draft, ObjectStore, type View } from "../../src/swarm/state/objects.ts";
 import { isOneOff, oneOffLabel } from "../../src/swarm/state/one-off.ts";
 import { slotCountOf } from "../../src/swarm/volumes/mounts.ts";
+import { putBackupSettings } from "../../src/swarm/volumes/testing.ts";
 import { ClusterSchema } from "../../src/wire/gen/swarm_objects_pb.ts";
 import {
   NodeSpec_Availability,
@@ -26,9 +27,10 @@ import {
 } from "../../src/wire/gen/swarm_specs_pb.ts";
 import { Mount_Type, NodeDescriptionSchema, NodeStatus_State, TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
 import type { Cluster, Copy } from "./history.ts";
+import { SimulatedBackups } from "./simulated-backups.ts";
 import { type Environment, openManager, type SimulatedManager } from "./simulated-manager.ts";
 import { type Disk, mistypedImage, SimulatedNode, withoutVolumeFiles } from "./simulated-node.ts";
-import { hosts, type Step, volumeName } from "./steps.ts";
+import { type BackupStep, hosts, type Step, volumeName } from "./steps.ts";
 
 const settleMs = 60_000;
 const callMs = 100;
@@ -37,6 +39,7 @@ const maxConnectMs = 8000;
 export class SimulatedCluster implements Cluster, Disposable {
   readonly cutOff = new Set<number>();
   readonly outside = new Set<number>();
+  readonly snapshots: SimulatedBackups;
   readonly #clock = new ManualTestClock();
   readonly #environment: Environment;
   readonly #nodes = new Map<number, SimulatedNode>();
@@ -47,12 +50,18 @@ export class SimulatedCluster implements Cluster, Disposable {
   private constructor(seed: number) {
     const seal = { seal: (bytes: Uint8Array) => bytes, open: (bytes: Uint8Array) => bytes };
     this.#environment = { clock: this.#clock, random: seededRandom(seed), seal, log: silentLog };
+    this.snapshots = new SimulatedBackups({
+      ...this.#environment,
+      nodes: this.#nodes,
+      objects: () => this.#manager.objects,
+    });
   }
 
   static async open(seed: number): Promise<SimulatedCluster> {
     const cluster = new SimulatedCluster(seed);
     for (const host of hosts) await cluster.#join(host, { volumes: [], kept: [] });
     await cluster.#write((draft) => draft.put("cluster", create(ClusterSchema, { id: "cluster" })));
+    await cluster.#write((draft) => putBackupSettings(draft));
     await cluster.settle();
     return cluster;
   }
@@ -62,7 +71,7 @@ export class SimulatedCluster implements Cluster, Disposable {
     for (const node of this.#nodes.values()) node.powerOff();
   }
 
-  async apply(step: Step): Promise<boolean> {
+  async apply(step: Exclude<Step, BackupStep>): Promise<boolean> {
     try {
       await ("host" in step ? this.#applyToHost(step) : this.#write((draft) => this.#applyToService(draft, step)));
       return true;
@@ -131,7 +140,7 @@ export class SimulatedCluster implements Cluster, Disposable {
     return { replicas: Number(slotCountOf(service.spec)), reason: shown.map(({ status }) => status?.err).join("") };
   }
 
-  #applyToService(draft: Draft, step: Exclude<Step, { host: number }>): void {
+  #applyToService(draft: Draft, step: Exclude<Step, BackupStep | { host: number }>): void {
     const service = serviceIn(draft);
     const request = { local: () => undefined, now: this.#clock.wall() };
     const update = (change: (spec: ServiceSpec) => ServiceSpec) => {

@@ -12,12 +12,27 @@ const ofProject = ["weft run", "weft rollback"] as const;
 const ofHosts = ["prune", "mount", "drain", "activate", "move", "use", "reboot", "back up", "back up volumes"] as const;
 const ofWorkers = ["cut off", "reconnect", "leave", "rejoin"] as const;
 
+/**
+ * `snapshot` is a round of the leader's backups. `weft volume restore` is `download` and then `switch`, so that anything
+ * can happen between them.
+ */
+export type BackupStep =
+  | { readonly kind: "snapshot" | "switch" }
+  | {
+      readonly kind: "download";
+      /** How many newer snapshots `--at` leaves out. */
+      readonly skipped: number;
+      /** The host for `--node`, or 0. */
+      readonly to: number;
+    };
+
 export type Step =
   // `weft deploy web` deploys and prunes a project in which the database has this name, but leaves the database out.
   (
     | { readonly kind: "deploy" | "weft deploy" | "weft deploy web"; readonly service: "db" | "postgres" }
     | { readonly kind: (typeof ofService | typeof ofProject)[number] }
     | { readonly kind: (typeof ofHosts | typeof ofWorkers)[number] | "restore"; readonly host: number }
+    | BackupStep
   ) & {
     /** The next step follows after this time, whether or not this one has had its full effect. */
     readonly hurryMs?: number;
@@ -45,12 +60,46 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: on(ofWorkers, [2, 3]) },
 );
 
+const snapshot = fc.constant<Step>({ kind: "snapshot" });
+const download = fc.record({
+  kind: fc.constant("download"),
+  skipped: fc.constantFrom(0, 0, 1, 2),
+  to: fc.constantFrom(0, 0, ...hosts),
+});
+const switched = fc.constant<Step>({ kind: "switch" });
+const hurriedSwitch = fc.nat(30).map((tenths): Step => ({ kind: "switch", hurryMs: tenths * 100 }));
+const interruption = fc.oneof(on(["reboot"]), on(["prune", "mount"]), on(["cut off"], [2, 3]), step);
+
+const withBackups: fc.Arbitrary<readonly Step[]> = fc.oneof(
+  { weight: 18, arbitrary: fc.tuple(step) },
+  { weight: 3, arbitrary: fc.tuple(snapshot) },
+  { weight: 1, arbitrary: fc.tuple(hurried, snapshot) },
+  { weight: 1, arbitrary: fc.tuple(download, switched) },
+  { weight: 1, arbitrary: fc.tuple(on(["cut off", "leave"], [2, 3]), download, switched) },
+  { weight: 1, arbitrary: fc.tuple(download, interruption, switched) },
+  { weight: 2, arbitrary: fc.tuple(download, hurriedSwitch, interruption) },
+);
+
 /** Each history begins with a running database on any host, and a backup of each host. */
 export function histories(maxLength: number): fc.Arbitrary<readonly Step[]> {
+  return afterStart(fc.array(step, { maxLength, size: "max" }));
+}
+
+/** These also have snapshots and their restores. Only simulated hosts can play them. */
+export function historiesWithSnapshots(maxLength: number): fc.Arbitrary<readonly Step[]> {
+  const parts = fc.array(withBackups, { maxLength, size: "max" });
+  return afterStart(parts.map((all) => [{ kind: "snapshot" }, ...all.flat()]));
+}
+
+function afterStart(steps: fc.Arbitrary<readonly Step[]>): fc.Arbitrary<readonly Step[]> {
   const backups = fc.tuple(...hosts.map((host) => on(["back up", "back up volumes"], [host])));
   return fc
-    .tuple(on(["move"]), backups, fc.array(step, { maxLength, size: "max" }))
+    .tuple(on(["move"]), backups, steps)
     .map(([move, first, rest]) => [{ kind: "deploy", service: "db" }, move, ...first, ...rest]);
+}
+
+export function isBackupStep(step: Step): step is Step & BackupStep {
+  return step.kind === "snapshot" || step.kind === "download" || step.kind === "switch";
 }
 
 export function describeStep(step: Step): string {

@@ -6,7 +6,7 @@ import { folderHistories, playFolderHistory } from "../data-histories/folder-his
 import { History } from "../data-histories/history.ts";
 import { deploy, knownHistories, on, projectHistory } from "../data-histories/known-histories.ts";
 import { SimulatedCluster } from "../data-histories/simulated-cluster.ts";
-import { histories, type Step } from "../data-histories/steps.ts";
+import { historiesWithSnapshots, isBackupStep, type Step } from "../data-histories/steps.ts";
 
 async function play(steps: readonly Step[], seed: number): Promise<void> {
   using cluster = await SimulatedCluster.open(seed);
@@ -18,6 +18,34 @@ async function play(steps: readonly Step[], seed: number): Promise<void> {
 for (const [name, steps] of Object.entries(knownHistories)) test(name, () => play(steps, 1));
 
 test("one-off containers and rollbacks find the data", () => play(projectHistory, 1));
+
+const snapshot: Step = { kind: "snapshot" };
+const download = { kind: "download", skipped: 0, to: 0 } as const;
+const switchOver: Step = { kind: "switch" };
+
+/** The model accepts a command that is refused, so this also compares the rows on all disks at the end. */
+async function rowsAfter(steps: readonly Step[]): Promise<readonly string[]> {
+  using cluster = await SimulatedCluster.open(1);
+  await new History(cluster).play([deploy, on("move", 2), snapshot, ...steps]);
+  const copies = (await cluster.copies()).filter(({ rows }) => rows.includes(2));
+  return copies.map(({ host, name, rows }) => `${host} ${name.replace(/-\w{8}$/, "")} ${rows}`);
+}
+
+test("prune spares a restored copy before the switch, and the former one after it", async () => {
+  const rows = await rowsAfter([download, on("prune", 2), switchOver, on("prune", 2)]);
+  assert.deepEqual(rows, ["2 shop_data.old 1,2,3,4,5", "2 shop_data 1,2,6,7"]);
+});
+
+test("a restore of an earlier snapshot goes on after its node and the manager have restarted", async () => {
+  const restarts = [{ ...on("reboot", 2), hurryMs: 0 }, on("reboot", 1)];
+  const rows = await rowsAfter([snapshot, { ...download, skipped: 1 }, { ...switchOver, hurryMs: 0 }, ...restarts]);
+  assert.deepEqual(rows, ["2 shop_data.old 1,2,3,4,5", "2 shop_data 1,2,6"]);
+});
+
+test("a lost node that returns after a restore sets its copy aside", async () => {
+  const rows = await rowsAfter([on("cut off", 2), { ...download, to: 3 }, switchOver, on("reconnect", 2)]);
+  assert.deepEqual(rows, ["2 shop_data.old 1,2,3,4,5,6", "3 shop_data 1,2,7,8"]);
+});
 
 test("a one-off container does not go back to a copy that was given up", () =>
   play([deploy, on("move", 2), { kind: "scale to 0" }, { kind: "start empty" }, { kind: "weft run" }, deploy], 1));
@@ -33,7 +61,7 @@ test("a one-off container starts on a node that has rejected its service's first
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 30), Number(process.env["SEED"] ?? 1)];
 
 test(`in ${numRuns} generated histories, a kept service has its rows or waits with the reason (SEED=${seed})`, () =>
-  fc.assert(fc.asyncProperty(histories(25), fc.noShrink(fc.nat()), play), {
+  fc.assert(fc.asyncProperty(historiesWithSnapshots(20), fc.noShrink(fc.nat()), play), {
     numRuns,
     seed,
     includeErrorInReport: true,
@@ -64,7 +92,7 @@ test(`in ${folderRuns} generated histories of a folder, edits arrive and contain
 /** Applies steps without the model, which lets the operator choose any copy. */
 async function applyAll(cluster: SimulatedCluster, steps: readonly Step[]): Promise<string | undefined> {
   for (const step of steps) {
-    assert.ok(await cluster.apply(step));
+    assert.ok(!isBackupStep(step) && (await cluster.apply(step)));
     await cluster.settle();
     for (const host of await cluster.writers()) await cluster.write(host, 1);
   }
