@@ -40,5 +40,7 @@ export const targets: readonly Target[] = [
     tests: ["*"],
   },
   { folder: "manager/volume-moves", sources: ["phases"], tests: ["phases"] },
+  { folder: "manager/volume-restores", sources: ["plan", "switch"], tests: ["*"] },
+  { folder: "swarm-backup", sources: ["retention"], tests: ["retention"] },
   { folder: "deploy/rollout", sources: ["handovers", "plan", "rollback"], tests: ["handovers", "plan", "rollback"] },
 ];
