@@ -90,6 +90,10 @@ export const causes = {
   WEFT632: "an HTTP route does not reach its tasks",
   WEFT633: "an HTTP route is not served because of its labels",
   WEFT634: "a certificate has expired or cannot be ordered",
+  WEFT640: "a backup is overdue",
+  WEFT641: "a backup has failed or cannot be made",
+  WEFT642: "expired snapshots cannot be removed",
+  WEFT643: "backups are held",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts have no path to each other",
   WEFT703: "a tunnel runs over TCP",
@@ -107,6 +111,7 @@ export const causes = {
   WEFT903: "the ingress network is more than half full",
   WEFT904: "a service with a local volume does not wait for its node",
   WEFT905: "two tasks of a service can write to the same files",
+  WEFT906: "the swarm makes no backups",
 } as const;
 
 export type CauseCode = keyof typeof causes;

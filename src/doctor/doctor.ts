@@ -164,7 +164,10 @@ export function openDoctor(options: DoctorOptions): Doctor {
     examineProduction: async () => {
       const startedMs = clock.now();
       const { controlAvailable, isLeaderless } = swarm.info();
-      const objects = controlAvailable && !isLeaderless ? await readSwarmObjects(swarm) : undefined;
+      const objects =
+        controlAvailable && !isLeaderless
+          ? { ...(await readSwarmObjects(swarm)), backupMode: (await swarm.control().backups())?.settings.mode }
+          : undefined;
       const facts = { node: options.node, containers: options.containers.list(), swarm: objects };
       return reportSince(startedMs, checkProduction(facts));
     },

@@ -36,3 +36,28 @@ test("services are named if start-first gives their volume two writers, or if ke
   const named = findings.find(({ code }) => code === "WEFT905")?.evidence.map((line) => line.split(":")[0]);
   assert.deepEqual(named, ["plain", "bound"]);
 });
+
+test("backups must be on, and services whose volumes they leave out are named", () => {
+  const mounts = [{ type: Mount_Type.VOLUME, source: "data" }];
+  const services = ["plain", "keep", "ignore"].map((name) =>
+    create(ServiceSchema, {
+      spec: {
+        annotations: { name, labels: name === "plain" ? {} : { "weft.volumes": name } },
+        mode: { case: "replicated", value: { replicas: 1n } },
+        task: { runtime: { case: "container", value: { mounts } } },
+      },
+    }),
+  );
+  const check = (backupMode: "on" | "off" | "held" | undefined) => {
+    const swarm = { nodes: [], tasks: [], services, backupMode };
+    const { findings, checks } = checkProduction({ node: "host1", containers: [], swarm });
+    const finding = findings.find(({ code }) => code === "WEFT906");
+    return finding?.remedy ?? checks.find(({ name }) => name === "backups")?.detail;
+  };
+  assert.deepEqual(([undefined, "off", "held", "on"] as const).map(check), [
+    "weft backups enable REPOSITORY",
+    "weft backups enable REPOSITORY",
+    "weft backups status says how to resume them",
+    "they are on, but not for the volumes of plain, which are not kept",
+  ]);
+});

@@ -3,7 +3,7 @@
 import { shell } from "../base/foreign-text.ts";
 import { sizeOf, tryParseCidr } from "../base/ip.ts";
 import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
-import { hasUnprotectedVolumes, isIngress, isLive, serviceVolumeWarnings } from "../swarm/mod.ts";
+import { type BackupSettings, hasUnprotectedVolumes, isIngress, isLive, serviceVolumeWarnings } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "./host/check.ts";
 import type { Check, DoctorReport } from "./model.ts";
@@ -13,7 +13,12 @@ export interface ProductionFacts {
   readonly node: string;
   readonly containers: readonly Pick<ContainerRecord, "name" | "spec">[];
   /** Undefined unless this host is a manager with a leader. */
-  readonly swarm: SwarmObjects | undefined;
+  readonly swarm: SwarmFacts | undefined;
+}
+
+interface SwarmFacts extends SwarmObjects {
+  /** Undefined if backups were never enabled. */
+  readonly backupMode?: BackupSettings["mode"] | undefined;
 }
 
 interface Result {
@@ -39,8 +44,8 @@ export function checkProduction({
       volumes: checkVolumes,
       "one writer": checkWriters,
     }).map(([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const),
+    ["backups", swarm ? checkBackups(swarm) : "run this on a manager; without a swarm, see weft backup --list FILE"],
     ["open ports", "see weft firewall, and your provider's firewall"],
-    ["backups", "see weft backup --list FILE"],
   ];
   return {
     findings: results.flatMap(([, result]) =>
@@ -113,15 +118,29 @@ function checkWriters({ services }: SwarmObjects): Result {
 }
 
 function checkVolumes({ services }: SwarmObjects): Result {
-  const names = services.flatMap(({ id, spec }) =>
-    hasUnprotectedVolumes(spec) ? (spec?.annotations?.name ?? id) : [],
-  );
+  const names = unprotectedNamesOf(services);
   const problem = cause("WEFT904", "warning", {
     what: "some services would start with an empty volume if their node failed",
-    evidence: [`without the label weft.volumes: ${listed(names)}`],
+    evidence: [`without the label weft.volumes: ${listed(names)}`, "weft backups does not save their volumes"],
     remedy: `${shell`docker service update --label-add weft.volumes=keep ${names[0] ?? ""}`}; for a cache, use weft.volumes=ignore`,
   });
   return { detail: `${names.length} services may lose their data`, problem: names.length > 0 ? problem : undefined };
+}
+
+function checkBackups({ services, backupMode = "off" }: SwarmFacts): Result {
+  const unsaved = unprotectedNamesOf(services);
+  const problem = cause("WEFT906", "warning", {
+    what: "the swarm makes no backups, so the volumes of a lost host are gone",
+    evidence: [`backups are ${backupMode}`],
+    remedy: backupMode === "held" ? "weft backups status says how to resume them" : "weft backups enable REPOSITORY",
+  });
+  if (backupMode !== "on") return { detail: `they are ${backupMode}`, problem };
+  const exception = unsaved.length === 0 ? "" : `, but not for the volumes of ${listed(unsaved)}, which are not kept`;
+  return { detail: `they are on${exception}`, problem: undefined };
+}
+
+function unprotectedNamesOf(services: SwarmObjects["services"]): readonly string[] {
+  return services.flatMap(({ id, spec }) => (hasUnprotectedVolumes(spec) ? (spec?.annotations?.name ?? id) : []));
 }
 
 function listed(names: readonly string[]): string {

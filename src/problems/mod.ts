@@ -2,6 +2,7 @@
  * Finds problems of services, jobs, managers and containers, for `weft doctor` and the dashboard. It is pure, because
  * the dashboard runs it in the browser at each change, also for a swarm of dockerd.
  */
+export { backupProblemOf } from "./backups.ts";
 export { findWorkloadProblems } from "./find.ts";
 export * from "./model.ts";
 export { type Condition, countTasks, groupTasks, type PlacedTask, type TasksByService } from "./tasks.ts";

@@ -125,3 +125,11 @@ test("a check that fails is untested, as are all without a leader, and a worker 
   assert.deepEqual(await results({ controlAvailable: true, isLeaderless: true }), [noLeader, noLeader]);
   assert.deepEqual(await results({ controlAvailable: false }), []);
 });
+
+test("a task that waits for its volume names the restore command if the swarm has backups", () => {
+  const remedy = (backup: VolumeStatus["backup"]) => volume({ state: "waiting", backup }).causes[0]?.remedy ?? "";
+  const saved = { savedAt: "2027-01-05T03:00:00.000Z", overdueAt: null, error: "" };
+  assert.match(remedy(saved), /: weft volume restore data; or go on/);
+  assert.match(remedy({ ...saved, savedAt: null }), /: weft volume restore data; .*: weft volume use data NODE/);
+  assert.doesNotMatch(remedy(null), /weft volume restore/);
+});

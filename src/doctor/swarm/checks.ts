@@ -1,4 +1,5 @@
 import { messageOf } from "../../base/errors.ts";
+import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
 import { nodesCheck } from "./nodes.ts";
@@ -6,7 +7,13 @@ import { serviceVolumesCheck } from "./service-volumes.ts";
 import { workloadCheck } from "./workloads.ts";
 
 /** The checks of the swarm, for the doctor, the dashboard, the metrics and notifications. Earlier ones explain later ones. */
-export const swarmChecks: readonly SwarmCheck[] = [nodesCheck, serviceVolumesCheck, httpRoutesCheck, workloadCheck];
+export const swarmChecks: readonly SwarmCheck[] = [
+  nodesCheck,
+  serviceVolumesCheck,
+  httpRoutesCheck,
+  workloadCheck,
+  backupsCheck,
+];
 
 export interface SwarmOutcome {
   readonly name: string;

@@ -19,7 +19,7 @@ export function findVolumeProblems(volumes: readonly VolumeStatus[]): SwarmResul
   return { seen: `${volumes.length} local volumes`, causes: [...ofTasks, ...superseded.values()] };
 }
 
-function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatus): Cause | undefined {
+function problemOf({ name, service, node, taskNode, state, reason, backup }: VolumeStatus): Cause | undefined {
   const useCopyOn = (host: string) => shell`weft volume use ${name} ${host}`;
   if (state === "displaced") {
     return cause("WEFT620", "warning", {
@@ -32,12 +32,15 @@ function problemOf({ name, service, node, taskNode, state, reason }: VolumeStatu
     });
   }
   if (state !== "waiting") return undefined;
+  const savedAt = backup?.savedAt ?? null;
   return cause("WEFT621", "error", {
     what: `a task of service ${service} waits for its volume ${name}, which was last on node ${node}`,
-    evidence: [reason],
+    evidence: [reason, ...(savedAt === null ? [] : [`its last good backup is from ${savedAt}`])],
     remedy: [
       `make ${node} available again, with the volume`,
-      `or restore the volume on any node and run: ${useCopyOn("NODE")}`,
+      // The repository may have snapshots that the records do not know, as after a recovery.
+      ...(backup === null ? [] : [`or restore it from the swarm's backups: ${shell`weft volume restore ${name}`}`]),
+      ...(savedAt === null ? [`or restore the volume on any node and run: ${useCopyOn("NODE")}`] : []),
       `or go on without the data: ${shell`weft volume start-empty ${name}`}`,
     ].join("; "),
   });

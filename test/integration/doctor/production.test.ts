@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DoctorReport } from "../../../src/api/mod.ts";
 import { formSwarm } from "../../support/app-image.ts";
+import { enableBackups, openLabStorage } from "../../support/backup-storage.ts";
 import { doctor, found } from "../../support/doctor.ts";
 import { eventually, succeeds, withLab } from "../../support/lab.ts";
 
@@ -27,7 +28,8 @@ test("weft doctor --production lists the open items of the checklist, until they
 
     const { code, stdout } = await doctor(lab, 1, "--production");
     assert.match(stdout, /WEFT901.*without max-size: chatty\n.*WEFT902.*WEFT904.*weft\.volumes=keep db;/s);
-    assert.match(stdout, /^not tested +backups/m);
+    assert.match(stdout, /WEFT906.*weft backups enable REPOSITORY/s);
+    assert.match(stdout, /^not tested +open ports/m);
     assert.equal(code, 1);
     assert.deepEqual(
       (await found(lab, 1)).filter((one) => one.startsWith("WEFT9")),
@@ -37,6 +39,8 @@ test("weft doctor --production lists the open items of the checklist, until they
 
     await lab.ok(1, "rm", "-f", "chatty");
     await lab.ok(1, "service", "update", "-d", "--label-add=weft.volumes=keep", "db");
+    await using storage = await openLabStorage("rest", lab);
+    await enableBackups(lab, storage);
     await lab.ok(1, "node", "promote", "host2", "host3");
     await eventually("all is done", async () =>
       (await doctor(lab, 1, "--production", "--all")).stdout.includes("managers: 3"),

@@ -1,0 +1,88 @@
+import { shell } from "../../base/foreign-text.ts";
+import { backupProblemOf } from "../../problems/mod.ts";
+import type { BackupItem, BackupOverview, BackupVolume } from "../../swarm/mod.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { type Cause, cause } from "../host/check.ts";
+import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
+
+/** Names the backups that are overdue, failing or held. */
+export const backupsCheck: SwarmCheck = {
+  name: "backups",
+  examine: async ({ swarm, clock }) => {
+    const [backups, nodes] = await Promise.all([swarm.control().backups(), swarm.nodes()]);
+    return findBackupProblems({ backups, nodes }, clock.wall().getTime());
+  },
+};
+
+interface Facts {
+  readonly backups: BackupOverview | undefined;
+  readonly nodes: readonly Node[];
+}
+
+/** Pure. */
+export function findBackupProblems({ backups, nodes }: Facts, nowMs: number): SwarmResult {
+  if (backups === undefined || backups.settings.mode === "off") return { seen: "they are off", causes: [] };
+  if (backups.settings.mode === "held") return { seen: "they are held", causes: about("held", held()) };
+  const { records, prune } = backups;
+  const volumes = backups.volumes.filter(({ intervalMs }) => intervalMs !== undefined);
+  // The check of nodes reports a node that is down. Its volumes are a second problem only once they are overdue.
+  const away = new Set(nodes.filter(({ status }) => status?.state !== NodeStatus_State.READY).map(({ id }) => id));
+  const isUndecided = ({ nodeId, status }: BackupVolume) =>
+    away.has(nodeId) && backupProblemOf(status, nowMs) !== "overdue";
+  return {
+    seen: `the records and ${volumes.length} volumes`,
+    causes: [
+      ...volumes.flatMap((volume) => (isUndecided(volume) ? [] : about(volume.key, volumeProblemOf(volume, nowMs)))),
+      ...about(records.key, recordsProblemOf(records, nowMs)),
+      ...about(prune.key, pruneProblemOf(prune)),
+    ],
+    undecided: volumes.filter(isUndecided).map(({ key }) => key),
+  };
+}
+
+function volumeProblemOf(volume: BackupVolume, nowMs: number): Cause | undefined {
+  const { name, node, isBlocked } = volume;
+  const run = shell`weft backups run ${name}`;
+  return problemOf(volume, { title: `volume ${name} on ${node}`, run, isBlocked }, nowMs);
+}
+
+function recordsProblemOf(records: BackupItem, nowMs: number): Cause | undefined {
+  return problemOf(records, { title: "the swarm's records and images", run: "weft backups run" }, nowMs);
+}
+
+function problemOf(
+  { status }: BackupItem,
+  { title, run, isBlocked = false }: { readonly title: string; readonly run: string; readonly isBlocked?: boolean },
+  nowMs: number,
+): Cause | undefined {
+  const problem = backupProblemOf(status, nowMs);
+  if (problem === undefined) return undefined;
+  const last = status.savedAt === null ? "it has no good backup" : `its last good backup is from ${status.savedAt}`;
+  const details =
+    status.error === ""
+      ? { evidence: [last], remedy: `to wait for the backup and see its result, run: ${run}` }
+      : { evidence: [status.error, last], remedy: `remove the cause, then run: ${run}` };
+  if (problem === "overdue")
+    return cause("WEFT640", "error", { what: `the backup of ${title} is overdue`, ...details });
+  const what = isBlocked ? `${title} cannot be backed up` : `the last backup of ${title} has failed`;
+  return cause("WEFT641", "warning", { what, ...details });
+}
+
+function pruneProblemOf({ status: { error } }: BackupItem): Cause | undefined {
+  if (error === "") return undefined;
+  return cause("WEFT642", "warning", {
+    what: "expired snapshots could not be removed, so the repository of backups grows",
+    evidence: [error],
+    remedy:
+      "remove the cause, then run: weft backups prune; if the storage forbids deleting: weft backups enable --keep 0",
+  });
+}
+
+function held(): Cause {
+  return cause("WEFT643", "warning", {
+    what: "no backups are made, because another swarm may be writing to the repository",
+    evidence: [],
+    remedy: "when that swarm is gone for good, run: weft backups enable",
+  });
+}
