@@ -56,6 +56,7 @@ test(
       services: () => list(services),
       tasks: () => list(),
       configs: () => list(),
+      backups: async () => undefined,
       secrets: () => list(secrets),
       secretData: async (id: string) => new Secret(new TextEncoder().encode(data.get(id))),
     };

@@ -3,6 +3,7 @@ import { EngineError } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
 import { getOwn, setOwn } from "../base/records.ts";
 import { KnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
+import type { BackupOverview } from "../swarm/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../wire/gen/swarm_types_pb.ts";
 import { allocatedAddresses } from "./addresses.ts";
@@ -33,6 +34,7 @@ export interface SwarmView {
   readonly addresses: ReadonlyMap<string, ReadonlySet<IpAddress>>;
   /** The certificates of HTTP routing. */
   readonly hostCertificates: readonly HostCertificate[];
+  readonly backups: BackupOverview | undefined;
   /**
    * How long tasks took from their creation to RUNNING, in seconds. Only tasks that have started since the last check
    * are included.
@@ -53,6 +55,7 @@ const nothing: Omit<SwarmView, "nodeId"> = {
   serviceTasks: [],
   addresses: new Map(),
   hostCertificates: [],
+  backups: undefined,
   startDelaysS: [],
 };
 
@@ -97,6 +100,7 @@ export class SwarmSampler {
         serviceTasks: serviceTasks(services, tasks),
         addresses: allocatedAddresses({ nodes, services, tasks }),
         hostCertificates: await this.#hostCertificates(swarm, { services, secrets }),
+        backups: await control.backups(),
         startDelaysS: this.#startDelays(tasks),
       };
     } catch (error) {

@@ -2,6 +2,7 @@ import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Occurrence } from "../base/meter.ts";
 import type { Finding, HostSummary } from "../doctor/mod.ts";
 import { usedRatio } from "./addresses.ts";
+import { backupAges } from "./backups.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";
 import type { LinkCounts } from "./traffic.ts";
@@ -136,6 +137,11 @@ export class WeftMetrics {
     this.#set("weft_service_tasks_running", "Running tasks of a service; on managers", [
       ...tasks.map(({ service, running }) => [{ service }, running] as const),
     ]);
+    this.#set(
+      "weft_backup_age_seconds",
+      "Age of the last good backup of a volume or of the swarm's records; on managers",
+      swarm.backups === undefined ? [] : backupAges(swarm.backups, Date.now()),
+    );
     this.#set(
       "weft_doctor_findings",
       "What weft doctor finds wrong on this host; on managers also in the swarm",
