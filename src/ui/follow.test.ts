@@ -51,6 +51,14 @@ test("a page gets every list, then only what changed", async () => {
   );
 });
 
+test("a page gets the volumes of services", async () => {
+  const daemon = new FakeDaemon();
+  daemon.answers["/weft/volumes"] = [{ name: "data", service: "web" }];
+  await using page = openPage(daemon);
+  await page.until(() => page.world().volumes.length > 0);
+  assert.deepEqual(page.world().volumes, daemon.answers["/weft/volumes"]);
+});
+
 test("a daemon that was away is asked for everything again", async () => {
   const daemon = new FakeDaemon();
   await using page = openPage(daemon);

@@ -38,6 +38,7 @@ const doctorMs = 30_000;
 const tunnelsMs = 10_000;
 const policyMs = 10_000;
 const routesMs = 10_000;
+const volumesMs = 10_000;
 const requestsMs = 5000;
 const addressesMs = 2000;
 const retryMs = 1000;
@@ -180,7 +181,7 @@ async function sendTraffic(daemon: Daemon, report: (message: Message) => void, s
   await Promise.all([sendRates().catch(ignoreUnsupported), sendFlows().catch(ignoreUnsupported)]);
 }
 
-/** Sends the doctor's findings, and the state of routes, policy, tunnels, floating addresses and peers. */
+/** Sends the doctor's findings, and the state of routes, policy, volumes, tunnels, floating addresses and peers. */
 async function sendReports(daemon: Daemon, report: (message: Message) => void, signal: AbortSignal): Promise<void> {
   const { get } = weftClient(daemon, signal);
   const every = (everyMs: number, read: () => Promise<Message>) =>
@@ -193,6 +194,7 @@ async function sendReports(daemon: Daemon, report: (message: Message) => void, s
       atMs: performance.now(),
     })),
     every(policyMs, async () => ({ kind: "policy", policy: await get("GET /weft/policy", { query: {} }) })),
+    every(volumesMs, async () => ({ kind: "volumes", volumes: await get("GET /weft/volumes", { query: {} }) })),
     every(addressesMs, async () => ({ kind: "addresses", addresses: await get("GET /weft/addresses", {}) })),
     every(tunnelsMs, async () => ({ kind: "peers", peers: await get("GET /weft/peers", {}) })),
     every(doctorMs, async () => ({

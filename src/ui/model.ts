@@ -8,6 +8,7 @@ import type {
   NodeTunnels,
   PeerStatus,
   PolicyList,
+  VolumeStatus,
 } from "../api/mod.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts } from "../problems/mod.ts";
 
@@ -141,6 +142,8 @@ export type Message =
   /** All floating addresses, and all WireGuard peers. They are sent again and again. */
   | { readonly kind: "addresses"; readonly addresses: readonly AddressStatus[] }
   | { readonly kind: "peers"; readonly peers: readonly PeerStatus[] }
+  /** The result of `weft volume ls`, without sizes. It is sent again and again. */
+  | { readonly kind: "volumes"; readonly volumes: readonly VolumeStatus[] }
   /** Every list was sent once. */
   | { readonly kind: "ready" }
   /** The daemon does not answer, for the reason in `why`, a sentence. The data on the page is old until the next `host`. */

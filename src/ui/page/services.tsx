@@ -1,9 +1,11 @@
+import type { VolumeStatus } from "../../api/mod.ts";
 import { shell } from "../../base/foreign-text.ts";
 import { countTasks } from "../../problems/mod.ts";
 import type { ServiceView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
 import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./components.tsx";
 import { duration } from "./format.ts";
+import { lastBackupOf } from "./last-backup.ts";
 import { linkTo } from "./route.ts";
 import type { Index, Placed } from "./state.ts";
 
@@ -97,6 +99,7 @@ export function Service({
   const { tone, text } = stateOf(service, index);
   const current = index.current.get(service.id) ?? [];
   const earlier = (index.history.get(service.id) ?? []).filter((one) => !current.includes(one)).slice(0, 20);
+  const volumes = index.world.volumes.filter((volume) => volume.service === service.name);
   const addresses = service.networks.flatMap(({ network, address }) => {
     const known = index.world.networks.get(network);
     return known === undefined || known.isIngress ? [] : [{ name: known.name, address }];
@@ -143,6 +146,12 @@ export function Service({
           <Tasks all={earlier} nowMs={nowMs} />
         </>
       )}
+      {volumes.length > 0 && (
+        <>
+          <h2>Volumes</h2>
+          <Volumes all={volumes} nowMs={nowMs} />
+        </>
+      )}
       <h2>Commands</h2>
       <div class="commands">
         <Command text={shell`docker service logs --follow --tail 50 ${service.name}`} />
@@ -152,6 +161,36 @@ export function Service({
         <Command text={shell`docker service update --force ${service.name}`} />
       </div>
     </>
+  );
+}
+
+function Volumes({ all, nowMs }: { readonly all: readonly VolumeStatus[]; readonly nowMs: number }) {
+  return (
+    <table class="list">
+      <thead>
+        <tr>
+          <th>Volume</th>
+          <th>Node</th>
+          <th>Last backup</th>
+        </tr>
+      </thead>
+      <tbody>
+        {all.map((volume) => {
+          const { name, node, backup } = volume;
+          const { tone, text } = lastBackupOf(volume, nowMs);
+          return (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              <td>{node === null ? "" : <a href={linkTo("nodes", node)}>{node}</a>}</td>
+              <td>
+                <State tone={tone}>{text}</State>
+                {backup && backup.error !== "" && <p class="error">{backup.error}</p>}
+              </td>
+            </tr>
+          );
+        })}
+      </tbody>
+    </table>
   );
 }
 

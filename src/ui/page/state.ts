@@ -1,4 +1,12 @@
-import type { AddressStatus, Finding, HttpStatus, NodeTunnels, PeerStatus, PolicyList } from "../../api/mod.ts";
+import type {
+  AddressStatus,
+  Finding,
+  HttpStatus,
+  NodeTunnels,
+  PeerStatus,
+  PolicyList,
+  VolumeStatus,
+} from "../../api/mod.ts";
 import { groupTasks, type PlacedTask, type TasksByService } from "../../problems/mod.ts";
 import type {
   ContainerView,
@@ -27,6 +35,7 @@ export interface PageState extends Tables {
   readonly tunnels: readonly NodeTunnels[];
   readonly addresses: readonly AddressStatus[];
   readonly peers: readonly PeerStatus[];
+  readonly volumes: readonly VolumeStatus[];
   readonly policy: PolicyList | undefined;
   readonly routes: HttpStatus | undefined;
   readonly requests: Requests | undefined;
@@ -40,6 +49,7 @@ export const emptyState: PageState = {
   tunnels: [],
   addresses: [],
   peers: [],
+  volumes: [],
   policy: undefined,
   routes: undefined,
   requests: undefined,
@@ -65,6 +75,8 @@ export function applyMessage(world: PageState, message: Message): PageState {
       return { ...world, addresses: message.addresses };
     case "peers":
       return { ...world, peers: message.peers };
+    case "volumes":
+      return { ...world, volumes: message.volumes };
     case "tunnels":
       return { ...world, tunnels: message.nodes };
     case "policy":
