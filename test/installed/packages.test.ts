@@ -49,8 +49,8 @@ for (const { debian, node, machine } of architectures) {
     assert.equal(await run("dpkg-deb", "-f", debianPackage(debian), "Architecture"), debian);
     assert.equal(rpmMachine, machine);
 
-    const native = [`node_modules/node-linux-${node}/bin/node`, "docker", "etcd", `**/linux_${node}/koffi.node`];
-    for (const pattern of native) {
+    const native = [`node_modules/node-linux-${node}/bin/node`, `**/linux_${node}/koffi.node`];
+    for (const pattern of [...native, "docker", "etcd", "restic"]) {
       const [program = pattern] = globSync(join(root, "usr/lib/weft", pattern));
       assert.match(await run("readelf", "-h", program), debian === "arm64" ? /Machine:\s+AArch64/ : /Machine:.*X86-64/);
       assert.ok((await neededGlibcMinor(program)) <= 34, program);
@@ -63,6 +63,7 @@ for (const { debian, node, machine } of architectures) {
     assert.ok(files.has("/usr/lib/weft/lib/page/page.js"), "the dashboard's page");
     const licence = (name: string) => readFileSync(join(root, `usr/share/doc/weft/copyright.${name}`), "utf8");
     for (const name of ["docker", "etcd"]) assert.match(licence(name), /Apache/);
+    assert.match(licence("restic"), /BSD-2/i);
     assert.match(licence("node"), /Node\.js is licensed/);
     assert.match(licence("libraries"), /^== zod .*\n\nMIT License/m);
   });

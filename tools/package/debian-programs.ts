@@ -34,6 +34,13 @@ export const debianPrograms: readonly Program[] = [
     ubuntu: { suite: "here", package: "etcd-server" },
     versions: /^3\.[45]\./,
   },
+  {
+    name: "restic",
+    debian: [{ suite: "trixie", package: "restic" }],
+    ubuntu: { suite: "here", package: "restic" },
+    // Backups need 0.14 or newer. Ubuntu 22.04 has 0.12.
+    versions: /^(0\.(1[4-9]|[2-9]\d)|[1-9]\d*)\./,
+  },
 ];
 
 /** Adds a program and its licence to the tree. */

@@ -14,6 +14,7 @@ AutoReqProv: no
 Requires: containerd >= 1.6, runc >= 1.1, nftables, iproute, procps-ng, util-linux, shadow-utils, ca-certificates
 Requires: libstdc++, glibc >= 2.34
 Recommends: tini-static, rsync
+Suggests: openssh-clients
 
 %description
 One daemon on each host, driven by the unmodified docker command: overlay
