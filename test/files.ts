@@ -116,6 +116,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/deploy": ["deploy", "node/images", "node/volumes", "manager/volume-moves", "api/routes/remote-tasks"],
   "installed/docker-host": ["daemon", "cli"],
   "installed/monitoring": ["daemon", "engine/containers", "engine/lifecycle"],
+  "installed/host-loss": ["swarm-backup", "manager/volume-restores", "backup", "notify"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],

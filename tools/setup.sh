@@ -229,6 +229,7 @@ setup_installed_tests() {
 
 # Unpacks the programs that tests run on booted hosts.
 setup_installed_apps() {
+  setup_backup_servers
   setup_postgres
   # Debian 11 is the last release with cAdvisor.
   unpack_packages bullseye cadvisor cadvisor

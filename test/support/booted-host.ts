@@ -169,6 +169,11 @@ export class BootedHost {
   async reboot(): Promise<void> {
     await succeeds("reboot", () => this.#options.tool("reboot"));
   }
+
+  /** Ends it without a shutdown, and deletes its files. */
+  async destroy(): Promise<void> {
+    await succeeds("destroy", () => this.#options.tool("destroy"));
+  }
 }
 
 function shell(script: string): readonly string[] {

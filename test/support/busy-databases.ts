@@ -57,14 +57,17 @@ const sqlite: Scripts = {
 const databases = [postgres, sqlite];
 export const databaseNames: readonly string[] = databases.map(({ name }) => name);
 
+export function databasesArchive(): Promise<string> {
+  return imageArchive("weft-databases", "tools/databases-image");
+}
+
 /** Resolves when each has commits. */
 export async function startBusyDatabases(
   lab: TestLab,
   megabytes: number,
   names = databaseNames,
 ): Promise<readonly BusyDatabase[]> {
-  const archive = await imageArchive("weft-databases", "tools/databases-image");
-  await lab.ok(1, "import", "-c", "ENV PGUSER=postgres", archive, "databases");
+  await lab.ok(1, "import", "-c", "ENV PGUSER=postgres", await databasesArchive(), "databases");
   const chosen = databases.filter(({ name }) => names.includes(name));
   return await Promise.all(chosen.map((scripts) => start(lab, scripts, megabytes)));
 }

@@ -1,4 +1,4 @@
-// An HTTP server at the gateway of a lab, which outlives every host and records what it gets.
+// An HTTP server at the gateway of test hosts, which outlives every host and records what it gets.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
@@ -27,10 +27,18 @@ const program = `
   server.listen(0, process.argv[1], () => console.log(server.address().port));
 `;
 
-export async function openWebhookReceiver({ lab }: TestLab): Promise<WebhookReceiver> {
-  const address = gatewayOf(lab.subnet);
+export function openWebhookReceiver({ lab }: TestLab): Promise<WebhookReceiver> {
+  return openWebhookReceiverAt({ namespace: `/run/netns/${lab.switchNamespace}`, address: gatewayOf(lab.subnet) });
+}
+
+/** @param at a network namespace that the test has made, by its path, and an address in it. */
+export async function openWebhookReceiverAt(at: {
+  readonly namespace: string;
+  readonly address: string;
+}): Promise<WebhookReceiver> {
+  const { namespace, address } = at;
   const node = [process.execPath, "--input-type=module", "--eval", program, address];
-  const child = spawn("nsenter", [`--net=/run/netns/${lab.switchNamespace}`, ...node], {
+  const child = spawn("nsenter", [`--net=${namespace}`, ...node], {
     stdio: ["ignore", "pipe", "inherit"],
   });
   const ended = once(child, "exit");
