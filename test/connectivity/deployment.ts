@@ -50,7 +50,8 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
 
   // The rules allow the partner's address once a task has looked it up.
   for (const role of roles) await untilResolved(clients[role].namespace, { name: partnerName });
-  const resolve = (query: Query) => untilResolved(server.namespace, query);
+  // Until a name is known, its queries go to the outside name server, which gives the partner's address for any.
+  const resolve = (query: Query, namespace = server.namespace) => untilResolved(namespace, query, layout.partner);
   const allocation = {
     server: server.addresses,
     clients: { manager: clients.manager.addresses, worker: clients.worker.addresses },
@@ -59,8 +60,8 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
       6: combination.ipv6 === "direct" ? await resolve({ name: names.server, type: "AAAA" }) : "",
     },
     peer: peer && {
-      address: await untilResolved(clients.worker.namespace, { name: `peer.${names.peer}` }),
-      alias: await untilResolved(outside, { name: `${names.server}.${names.network}.weft`, resolver: peer.resolver }),
+      address: await resolve({ name: `peer.${names.peer}` }, clients.worker.namespace),
+      alias: await resolve({ name: `${names.server}.${names.network}.weft`, resolver: peer.resolver }, outside),
     },
   };
   return { ...setup, allocation, servers, server, clients, peerResolver: peer?.resolver };
@@ -77,9 +78,10 @@ async function startServer(
   return task;
 }
 
-function untilResolved(namespace: string, query: Query): Promise<string> {
+function untilResolved(namespace: string, query: Query, except?: string): Promise<string> {
   return eventually(`${query.name} has an address`, async () => {
-    return (await lookUp(namespace, query, AbortSignal.timeout(scaledTimeout(2000))).catch(() => "")) || undefined;
+    const address = await lookUp(namespace, query, AbortSignal.timeout(scaledTimeout(2000))).catch(() => "");
+    return address !== "" && address !== except && address;
   });
 }
 
