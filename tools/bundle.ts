@@ -11,7 +11,7 @@ import { cp, mkdir, open, readFile, rename, rm, writeFile } from "node:fs/promis
 import { dirname } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { type BuildOptions, build, type Plugin } from "esbuild";
-import { builtThreads, luaDirectory, programs, sourceCommit } from "../src/base/installation.ts";
+import { builtThreads, programs, sourceCommit } from "../src/base/installation.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 
@@ -127,7 +127,9 @@ async function bundlePrograms(directory: string): Promise<void> {
   const { weft, ...others } = programs;
   await bundle(optionsFor(others, directory));
   await bundle({ ...optionsFor({ weft }, directory), plugins: [lazyKoffi] });
-  await cp(luaDirectory, `${directory}/lua`, { recursive: true, filter: (path) => !/test[^/]*$/.test(path) });
+  // After an install from a git address this script is bundled itself, so `luaDirectory` would be the package's.
+  const lua = `${home}src/http-routing/haproxy/lua`;
+  await cp(lua, `${directory}/lua`, { recursive: true, filter: (path) => !/test[^/]*$/.test(path) });
   await addPageAndCommit(directory);
 }
 
