@@ -362,6 +362,20 @@ test("IPv6 clients are led in soon after the kernel or another program has stopp
   assert.deepEqual(state(), ["direct", []]);
 });
 
+test("UDP flows that began before a port was published end also if the kernel refused the port at first", async (t) => {
+  const [kernel, refusals] = [openFakeKernel(), new Map([["mesh/port/udp 8080", 1]])];
+  const flush = t.mock.method(kernel, "flushConntrack");
+  const { services, mesh, sync, advanceInTurns } = await open(kernel, refusals);
+  const searched = () => new Set(flush.mock.calls.map(({ arguments: [ns] }) => ns));
+  sync();
+  services.set("n", "a", record("a", "10.0.0.5", { ingressPorts: [{ ...http, protocol: "udp" }] }));
+  await mesh.settle();
+  assert.deepEqual(searched(), new Set());
+  await advanceInTurns(3000);
+  await mesh.settle();
+  assert.deepEqual(searched(), new Set(["host", { path: sandbox.path }]));
+});
+
 test("while an update changes the ports, each leads to the tasks that have it", async () => {
   const { kernel, services, mesh, sync } = await open();
   sync();

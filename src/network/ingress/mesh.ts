@@ -56,6 +56,8 @@ interface Opened {
   isHeld: boolean;
   /** The ports that are published now. */
   readonly published: Map<string, PublishedMeshPort>;
+  /** Those of them that the kernel has accepted. A refused change may have left anything there. */
+  readonly programmed: WeakSet<PublishedMeshPort>;
   readonly flows: MeshFlows;
   /** Brings ports into the kernel, by their keys. */
   readonly loop: KeyedLoop<string>;
@@ -190,6 +192,7 @@ export class RoutingMesh implements AsyncDisposable {
       stack,
       isHeld: true,
       published: new Map(),
+      programmed: new WeakSet(),
       flows: stack.use(new MeshFlows(this.#deps, sandbox, (): Promise<void> => opened.loop.settle())),
       loop: new KeyedLoop({
         clock,
@@ -275,7 +278,8 @@ export class RoutingMesh implements AsyncDisposable {
       hasIpv6,
       before: before?.slots ?? [],
     });
-    opened.published.set(key, { port, service, bindings, holder, slots, ipv6 });
+    const next: PublishedMeshPort = { port, service, bindings, holder, slots, ipv6 };
+    opened.published.set(key, next);
     await kernel.reconcile(unitOf(key), objects, signal);
     crashPoint("mesh.publish");
     if (!hasIpv6) await entry.releaseIpv6(key, signal);
@@ -286,7 +290,9 @@ export class RoutingMesh implements AsyncDisposable {
       });
     }
     hostPorts.refuseOthers(holder);
-    const isLedAnew = before === undefined || (before.ipv6 === "direct") !== (ipv6 === "direct");
+    opened.programmed.add(next);
+    const isLedAnew =
+      before === undefined || !opened.programmed.has(before) || (before.ipv6 === "direct") !== (ipv6 === "direct");
     if (port.protocol === "udp") {
       if (isLedAnew) opened.flows.cutEarlier(port.publishedPort, { hasIpv6: ipv6 === "direct" });
       if (slots.length > 0 && (isLedAnew || before.slots.length === 0))
