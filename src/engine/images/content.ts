@@ -1,3 +1,4 @@
+import { addAbortListener } from "node:events";
 import { open } from "node:fs/promises";
 import { join } from "node:path";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -282,6 +283,8 @@ export async function* streamBlobThrough(
   const { info } = await containerd.content.info({ digest }, { signal });
   const root = await containerd.rootOf("io.containerd.content.v1", "content");
   await using file = root === undefined ? undefined : await open(blobFileIn(root, digest)).catch(() => undefined);
+  // A server whose client has gone may never end this generator.
+  using _closing = addAbortListener(signal, () => file?.close().catch(() => {}));
   const sizeBytes = Number(info?.size);
   if (file === undefined || (await file.stat()).size !== sizeBytes) {
     for await (const { data } of containerd.content.read({ digest, offset: 0n, size: 0n }, { signal })) yield data;
