@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { isCurrent } from "../../swarm/volumes/status.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, NodeStatusSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { rebindVolume } from "../volumes/rebind.ts";
 import { keepReturnedTasks } from "./returned-tasks.ts";
 import { ServiceWorld } from "./testing.ts";
 import { type ServiceOptions, withImage } from "./testing-specs.ts";
@@ -61,4 +63,21 @@ test("a task with the data takes over from its replacement, unless a user has ch
     await bringBack(world, "n3");
     assert.equal(await shown(id), isChosen ? "n1" : "n3");
   }
+});
+
+test("a task whose kept volume has gone to another node does not displace its replacement", async () => {
+  const { world, deployOnN3, report } = await openSwarm();
+  const id = await deployOnN3({ label: "keep" });
+  await world.setState("n3", NodeStatus_State.DOWN);
+  await world.run(600_000);
+  await report("n1", ["data"]);
+  const wanted = await world.objects.write((draft) => {
+    rebindVolume(draft, { name: "data", service: "", nodeId: "n1" }, "fresh");
+    keepReturnedTasks(draft, "n3");
+    return draft
+      .tasksOf("service", id)
+      .filter(isCurrent)
+      .map(({ nodeId }) => nodeId);
+  });
+  assert.deepEqual(wanted, [""]);
 });

@@ -5,6 +5,7 @@ import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { hasLostClaim } from "../volumes/task-claims.ts";
 import { isDirty } from "./dirty.ts";
 import { hasEnded, isJob, isOfThisRun, isRunning, slotKey, slotsOf } from "./slots.ts";
 
@@ -28,6 +29,7 @@ export function keepReturnedTasks(draft: Draft, nodeId: string): void {
     for (const slot of slotsOf({ tasks })) {
       const task = slot.tasks.findLast(isGivenUp);
       if (task === undefined || isDirty(view, task) || !isOfThisRun(view, task) || draft.isFull) continue;
+      if (hasLostClaim(draft, task)) continue;
       const dataNodeIds = volumeUsesOf(draft, task).map(({ binding }) => binding.location?.nodeId);
       const hasData = !isJob(view) && dataNodeIds.length > 0 && dataNodeIds.every((id) => id === nodeId);
       if (slot.live.some((other) => hasStarted(other) && (!hasData || other.nodeId === nodeId))) continue;

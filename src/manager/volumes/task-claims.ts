@@ -8,8 +8,8 @@ import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeClaim_Accepts } from "../../wire/gen/volumes_pb.ts";
 
 /**
- * Gives an assigned task the current claims of its kept volumes, or stops it if one of them has gone to another node
- * or is being restored. A task that was displaced before its service got the label has no claim, and runs on.
+ * Gives an assigned task the current claims of its kept volumes, or stops it if it has lost one. A task that was
+ * displaced before its service got the label has no claim, and runs on.
  */
 export function updateClaims(draft: Draft, task: Task): void {
   if (!isCurrent(task)) return;
@@ -17,12 +17,22 @@ export function updateClaims(draft: Draft, task: Task): void {
   if (!equals(TaskSchema, task, next)) draft.put("task", next);
 }
 
+/** Whether a kept volume that the task has claimed has gone to another node, or is being replaced by a backup. */
+export function hasLostClaim(view: View, task: Task): boolean {
+  return volumeUsesOf(view, task).some((use) => {
+    if (!use.isKept) return false;
+    if (isOn(use, task)) return claimOn(use, task.nodeId).accepts === VolumeClaim_Accepts.RESTORED;
+    return task.weftVolumes.some(({ name }) => name === use.name);
+  });
+}
+
 function withClaims(view: View, task: Task): Task {
   const uses = volumeUsesOf(view, task).filter(({ isKept }) => isKept);
   if (uses.length === 0 && task.weftVolumes.length === 0) return task;
-  const isHere = ({ binding }: VolumeUse) => binding.location?.nodeId === task.nodeId;
-  const isSuperseded = uses.some((use) => !isHere(use) && task.weftVolumes.some(({ name }) => name === use.name));
-  const weftVolumes = uses.filter(isHere).map((use) => claimOn(use, task.nodeId));
-  const isReplaced = weftVolumes.some(({ accepts }) => accepts === VolumeClaim_Accepts.RESTORED);
-  return isSuperseded || isReplaced ? { ...task, desiredState: TaskState.SHUTDOWN } : { ...task, weftVolumes };
+  if (hasLostClaim(view, task)) return { ...task, desiredState: TaskState.SHUTDOWN };
+  return { ...task, weftVolumes: uses.filter((use) => isOn(use, task)).map((use) => claimOn(use, task.nodeId)) };
+}
+
+function isOn({ binding }: VolumeUse, { nodeId }: Task): boolean {
+  return binding.location?.nodeId === nodeId;
 }
