@@ -1,9 +1,11 @@
 // A receiver is a secret of the swarm. Its data is the URL, and its labels have the format and what was sent. Managers of
 // earlier releases store and copy such secrets like any other.
+
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { Secret } from "../base/secret.ts";
 import { managersOnlyLabel, parseJson, type ServiceControl } from "../swarm/mod.ts";
+import type { Secret as SecretObject } from "../wire/gen/swarm_objects_pb.ts";
 import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { messageOf } from "../wire/json/fields.ts";
 import { type DeliveryRecord, type Format, isFormat, isReceiverName, type ProblemTitle, type Target } from "./model.ts";
@@ -68,4 +70,10 @@ export async function writeRecord(store: SecretStore, { id }: Receiver, record: 
   const { name = "", labels = {} } = spec?.annotations ?? {};
   const annotations = { name, labels: { ...labels, [recordLabel]: JSON.stringify(record) } };
   await store.updateSecret(id, meta?.version?.index ?? 0n, create(SecretSpecSchema, { annotations }));
+}
+
+/** The name of the receiver whose URL a secret has; undefined for other secrets. */
+export function receiverNameOf({ spec }: SecretObject): string | undefined {
+  const { name = "", labels = {} } = spec?.annotations ?? {};
+  return name.startsWith(namePrefix) && Object.hasOwn(labels, formatLabel) ? name.slice(namePrefix.length) : undefined;
 }

@@ -1,5 +1,9 @@
+import { shell } from "../../base/foreign-text.ts";
+import { receiverNameOf } from "../../notify/mod.ts";
+import { backupSettingsKind } from "../../swarm/mod.ts";
 import type { Config, Secret } from "../../wire/gen/swarm_objects_pb.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
+import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
 import { parseConfigSpec, parseSecretSpec } from "../parse/secret.ts";
@@ -50,7 +54,18 @@ async function updateSecret(call: Call, modules: ApiModules): Promise<Reply> {
 
 async function removeSecret(call: Call, modules: ApiModules): Promise<Reply> {
   const control = modules.swarm.control();
-  await control.removeSecret((await control.findSecret(idOf(call))).id);
+  const secret = await control.findSecret(idOf(call));
+  const name = secret.spec?.annotations?.name ?? "";
+  // Users remove all secrets in one command, and rely on the refusal for those that are in use.
+  const receiver = receiverNameOf(secret);
+  if (receiver !== undefined) {
+    throw invalid(`secret '${name}' is in use by notifications: remove it with ${shell`weft notify rm ${receiver}`}`);
+  }
+  const backups = await control.resources(backupSettingsKind);
+  if (backups.some(({ value }) => value.secret === name && value.mode !== "off")) {
+    throw invalid(`secret '${name}' is in use by the swarm's backups: first run weft backups disable`);
+  }
+  await control.removeSecret(secret.id);
   return empty();
 }
 
