@@ -1,4 +1,5 @@
 import type { BackupContents } from "../api/mod.ts";
+import { humanSize } from "../base/human-size.ts";
 import { columns } from "./command.ts";
 
 /** The list of a backup's contents as text. Pure. */
@@ -11,11 +12,14 @@ export function formatContents(contents: BackupContents): string {
     swarmLine(contents.swarm),
     ...part(
       "containers, with the files that they have changed",
-      containers.map(({ name, image, bytes }) => [name, `${size(bytes)}, of ${image}`]),
+      containers.map(({ name, image, bytes }) => [name, `${humanSize(bytes)}, of ${image}`]),
     ),
     ...part(
       "images",
-      images.map((image) => [nameOf(image), image.isWhole ? size(image.bytes) : "only the name; restoring pulls it"]),
+      images.map((image) => [
+        nameOf(image),
+        image.isWhole ? humanSize(image.bytes) : "only the name; restoring pulls it",
+      ]),
     ),
     ...part(
       "networks",
@@ -39,8 +43,8 @@ export function changedWarning(volume: string): string {
 
 function volumeText({ bytes, pauseMs }: BackupContents["volumes"][number]): string {
   if (bytes === null) return "without its files";
-  if (pauseMs === undefined) return size(bytes);
-  return `${size(bytes)}, consistent${pauseMs === 0 ? "" : `, paused for ${(pauseMs / 1000).toFixed(2)} s`}`;
+  if (pauseMs === undefined) return humanSize(bytes);
+  return `${humanSize(bytes)}, consistent${pauseMs === 0 ? "" : `, paused for ${(pauseMs / 1000).toFixed(2)} s`}`;
 }
 
 /** The summary after `weft backup`. Pure. */
@@ -66,7 +70,7 @@ export function formatTaken(
       : "It contains this host's keys and its containers' environments unencrypted. Keep it as safe as the host, or use --passphrase-file.";
   return [
     formatContents(contents),
-    `Written: ${file === "-" ? "standard output" : file}${bytes === undefined ? "" : `, ${size(bytes)}`}`,
+    `Written: ${file === "-" ? "standard output" : file}${bytes === undefined ? "" : `, ${humanSize(bytes)}`}`,
     ...(without.length === 0
       ? []
       : [
@@ -87,11 +91,4 @@ function swarmLine({ role, isLocked, services, secrets, configs, nodes }: Backup
 
 function nameOf({ id, names, digests }: BackupContents["images"][number]): string {
   return names.join(", ") || digests[0] || id.slice(7, 19);
-}
-
-/** Writes a size as docker does. */
-export function size(bytes: number): string {
-  const units = ["B", "kB", "MB", "GB", "TB"];
-  const step = Math.min(Math.floor(Math.log10(Math.max(bytes, 1)) / 3), units.length - 1);
-  return `${Number((bytes / 1000 ** step).toPrecision(3))} ${units[step]}`;
 }

@@ -5,7 +5,7 @@ import { ageOf } from "../base/human-duration.ts";
 import { table } from "./output.ts";
 
 export const resumeAdvice =
-  "Backups are held, because another swarm has written to this repository. When that swarm is gone for good, run: weft backups enable";
+  "Backups are held, because another swarm may be using this repository. To take it over, which stops the other one's backups, run: weft backups enable";
 
 export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): string {
   const { volumes, records, intervalMs } = backups;
@@ -26,7 +26,7 @@ export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): strin
 }
 
 export function formatSettings({ mode, repository, intervalMs, keepDays }: SwarmBackupsStatus): string {
-  const where = `Repository: ${repository ?? "unknown, because the secret with its password was removed"}`;
+  const where = `Repository: ${repository ?? "unknown, because its secret was removed: run weft backups enable REPOSITORY --password-file FILE"}`;
   if (mode === "held") return `${where}\n${resumeAdvice}`;
   if (mode === "off")
     return `${where}\nBackups are off. Snapshots stay, and can be restored. To go on, run: weft backups enable`;

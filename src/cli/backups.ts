@@ -3,8 +3,8 @@ import type { InputOf } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import { ageOf } from "../base/human-duration.ts";
+import { humanSize } from "../base/human-size.ts";
 import { restartTimeoutMs } from "./backup.ts";
-import { size } from "./backup-contents.ts";
 import { repositoryHelp, repositoryOf, repositoryOptions } from "./backups-repository.ts";
 import { areBackupsWell, formatBackups, formatSettings, resumeAdvice } from "./backups-status.ts";
 import type { Command, Option, ParsedArguments } from "./command.ts";
@@ -208,7 +208,7 @@ async function list({ words, has }: ParsedArguments, signal: AbortSignal): Promi
   const rows = [
     ...shown.volumes
       .toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name))
-      .map(({ name, time, bytes, services }) => [name, ...when(time), size(bytes), services.join(",")]),
+      .map(({ name, time, bytes, services }) => [name, ...when(time), humanSize(bytes), services.join(",")]),
     ...shown.records.map(({ time }) => ["(records and images)", ...when(time)]),
   ];
   const text =

@@ -4,6 +4,7 @@ import type { HttpStatus } from "../api/contract/mod.ts";
 import { systemClock } from "../base/clock.ts";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
+import { humanSize } from "../base/human-size.ts";
 import type {
   Change,
   ChangedValue,
@@ -15,7 +16,6 @@ import type {
   SwarmState,
   Unmount,
 } from "../deploy/mod.ts";
-import { size } from "./backup-contents.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { loadDeploy, operatorName } from "./deploy-project.ts";
 import { partsOf } from "./option-values.ts";
@@ -145,7 +145,7 @@ export function formatUnmount(unmount: Unmount, swarm: SwarmState): string {
 function formatData({ data }: Unmount, { nodes }: SwarmState): string {
   const parts = data.map(({ kind, name, nodeId, sizeBytes }) => {
     const node = nodes.find(({ ID }) => ID === nodeId)?.Description?.Hostname ?? nodeId;
-    return `the ${kind} ${name} (${sizeBytes === undefined ? "size unknown" : size(sizeBytes)}${node === undefined ? "" : ` on ${node}`})`;
+    return `the ${kind} ${name} (${sizeBytes === undefined ? "size unknown" : humanSize(sizeBytes)}${node === undefined ? "" : ` on ${node}`})`;
   });
   return [...new Set(parts)].join(", ");
 }

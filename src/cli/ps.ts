@@ -1,5 +1,5 @@
 import type { ListedTask } from "../api/mod.ts";
-import { size } from "./backup-contents.ts";
+import { humanSize } from "../base/human-size.ts";
 import type { Command } from "./command.ts";
 import { print, table, warn } from "./output.ts";
 import { callWeft } from "./weft-api.ts";
@@ -24,6 +24,6 @@ function rowOf({ name, node, state, isStopping, usage }: ListedTask): readonly s
   const figures =
     usage === null
       ? ["-", "-", "-"]
-      : [usage.health || "-", `${usage.cpuPercent.toFixed(1)}%`, size(usage.memoryBytes)];
+      : [usage.health || "-", `${usage.cpuPercent.toFixed(1)}%`, humanSize(usage.memoryBytes)];
   return [name, node ?? "-", isStopping ? "stopping" : state, ...figures];
 }

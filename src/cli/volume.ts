@@ -1,7 +1,7 @@
 import type { VolumeMove, VolumeStatus } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
-import { size } from "./backup-contents.ts";
+import { humanSize } from "../base/human-size.ts";
 import { backupAge } from "./backups-status.ts";
 import type { Command } from "./command.ts";
 import { print, printLine, table } from "./output.ts";
@@ -129,7 +129,7 @@ function formatLeftovers(statuses: readonly VolumeStatus[]): string {
 }
 
 function sizeText(bytes: VolumeStatus["sizeBytes"]): string {
-  return typeof bytes === "number" ? size(bytes) : "unknown";
+  return typeof bytes === "number" ? humanSize(bytes) : "unknown";
 }
 
 function describeMove({ volumes, from, to, phase, error, oldCopies }: VolumeMove): string {

@@ -24,15 +24,22 @@ const endMarker = Buffer.alloc(1024);
 
 /**
  * A tar with other paths than the volume's would be restored where the program does not look, and it would start empty.
+ * A dump may leave out journals and temporary directories, so it needs one name and most directories of the volume's top.
  * Tars often lack the top directory, whose owner and mode databases check.
  */
-const finish = `cd /data
+const finish = `cd /volume
+common=0 found=0 missing=0 example=
 for name in * .[!.]*; do
-  [ -e "$name" ] && [ -e "/volume/$name" ] || continue
-  chown --reference=/volume . && exec chmod --reference=/volume .
+  [ -e "$name" ] && [ "$name" != lost+found ] || continue
+  if [ -e "/data/$name" ]; then common=1; else example=$name; fi
+  [ -d "$name" ] || continue
+  if [ -d "/data/$name" ]; then found=$((found + 1)); else missing=$((missing + 1)); fi
 done
-echo "the tar has none of the names at the top of the volume, such as $(ls -A /volume | head -n 1)" >&2
-exit 1`;
+if [ $common = 0 ] || { [ $missing -gt 0 ] && [ $missing -ge $found ]; }; then
+  echo "the tar lacks too many of the names at the top of the volume, such as $example" >&2
+  exit 1
+fi
+chown --reference=/volume /data && chmod --reference=/volume /data`;
 
 /** @throws {EngineError} with the command's error output. */
 export async function dumpVolume(deps: SwarmBackupDeps, dump: Dump, signal: AbortSignal): Promise<void> {

@@ -9,20 +9,26 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import type { BackupSettings, BackupVolume } from "../swarm/mod.ts";
 import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
-import { readCatalogue, recordsTags, type SavedVolume, savedVolume, volumeTags } from "./catalogue.ts";
+import { type Catalogue, readCatalogue, recordsTags, type SavedVolume, savedVolume, volumeTags } from "./catalogue.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
+import { epochTag, newestEpochOf, withoutSuperseded } from "./epochs.ts";
 import { describeSwarm, imagesToSave, recordsPaths, saveImages } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import type { Snapshot, SnapshotSource } from "./restic.ts";
 import { planExpiry } from "./retention.ts";
 import type { Job } from "./schedule.ts";
 import { openScratch } from "./scratch.ts";
-import { readRepository } from "./settings.ts";
+import { readRepository, stopBackups } from "./settings.ts";
 
 export interface JobOutcome {
   readonly savedAtMs: number;
   /** Says what it had to leave out. Empty if nothing. */
   readonly warning: string;
+}
+
+interface Target {
+  readonly repository: Repository;
+  readonly epoch: number;
 }
 
 const defaultMaxPauseMs = 10_000;
@@ -45,13 +51,21 @@ export class Jobs {
     if (job.items.some(({ result }) => (result?.failures ?? 0) > 0)) {
       await this.#holding([swarm], () => this.#deps.restic.unlock(swarm, signal));
     }
-    if (job.kind === "volumes") return await this.#saveVolumes(repository, job, signal);
-    if (job.kind === "records") return await this.#saveRecords(repository, signal);
-    return await this.#prune(repository, settings.keepDays, signal);
+    const target = { repository, epoch: settings.epoch ?? 0 };
+    if (job.kind === "volumes") return await this.#saveVolumes(target, job, signal);
+    const snapshots = await this.#deps.restic.snapshots(swarm, signal);
+    if (newestEpochOf(snapshots) > target.epoch) {
+      await stopBackups(this.#deps, "held");
+      throw new EngineError("conflict", "another swarm has taken the repository over");
+    }
+    if (job.kind === "records") return await this.#saveRecords(target, signal);
+    const catalogue = readCatalogue(withoutSuperseded(snapshots));
+    return await this.#prune(repository, { catalogue, keepDays: settings.keepDays }, signal);
   }
 
-  #saveVolumes(repository: Repository, { nodeId, items }: Extract<Job, { kind: "volumes" }>, signal: AbortSignal) {
+  #saveVolumes(target: Target, { nodeId, items }: Extract<Job, { kind: "volumes" }>, signal: AbortSignal) {
     const { swarm, restic, clock } = this.#deps;
+    const { repository } = target;
     const repositories = items.map(({ name }) => repository.ofVolume(name));
     return this.#holding(repositories, async () => {
       for (const { name } of items.filter(({ result }) => result?.failures !== 0)) {
@@ -69,21 +83,22 @@ export class Jobs {
         dump: items[0]?.dump,
       };
       const startMs = clock.wall().getTime();
-      const { snapshots } = await responseOf(swarm.nodeClient(BackupCalls, nodeId).saveVolumes(request, signal));
-      const elapsedMs = clock.wall().getTime() - startMs;
+      const call = swarm.nodeClient(BackupCalls, nodeId).saveVolumes(request, signal);
+      const { snapshots, copiedAfterMs } = await responseOf(call, items[0]?.node ?? nodeId);
+      // All get one time, so that a restore up to a time never takes only some of them.
+      const timeMs = Math.min(startMs + Math.ceil(Math.max(copiedAfterMs, 0)), clock.wall().getTime());
       const saved = items.map((volume) => {
-        const { id, bytes, labels, copiedAfterMs = 0 } = snapshots.find(({ name }) => name === volume.name) ?? {};
-        const timeMs = startMs + Math.ceil(Math.min(Math.max(copiedAfterMs, 0), elapsedMs));
+        const { id, bytes, labels } = snapshots.find(({ name }) => name === volume.name) ?? {};
         return checkSaved(volume, { snapshotId: id, bytes, labels, timeMs });
       });
       const source = { fileName: "volumes.json", input: Readable.from([Buffer.from(JSON.stringify(saved))]) };
-      await this.#addEntry(repository, { source, tags: volumeTags(saved) }, signal);
-      return { savedAtMs: Math.min(...saved.map(({ timeMs }) => timeMs)), warning: "" };
+      await this.#addEntry(target, { source, tags: volumeTags(saved) }, signal);
+      return { savedAtMs: timeMs, warning: "" };
     });
   }
 
   /** The records are copied first, so the images are those of the same or a later state. */
-  async #saveRecords(repository: Repository, signal: AbortSignal): Promise<JobOutcome> {
+  async #saveRecords(target: Target, signal: AbortSignal): Promise<JobOutcome> {
     const { swarm, backups, clock } = this.#deps;
     const savedAtMs = clock.wall().getTime();
     await using scratch = await openScratch(this.#deps);
@@ -93,22 +108,25 @@ export class Jobs {
     });
     const records = await describeSwarm(swarm, { isLocked: unlockKey !== undefined });
     const images = await imagesToSave(this.#deps);
-    const warning = await saveImages(this.#deps, { repository: repository.ofImages(), images }, signal).then(
+    const warning = await saveImages(this.#deps, { repository: target.repository.ofImages(), images }, signal).then(
       () => "",
       (error: unknown) => `the records were saved, but not all images: ${messageOf(error)}`,
     );
     const files = new Map(unlockKey === undefined ? [] : [[recordsPaths.unlockKey, unlockKey.reveal()]]);
     const source = { directory: scratch.directory, files };
-    await this.#addEntry(repository, { source, tags: recordsTags(records, images) }, signal);
+    await this.#addEntry(target, { source, tags: recordsTags(records, images) }, signal);
     return { savedAtMs, warning };
   }
 
   /** Entries are removed last, so that an interrupted prune is repeated. */
-  async #prune(repository: Repository, keepDays: number, signal: AbortSignal): Promise<JobOutcome> {
+  async #prune(
+    repository: Repository,
+    { catalogue, keepDays }: { readonly catalogue: Catalogue; readonly keepDays: number },
+    signal: AbortSignal,
+  ): Promise<JobOutcome> {
     const { restic, clock } = this.#deps;
     const savedAtMs = clock.wall().getTime();
     const [swarm, images] = [repository.ofSwarm(), repository.ofImages()];
-    const catalogue = readCatalogue(await restic.snapshots(swarm, signal));
     const problems: string[] = [];
     const note = (error: unknown) => {
       signal.throwIfAborted();
@@ -142,12 +160,14 @@ export class Jobs {
   }
 
   async #addEntry(
-    repository: Repository,
+    { repository, epoch }: Target,
     entry: { readonly source: SnapshotSource; readonly tags: readonly string[] },
     signal: AbortSignal,
   ): Promise<void> {
     const swarm = repository.ofSwarm();
-    await this.#holding([swarm], () => this.#deps.restic.backup(swarm, entry, signal));
+    await this.#holding([swarm], () =>
+      this.#deps.restic.backup(swarm, { ...entry, tags: [...entry.tags, epochTag(epoch)] }, signal),
+    );
   }
 
   /** Volumes' repositories are taken in one order, and `swarm` is taken last. */

@@ -3,45 +3,70 @@ import { dirname } from "node:path";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type ConsistentCopy, reserveFreeSpace, type Volume } from "../engine/mod.ts";
 import type { NodeHandlers } from "../swarm/mod.ts";
-import type { BackupCalls, SaveVolumesRequest } from "../wire/gen/node_backups_pb.ts";
+import type { BackupCalls, RestoreSnapshotRequest, SaveVolumesRequest } from "../wire/gen/node_backups_pb.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { dumpVolume } from "./dump.ts";
 import { Repository } from "./repository.ts";
 import { openScratch } from "./scratch.ts";
 
 export function nodeHandlers(deps: SwarmBackupDeps): Omit<NodeHandlers<typeof BackupCalls>, "runJobs"> {
-  const { volumes, restic, clock } = deps;
+  const { restic, clock } = deps;
   return {
     async *saveVolumes(request, signal) {
       const startMs = clock.now();
-      const found = await findVolumes(deps, request);
+      const found = await findIdentical(deps, request);
       const snapshots = [];
+      let copiedAfterMs: number | undefined;
       for await (const { name, directory } of copiesOf(deps, { ...request, volumes: found }, signal)) {
-        const copiedAfterMs = clock.now() - startMs;
+        copiedAfterMs ??= clock.now() - startMs;
         const repository = new Repository(request.volumes.find((one) => one.name === name)?.repository ?? {});
         const snapshot = await restic.backup(repository, { source: { directory } }, signal);
-        snapshots.push({ name, ...snapshot, copiedAfterMs, labels: found.find((one) => one.name === name)?.labels });
+        snapshots.push({ name, ...snapshot, labels: found.find((one) => one.name === name)?.labels });
       }
       // A move or a restore may have given the name to another volume.
-      await findVolumes(deps, request);
-      yield { snapshots };
+      await findIdentical(deps, request);
+      yield { snapshots, copiedAfterMs };
     },
 
-    async *restoreSnapshot({ repository, snapshotId, name, labels }, signal) {
-      await using staged = await (name === "" ? openScratch(deps) : volumes.stage(name));
-      const { directory } = staged;
-      const restore = (until: AbortSignal) =>
-        restic.restore(new Repository(repository ?? {}), { id: snapshotId, directory }, until);
-      await reserveFreeSpace({ path: dirname(directory), clock }, restore, signal);
-      signal.throwIfAborted();
-      if (name !== "") await staged.commit(labels);
+    async findVolumes(request) {
+      const names = (await deps.volumes.list()).map(({ name }) => name).filter((name) => request.names.includes(name));
+      const users = names.flatMap((volume) =>
+        deps.containers
+          .list()
+          .filter(({ id }) => deps.volumes.holdersOf(volume).includes(id))
+          .map(({ name, spec }) => ({ volume, name, taskId: spec.task?.id })),
+      );
+      return { names, users };
+    },
+
+    async *restoreSnapshot(request, signal) {
+      await restoreSnapshot(deps, request, signal);
       yield {};
     },
   };
 }
 
+async function restoreSnapshot(
+  deps: SwarmBackupDeps,
+  request: RestoreSnapshotRequest,
+  signal: AbortSignal,
+): Promise<void> {
+  const { volumes, restic, clock } = deps;
+  const { snapshotId: id, name, labels } = request;
+  const repository = new Repository(request.repository ?? {});
+  await using staged = await (name === "" ? openScratch(deps) : volumes.stage(name));
+  const { directory } = staged;
+  await reserveFreeSpace(
+    { path: dirname(directory), clock },
+    (until) => restic.restore(repository, { id, directory }, until),
+    signal,
+  );
+  signal.throwIfAborted();
+  if (name !== "") await staged.commit(labels);
+}
+
 /** @throws {EngineError} `conflict` unless each volume is the one that the managers mean. */
-async function findVolumes({ volumes }: SwarmBackupDeps, request: SaveVolumesRequest): Promise<readonly Volume[]> {
+async function findIdentical({ volumes }: SwarmBackupDeps, request: SaveVolumesRequest): Promise<readonly Volume[]> {
   const all = await volumes.list();
   return request.volumes.map(({ name, identity }) => {
     const found = all.find((volume) => volume.name === name);

@@ -1,4 +1,5 @@
 // The managers' records are saved with a description of the swarm, and with the images that are in no registry.
+
 import { Readable } from "node:stream";
 import { EngineError, hasCode, messageOf } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
@@ -7,6 +8,7 @@ import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import type { RecordsEntry, SavedImage, SavedRecords } from "./catalogue.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import type { Repository } from "./repository.ts";
+import type { Snapshot } from "./restic.ts";
 
 /** In a snapshot: a file of `weft backup` below `/data`, and the key that opens it if the swarm locks its managers. */
 export const recordsPaths = { fileName: "records.weft", unlockKey: "/unlock-key" };
@@ -82,18 +84,20 @@ export async function readImages(
   },
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  if (request.images.length === 0) return [];
   const repository = request.repository.ofImages();
-  const snapshots = await restic.snapshots(repository, signal);
+  let snapshots: Promise<readonly Snapshot[]> | undefined;
   const problems: string[] = [];
   for (const image of request.images) {
     try {
-      const id = snapshots.findLast(({ tags }) => tags.includes(image.id))?.id;
+      snapshots ??= restic.snapshots(repository, signal);
+      const id = (await snapshots).findLast(({ tags }) => tags.includes(image.id))?.id;
       if (id === undefined) throw new EngineError("not-found", "it is not in the repository");
-      await using archive = Readable.from(restic.dump(repository, { id, path: `/${imageFileName}` }, signal), {
+      const archive = Readable.from(restic.dump(repository, { id, path: `/${imageFileName}` }, signal), {
         objectMode: false,
       });
-      await request.read(image, archive);
+      // The reader gets the error. The stream may fail again while it is destroyed.
+      archive.on("error", () => {});
+      await request.read(image, archive).finally(() => archive.destroy());
     } catch (error) {
       signal.throwIfAborted();
       problems.push(`cannot read image ${image.names[0] ?? image.id}: ${messageOf(error)}`);

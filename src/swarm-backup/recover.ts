@@ -6,19 +6,22 @@
 
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { Readable } from "node:stream";
 import * as z from "zod";
 import { writeFileAtomic } from "../base/atomic-file.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { shell } from "../base/foreign-text.ts";
 import { tryParseIp } from "../base/ip.ts";
 import { Secret } from "../base/secret.ts";
-import { parseJson, probeHost } from "../swarm/mod.ts";
+import { type BackupVolume, parseJson, probeHost } from "../swarm/mod.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import type { RecordsEntry } from "./catalogue.ts";
+import type { RecordsEntry, SavedImage } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
 import { openRecords, readImages } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import { describeSnapshot, restoreVolumes, type Source } from "./restore-volumes.ts";
+import { groupsOf } from "./schedule.ts";
 import { fetchCatalogue, readOverview, requireRepositoryId, storeRepository } from "./settings.ts";
 
 export interface RecoverRequest {
@@ -68,13 +71,24 @@ export async function recoverSwarm(
     crashPoint("recovery.manager");
   }
   if (state.keepNodes) request.report("no volume was restored; for those on lost nodes, run weft volume restore");
-  else await restoreLostVolumes(deps, { ...source, atMs: state.atMs }, signal);
+  const waiting = state.keepNodes ? [] : await restoreLostVolumes(deps, { ...source, atMs: state.atMs }, signal);
+  const images = source.catalogue.records.find(({ entryId }) => entryId === state.entryId)?.images ?? [];
+  const hasImages = await loadImages(deps, { ...request, images }, signal);
+  if (waiting.length > 0 || !hasImages) {
+    const found =
+      waiting.length > 0 ? `the services of ${waiting.join(", ")} wait for their data` : "images are missing";
+    const remedy = "see the reasons above, add the nodes or node labels that they need, and run this command again";
+    throw new EngineError(
+      "conflict",
+      `the swarm runs, but ${found}: ${waiting.length > 0 ? remedy : "run this command again, or deploy them"}`,
+    );
+  }
   await rm(pathIn(deps.dataRoot));
   return "done";
 }
 
 async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, signal: AbortSignal): Promise<void> {
-  const { backups, images } = deps;
+  const { backups } = deps;
   const { repository, atMs, keepNodes = false, report } = request;
   const occupants = await backups.occupants();
   if (occupants.length > 0) {
@@ -93,14 +107,8 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
   }
   await checkIsLost(entry, request, signal);
   report(describeSnapshot(deps, { name: "the swarm", timeMs: entry.timeMs }));
-  const read: Parameters<typeof readImages>[1]["read"] = async ({ id, names }, archive) => {
-    await images.load(archive, () => {}, signal);
-    for (const name of names) await images.tag(id, name);
-  };
-  const here = new Set((await images.list()).map(({ id }) => id));
-  const missing = entry.images.filter(({ id, names }) => !here.has(id) || names.length > 0);
-  for (const problem of await readImages(deps, { repository, images: missing, read }, signal))
-    report(`warning: ${problem}`);
+  // An image that fails is tried again at the end, so that it keeps no data from coming back.
+  await loadImages(deps, { ...request, images: entry.images }, signal);
   const { nodeId, entryId, isLocked } = entry;
   const state: Recovery = { phase: "records", nodeId, entryId, isLocked, atMs, keepNodes };
   const { file, key } = await openRecords(deps, { repository, entry }, signal);
@@ -109,9 +117,25 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
     signal,
   );
   const { services, secrets, configs } = contents.swarm;
-  report(
-    `restored ${services.length} services, ${secrets} secrets, ${configs} configs and ${entry.images.length} images`,
-  );
+  report(`restored ${services.length} services, ${secrets} secrets and ${configs} configs`);
+}
+
+/** Loads those that this host lacks. @returns whether it has all. */
+async function loadImages(
+  deps: SwarmBackupDeps,
+  { repository, report, images: all }: RecoverRequest & Pick<RecordsEntry, "images">,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { images } = deps;
+  const here = new Set((await images.list()).map(({ id }) => id));
+  const read = async ({ id, names }: SavedImage, archive: Readable) => {
+    await images.load(archive, () => {}, signal);
+    for (const name of names) await images.tag(id, name);
+    report(`restored image ${names[0] ?? id}`);
+  };
+  const problems = await readImages(deps, { repository, images: all.filter(({ id }) => !here.has(id)), read }, signal);
+  for (const problem of problems) report(problem);
+  return problems.length === 0;
 }
 
 /** The restored manager has the swarm's keys. It would take the nodes of a swarm that still runs. */
@@ -159,6 +183,7 @@ async function takeOverSwarm(
   const repositoryId = await requireRepositoryId(deps, repository, signal);
   await storeRepository(deps, repository, { ...(await readOverview(deps)).settings, repositoryId, mode: "held" });
   report(`this host is the swarm's only manager, at ${swarm.info().nodeAddress}`);
+  report("backups are held, in case this is a rehearsal; to make them from this swarm, run: weft backups enable");
   if (state.keepNodes) return;
   const lost = (await swarm.nodes()).filter(
     ({ id, status }) => id !== state.nodeId && status?.state !== NodeStatus_State.READY,
@@ -168,34 +193,38 @@ async function takeOverSwarm(
     report(`removed the lost nodes ${lost.map(({ description }) => description?.hostname).join(", ")}`);
 }
 
-/** One volume that fails stops no other. */
+/** One volume that fails stops no other. @returns the names of those that have failed. */
 async function restoreLostVolumes(
   deps: SwarmBackupDeps,
   source: Source & { readonly atMs: number | undefined },
   signal: AbortSignal,
-): Promise<void> {
-  const failed: string[] = [];
+): Promise<readonly string[]> {
+  const failed = new Set<string>();
   for (const {
     name,
     services: [service = ""],
   } of (await readOverview(deps)).volumes) {
     // It may have been restored together with an earlier one.
-    const volume = (await readOverview(deps)).volumes.find(
-      (one) => one.name === name && one.services.includes(service),
-    );
-    if (volume === undefined || volume.hasData) continue;
+    const lost = (await readOverview(deps)).volumes.filter(({ hasData }) => !hasData);
+    const volume = lost.find((one) => one.name === name && one.services.includes(service));
+    if (volume === undefined) continue;
+    const together = groupsOf(lost).find((group) => group.includes(volume)) ?? [];
+    const isSaved = (one: BackupVolume) => source.catalogue.volumes.some((entry) => entry.name === one.name);
+    if (!isSaved(volume)) {
+      source.report(
+        `${name} has no snapshot; to start its service without data, run: ${shell`weft volume start-empty ${name}`}`,
+      );
+      if (volume.intervalMs !== undefined) failed.add(name);
+      continue;
+    }
+    const names = together.filter(isSaved).map((one) => one.name);
     try {
-      await restoreVolumes(deps, { ...source, names: [name], service, only: true }, signal);
+      await restoreVolumes(deps, { ...source, names, service: names.length === 1 ? service : undefined }, signal);
     } catch (error) {
       signal.throwIfAborted();
-      failed.push(name);
+      failed.add(name);
       source.report(`${name}: ${messageOf(error)}`);
     }
   }
-  if (failed.length === 0) return;
-  const remedy = "add the nodes that their services need and run this command again, or use weft volume start-empty";
-  throw new EngineError(
-    "conflict",
-    `the swarm runs, but the services of ${failed.join(", ")} wait for their data: ${remedy}`,
-  );
+  return [...failed];
 }

@@ -1,15 +1,17 @@
 // `weft volume restore`: a node makes new volumes from snapshots while the services go on. Only then do they switch.
-import { EngineError, hasCode, messageOf } from "../base/errors.ts";
+
+import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { ageOf } from "../base/human-duration.ts";
+import { humanSize } from "../base/human-size.ts";
 import { newSwarmId } from "../base/ids.ts";
 import { isVolumeName, restoredCopyName } from "../engine/mod.ts";
 import { keepsVolumes, type RestorePlan } from "../swarm/mod.ts";
 import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
-import { VolumeCalls } from "../wire/gen/node_volumes_pb.ts";
 import { responseOf } from "./calls.ts";
 import { type Catalogue, chooseSnapshot, type VolumeEntry } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
+import { findMismatch, predecessorOf, savedWith } from "./related-snapshots.ts";
 import type { Repository } from "./repository.ts";
 
 export interface VolumeRestoreRequest {
@@ -42,8 +44,8 @@ export async function restoreVolumes(
   for (const name of names) requireSnapshot(request, { name, foreignIds: [] });
   const plan = await control.planRestore({ names, service, nodeId });
   const chosen = chooseSnapshots(plan, request);
-  for (const { name } of chosen) await checkNoOtherUsers(deps, { plan, name }, signal);
-  for (const { entry } of chosen) reportChoice(deps, { entry, node: plan.node, report });
+  await checkNode(deps, { ...plan, volumes: chosen, downloaded: [] }, signal);
+  for (const { entry } of chosen) reportChoice(deps, { ...request, entry, node: plan.node });
   if (request.dryRun === true) return report(`it would be restored on ${plan.node}; nothing was changed`);
   report(`restoring on ${plan.node}`);
   const tag = newSwarmId(deps.random);
@@ -60,6 +62,8 @@ export async function restoreVolumes(
     }
     if (restored.volumes.length === 0)
       return report(`restored ${made.join(", ")}: a service that mounts it will start on ${plan.node}`);
+    // The download may have taken hours.
+    await checkNode(deps, { ...restored, downloaded: made }, signal);
     await control.switchToRestored(restored);
   } catch (cause) {
     if (made.length === 0 || !(cause instanceof EngineError)) throw cause;
@@ -85,9 +89,16 @@ function chooseSnapshots(plan: RestorePlan, request: VolumeRestoreRequest & Sour
       report(`${volume.name} has no snapshot, and its service will wait for it; to go on without it, run: ${remedy}`);
     return entry === undefined ? [] : { ...volume, entry };
   });
-  const together = catalogue.volumes.filter(({ entryId }) => chosen.some(({ entry }) => entry.entryId === entryId));
-  const others = [...new Set(together.map(({ name }) => name)).difference(new Set(chosen.map(({ name }) => name)))];
-  if (others.length === 0 || request.only === true || plan.sourceId !== plan.nodeId) return chosen;
+  if (request.only === true) return chosen;
+  const entries = chosen.map(({ entry }) => entry);
+  const mismatch = findMismatch(catalogue, entries);
+  if (mismatch !== undefined) {
+    const found = `${mismatch.names.join(" and ")} belong together, but their newest snapshots are from different backups`;
+    const remedy = `add --at ${new Date(mismatch.timeMs).toISOString()} for the last one that has both, or --only to take these`;
+    throw new EngineError("conflict", `${found}: ${remedy}`);
+  }
+  const others = savedWith(catalogue, entries);
+  if (others.length === 0 || plan.sourceId !== plan.nodeId) return chosen;
   const found = `${names.join(", ")} was saved together with ${others.join(", ")}, and may not fit the data that is there now`;
   throw new EngineError("conflict", `${found}: name all of them, or add --only`);
 }
@@ -101,39 +112,36 @@ function requireSnapshot(
   const when = atMs === undefined ? "" : ` from ${new Date(atMs).toISOString()} or before`;
   throw new EngineError(
     "not-found",
-    `there is no snapshot of volume ${JSON.stringify(volume.name)}${when}: see weft backups ls`,
+    `there is no snapshot of volume ${JSON.stringify(volume.name)}${when}: see weft backups ls, or go on without data by weft volume start-empty`,
   );
 }
 
 /** Only the tasks of services with `weft.volumes=keep` stop and wait, and a volume that is in use cannot be set aside. */
-async function checkNoOtherUsers(
+async function checkNode(
   { swarm }: SwarmBackupDeps,
-  { plan, name }: { readonly plan: RestorePlan; readonly name: string },
+  { nodeId, node, volumes, downloaded }: RestorePlan & { readonly downloaded: readonly string[] },
   signal: AbortSignal,
 ): Promise<void> {
   const control = swarm.control();
-  const details = await swarm
-    .nodeClient(VolumeCalls, plan.nodeId)
-    .inspectVolume({ name }, signal)
-    .catch((error: unknown) => {
-      if (hasCode(error, "not-found")) return undefined;
-      throw error;
-    });
-  const services = plan.volumes.find((volume) => volume.name === name)?.services ?? [];
-  if (details !== undefined && services.length === 0) {
+  const names = [...volumes.map(({ name }) => name), ...downloaded];
+  const found = await swarm.nodeClient(BackupCalls, nodeId).findVolumes({ names }, signal);
+  const gone = downloaded.find((name) => !found.names.includes(name));
+  if (gone !== undefined) throw new EngineError("conflict", `volume "${gone}" was removed from node ${node} meanwhile`);
+  const taken = volumes.find(({ name, services }) => services.length === 0 && found.names.includes(name));
+  if (taken !== undefined) {
     throw new EngineError(
       "conflict",
-      `node ${plan.node} has a volume "${name}" that no service uses: remove it, or use --as`,
+      `node ${node} has a volume "${taken.name}" that no service uses: remove it, or use --as`,
     );
   }
-  for (const user of details?.users ?? []) {
-    const task = await control.findTask(user.taskId || "none").catch(() => undefined);
+  for (const { volume, name, taskId } of found.users) {
+    const task = taskId === "" ? undefined : await control.findTask(taskId).catch(() => undefined);
     const service = task && (await control.findService(task.serviceId).catch(() => undefined));
-    if (keepsVolumes(service?.spec) && task?.weftVolumes.some((claim) => claim.name === name)) continue;
+    if (keepsVolumes(service?.spec) && task?.weftVolumes.some((claim) => claim.name === volume)) continue;
     const remedy = service
       ? shell`first run docker service scale ${service.spec?.annotations?.name ?? ""}=0`
       : "stop it first";
-    throw new EngineError("conflict", `container ${user.name} uses volume "${name}" on node ${plan.node}: ${remedy}`);
+    throw new EngineError("conflict", `container ${name} uses volume "${volume}" on node ${node}: ${remedy}`);
   }
 }
 
@@ -159,7 +167,7 @@ async function restoreBeside(
   );
   const entry = requireSnapshot({ ...request, catalogue: { ...request.catalogue, volumes } }, { name, foreignIds: [] });
   const { id, description } = await deps.swarm.findNode(request.nodeId ?? deps.swarm.info().nodeId);
-  reportChoice(deps, { entry, node: description?.hostname ?? id, report });
+  reportChoice(deps, { ...request, entry, node: description?.hostname ?? id });
   if (request.dryRun === true) return report(`it would be restored on ${description?.hostname}; nothing was changed`);
   // Labels say which stack owns a volume, and that does not hold under another name.
   await download(deps, { ...request, entry: { ...entry, labels: {} }, nodeId: id, name: as }, signal);
@@ -179,14 +187,24 @@ export async function download(
 ): Promise<void> {
   const { snapshotId, labels } = entry;
   const request = { repository: repository.ofVolume(entry.name).reveal(), snapshotId, name, labels };
-  await responseOf(swarm.nodeClient(BackupCalls, nodeId).restoreSnapshot(request, signal));
+  const node = (await swarm.findNode(nodeId)).description?.hostname ?? nodeId;
+  await responseOf(swarm.nodeClient(BackupCalls, nodeId).restoreSnapshot(request, signal), node);
 }
 
 function reportChoice(
   deps: SwarmBackupDeps,
-  { entry, node, report }: { readonly entry: VolumeEntry; readonly node: string; readonly report: Report },
+  { entry, node, report, catalogue }: Source & { readonly entry: VolumeEntry; readonly node: string },
 ): void {
-  report(describeSnapshot(deps, entry), { volume: entry.name, time: new Date(entry.timeMs).toISOString(), node });
+  const timeOf = ({ timeMs }: VolumeEntry) => new Date(timeMs).toISOString();
+  report(`${describeSnapshot(deps, entry)}, and has ${humanSize(entry.bytes)}`, {
+    volume: entry.name,
+    time: timeOf(entry),
+    node,
+  });
+  const former = predecessorOf(catalogue, entry);
+  if (former === undefined) return;
+  const found = `${entry.name} was started empty, restored or moved before this snapshot`;
+  report(`note: ${found}; for the ${humanSize(former.bytes)} that it had until then, use --at ${timeOf(former)}`);
 }
 
 export function describeSnapshot(

@@ -65,7 +65,7 @@ function dueAtOf({ intervalMs, revision, result }: BackupItem, nowMs: number): n
 }
 
 /** Joins the volumes of a node that have a common writer. One with a dump stays alone. */
-function groupsOf(volumes: readonly BackupVolume[]): readonly (readonly BackupVolume[])[] {
+export function groupsOf(volumes: readonly BackupVolume[]): readonly (readonly BackupVolume[])[] {
   const groups = new Map(volumes.map((volume) => [volume, [volume]]));
   const writes = volumes
     .filter(({ dump }) => dump === undefined)

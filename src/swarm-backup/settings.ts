@@ -18,7 +18,9 @@ import {
 import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { type Catalogue, readCatalogue } from "./catalogue.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
+import { newestEpochOf, withoutSuperseded } from "./epochs.ts";
 import { Repository } from "./repository.ts";
+import type { Snapshot } from "./restic.ts";
 
 export interface EnableRequest {
   /** Undefined keeps the current one. */
@@ -67,13 +69,21 @@ export async function fetchCatalogue(
   repository: Repository,
   signal: AbortSignal,
 ): Promise<Catalogue> {
-  // This request fails sooner than the list.
-  await requireRepositoryId(deps, repository, signal);
-  const { volumes, records } = readCatalogue(await deps.restic.snapshots(repository.ofSwarm(), signal));
+  const { volumes, records } = readCatalogue(withoutSuperseded(await fetchSnapshots(deps, repository, signal)));
   // A snapshot from a leader whose clock was far ahead would stay the newest.
   const maxTimeMs = deps.clock.wall().getTime() + maxClockErrorMs;
   const isPast = ({ timeMs }: { readonly timeMs: number }) => timeMs <= maxTimeMs;
   return { volumes: volumes.filter(isPast), records: records.filter(isPast) };
+}
+
+async function fetchSnapshots(
+  deps: SwarmBackupDeps,
+  repository: Repository,
+  signal: AbortSignal,
+): Promise<readonly Snapshot[]> {
+  // This request fails sooner than the list.
+  await requireRepositoryId(deps, repository, signal);
+  return await deps.restic.snapshots(repository.ofSwarm(), signal);
 }
 
 /** Tests the storage. @returns whether it has backups, and whether the swarm knows their password. */
@@ -103,8 +113,9 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
     throw new EngineError("invalid", `the interval is ${formatGoDuration(intervalMs)}: expected from 1m to 744h`);
   }
   if (request.repository === undefined && current !== undefined) {
-    await requireRepositoryId(deps, await readRepository(deps, current), signal);
-    return await putSettings(deps, { ...current, intervalMs, keepDays, mode: "on" });
+    const snapshots = await fetchSnapshots(deps, await readRepository(deps, current), signal);
+    const epoch = current.mode === "held" ? newestEpochOf(snapshots) + 1 : current.epoch;
+    return await putSettings(deps, { ...current, intervalMs, keepDays, epoch, mode: "on" });
   }
   const given = request.repository?.reveal();
   const password = given?.password || ((await storedPassword(deps)) ?? "");
@@ -114,16 +125,16 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
   const repository = new Repository({ ...given, password });
   const isNew = await restic.ensure(repository.ofSwarm(), signal);
   const repositoryId = await requireRepositoryId(deps, repository, signal);
-  const last = isNew ? undefined : readCatalogue(await restic.snapshots(repository.ofSwarm(), signal)).records.at(-1);
-  const isOwn =
-    current?.repositoryId === repositoryId
-      ? current.mode !== "held"
-      : last === undefined || last.swarmId === swarm.info().cluster?.id;
-  await storeRepository(deps, repository, { repositoryId, intervalMs, keepDays, mode: isOwn ? "on" : "held" });
+  const snapshots = isNew ? [] : await restic.snapshots(repository.ofSwarm(), signal);
+  const last = readCatalogue(withoutSuperseded(snapshots)).records.at(-1);
+  const same = current?.repositoryId === repositoryId ? current : undefined;
+  const isOwn = same ? same.mode !== "held" : last === undefined || last.swarmId === swarm.info().cluster?.id;
+  const epoch = same ? same.epoch : newestEpochOf(snapshots) + 1;
+  await storeRepository(deps, repository, { repositoryId, intervalMs, keepDays, epoch, mode: isOwn ? "on" : "held" });
 }
 
-export async function disableBackups(deps: SwarmBackupDeps): Promise<void> {
-  await putSettings(deps, { ...(await readOverview(deps)).settings, mode: "off" });
+export async function stopBackups(deps: SwarmBackupDeps, mode: "off" | "held"): Promise<void> {
+  await putSettings(deps, { ...(await readOverview(deps)).settings, mode });
 }
 
 /** The settings change to a new secret in one write, so an interruption leaves the old ones whole. */

@@ -1,4 +1,4 @@
-import { EngineError, hasCode, messageOf } from "../base/errors.ts";
+import { EngineError, hasCode } from "../base/errors.ts";
 import { Scope } from "../base/scope.ts";
 import type { BackupOverview, NodeHandlers } from "../swarm/mod.ts";
 import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
@@ -11,13 +11,13 @@ import type { Repository } from "./repository.ts";
 import { restoreVolumes, type VolumeRestoreRequest } from "./restore-volumes.ts";
 import { Scheduler } from "./scheduler.ts";
 import {
-  disableBackups,
   type EnableRequest,
   enableBackups,
   fetchCatalogue,
   probeRepository,
   readOverview,
   readRepository,
+  stopBackups,
 } from "./settings.ts";
 import { type VerifyRequest, verifyBackups } from "./verify.ts";
 
@@ -59,7 +59,7 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
     },
     probe: (repository, signal) => probeRepository(deps, repository, signal),
     enable: (request, signal) => enableBackups(deps, request, signal),
-    disable: () => disableBackups(deps),
+    disable: () => stopBackups(deps, "off"),
     async status() {
       const overview = await readOverview(deps);
       try {
@@ -133,10 +133,6 @@ async function runOnLeader(
     throw new EngineError("conflict", `backups are ${settings.mode}: see weft backups status`);
   const leader = (await swarm.nodes()).find(({ managerStatus }) => managerStatus?.leader === true);
   if (leader === undefined) throw new EngineError("unavailable", "the swarm has no leader: see docker node ls");
-  try {
-    return (await responseOf(swarm.nodeClient(BackupCalls, leader.id).runJobs({ keys }, signal))).errors;
-  } catch (cause) {
-    if (!(cause instanceof EngineError)) throw cause;
-    throw new EngineError(cause.code, `the leader has not finished the backup: ${messageOf(cause)}`, { cause });
-  }
+  const call = swarm.nodeClient(BackupCalls, leader.id).runJobs({ keys }, signal);
+  return (await responseOf(call, leader.description?.hostname ?? leader.id)).errors;
 }

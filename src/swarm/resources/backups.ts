@@ -13,6 +13,8 @@ const settings = z.object({
   secret: z.string(),
   /** restic's id of the repository with the catalogue. */
   repositoryId: z.string(),
+  /** Raised when this swarm takes the repository over from another one. */
+  epoch: z.number().optional(),
   intervalMs: z.number(),
   /** For how many days a snapshot stays. With 0, none is removed. */
   keepDays: z.number(),

@@ -183,6 +183,7 @@ function trustedSaveMs(result: BackupResult | undefined): number | undefined {
 /** Changes with what users deploy and with the places of volumes, but not with tasks. */
 function recordsRevisionOf(view: View, volumes: readonly BackupVolume[]): string {
   const parts = [
+    String(backupSettingsOf(view)?.epoch),
     ...view.list("service").map(({ id, specVersion }) => `${id} ${specVersion?.index}`),
     ...(["secret", "config", "network", "node"] as const).flatMap((kind) => view.list(kind).map(({ id }) => id)),
     ...volumes.map(({ key, revision }) => `${key} ${revision}`),

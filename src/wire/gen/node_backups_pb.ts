@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_backups.proto.
  */
 export const file_node_backups: GenFile = /*@__PURE__*/
-  fileDesc("ChJub2RlX2JhY2t1cHMucHJvdG8SCXdlZnQubm9kZSKjAQoKUmVwb3NpdG9yeRIVCghsb2NhdGlvbhgBIAEoCUIDgAEBEhUKCHBhc3N3b3JkGAIgASgJQgOAAQESEQoJczNfa2V5X2lkGAMgASgJEhYKCXMzX3NlY3JldBgEIAEoCUIDgAEBEhEKCXMzX3JlZ2lvbhgFIAEoCRIUCgdzc2hfa2V5GAYgASgJQgOAAQESEwoLa25vd25faG9zdHMYByABKAkiqwIKElNhdmVWb2x1bWVzUmVxdWVzdBI1Cgd2b2x1bWVzGAEgAygLMiQud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVxdWVzdC5Wb2x1bWUSFAoMbWF4X3BhdXNlX21zGAIgASgBEjAKBGR1bXAYAyABKAsyIi53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0LkR1bXAaaQoGVm9sdW1lEgwKBG5hbWUYASABKAkSJgoIaWRlbnRpdHkYAiABKAsyFC53ZWZ0LlZvbHVtZUlkZW50aXR5EikKCnJlcG9zaXRvcnkYAyABKAsyFS53ZWZ0Lm5vZGUuUmVwb3NpdG9yeRorCgREdW1wEhIKCnNlcnZpY2VfaWQYASABKAkSDwoHY29tbWFuZBgCIAEoCSKUAgoTU2F2ZVZvbHVtZXNSZXNwb25zZRI6CglzbmFwc2hvdHMYASADKAsyJy53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXNwb25zZS5TbmFwc2hvdBrAAQoIU25hcHNob3QSDAoEbmFtZRgBIAEoCRIKCgJpZBgCIAEoCRINCgVieXRlcxgDIAEoARIXCg9jb3BpZWRfYWZ0ZXJfbXMYBCABKAESQwoGbGFiZWxzGAUgAygLMjMud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UuU25hcHNob3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLUAQoWUmVzdG9yZVNuYXBzaG90UmVxdWVzdBIpCgpyZXBvc2l0b3J5GAEgASgLMhUud2VmdC5ub2RlLlJlcG9zaXRvcnkSEwoLc25hcHNob3RfaWQYAiABKAkSDAoEbmFtZRgDIAEoCRI9CgZsYWJlbHMYBCADKAsyLS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdC5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIh4KDlJ1bkpvYnNSZXF1ZXN0EgwKBGtleXMYASADKAkiIQoPUnVuSm9ic1Jlc3BvbnNlEg4KBmVycm9ycxgBIAMoCTKDAgoLQmFja3VwQ2FsbHMSVAoLU2F2ZVZvbHVtZXMSHS53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0Gh4ud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UiBIC1GAEwARJUCg9SZXN0b3JlU25hcHNob3QSIS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYATABEkgKB1J1bkpvYnMSGS53ZWZ0Lm5vZGUuUnVuSm9ic1JlcXVlc3QaGi53ZWZ0Lm5vZGUuUnVuSm9ic1Jlc3BvbnNlIgSAtRgBMAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty, file_volumes]);
+  fileDesc("ChJub2RlX2JhY2t1cHMucHJvdG8SCXdlZnQubm9kZSKjAQoKUmVwb3NpdG9yeRIVCghsb2NhdGlvbhgBIAEoCUIDgAEBEhUKCHBhc3N3b3JkGAIgASgJQgOAAQESEQoJczNfa2V5X2lkGAMgASgJEhYKCXMzX3NlY3JldBgEIAEoCUIDgAEBEhEKCXMzX3JlZ2lvbhgFIAEoCRIUCgdzc2hfa2V5GAYgASgJQgOAAQESEwoLa25vd25faG9zdHMYByABKAkiqwIKElNhdmVWb2x1bWVzUmVxdWVzdBI1Cgd2b2x1bWVzGAEgAygLMiQud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVxdWVzdC5Wb2x1bWUSFAoMbWF4X3BhdXNlX21zGAIgASgBEjAKBGR1bXAYAyABKAsyIi53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0LkR1bXAaaQoGVm9sdW1lEgwKBG5hbWUYASABKAkSJgoIaWRlbnRpdHkYAiABKAsyFC53ZWZ0LlZvbHVtZUlkZW50aXR5EikKCnJlcG9zaXRvcnkYAyABKAsyFS53ZWZ0Lm5vZGUuUmVwb3NpdG9yeRorCgREdW1wEhIKCnNlcnZpY2VfaWQYASABKAkSDwoHY29tbWFuZBgCIAEoCSKUAgoTU2F2ZVZvbHVtZXNSZXNwb25zZRI6CglzbmFwc2hvdHMYASADKAsyJy53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXNwb25zZS5TbmFwc2hvdBIXCg9jb3BpZWRfYWZ0ZXJfbXMYAiABKAEapwEKCFNuYXBzaG90EgwKBG5hbWUYASABKAkSCgoCaWQYAiABKAkSDQoFYnl0ZXMYAyABKAESQwoGbGFiZWxzGAQgAygLMjMud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UuU25hcHNob3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLUAQoWUmVzdG9yZVNuYXBzaG90UmVxdWVzdBIpCgpyZXBvc2l0b3J5GAEgASgLMhUud2VmdC5ub2RlLlJlcG9zaXRvcnkSEwoLc25hcHNob3RfaWQYAiABKAkSDAoEbmFtZRgDIAEoCRI9CgZsYWJlbHMYBCADKAsyLS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdC5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIiMKEkZpbmRWb2x1bWVzUmVxdWVzdBINCgVuYW1lcxgBIAMoCSKPAQoTRmluZFZvbHVtZXNSZXNwb25zZRINCgVuYW1lcxgBIAMoCRIyCgV1c2VycxgCIAMoCzIjLndlZnQubm9kZS5GaW5kVm9sdW1lc1Jlc3BvbnNlLlVzZXIaNQoEVXNlchIOCgZ2b2x1bWUYASABKAkSDAoEbmFtZRgCIAEoCRIPCgd0YXNrX2lkGAMgASgJIh4KDlJ1bkpvYnNSZXF1ZXN0EgwKBGtleXMYASADKAkiIQoPUnVuSm9ic1Jlc3BvbnNlEg4KBmVycm9ycxgBIAMoCTLXAgoLQmFja3VwQ2FsbHMSVAoLU2F2ZVZvbHVtZXMSHS53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0Gh4ud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UiBIC1GAEwARJUCg9SZXN0b3JlU25hcHNob3QSIS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYATABElIKC0ZpbmRWb2x1bWVzEh0ud2VmdC5ub2RlLkZpbmRWb2x1bWVzUmVxdWVzdBoeLndlZnQubm9kZS5GaW5kVm9sdW1lc1Jlc3BvbnNlIgSAtRgBEkgKB1J1bkpvYnMSGS53ZWZ0Lm5vZGUuUnVuSm9ic1JlcXVlc3QaGi53ZWZ0Lm5vZGUuUnVuSm9ic1Jlc3BvbnNlIgSAtRgBMAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty, file_volumes]);
 
 /**
  * @generated from message weft.node.Repository
@@ -156,6 +156,13 @@ export type SaveVolumesResponse = Message<"weft.node.SaveVolumesResponse"> & {
    * @generated from field: repeated weft.node.SaveVolumesResponse.Snapshot snapshots = 1;
    */
   snapshots: SaveVolumesResponse_Snapshot[];
+
+  /**
+   * The time from the request until the moment of the copy.
+   *
+   * @generated from field: double copied_after_ms = 2;
+   */
+  copiedAfterMs: number;
 };
 
 /**
@@ -185,14 +192,7 @@ export type SaveVolumesResponse_Snapshot = Message<"weft.node.SaveVolumesRespons
   bytes: number;
 
   /**
-   * The time from the request until the copy was complete.
-   *
-   * @generated from field: double copied_after_ms = 4;
-   */
-  copiedAfterMs: number;
-
-  /**
-   * @generated from field: map<string, string> labels = 5;
+   * @generated from field: map<string, string> labels = 4;
    */
   labels: { [key: string]: string };
 };
@@ -239,6 +239,76 @@ export const RestoreSnapshotRequestSchema: GenMessage<RestoreSnapshotRequest> = 
   messageDesc(file_node_backups, 3);
 
 /**
+ * @generated from message weft.node.FindVolumesRequest
+ */
+export type FindVolumesRequest = Message<"weft.node.FindVolumesRequest"> & {
+  /**
+   * @generated from field: repeated string names = 1;
+   */
+  names: string[];
+};
+
+/**
+ * Describes the message weft.node.FindVolumesRequest.
+ * Use `create(FindVolumesRequestSchema)` to create a new message.
+ */
+export const FindVolumesRequestSchema: GenMessage<FindVolumesRequest> = /*@__PURE__*/
+  messageDesc(file_node_backups, 4);
+
+/**
+ * @generated from message weft.node.FindVolumesResponse
+ */
+export type FindVolumesResponse = Message<"weft.node.FindVolumesResponse"> & {
+  /**
+   * Those that the node has.
+   *
+   * @generated from field: repeated string names = 1;
+   */
+  names: string[];
+
+  /**
+   * @generated from field: repeated weft.node.FindVolumesResponse.User users = 2;
+   */
+  users: FindVolumesResponse_User[];
+};
+
+/**
+ * Describes the message weft.node.FindVolumesResponse.
+ * Use `create(FindVolumesResponseSchema)` to create a new message.
+ */
+export const FindVolumesResponseSchema: GenMessage<FindVolumesResponse> = /*@__PURE__*/
+  messageDesc(file_node_backups, 5);
+
+/**
+ * A container that has one of the volumes mounted.
+ *
+ * @generated from message weft.node.FindVolumesResponse.User
+ */
+export type FindVolumesResponse_User = Message<"weft.node.FindVolumesResponse.User"> & {
+  /**
+   * @generated from field: string volume = 1;
+   */
+  volume: string;
+
+  /**
+   * @generated from field: string name = 2;
+   */
+  name: string;
+
+  /**
+   * @generated from field: string task_id = 3;
+   */
+  taskId: string;
+};
+
+/**
+ * Describes the message weft.node.FindVolumesResponse.User.
+ * Use `create(FindVolumesResponse_UserSchema)` to create a new message.
+ */
+export const FindVolumesResponse_UserSchema: GenMessage<FindVolumesResponse_User> = /*@__PURE__*/
+  messageDesc(file_node_backups, 5, 0);
+
+/**
  * @generated from message weft.node.RunJobsRequest
  */
 export type RunJobsRequest = Message<"weft.node.RunJobsRequest"> & {
@@ -255,7 +325,7 @@ export type RunJobsRequest = Message<"weft.node.RunJobsRequest"> & {
  * Use `create(RunJobsRequestSchema)` to create a new message.
  */
 export const RunJobsRequestSchema: GenMessage<RunJobsRequest> = /*@__PURE__*/
-  messageDesc(file_node_backups, 4);
+  messageDesc(file_node_backups, 6);
 
 /**
  * @generated from message weft.node.RunJobsResponse
@@ -274,10 +344,10 @@ export type RunJobsResponse = Message<"weft.node.RunJobsResponse"> & {
  * Use `create(RunJobsResponseSchema)` to create a new message.
  */
 export const RunJobsResponseSchema: GenMessage<RunJobsResponse> = /*@__PURE__*/
-  messageDesc(file_node_backups, 5);
+  messageDesc(file_node_backups, 7);
 
 /**
- * Each call has one response. It is a stream, because only such a call can do without a deadline.
+ * Each call has one response. Long calls are streams, because only those can do without a deadline.
  *
  * @generated from service weft.node.BackupCalls
  */
@@ -301,6 +371,14 @@ export const BackupCalls: GenService<{
     methodKind: "server_streaming";
     input: typeof RestoreSnapshotRequestSchema;
     output: typeof EmptySchema;
+  },
+  /**
+   * @generated from rpc weft.node.BackupCalls.FindVolumes
+   */
+  findVolumes: {
+    methodKind: "unary";
+    input: typeof FindVolumesRequestSchema;
+    output: typeof FindVolumesResponseSchema;
   },
   /**
    * On the leader: runs jobs without waiting for their intervals, and responds when they have ended.

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { enableBackups, openLabStorage, weftWith } from "../../support/backup-storage.ts";
 import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
 import "../../support/etcd.ts";
-import { eventually, restart, succeeds, withLab } from "../../support/lab.ts";
+import { command, eventually, restart, succeeds, withLab } from "../../support/lab.ts";
 import { votersOf } from "../../support/managers.ts";
 import { sh } from "../../support/volume-files.ts";
 
@@ -38,6 +38,7 @@ test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, asyn
     };
 
     await lab.ok(1, "swarm", "init", "--autolock", "--advertise-addr", lab.host(1).address);
+    const unlockKey = await lab.ok(1, "swarm", "unlock-key", "-q");
     const token = await lab.ok(1, "swarm", "join-token", "-q", "manager");
     for (const host of [2, 3]) await lab.ok(host, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
     await eventually("three managers vote", async () => (await votersOf(lab.host(1))) === 3);
@@ -120,6 +121,24 @@ test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, asyn
       await succeeds("enable", () => weftOn(lab, 4, "backups", "enable"));
       await succeeds("run", () => weftOn(lab, 4, "backups", "run"));
       await succeeds("status", () => weftOn(lab, 4, "backups", "status"));
+    });
+
+    await t.test("when the lost hosts boot again, their backups do not count", async () => {
+      await lab.powerOff(4);
+      await Promise.all([1, 2, 3].map((host) => lab.powerOn(host)));
+      const unlock = (host: number) =>
+        command(["docker", "-H", `unix://${lab.host(host).socket}`, "swarm", "unlock"], { input: unlockKey });
+      await Promise.all([1, 2, 3].map(unlock));
+      await eventually(
+        "the old swarm holds its backups",
+        async () => {
+          for (const names of [["site"], []]) await weftOn(lab, 1, "backups", "run", ...names);
+          return /Backups are held/.test((await weftOn(lab, 1, "backups", "status")).output);
+        },
+        { timeoutMs: 300_000 },
+      );
+      await weftOk(lab, "volume", "restore", "site", "--as", "newest");
+      assert.equal(await lab.ok(1, "run", "--rm", "-v", "newest:/data", "toolbox", "cat", "/data/file"), "orders\nnew");
     });
   });
 });

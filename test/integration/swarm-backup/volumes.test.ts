@@ -99,6 +99,13 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
         await assertRefused(restic(other, derived("volume-data"), "snapshots"), /wrong password/);
       }
       assert.equal((await restic("swarm", password, "check")).code, 0);
+      await weftOk(lab, "notify", "add", "http://127.0.0.1:9/hook");
+      const secrets = (await lab.ok(1, "secret", "ls", "-q")).split("\n");
+      await assertRefused(
+        lab.docker(1, "secret", "rm", ...secrets),
+        /in use by the swarm's backups[\s\S]*weft notify rm webhook/,
+      );
+      await weftOk(lab, "notify", "rm", "webhook");
       await assertRefused(
         weftWith({ variables: storage.variables }, lab.host(1), "backups", "run", "none"),
         /"none" is not backed up/,
@@ -121,7 +128,7 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       const before = rows(2);
       assert.match(
         await weftOk(lab, "volume", "restore", "data", "wal", "--at", firstTime),
-        /data: the snapshot is from .* ago/,
+        /^data: the snapshot is from (\S+), .* ago.*\nwal: the snapshot is from \1,/,
       );
       await untilWrites(2);
       assert.equal(existsSync(join(files(2, "data"), "later")), false);
@@ -144,7 +151,7 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       await create(
         "files",
         "--constraint node.role==manager --mount src=files,dst=/files",
-        "echo live >/files/state; sleep 10000",
+        "mkdir -p /files/files /files/logs; echo live >/files/state; sleep 10000",
       );
       await eventually("it is saved", async () => (await weftOn(lab, 1, "backups", "run", "files")).code === 0);
       const count = async () => (await weftOk(lab, "backups", "ls", "files")).split("\n").length;
@@ -152,7 +159,7 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       for (const [script, message] of [
         ["echo 'create table t'", /must print the files of volume "files" as a tar/],
         ["tar c -C /files .; echo no space >&2; exit 3", /status 3: no space/],
-        ["tar c /files", /none of the names at the top of the volume, such as state/],
+        ["tar c /files", /lacks too many of the names at the top of the volume/],
       ] as const) {
         await dumpWith(script);
         await assertRefused(weftOn(lab, 1, "backups", "run", "files"), message);
@@ -160,7 +167,7 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       assert.equal(await count(), before);
       await assertRefused(weftOn(lab, 1, "backups", "status"), /files .*\(failing\)/);
       await dumpWith(
-        "mkdir -p /tmp/d; echo dumped >/tmp/d/state; head -c 30000000 /dev/zero >/tmp/d/big; tar c -C /tmp/d .",
+        "mkdir -p /tmp/d/files /tmp/d/logs; echo dumped >/tmp/d/state; head -c 30000000 /dev/zero >/tmp/d/big; tar c -C /tmp/d .",
       );
       await weftOk(lab, "backups", "run", "files");
       assert.equal(
