@@ -1,11 +1,13 @@
 // The state of the swarm's backups as text. Pure.
+
 import type { BackupStatus, SwarmBackupsStatus } from "../api/mod.ts";
 import { formatGoDuration } from "../base/go-values.ts";
 import { ageOf } from "../base/human-duration.ts";
+import { backupProblemOf } from "../problems/mod.ts";
 import { table } from "./output.ts";
 
 export const resumeAdvice =
-  "Backups are held, because another swarm may be using this repository. To take it over, which stops the other one's backups, run: weft backups enable";
+  "Backups are held, after a restore or because another swarm has used this repository. To take it over, which stops any other swarm's backups, run: weft backups enable";
 
 export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): string {
   const { volumes, records, intervalMs } = backups;
@@ -37,14 +39,14 @@ export function formatSettings({ mode, repository, intervalMs, keepDays }: Swarm
 
 /** Whether backups are on, and none has failed or is overdue. */
 export function areBackupsWell(backups: SwarmBackupsStatus, nowMs: number): boolean {
-  const isWell = ({ status }: { readonly status: BackupStatus }) => status.error === "" && !isOverdue(status, nowMs);
+  const isWell = ({ status }: { readonly status: BackupStatus }) => backupProblemOf(status, nowMs) === undefined;
   return backups.mode === "on" && backups.repository !== null && itemsOf(backups).every(isWell);
 }
 
 export function backupAge(status: BackupStatus, nowMs: number): string {
   const age = status.savedAt === null ? "none" : ageOf(Date.parse(status.savedAt), nowMs);
-  if (isOverdue(status, nowMs)) return `${age} (overdue)`;
-  return status.error === "" ? age : `${age} (failing)`;
+  const problem = backupProblemOf(status, nowMs);
+  return problem === undefined ? age : `${age} (${problem})`;
 }
 
 function itemsOf({ volumes, records, prune }: SwarmBackupsStatus) {
@@ -53,10 +55,6 @@ function itemsOf({ volumes, records, prune }: SwarmBackupsStatus) {
     { name: "records and images", status: records },
     { name: "removal of expired snapshots", status: prune },
   ];
-}
-
-function isOverdue({ overdueAt }: BackupStatus, nowMs: number): boolean {
-  return overdueAt !== null && Date.parse(overdueAt) <= nowMs;
 }
 
 function intervalText(ms: number): string {

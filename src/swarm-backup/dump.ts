@@ -24,22 +24,31 @@ const endMarker = Buffer.alloc(1024);
 
 /**
  * A tar with other paths than the volume's would be restored where the program does not look, and it would start empty.
- * A dump may leave out journals and temporary directories, so it needs one name and most directories of the volume's top.
- * Tars often lack the top directory, whose owner and mode databases check.
+ * So they are compared at the first level that has more than one directory, or files. A dump may leave out journals and
+ * temporary directories, so it needs one of the files there, and most of the directories. Tars often lack the directories
+ * above, whose owner and mode databases check. state.json belongs to a folder of `weft deploy`.
  */
-const finish = `cd /volume
-common=0 found=0 missing=0 example=
-for name in * .[!.]*; do
-  [ -e "$name" ] && [ "$name" != lost+found ] || continue
-  if [ -e "/data/$name" ]; then common=1; else example=$name; fi
-  [ -d "$name" ] || continue
-  if [ -d "/data/$name" ]; then found=$((found + 1)); else missing=$((missing + 1)); fi
-done
-if [ $common = 0 ] || { [ $missing -gt 0 ] && [ $missing -ge $found ]; }; then
-  echo "the tar lacks too many of the names at the top of the volume, such as $example" >&2
-  exit 1
-fi
-chown --reference=/volume /data && chmod --reference=/volume /data`;
+export const finishScript = `cd /volume; level=.
+if [ -f state.json ] && [ -d content ]; then cp -a state.json /data/ || exit 1; fi
+refuse() { echo "the tar lacks too much of what the volume has, such as $1" >&2; exit 1; }
+while :; do
+  chown --reference="$level" "/data/$level" && chmod --reference="$level" "/data/$level" || exit 1
+  files=0 common=0 directories=0 found=0 example=.
+  for path in "$level"/* "$level"/.[!.]*; do
+    case $path in ./lost+found) continue ;; ./state.json) [ ! -d content ] || continue ;; esac
+    if [ -L "$path" ]; then continue
+    elif [ -d "$path" ]; then
+      directories=$((directories + 1)) only=$path
+      if [ -d "/data/$path" ] && [ ! -L "/data/$path" ]; then found=$((found + 1)); else example=$path; fi
+    elif [ -f "$path" ]; then
+      files=1
+      if [ -f "/data/$path" ]; then common=1; else example=$path; fi
+    fi
+  done
+  [ $common = $files ] && { [ $directories = 0 ] || [ $((2 * found)) -gt $directories ]; } || refuse "$example"
+  [ $files = 0 ] && [ $directories = 1 ] || exit 0
+  level=$only
+done`;
 
 /** @throws {EngineError} with the command's error output. */
 export async function dumpVolume(deps: SwarmBackupDeps, dump: Dump, signal: AbortSignal): Promise<void> {
@@ -60,7 +69,7 @@ export async function dumpVolume(deps: SwarmBackupDeps, dump: Dump, signal: Abor
     // With --ignore-zeros, tar reads to the end of its input, which comes only after the command has succeeded.
     const tar = ["tar", ...extractOptions, "--ignore-zeros", "--directory=/data"];
     await reserveFreeSpace({ path: root, clock }, (until) => run(tar, until, output.chunks), signal);
-    await run(["sh", "-c", finish], signal);
+    await run(["sh", "-c", finishScript], signal);
   } catch (cause) {
     signal.throwIfAborted();
     const text = `the command of weft.backup.dump must print the files of volume "${dump.volume.name}" as a tar`;

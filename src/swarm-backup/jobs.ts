@@ -9,9 +9,17 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import type { BackupSettings, BackupVolume } from "../swarm/mod.ts";
 import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
-import { type Catalogue, readCatalogue, recordsTags, type SavedVolume, savedVolume, volumeTags } from "./catalogue.ts";
+import {
+  type Catalogue,
+  readCatalogue,
+  recordsTags,
+  type SavedImage,
+  type SavedVolume,
+  savedVolume,
+  volumeTags,
+} from "./catalogue.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
-import { epochTag, newestEpochOf, withoutSuperseded } from "./epochs.ts";
+import { newestEpochOf, withoutSuperseded, writerTags } from "./epochs.ts";
 import { describeSwarm, imagesToSave, recordsPaths, saveImages } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import type { Snapshot, SnapshotSource } from "./restic.ts";
@@ -28,7 +36,7 @@ export interface JobOutcome {
 
 interface Target {
   readonly repository: Repository;
-  readonly epoch: number;
+  readonly settings: BackupSettings;
 }
 
 const defaultMaxPauseMs = 10_000;
@@ -51,16 +59,24 @@ export class Jobs {
     if (job.items.some(({ result }) => (result?.failures ?? 0) > 0)) {
       await this.#holding([swarm], () => this.#deps.restic.unlock(swarm, signal));
     }
-    const target = { repository, epoch: settings.epoch ?? 0 };
+    const target = { repository, settings };
     if (job.kind === "volumes") return await this.#saveVolumes(target, job, signal);
-    const snapshots = await this.#deps.restic.snapshots(swarm, signal);
-    if (newestEpochOf(snapshots) > target.epoch) {
-      await stopBackups(this.#deps, "held");
-      throw new EngineError("conflict", "another swarm has taken the repository over");
-    }
-    if (job.kind === "records") return await this.#saveRecords(target, signal);
-    const catalogue = readCatalogue(withoutSuperseded(snapshots));
+    // One damaged entry must not stop backups. A prune needs the whole list, and reports it.
+    const catalogue = await this.#readAsWriter(target, signal, job.kind === "records" ? () => {} : undefined);
+    if (job.kind === "records") return await this.#saveRecords(target, catalogue.records.at(-1)?.images ?? [], signal);
     return await this.#prune(repository, { catalogue, keepDays: settings.keepDays }, signal);
+  }
+
+  /** @throws {EngineError} after holding backups, if another swarm has taken the repository over. */
+  async #readAsWriter(
+    { repository, settings }: Target,
+    signal: AbortSignal,
+    onUnreadable?: () => void,
+  ): Promise<Catalogue> {
+    const snapshots = await this.#deps.restic.snapshots(repository.ofSwarm(), signal, onUnreadable);
+    if (newestEpochOf(snapshots) <= (settings.epoch ?? 0)) return readCatalogue(withoutSuperseded(snapshots));
+    await stopBackups(this.#deps, "held");
+    throw new EngineError("conflict", "another swarm has taken the repository over");
   }
 
   #saveVolumes(target: Target, { nodeId, items }: Extract<Job, { kind: "volumes" }>, signal: AbortSignal) {
@@ -84,7 +100,14 @@ export class Jobs {
       };
       const startMs = clock.wall().getTime();
       const call = swarm.nodeClient(BackupCalls, nodeId).saveVolumes(request, signal);
-      const { snapshots, copiedAfterMs } = await responseOf(call, items[0]?.node ?? nodeId);
+      // The epoch is checked meanwhile, so that no snapshot is reported that would not count.
+      const [response, checked] = [
+        responseOf(call, items[0]?.node ?? nodeId),
+        this.#readAsWriter(target, signal, () => {}),
+      ];
+      await Promise.allSettled([response, checked]);
+      const { snapshots, copiedAfterMs } = await response;
+      await checked;
       // All get one time, so that a restore up to a time never takes only some of them.
       const timeMs = Math.min(startMs + Math.ceil(Math.max(copiedAfterMs, 0)), clock.wall().getTime());
       const saved = items.map((volume) => {
@@ -98,7 +121,7 @@ export class Jobs {
   }
 
   /** The records are copied first, so the images are those of the same or a later state. */
-  async #saveRecords(target: Target, signal: AbortSignal): Promise<JobOutcome> {
+  async #saveRecords(target: Target, former: readonly SavedImage[], signal: AbortSignal): Promise<JobOutcome> {
     const { swarm, backups, clock } = this.#deps;
     const savedAtMs = clock.wall().getTime();
     await using scratch = await openScratch(this.#deps);
@@ -107,7 +130,7 @@ export class Jobs {
       signal,
     });
     const records = await describeSwarm(swarm, { isLocked: unlockKey !== undefined });
-    const images = await imagesToSave(this.#deps);
+    const images = await imagesToSave(this.#deps, former);
     const warning = await saveImages(this.#deps, { repository: target.repository.ofImages(), images }, signal).then(
       () => "",
       (error: unknown) => `the records were saved, but not all images: ${messageOf(error)}`,
@@ -133,11 +156,14 @@ export class Jobs {
       problems.push(messageOf(error));
     };
     const stored = new Map<string, readonly Snapshot[]>();
-    // A user may delete the repository of a volume that is gone for good.
     const list = async (own: Repository) =>
       (await restic.idOf(own, signal)) === undefined ? [] : restic.snapshots(own, signal);
     for (const name of new Set(catalogue.volumes.map((volume) => volume.name))) {
-      await list(repository.ofVolume(name)).then((snapshots) => stored.set(name, snapshots), note);
+      // A repository that is missing or empty may be on its way from other storage, so its entries stay.
+      await list(repository.ofVolume(name)).then(
+        (snapshots) => snapshots.length > 0 && stored.set(name, snapshots),
+        note,
+      );
     }
     const forget = (own: Repository, ids: readonly string[]) =>
       this.#holding([own], () => restic.forget(own, ids, signal));
@@ -160,13 +186,13 @@ export class Jobs {
   }
 
   async #addEntry(
-    { repository, epoch }: Target,
+    { repository, settings }: Target,
     entry: { readonly source: SnapshotSource; readonly tags: readonly string[] },
     signal: AbortSignal,
   ): Promise<void> {
     const swarm = repository.ofSwarm();
     await this.#holding([swarm], () =>
-      this.#deps.restic.backup(swarm, { ...entry, tags: [...entry.tags, epochTag(epoch)] }, signal),
+      this.#deps.restic.backup(swarm, { ...entry, tags: [...entry.tags, ...writerTags(settings)] }, signal),
     );
   }
 

@@ -20,6 +20,8 @@ export interface Run {
   readonly clock: Clock;
   /** Makes the reason of a failure from the end of the program's error output. */
   readonly explain: (errors: string) => string;
+  /** Gets the end of the error output after a success. */
+  readonly onSuccess?: ((errors: string) => void) | undefined;
 }
 
 /** Retries and keep-alive messages stay below this. */
@@ -55,6 +57,7 @@ export async function* runConfined(run: Run, signal: AbortSignal): AsyncGenerato
     const status = await withSignal(closed, until);
     until.throwIfAborted();
     if (status !== 0) throw new EngineError("unavailable", run.explain(errors) || `exit status ${status}`);
+    run.onSuccess?.(errors);
   } catch (error) {
     until.throwIfAborted();
     throw error;

@@ -27,27 +27,48 @@ export async function describeSwarm(swarm: Swarm, { isLocked }: { readonly isLoc
   return { swarmId: cluster?.id ?? "", nodeId, isLocked, nodes: nodes.slice(0, maxDescribedNodes) };
 }
 
-/** The images that nodes get from the managers, and those of services that this manager has and no registry is known to have. */
-export async function imagesToSave({ swarm, images }: SwarmBackupDeps): Promise<readonly SavedImage[]> {
-  const services = (await swarm.control().services()).filter((service) => !isProxyService(service));
+/**
+ * The images that nodes get from the managers, and those of services that this manager has and no registry is known to have.
+ * @param former those of the last records. A former leader may have been the only one that had an image.
+ */
+export async function imagesToSave(
+  deps: SwarmBackupDeps,
+  former: readonly SavedImage[],
+): Promise<readonly SavedImage[]> {
+  const { swarm, images } = deps;
+  const used = await imagesInUse(deps);
   const here = new Map((await images.list()).map((image) => [image.id, image]));
+  const ids = new Set(used.ids);
+  for (const { name, value } of await swarm.control().resources(releaseImageKind)) {
+    if (value.expiry === undefined && here.has(name)) ids.add(name);
+  }
+  for (const name of used.names) {
+    const own = here.get(
+      await images.toRun(name).then(
+        ({ id }) => id,
+        () => "",
+      ),
+    );
+    const id =
+      own === undefined ? former.find(({ names }) => names.includes(name))?.id : own.repoDigests.length === 0 && own.id;
+    if (id) ids.add(id);
+  }
+  return [...ids].map((id) => ({
+    id,
+    names: [...(here.get(id)?.repoTags ?? former.find((one) => one.id === id)?.names ?? [])],
+  }));
+}
+
+/** The ids of the images that services get from the managers, and the names of their other images. */
+export async function imagesInUse({ swarm }: SwarmBackupDeps) {
+  const services = (await swarm.control().services()).filter((service) => !isProxyService(service));
   const names = services.flatMap((service) => {
     const runtime = service.spec?.task?.runtime;
-    return runtime?.case === "container" && currentLocalImageOf(service) === undefined ? runtime.value.image : [];
+    if (runtime?.case !== "container" || currentLocalImageOf(service) !== undefined) return [];
+    const { image } = runtime.value;
+    return /:[^/]*$/.test(image) ? image : `${image}:latest`;
   });
-  const named: string[] = [];
-  for (const name of new Set(names)) {
-    const id = await images.toRun(name).then(
-      (image) => image.id,
-      () => "",
-    );
-    if (here.get(id)?.repoDigests.length === 0) named.push(id);
-  }
-  const released = (await swarm.control().resources(releaseImageKind))
-    .filter(({ name, value }) => value.expiry === undefined && here.has(name))
-    .map(({ name }) => name);
-  const ids = new Set([...services.flatMap(localImagesOf), ...released, ...named]);
-  return [...ids].map((id) => ({ id, names: [...(here.get(id)?.repoTags ?? [])] }));
+  return { ids: new Set(services.flatMap(localImagesOf)), names: new Set(names) };
 }
 
 /** Each image is saved once, with its id as its tag. @throws {EngineError} after all were tried. */
@@ -58,7 +79,7 @@ export async function saveImages(
 ): Promise<void> {
   if (images.length === 0) return;
   await restic.ensure(repository, signal);
-  const saved = new Set((await restic.snapshots(repository, signal)).flatMap(({ tags }) => tags));
+  const saved = new Set((await restic.snapshots(repository, signal, () => {})).flatMap(({ tags }) => tags));
   const missing = images.filter(({ id }) => !saved.has(id));
   if (missing.length > 0) await restic.unlock(repository, signal);
   const problems: string[] = [];
@@ -89,7 +110,7 @@ export async function readImages(
   const problems: string[] = [];
   for (const image of request.images) {
     try {
-      snapshots ??= restic.snapshots(repository, signal);
+      snapshots ??= restic.snapshots(repository, signal, () => {});
       const id = (await snapshots).findLast(({ tags }) => tags.includes(image.id))?.id;
       if (id === undefined) throw new EngineError("not-found", "it is not in the repository");
       const archive = Readable.from(restic.dump(repository, { id, path: `/${imageFileName}` }, signal), {

@@ -18,7 +18,7 @@ import { type BackupVolume, parseJson, probeHost } from "../swarm/mod.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import type { RecordsEntry, SavedImage } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
-import { openRecords, readImages } from "./records.ts";
+import { imagesInUse, openRecords, readImages } from "./records.ts";
 import type { Repository } from "./repository.ts";
 import { describeSnapshot, restoreVolumes, type Source } from "./restore-volumes.ts";
 import { groupsOf } from "./schedule.ts";
@@ -64,7 +64,7 @@ export async function recoverSwarm(
     await restoreRecords(deps, request, signal);
     return "restart";
   }
-  const source = { ...request, catalogue: await fetchCatalogue(deps, request.repository, signal) };
+  const source = { ...request, catalogue: await fetchCatalogue(deps, request.repository, signal, request.report) };
   if (state.phase === "records") {
     await takeOverSwarm(deps, { ...request, state }, signal);
     await writeFileAtomic(pathIn(deps.dataRoot), JSON.stringify({ ...state, phase: "volumes" }));
@@ -72,7 +72,9 @@ export async function recoverSwarm(
   }
   if (state.keepNodes) request.report("no volume was restored; for those on lost nodes, run weft volume restore");
   const waiting = state.keepNodes ? [] : await restoreLostVolumes(deps, { ...source, atMs: state.atMs }, signal);
-  const images = source.catalogue.records.find(({ entryId }) => entryId === state.entryId)?.images ?? [];
+  const saved = source.catalogue.records.find(({ entryId }) => entryId === state.entryId)?.images ?? [];
+  const used = await imagesInUse(deps);
+  const images = saved.filter(({ id, names }) => used.ids.has(id) || names.some((name) => used.names.has(name)));
   const hasImages = await loadImages(deps, { ...request, images }, signal);
   if (waiting.length > 0 || !hasImages) {
     const found =
@@ -97,7 +99,7 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
       `nothing was restored, because this host is not empty: it has ${occupants.join(", ")}`,
     );
   }
-  const { records } = await fetchCatalogue(deps, repository, signal);
+  const { records } = await fetchCatalogue(deps, repository, signal, report);
   const entry = records.findLast(({ timeMs }) => timeMs <= (atMs ?? timeMs));
   if (entry === undefined) {
     throw new EngineError(

@@ -29,6 +29,7 @@ interface Command {
   readonly files?: ReadonlyMap<string, string>;
   readonly input?: AsyncIterable<Uint8Array>;
   readonly stallTimeoutMs?: number;
+  readonly onSuccess?: (errors: string) => void;
 }
 
 /** A snapshot has `/data`, or the input as a file of this name. */
@@ -118,10 +119,25 @@ export class Restic {
     return { id: data.snapshot_id, bytes: data.total_bytes_processed };
   }
 
-  /** The oldest comes first. Like the other commands that only read, it takes no lock and waits for none. */
-  async snapshots(repository: Repository, signal: AbortSignal): Promise<readonly Snapshot[]> {
+  /**
+   * The oldest comes first. Like the other commands that only read, it takes no lock and waits for none.
+   * @param onUnreadable gets the reason if single snapshots are left out. Without it, that is an error.
+   */
+  async snapshots(
+    repository: Repository,
+    signal: AbortSignal,
+    onUnreadable?: (reason: string) => void,
+  ): Promise<readonly Snapshot[]> {
+    // restic succeeds with a list that lacks what it could not read.
+    const onSuccess = (errors: string) => {
+      if (!/could not load snapshot|Ignoring /i.test(errors)) return;
+      const reason = repository.redact(reasonIn(errors));
+      if (onUnreadable === undefined || /could not load snapshots/i.test(errors))
+        throw new EngineError("unavailable", reason);
+      onUnreadable(`some snapshots in ${repository.name} cannot be read, and are left out: ${reason}`);
+    };
     const words = ["snapshots", "--json", "--no-lock"];
-    const text = await this.#text(repository, { words, stallTimeoutMs: 4 * requestTimeoutMs }, signal);
+    const text = await this.#text(repository, { words, onSuccess, stallTimeoutMs: 4 * requestTimeoutMs }, signal);
     const { data } = z.array(listed).nullable().safeParse(parseJson(text));
     if (data === undefined) throw new EngineError("internal", `cannot read restic's list of ${repository.name}`);
     return (data ?? [])
@@ -205,6 +221,7 @@ export class Restic {
       words: ["unshare", "--uts", "sh", "-c", rename, "sh", ...confined],
       environment: environmentFor(repository, this.#options.environment()),
       input: command.input,
+      onSuccess: command.onSuccess,
       stallTimeoutMs: command.stallTimeoutMs ?? transferTimeoutMs,
       explain: reasonIn,
       clock,

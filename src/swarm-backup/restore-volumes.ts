@@ -73,7 +73,7 @@ export async function restoreVolumes(
   report(`switching ${[...new Set(volumes.flatMap(({ services }) => services))].join(", ")} to the restored data`);
   await control.untilRestored(restored, signal);
   report(
-    `restored ${volumes.map(({ name }) => name).join(", ")} on ${plan.node}. Former data is set aside: see weft volume ls`,
+    `restored ${volumes.map(({ name }) => name).join(", ")} on ${plan.node}. Any former data is set aside: see weft volume ls`,
   );
 }
 
@@ -94,7 +94,8 @@ function chooseSnapshots(plan: RestorePlan, request: VolumeRestoreRequest & Sour
   const mismatch = findMismatch(catalogue, entries);
   if (mismatch !== undefined) {
     const found = `${mismatch.names.join(" and ")} belong together, but their newest snapshots are from different backups`;
-    const remedy = `add --at ${new Date(mismatch.timeMs).toISOString()} for the last one that has both, or --only to take these`;
+    const command = `weft volume restore ${chosen.map(({ name }) => name).join(" ")}`;
+    const remedy = `run ${command} with --at ${new Date(mismatch.timeMs).toISOString()} for the last one that has both, or with --only to take these`;
     throw new EngineError("conflict", `${found}: ${remedy}`);
   }
   const others = savedWith(catalogue, entries);

@@ -167,3 +167,10 @@ test("a swarm that keeps all snapshots runs no prune, even on request", () => {
   leader.runUntil(5);
   assert.deepEqual(leader.startsOf("prune"), []);
 });
+
+test("the first prune is a day after the settings have changed, unless it is requested", () => {
+  const overview = overviewOf([], { prune: item("prune", minuteMs) });
+  const starts = (minute: number, requested: readonly string[]) =>
+    planJobs(overview, { nowMs: minute * minuteMs, running: [], requested: new Set(requested) }).start.map(keysOf);
+  assert.deepEqual([starts(1439, []), starts(1440, []), starts(0, ["prune"])], [[], ["prune"], ["prune"]]);
+});

@@ -11,6 +11,7 @@ export type Job =
 const maxJobsPerNode = 2;
 /** The shortest time between two attempts. It doubles with each failure, because an attempt may pause a service. */
 const firstDelayMs = 60_000;
+const dayMs = 86_400_000;
 
 export function jobsOf({ volumes, records, prune }: BackupOverview): readonly Job[] {
   const groups = groupsOf(volumes.filter(({ intervalMs, isBlocked }) => intervalMs !== undefined && !isBlocked));
@@ -34,7 +35,9 @@ export function planJobs(
   { nowMs, running, requested }: ScheduleState,
 ): { readonly start: readonly Job[]; readonly nextAtMs: number } {
   const busy = new Set(running.flatMap(({ items }) => items.map(({ key }) => key)));
-  const dueOf = (item: BackupItem) => (requested.has(item.key) ? 0 : dueAtOf(item, nowMs));
+  // New settings or storage get a day in which a mistake removes nothing.
+  const earliestOf = (item: BackupItem) => (item === overview.prune ? overview.settings.sinceMs + dayMs : 0);
+  const dueOf = (item: BackupItem) => (requested.has(item.key) ? 0 : Math.max(dueAtOf(item, nowMs), earliestOf(item)));
   const waiting = jobsOf(overview)
     .filter(({ items }) => !items.some(({ key }) => busy.has(key)))
     .map((job) => ({ job, dueAtMs: Math.min(...job.items.map(dueOf)) }))

@@ -17,8 +17,8 @@ import {
 } from "../swarm/mod.ts";
 import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { type Catalogue, readCatalogue } from "./catalogue.ts";
-import type { SwarmBackupDeps } from "./deps.ts";
-import { newestEpochOf, withoutSuperseded } from "./epochs.ts";
+import type { Report, SwarmBackupDeps } from "./deps.ts";
+import { lastKeepDaysOf, newestEpochOf, withoutSuperseded } from "./epochs.ts";
 import { Repository } from "./repository.ts";
 import type { Snapshot } from "./restic.ts";
 
@@ -64,12 +64,14 @@ export async function requireRepositoryId(
   return id;
 }
 
+/** @param report gets a warning if single entries are unreadable. Without it, that is an error. */
 export async function fetchCatalogue(
   deps: SwarmBackupDeps,
   repository: Repository,
   signal: AbortSignal,
+  report?: Report,
 ): Promise<Catalogue> {
-  const { volumes, records } = readCatalogue(withoutSuperseded(await fetchSnapshots(deps, repository, signal)));
+  const { volumes, records } = readCatalogue(withoutSuperseded(await fetchSnapshots(deps, repository, signal, report)));
   // A snapshot from a leader whose clock was far ahead would stay the newest.
   const maxTimeMs = deps.clock.wall().getTime() + maxClockErrorMs;
   const isPast = ({ timeMs }: { readonly timeMs: number }) => timeMs <= maxTimeMs;
@@ -80,10 +82,15 @@ async function fetchSnapshots(
   deps: SwarmBackupDeps,
   repository: Repository,
   signal: AbortSignal,
+  report?: Report,
 ): Promise<readonly Snapshot[]> {
   // This request fails sooner than the list.
   await requireRepositoryId(deps, repository, signal);
-  return await deps.restic.snapshots(repository.ofSwarm(), signal);
+  return await deps.restic.snapshots(
+    repository.ofSwarm(),
+    signal,
+    report && ((reason) => report(`warning: ${reason}`)),
+  );
 }
 
 /** Tests the storage. @returns whether it has backups, and whether the swarm knows their password. */
@@ -108,14 +115,18 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
   const current = request.repository
     ? (await swarm.control().backups())?.settings
     : (await readOverview(deps)).settings;
-  const { intervalMs = (current ?? defaults).intervalMs, keepDays = (current ?? defaults).keepDays } = request;
+  const { intervalMs = (current ?? defaults).intervalMs } = request;
   if (intervalMs < minIntervalMs || intervalMs > maxIntervalMs) {
     throw new EngineError("invalid", `the interval is ${formatGoDuration(intervalMs)}: expected from 1m to 744h`);
   }
   if (request.repository === undefined && current !== undefined) {
     const snapshots = await fetchSnapshots(deps, await readRepository(deps, current), signal);
-    const epoch = current.mode === "held" ? newestEpochOf(snapshots) + 1 : current.epoch;
-    return await putSettings(deps, { ...current, intervalMs, keepDays, epoch, mode: "on" });
+    return await putSettings(deps, {
+      ...current,
+      ...continuing(snapshots, { request, current, same: current }),
+      intervalMs,
+      mode: "on",
+    });
   }
   const given = request.repository?.reveal();
   const password = given?.password || ((await storedPassword(deps)) ?? "");
@@ -129,8 +140,29 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
   const last = readCatalogue(withoutSuperseded(snapshots)).records.at(-1);
   const same = current?.repositoryId === repositoryId ? current : undefined;
   const isOwn = same ? same.mode !== "held" : last === undefined || last.swarmId === swarm.info().cluster?.id;
-  const epoch = same ? same.epoch : newestEpochOf(snapshots) + 1;
-  await storeRepository(deps, repository, { repositoryId, intervalMs, keepDays, epoch, mode: isOwn ? "on" : "held" });
+  const settings = { ...continuing(snapshots, { request, current, same }), repositoryId, intervalMs };
+  await storeRepository(deps, repository, { ...settings, mode: isOwn ? "on" : "held" });
+}
+
+/**
+ * A swarm that begins to write to a repository takes it over, and removes no snapshot that the last writer would keep.
+ * @param same the current settings, if they are for this repository.
+ */
+function continuing(
+  snapshots: readonly Snapshot[],
+  {
+    request,
+    current,
+    same,
+  }: { readonly request: EnableRequest } & Record<"current" | "same", BackupSettings | undefined>,
+): Pick<BackupSettings, "epoch" | "keepDays"> {
+  const own = (current ?? defaults).keepDays;
+  if (same?.mode === "on") return { epoch: same.epoch, keepDays: request.keepDays ?? own };
+  const last = lastKeepDaysOf(snapshots) ?? own;
+  return {
+    epoch: newestEpochOf(snapshots) + 1,
+    keepDays: request.keepDays ?? (own === 0 || last === 0 ? 0 : Math.max(own, last)),
+  };
 }
 
 export async function stopBackups(deps: SwarmBackupDeps, mode: "off" | "held"): Promise<void> {

@@ -45,9 +45,9 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
   const scope = new Scope(deps);
   const scheduler = new Scheduler(deps);
   scope.keep("backups", (signal) => scheduler.run(signal));
-  const openSource = async (signal: AbortSignal) => {
+  const openSource = async (signal: AbortSignal, report?: Report) => {
     const repository = await readRepository(deps, (await readOverview(deps)).settings);
-    return { repository, catalogue: await fetchCatalogue(deps, repository, signal) };
+    return { repository, catalogue: await fetchCatalogue(deps, repository, signal, report) };
   };
   let isRecovering = false;
   return {
@@ -69,7 +69,9 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
         throw error;
       }
     },
-    list: async (signal) => (await openSource(signal)).catalogue,
+    list: async (signal) =>
+      (await openSource(signal, (warning) => deps.log.warn("the list of snapshots is incomplete", { warning })))
+        .catalogue,
     run: (request, signal) => saveNow(deps, request, signal),
     async prune(signal) {
       if ((await readOverview(deps)).prune.intervalMs === undefined) {
@@ -80,7 +82,7 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
     },
     verify: async (request, signal) => verifyBackups(deps, { ...request, ...(await openSource(signal)) }, signal),
     restoreVolumes: async (request, signal) =>
-      restoreVolumes(deps, { ...request, ...(await openSource(signal)) }, signal),
+      restoreVolumes(deps, { ...request, ...(await openSource(signal, request.report)) }, signal),
     async recover(request, signal) {
       if (isRecovering) throw new EngineError("conflict", "another recovery is running on this host");
       isRecovering = true;

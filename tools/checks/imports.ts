@@ -48,7 +48,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
   ui: ["api", "problems", "base"],
   // This needs the API for the types of the daemon's answers.
   deploy: ["api", "base"],
-  cli: ["deploy", "ui", "take-over", "lab", "host", "api", "base"],
+  cli: ["deploy", "ui", "take-over", "lab", "host", "api", "problems", "base"],
 };
 
 /**

@@ -19,6 +19,7 @@ import { Orchestrator } from "../orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { VolumeMover } from "../volume-moves/mover.ts";
+import { holdBackups } from "../volume-restores/hold-backups.ts";
 import { VolumeTracker } from "../volumes/tracker.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
@@ -93,7 +94,10 @@ export class Term implements LeaderDependencies, Disposable {
 
   async start(): Promise<void> {
     const options = this.#options;
-    await options.objects.afterRestore(() => this.volumes.awaitReports());
+    await options.objects.afterRestore(async () => {
+      await options.objects.write(holdBackups);
+      await this.volumes.awaitReports();
+    });
     await this.dispatcher.start();
     this.#closed.signal.throwIfAborted();
     this.underlay.start();

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { messageOf } from "../../base/errors.ts";
+import { backupSettingsOf } from "../../swarm/resources/backups.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { oneOffLabel } from "../../swarm/state/one-off.ts";
 import { dataProblemOf } from "../../swarm/volumes/claims.ts";
@@ -26,6 +27,7 @@ import { restartPolicy } from "../orchestrator/testing-specs.ts";
 import { openSwarm } from "../orchestrator/testing-volumes.ts";
 import { bindToCopy } from "../volumes/identities.ts";
 import { rebindVolume } from "../volumes/rebind.ts";
+import { holdBackups } from "./hold-backups.ts";
 import { switchToRestored, untilRestored } from "./switch.ts";
 
 function restored({ sourceId = "n1", nodeId = "n1", services = ["db"], names = ["data"], tag = "r" } = {}) {
@@ -182,3 +184,12 @@ test("untilRestored ends with the node's report, its loss, or another choice", a
   const use = { name: "data", service: "", nodeId: "n2" };
   assert.match(await outcomeOf((draft) => rebindVolume(draft, use, "fresh")), /a different copy/);
 });
+
+test(
+  "a restored manager holds the swarm's backups",
+  withRecords((draft) => {
+    putBackupSettings(draft);
+    holdBackups(draft);
+    assert.equal(backupSettingsOf(draft)?.mode, "held");
+  }),
+);

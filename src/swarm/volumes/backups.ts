@@ -117,7 +117,7 @@ function backupVolumeOf(view: View, { settings, volume, nodeId, services }: Kept
   const item = itemOf(view, {
     key: resultNameOf(name, identity?.id ?? nodeId),
     intervalMs: intervals.length === 0 ? undefined : Math.min(...intervals),
-    revision: String(identity?.generation ?? ""),
+    revision: `${identity?.generation} ${settings.epoch}`,
     sinceMs: Math.max(settings.sinceMs, ...changes.flatMap((time) => (time === undefined ? [] : timestampMs(time)))),
   });
   const blocker = item.status.overdueAt === null ? undefined : blockerOf(view, name, nodeId);

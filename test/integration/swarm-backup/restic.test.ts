@@ -93,6 +93,18 @@ test("failures leave no snapshot, and name their cause without a password", asyn
     assert.deepEqual(await restic.snapshots(repository, signal), []);
   });
 
+  await t.test("a list that lacks a damaged snapshot is not taken for complete", async () => {
+    await restic.backup(repository, some(), signal);
+    await sh(
+      'cd "$1/volume-data/snapshots"; echo damaged >$(echo damaged | sha256sum | cut -c1-64)',
+      storage.directory,
+    );
+    await assert.rejects(restic.snapshots(repository, signal), /restic snapshots on /);
+    const reasons: string[] = [];
+    assert.equal((await restic.snapshots(repository, signal, (reason) => reasons.push(reason))).length, 1);
+    assert.match(reasons.join(), /cannot be read, and are left out/);
+  });
+
   await t.test("a server that never responds", async () => {
     const fast = { ...systemClock, sleep: (ms: number, until: AbortSignal) => systemClock.sleep(ms / 100, until) };
     storage.signal("SIGSTOP");

@@ -159,7 +159,7 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       for (const [script, message] of [
         ["echo 'create table t'", /must print the files of volume "files" as a tar/],
         ["tar c -C /files .; echo no space >&2; exit 3", /status 3: no space/],
-        ["tar c /files", /lacks too many of the names at the top of the volume/],
+        ["tar c /files", /lacks too much of what the volume has/],
       ] as const) {
         await dumpWith(script);
         await assertRefused(weftOn(lab, 1, "backups", "run", "files"), message);
