@@ -7,7 +7,17 @@ import { home, packageVersion } from "../../../src/base/installation.ts";
 
 const name = "weft-client";
 /** The npm packages whose code is in the program or in the dashboard's page. */
-export const bundledPackages = ["preact", "yaml", "zod"];
+export const bundledPackages = [
+  "b4a",
+  "events-universal",
+  "fast-fifo",
+  "preact",
+  "streamx",
+  "tar-stream",
+  "text-decoder",
+  "yaml",
+  "zod",
+];
 
 /** @returns the path of the archive. */
 export function buildClient(output: string): string {
