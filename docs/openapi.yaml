@@ -2147,9 +2147,15 @@ paths:
                       required:
                         - time
                         - images
+                  warnings:
+                    type: array
+                    items:
+                      type: string
+                    description: Why the lists are incomplete.
                 required:
                   - volumes
                   - records
+                  - warnings
         default:
           $ref: "#/components/responses/Error"
   /weft/backups/run:

@@ -7,7 +7,7 @@ import { backupProblemOf } from "../problems/mod.ts";
 import { table } from "./output.ts";
 
 export const resumeAdvice =
-  "Backups are held, after a restore or because another swarm has used this repository. To take it over, which stops any other swarm's backups, run: weft backups enable";
+  "Backups are held, after a restore or because another swarm has used this repository. First restore any volume of which weft backups ls has newer data. To take the repository over, which stops any other swarm's backups, run: weft backups enable";
 
 export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): string {
   const { volumes, records, intervalMs } = backups;

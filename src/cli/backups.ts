@@ -214,7 +214,8 @@ async function list({ words, has }: ParsedArguments, signal: AbortSignal): Promi
   const text =
     rows.length === 0 ? "There is no snapshot.\n" : table([["VOLUME", "TIME", "AGE", "SIZE", "SERVICES"], ...rows]);
   print(text, shown, has("json"));
-  return 0;
+  for (const line of all.warnings) process.stderr.write(`${line}\n`);
+  return all.warnings.length === 0 ? 0 : 1;
 }
 
 async function recover(given: ParsedArguments, signal: AbortSignal): Promise<number> {

@@ -28,12 +28,13 @@ test("a dump may lack journals and temporary directories", () => {
   assert.deepEqual(compare("db db-wal db-shm lost+found/1", "db"), ["", false]);
   assert.deepEqual(compare("ibdata mysql/a sys/a temp/a", "ibdata mysql/a sys/a"), ["", false]);
   assert.deepEqual(compare("18/docker/PG_VERSION 18/docker/pid", "18/docker/PG_VERSION"), ["", false]);
+  assert.deepEqual(compare(".psql_history 18/docker/PG_VERSION", "18/docker/PG_VERSION"), ["", false]);
   assert.deepEqual(compare("state.json content/PG_VERSION", "content/PG_VERSION"), ["", true]);
 });
 
 test("a dump is refused if the database would not find its files", () => {
   assert.equal(compare("ibdata mysql/a sys/a shop/a", "mysql/ibdata mysql/mysql/a")[0], "./sys");
-  assert.equal(compare("18/docker/PG_VERSION", "18/PG_VERSION")[0], "./18/docker");
+  assert.equal(compare(".history 18/docker/PG_VERSION", ".history 18/PG_VERSION")[0], "./18/docker");
   assert.equal(compare("state.json content/PG_VERSION", "content/dump.sql")[0], "./content/PG_VERSION");
   assert.equal(compare("db attachments/a", "attachments/a")[0], "./db");
 });

@@ -25,7 +25,7 @@ const endMarker = Buffer.alloc(1024);
 /**
  * A tar with other paths than the volume's would be restored where the program does not look, and it would start empty.
  * So they are compared at the first level that has more than one directory, or files. A dump may leave out journals and
- * temporary directories, so it needs one of the files there, and most of the directories. Tars often lack the directories
+ * hidden or temporary files, so it needs one of the files there, and most of the directories. Tars often lack the directories
  * above, whose owner and mode databases check. state.json belongs to a folder of `weft deploy`.
  */
 export const finishScript = `cd /volume; level=.
@@ -34,10 +34,11 @@ refuse() { echo "the tar lacks too much of what the volume has, such as $1" >&2;
 while :; do
   chown --reference="$level" "/data/$level" && chmod --reference="$level" "/data/$level" || exit 1
   files=0 common=0 directories=0 found=0 example=.
-  for path in "$level"/* "$level"/.[!.]*; do
+  for path in "$level"/*; do
     case $path in ./lost+found) continue ;; ./state.json) [ ! -d content ] || continue ;; esac
     if [ -L "$path" ]; then continue
     elif [ -d "$path" ]; then
+      [ -n "$(find "$path" -mindepth 1 -print -quit)" ] || continue
       directories=$((directories + 1)) only=$path
       if [ -d "/data/$path" ] && [ ! -L "/data/$path" ]; then found=$((found + 1)); else example=$path; fi
     elif [ -f "$path" ]; then

@@ -18,6 +18,7 @@ import {
   savedVolume,
   volumeTags,
 } from "./catalogue.ts";
+import { checkCatalogueSize } from "./catalogue-size.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { newestEpochOf, withoutSuperseded, writerTags } from "./epochs.ts";
 import { describeSwarm, imagesToSave, recordsPaths, saveImages } from "./records.ts";
@@ -62,19 +63,22 @@ export class Jobs {
     const target = { repository, settings };
     if (job.kind === "volumes") return await this.#saveVolumes(target, job, signal);
     // One damaged entry must not stop backups. A prune needs the whole list, and reports it.
-    const catalogue = await this.#readAsWriter(target, signal, job.kind === "records" ? () => {} : undefined);
-    if (job.kind === "records") return await this.#saveRecords(target, catalogue.records.at(-1)?.images ?? [], signal);
-    return await this.#prune(repository, { catalogue, keepDays: settings.keepDays }, signal);
+    const snapshots = await this.#listAsWriter(target, signal, job.kind === "records" ? () => {} : undefined);
+    const catalogue = readCatalogue(withoutSuperseded(snapshots));
+    if (job.kind === "prune") return await this.#prune(repository, { catalogue, keepDays: settings.keepDays }, signal);
+    const sizeWarning = checkCatalogueSize(snapshots);
+    const outcome = await this.#saveRecords(target, catalogue.records.at(-1)?.images ?? [], signal);
+    return { ...outcome, warning: outcome.warning || sizeWarning };
   }
 
   /** @throws {EngineError} after holding backups, if another swarm has taken the repository over. */
-  async #readAsWriter(
+  async #listAsWriter(
     { repository, settings }: Target,
     signal: AbortSignal,
     onUnreadable?: () => void,
-  ): Promise<Catalogue> {
+  ): Promise<readonly Snapshot[]> {
     const snapshots = await this.#deps.restic.snapshots(repository.ofSwarm(), signal, onUnreadable);
-    if (newestEpochOf(snapshots) <= (settings.epoch ?? 0)) return readCatalogue(withoutSuperseded(snapshots));
+    if (newestEpochOf(snapshots) <= (settings.epoch ?? 0)) return snapshots;
     await stopBackups(this.#deps, "held");
     throw new EngineError("conflict", "another swarm has taken the repository over");
   }
@@ -103,11 +107,11 @@ export class Jobs {
       // The epoch is checked meanwhile, so that no snapshot is reported that would not count.
       const [response, checked] = [
         responseOf(call, items[0]?.node ?? nodeId),
-        this.#readAsWriter(target, signal, () => {}),
+        this.#listAsWriter(target, signal, () => {}),
       ];
       await Promise.allSettled([response, checked]);
       const { snapshots, copiedAfterMs } = await response;
-      await checked;
+      checkCatalogueSize(await checked);
       // All get one time, so that a restore up to a time never takes only some of them.
       const timeMs = Math.min(startMs + Math.ceil(Math.max(copiedAfterMs, 0)), clock.wall().getTime());
       const saved = items.map((volume) => {
@@ -159,11 +163,11 @@ export class Jobs {
     const list = async (own: Repository) =>
       (await restic.idOf(own, signal)) === undefined ? [] : restic.snapshots(own, signal);
     for (const name of new Set(catalogue.volumes.map((volume) => volume.name))) {
-      // A repository that is missing or empty may be on its way from other storage, so its entries stay.
-      await list(repository.ofVolume(name)).then(
-        (snapshots) => snapshots.length > 0 && stored.set(name, snapshots),
-        note,
-      );
+      // A repository without its newest snapshot may be on its way from other storage, so its entries stay.
+      const newest = catalogue.volumes.findLast((volume) => volume.name === name)?.snapshotId ?? "";
+      const keep = (snapshots: readonly Snapshot[]) =>
+        snapshots.some(({ id }) => id.startsWith(newest)) && stored.set(name, snapshots);
+      await list(repository.ofVolume(name)).then(keep, note);
     }
     const forget = (own: Repository, ids: readonly string[]) =>
       this.#holding([own], () => restic.forget(own, ids, signal));

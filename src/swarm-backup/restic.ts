@@ -51,7 +51,8 @@ export interface Snapshot {
 const transferTimeoutMs = 300_000;
 /** For commands that a user may be waiting for. restic 0.17 and newer would retry for 15 minutes. */
 const requestTimeoutMs = 24_000;
-const maxOutputBytes = 32 << 20;
+/** The main thread parses a list of this size. */
+export const maxOutputBytes = 64 << 20;
 const caBundles = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 const sshConfig = `IdentityFile /run/key
 IdentitiesOnly yes
@@ -131,7 +132,7 @@ export class Restic {
     // restic succeeds with a list that lacks what it could not read.
     const onSuccess = (errors: string) => {
       if (!/could not load snapshot|Ignoring /i.test(errors)) return;
-      const reason = repository.redact(reasonIn(errors));
+      const reason = `${repository.redact(reasonIn(errors))}; if that lasts, delete this file below snapshots/ in the storage`;
       if (onUnreadable === undefined || /could not load snapshots/i.test(errors))
         throw new EngineError("unavailable", reason);
       onUnreadable(`some snapshots in ${repository.name} cannot be read, and are left out: ${reason}`);

@@ -120,7 +120,12 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
     throw new EngineError("invalid", `the interval is ${formatGoDuration(intervalMs)}: expected from 1m to 744h`);
   }
   if (request.repository === undefined && current !== undefined) {
-    const snapshots = await fetchSnapshots(deps, await readRepository(deps, current), signal);
+    const snapshots = await fetchSnapshots(
+      deps,
+      await readRepository(deps, current),
+      signal,
+      current.mode === "on" ? () => {} : undefined,
+    );
     return await putSettings(deps, {
       ...current,
       ...continuing(snapshots, { request, current, same: current }),
@@ -136,9 +141,9 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
   const repository = new Repository({ ...given, password });
   const isNew = await restic.ensure(repository.ofSwarm(), signal);
   const repositoryId = await requireRepositoryId(deps, repository, signal);
-  const snapshots = isNew ? [] : await restic.snapshots(repository.ofSwarm(), signal);
-  const last = readCatalogue(withoutSuperseded(snapshots)).records.at(-1);
   const same = current?.repositoryId === repositoryId ? current : undefined;
+  const snapshots = isNew || same?.mode === "on" ? [] : await restic.snapshots(repository.ofSwarm(), signal);
+  const last = readCatalogue(withoutSuperseded(snapshots)).records.at(-1);
   const isOwn = same ? same.mode !== "held" : last === undefined || last.swarmId === swarm.info().cluster?.id;
   const settings = { ...continuing(snapshots, { request, current, same }), repositoryId, intervalMs };
   await storeRepository(deps, repository, { ...settings, mode: isOwn ? "on" : "held" });
@@ -194,7 +199,10 @@ async function putSettings(
   { swarm, clock }: SwarmBackupDeps,
   settings: Omit<BackupSettings, "sinceMs">,
 ): Promise<void> {
-  const json = JSON.stringify({ ...settings, sinceMs: clock.wall().getTime() });
+  const before = (await swarm.control().backups())?.settings;
+  // New credentials or another interval do not put the next prune off.
+  const isSame = (["mode", "repositoryId", "keepDays"] as const).every((field) => before?.[field] === settings[field]);
+  const json = JSON.stringify({ ...settings, sinceMs: isSame ? before?.sinceMs : clock.wall().getTime() });
   await swarm.control().putResource(backupSettingsKind.name, backupSettingsName, json);
 }
 

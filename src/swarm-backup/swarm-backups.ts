@@ -31,7 +31,8 @@ export interface SwarmBackups extends AsyncDisposable {
   disable(): Promise<void>;
   /** The repository's name is null if its secret was removed. */
   status(): Promise<BackupOverview & { readonly repository: string | null }>;
-  list(signal: AbortSignal): Promise<Catalogue>;
+  /** @param report gets a warning if the list is incomplete. */
+  list(report: Report, signal: AbortSignal): Promise<Catalogue>;
   /** Saves these volumes now; without names, all and the records. */
   run(request: { readonly names: readonly string[]; readonly report: Report }, signal: AbortSignal): Promise<void>;
   prune(signal: AbortSignal): Promise<void>;
@@ -69,9 +70,7 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
         throw error;
       }
     },
-    list: async (signal) =>
-      (await openSource(signal, (warning) => deps.log.warn("the list of snapshots is incomplete", { warning })))
-        .catalogue,
+    list: async (report, signal) => (await openSource(signal, report)).catalogue,
     run: (request, signal) => saveNow(deps, request, signal),
     async prune(signal) {
       if ((await readOverview(deps)).prune.intervalMs === undefined) {

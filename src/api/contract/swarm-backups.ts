@@ -67,6 +67,7 @@ export const swarmBackupOperations = {
         z.object({ name: z.string(), time: z.string(), bytes: z.number(), services: z.array(z.string()) }),
       ),
       records: z.array(z.object({ time: z.string(), images: z.number() })),
+      warnings: z.array(z.string()).describe("Why the lists are incomplete."),
     }),
   },
   "POST /weft/backups/run": { summary: "Back up now", body: backupsRunBody, stream: "lines", response: progress },

@@ -41,11 +41,13 @@ export const weftSwarmBackupRoutes: readonly Route[] = [
     return await statusOf(modules);
   }),
   jsonRoute("GET /weft/backups/snapshots", async (call, { swarmBackups }) => {
-    const { volumes, records } = await swarmBackups.list(call.gone);
+    const warnings: string[] = [];
+    const { volumes, records } = await swarmBackups.list((line) => warnings.push(line), call.gone);
     const time = (ms: number) => new Date(ms).toISOString();
     return {
       volumes: volumes.map(({ name, timeMs, bytes, services }) => ({ name, time: time(timeMs), bytes, services })),
       records: records.map(({ timeMs, images }) => ({ time: time(timeMs), images: images.length })),
+      warnings,
     };
   }),
   streamRoute("POST /weft/backups/run", {

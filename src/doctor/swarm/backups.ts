@@ -81,8 +81,9 @@ function pruneProblemOf({ status: { error } }: BackupItem): Cause | undefined {
 
 function held(): Cause {
   return cause("WEFT643", "warning", {
-    what: "no backups are made, because another swarm may be writing to the repository",
+    what: "no backups are made, because this swarm was restored or another one has used the repository",
     evidence: [],
-    remedy: "when that swarm is gone for good, run: weft backups enable",
+    remedy:
+      "first restore the volumes of which weft backups ls has newer data; then, to take the repository over, run: weft backups enable",
   });
 }

@@ -7,7 +7,7 @@ import { parseJson, type ResourceKind, resourceId } from "./kind.ts";
 const settings = z.object({
   /** Backups are `held` if another swarm may be writing to the repository. Restores work in every mode. */
   mode: z.enum(["on", "off", "held"]),
-  /** When the mode was set. */
+  /** When the mode, the repository or the retention was set. */
   sinceMs: z.number(),
   /** The name of the secret. */
   secret: z.string(),

@@ -165,7 +165,9 @@ function itemOf(
 ): BackupItem {
   const result = backupResultOf(view, item.key);
   const isExpected = backupSettingsOf(view)?.mode === "on" && item.intervalMs !== undefined;
-  const overdueMs = (trustedSaveMs(result) ?? sinceMs) + 2 * (item.intervalMs ?? 0) + graceMs;
+  // A prune waits for a day after new settings.
+  const fromMs = Math.max(trustedSaveMs(result) ?? sinceMs, item.key === "prune" ? sinceMs : 0);
+  const overdueMs = fromMs + 2 * (item.intervalMs ?? 0) + graceMs;
   const status = {
     savedAt: result?.savedAtMs === undefined ? null : new Date(result.savedAtMs).toISOString(),
     overdueAt: isExpected ? new Date(overdueMs).toISOString() : null,
