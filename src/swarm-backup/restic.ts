@@ -296,6 +296,7 @@ function environmentFor(repository: Repository, own: Readonly<Record<string, str
 /** The last lines that say something, from restic's text or JSON. */
 function reasonIn(errors: string): string {
   const lines = errors
+    .replace(/^goroutine \d+ .*/ms, "")
     .replace(/^Is there a repository at the following location\?\n.*$/gm, "")
     .split("\n")
     .flatMap((line) => {

@@ -84,6 +84,8 @@ test("failures leave no snapshot, and name their cause without a password", asyn
     const running = await hold("elsewhere");
     await assert.rejects(restic.forget(repository, [id], signal), /already locked/);
     running.kill("SIGINT");
+    // restic 0.18 ends only when its read returns.
+    running.stdin.end();
     await once(running, "exit");
     // restic takes the lock of a missing process of its own host for stale, like one that is 30 minutes old.
     const killed = await hold("weft");
@@ -95,10 +97,7 @@ test("failures leave no snapshot, and name their cause without a password", asyn
 
   await t.test("a list that lacks a damaged snapshot is not taken for complete", async () => {
     await restic.backup(repository, some(), signal);
-    await sh(
-      'cd "$1/volume-data/snapshots"; echo damaged >$(echo damaged | sha256sum | cut -c1-64)',
-      storage.directory,
-    );
+    await sh('cd "$1/volume-data/snapshots"; seq 100 >$(seq 100 | sha256sum | cut -c1-64)', storage.directory);
     await assert.rejects(restic.snapshots(repository, signal), /restic snapshots on /);
     const reasons: string[] = [];
     assert.equal((await restic.snapshots(repository, signal, (reason) => reasons.push(reason))).length, 1);
