@@ -134,6 +134,18 @@ test("a member that answers only by detours, again and again, has no UDP, or is 
   assert.equal(stateOf(swim, "a")?.state, "alive");
 });
 
+test("a host is not cut off because the former name of its restarted daemon does not answer", () => {
+  const swim = newSwim();
+  const miss = (name: string) => swim.detours.set(name, { times: 2, isReachedByStream: false });
+  receive(swim, alive("former", 2));
+  miss("former");
+  assert.deepEqual(cutOff(swim), ["10.0.0.2"]);
+  receive(swim, alive("current", 2));
+  assert.deepEqual([withoutUdp(swim), cutOff(swim)], [[], []]);
+  miss("current");
+  assert.ok(cutOff(swim).includes(at(2).address));
+});
+
 test("an indirect ping: the ack is relayed with the requester's number, silence gives a nack", () => {
   const swim = newSwim();
   const request = {

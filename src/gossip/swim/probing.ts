@@ -27,10 +27,17 @@ export function cutOff(swim: Swim): readonly IpAddress[] {
   return missed(swim, ({ name, state }) => isUp(state) && swim.detours.get(name)?.isReachedByStream === false);
 }
 
+/** A restarted daemon does not answer to its former name. That says nothing about its address. */
 function missed(swim: Swim, isWanted: (member: MemberRecord) => boolean): readonly IpAddress[] {
-  return [...swim.detours].flatMap(([name, { times }]) => {
+  const isMissed = (name: string) => (swim.detours.get(name)?.times ?? 0) >= detoursThatCount;
+  const isReplaced = ({ address, portHostOrder }: MemberRecord) =>
+    swim.members
+      .all()
+      .filter((other) => other.address === address && other.portHostOrder === portHostOrder)
+      .some(({ name, state }) => state.kind === "alive" && !isMissed(name));
+  return [...swim.detours.keys()].flatMap((name) => {
     const member = swim.members.get(name);
-    return times >= detoursThatCount && member !== undefined && isWanted(member) ? member.address : [];
+    return isMissed(name) && member !== undefined && isWanted(member) && !isReplaced(member) ? member.address : [];
   });
 }
 
