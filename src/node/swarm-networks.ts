@@ -8,7 +8,7 @@ import { noLeader, type RunningManager } from "../manager/mod.ts";
 import type { Network, NetworkSpec, SwarmNetworks } from "../network/mod.ts";
 import { defaultDataPathPort } from "../swarm/defaults.ts";
 import type { Member } from "../swarm/membership.ts";
-import { rpcText } from "../swarm/rpc-errors.ts";
+import { isUnanswered, rpcText } from "../swarm/rpc-errors.ts";
 import { decodeNetwork, encodeNetworkSpec } from "../swarm/state/network-codec.ts";
 import { refusal } from "../swarm/texts.ts";
 import type { ActiveNode } from "./active-node.ts";
@@ -16,8 +16,6 @@ import { knownAddress } from "./advertised-addresses.ts";
 
 const attachTimeoutMs = 20_000;
 const attachRetryMs = 200;
-/** Codes which mean that the connection or the manager is gone, without a decision. */
-const awayCodes: ReadonlySet<Code> = new Set([Code.Unavailable, Code.Aborted, Code.Canceled]);
 
 export interface SwarmNetworksOptions {
   readonly role: () => SwarmNetworks["role"];
@@ -168,7 +166,8 @@ export class ClusterNetworks implements SwarmNetworks {
       try {
         return await node.agent.attachNetwork(request, signal);
       } catch (error) {
-        if (signal.aborted || !(error instanceof ConnectError) || !awayCodes.has(error.code)) throw error;
+        const isAway = isUnanswered(error) || (error instanceof ConnectError && error.code === Code.Unavailable);
+        if (signal.aborted || !isAway) throw error;
         await this.#options.clock.sleep(attachRetryMs, signal);
       }
     }

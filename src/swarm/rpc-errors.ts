@@ -48,6 +48,12 @@ export function isReset(error: unknown): error is ConnectError {
   return resetCodes.has((error.cause as NodeJS.ErrnoException | undefined)?.code);
 }
 
+/** Whether the connection broke after the request was sent. */
+export function isUnanswered(error: unknown): boolean {
+  const isCut = error instanceof ConnectError && (error.code === Code.Aborted || error.code === Code.Canceled);
+  return isCut || isReset(error);
+}
+
 /** An error that tells its receiver that nothing has been done, and that the next leader can be asked. */
 export function notProcessed(text: string, cause?: unknown): ConnectError {
   return new ConnectError(text, Code.Unavailable, undefined, [{ desc: UnheardSchema, value: {} }], cause);

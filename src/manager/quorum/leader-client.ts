@@ -1,6 +1,6 @@
 import { Code, ConnectError, type Transport } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
-import { fromRpc, isNotProcessed, isReset, translatingRpc } from "../../swarm/rpc-errors.ts";
+import { fromRpc, isNotProcessed, isUnanswered, translatingRpc } from "../../swarm/rpc-errors.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import type { LeaderRouter } from "../control/leader-router.ts";
 import type { NodeAccess } from "../control/node-channels.ts";
@@ -17,12 +17,6 @@ export function noLeader(cause?: unknown): ConnectError {
   const text =
     "The swarm does not have a leader. It's possible that too few managers are online. Make sure more than half of the managers are online.";
   return new ConnectError(text, Code.Unknown, undefined, undefined, cause);
-}
-
-/** Whether the connection broke after the request was sent. */
-function isUnanswered(error: unknown): boolean {
-  const isCut = error instanceof ConnectError && (error.code === Code.Aborted || error.code === Code.Canceled);
-  return isCut || isReset(error);
 }
 
 function unanswered(cause: unknown): ConnectError {
