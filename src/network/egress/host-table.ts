@@ -48,12 +48,12 @@ export function translation(sandbox: IpAddress, source: IpAddress): KernelObject
  * sandboxes out if somebody has flushed the rules meanwhile.
  */
 export function storedElements(catalogue: Pick<Catalogue, "endpoints" | "endpointsOf">): readonly KernelObject[] {
-  return catalogue.endpoints().flatMap(({ networkName, sandboxId, containerName, ipv4 }) => {
+  return catalogue.endpoints().flatMap(({ networkName, sandboxId, containerName, ipv4, ipv6 }) => {
     if (networkName !== gatewayBridgeName || ipv4 === undefined) return [];
     const source = addressInGatewayName(containerName);
     if (source !== undefined) return translation(ipv4.address, source);
     const hasEgress = catalogue.endpointsOf(sandboxId).some(({ request }) => request.task?.egress !== undefined);
-    return hasEgress ? confinement(ipv4.address) : [];
+    return hasEgress ? [ipv4, ipv6].flatMap((cidr) => (cidr ? confinement(cidr.address) : [])) : [];
   });
 }
 
