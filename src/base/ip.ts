@@ -264,3 +264,10 @@ function formatIpv6(bytes: Uint8Array): IpAddress {
   if (best.start < 0) return hex(words) as IpAddress;
   return `${hex(words.slice(0, best.start))}::${hex(words.slice(best.start + best.length))}` as IpAddress;
 }
+
+/** RFC 1918, RFC 6598 and RFC 4193. */
+const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(parseCidr);
+
+export function isPrivate(address: IpAddress): boolean {
+  return privateRanges.some((range) => contains(range, address));
+}

@@ -44,7 +44,14 @@ export async function sendToDaemon(
   environment: Environment,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  const endpoint = endpointOf(environment);
+  return await sendToEndpoint(wanted, endpointOf(environment), signal);
+}
+
+export async function sendToEndpoint(
+  wanted: DaemonRequest,
+  endpoint: Endpoint,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
   const reply = await send(endpoint, wanted, signal).catch((error: unknown) => {
     signal.throwIfAborted();
     throw unreachable(endpoint, error);
@@ -130,7 +137,7 @@ function reasonOf(error: unknown, { name }: Endpoint): string {
  * and a terminal would obey them.
  */
 export async function responseOf(reply: IncomingMessage): Promise<unknown> {
-  return allVisible<unknown>(JSON.parse(await textOf(reply)));
+  return allVisible<unknown>(JSON.parse((await textOf(reply)) || "{}"));
 }
 
 /** Parses a response that has JSON in each line. */

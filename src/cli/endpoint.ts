@@ -3,9 +3,11 @@ import http, { type ClientRequest, type IncomingMessage, type RequestOptions } f
 import https from "node:https";
 import { homedir } from "node:os";
 import { join } from "node:path";
+import querystring from "node:querystring";
 import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { installation } from "../base/installation.ts";
+import { quoteForShell, sshArguments } from "../base/ssh.ts";
 import { hostPaths, permittedSocket } from "../host/socket/mod.ts";
 import { CommandSocket } from "./command-socket.ts";
 import { contextIn, currentContext, type DaemonAddress, type Environment } from "./context.ts";
@@ -78,35 +80,23 @@ function withoutBrackets(hostname: string): string {
   return hostname.replace(/^\[(.*)\]$/, "$1");
 }
 
+/** Connects by ssh as the docker command does: the docker command on the other host connects to its daemon. */
+function overSsh(url: URL): Endpoint {
+  const path = querystring.unescape(url.pathname);
+  const socket = path.length > 1 ? ["--host", quoteForShell(`unix://${path}`)] : [];
+  return sshEndpoint(url.href, [...sshArguments(url), "docker", ...socket, "system", "dial-stdio"]);
+}
+
 /** Each connection is a login, so a command's requests to one address share the idle ones. */
 const sshAgents = new Map<string, http.Agent>();
 
-/** Connects by ssh as the docker command does: the docker command on the other host connects to its daemon. */
-function overSsh(url: URL): Endpoint {
-  const { hostname, port, username, pathname } = url;
-  const options = [
-    ...["-o", "ConnectTimeout=30", "-T"],
-    ...(username === "" ? [] : ["-l", decoded(username)]),
-    ...(port === "" ? [] : ["-p", port]),
-  ];
-  // The path is quoted, because the shell on the other host parses the command again.
-  const socket = pathname.length > 1 ? ["--host", quoted(`unix://${decoded(pathname)}`)] : [];
-  const args = [...options, "--", withoutBrackets(hostname), "docker", ...socket, "system", "dial-stdio"];
-  const agent = sshAgents.get(url.href) ?? new http.Agent({ keepAlive: true });
-  sshAgents.set(url.href, agent);
+/** A daemon that is at the input and output of ssh with these arguments. */
+export function sshEndpoint(name: string, args: readonly string[]): Endpoint {
+  const key = JSON.stringify(args);
+  const agent = sshAgents.get(key) ?? new http.Agent({ keepAlive: true });
+  sshAgents.set(key, agent);
   agent.createConnection = () => new CommandSocket("ssh", args);
-  return { name: url.href, request: (wanted, onResponse) => http.request({ ...wanted, agent }, onResponse) };
-}
-
-const quoted = (word: string) => `'${word.replaceAll("'", "'\\''")}'`;
-
-/** Decodes the percent-encoding in a part of a URL. If it is not valid, the text stays unchanged. */
-function decoded(part: string): string {
-  try {
-    return decodeURIComponent(part);
-  } catch {
-    return part;
-  }
+  return { name, request: (wanted, onResponse) => http.request({ ...wanted, agent }, onResponse) };
 }
 
 const socketAt = (socketPath: string) => ({ ...plain(socketPath, { socketPath }), socketPath });

@@ -7,7 +7,6 @@ import {
   isMulticast,
   isUnspecified,
   nthAddress,
-  parseCidr,
 } from "../base/ip.ts";
 
 // The swarm's subnet has 16 blocks. Block 0 has the nodes' tunnel addresses. Each other block belongs to a relay: a
@@ -36,11 +35,4 @@ export function isHostAddress(address: IpAddress, subnet: Cidr): boolean {
 
 export function isSpecial(address: IpAddress): boolean {
   return [isLoopback, isLinkLocal, isMulticast, isUnspecified].some((is) => is(address));
-}
-
-/** RFC 1918, RFC 6598 and RFC 4193. */
-const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"].map(parseCidr);
-
-export function isPrivate(address: IpAddress): boolean {
-  return privateRanges.some((range) => contains(range, address));
 }

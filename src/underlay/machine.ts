@@ -1,9 +1,9 @@
 import type { Instant } from "../base/clock.ts";
-import { contains, type HostPort, type IpAddress, isLoopback, tryParseHostPort } from "../base/ip.ts";
+import { contains, type HostPort, type IpAddress, isLoopback, isPrivate, tryParseHostPort } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
 import type { PeerState, PeerWanted } from "../kernel/mod.ts";
 import type { UnderlayProbe } from "../wire/gen/underlay_pb.ts";
-import { isHostAddress, isPrivate, tunnelAddress } from "./addresses.ts";
+import { isHostAddress, tunnelAddress } from "./addresses.ts";
 import { allowedOf, type PeerRoute } from "./desired.ts";
 import type { Directory, Member } from "./directory.ts";
 import { probeKey } from "./keys.ts";
