@@ -5,22 +5,24 @@ set -eu
 
 usage() {
   cat <<END
-Usage: sh install.sh [--format deb|rpm|tar] [FOLDER | ADDRESS]
+Usage: sh install.sh [--format deb|rpm|tar] [--dry-run] [FOLDER | ADDRESS]
 
 Picks this host's package from a folder or an http(s) address with the files of 'weft package', checks it against
 SHA256SUMS, installs it and runs 'weft doctor'. The default is the folder of this script.
 
   --format FORMAT  default: the installed one; else deb with apt, rpm with dnf, and tar on other hosts
+  --dry-run        only print the package's name
 END
 }
 
 read_arguments() {
-  format='' source=''
+  format='' source='' is_dry_run=''
   while [ $# -gt 0 ]; do
     case $1 in
       -h | --help) usage; exit ;;
       --format) format=${2:-nothing}; [ $# = 1 ] || shift ;;
       --format=*) format=${1#*=} ;;
+      --dry-run) is_dry_run=yes ;;
       -*) fail "unknown option \"$1\": see 'sh install.sh --help'" ;;
       *) [ -z "$source" ] || fail "unexpected argument \"$1\": give one folder or address"; source=$1 ;;
     esac
@@ -69,21 +71,33 @@ fetch() {
   esac || fail "cannot get $1 from $source: expected the files of 'weft package' there"
 }
 
-# Sets $name to the newest package that fits, and fetches it.
-fetch_package() {
+# Sets $name to the newest package that fits, and $line to its checksum.
+choose_package() {
   fetch SHA256SUMS
   line=$(grep -aE "^[0-9a-f]{64}  $pattern\$" "$work/SHA256SUMS" | sort -V -k 2 | tail -n 1)
   [ -n "$line" ] || fail "SHA256SUMS in $source lists no $format for $architecture: build it with 'weft package'"
   name=${line##* }
+}
+
+fetch_package() {
   fetch "$name"
   (cd "$work" && echo "$line" | sha256sum -c >/dev/null 2>&1) ||
     fail "$name does not match its checksum, so nothing was installed: copy or build it again"
 }
 
+# A new host's first update may hold the lock of the package lists, for which apt-get does not wait.
+update_lists() {
+  for _ in $(seq 24); do
+    LC_ALL=C apt-get update 2>&1 | tee "$work/update.log"
+    grep -q 'Could not get lock' "$work/update.log" || return 0
+    sleep 5
+  done
+}
+
 install_deb() {
   set -- -y -o DPkg::Lock::Timeout=120 -o Dpkg::Options::=--force-confold --no-remove --reinstall "$work/$name"
   # The package lists of a new host are empty or old.
-  apt-get install -qq --download-only "$@" >/dev/null 2>&1 || apt-get update || true
+  apt-get install -qq --download-only "$@" >/dev/null 2>&1 || update_lists
   DEBIAN_FRONTEND=noninteractive apt-get install "$@"
 }
 
@@ -113,6 +127,8 @@ main() {
   # apt reads packages as a user of its own.
   chmod 755 "$work"
   umask 022
+  choose_package
+  [ -z "$is_dry_run" ] || { echo "$name"; exit; }
   fetch_package
 
   should_run=yes
