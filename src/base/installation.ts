@@ -13,6 +13,7 @@ export const programs = {
   "files-helper": "engine/files/helper.ts",
   "build-files": "engine/builds/files/thread.ts",
   "haproxy-supervisor": "http-routing/haproxy/supervisor-main.ts",
+  "port-probe": "setup/port-probe.ts",
   "stall-watchdog": "daemon/stalls/watchdog.ts",
   "store-worker": "store/sqlite-worker.ts",
 } as const;

@@ -57,7 +57,7 @@ for (const command of commands) {
       const { name: argument = "", about = "" } = takes[at] ?? {};
       refuses(
         Array(at).fill(word),
-        new RegExp(`: ${argument.replace(/[[\]]/g, "\\$&")} is missing: ${about.slice(0, 20)}`),
+        new RegExp(`: ${argument.replace(/[[\]]/g, "\\$&")} is missing: ${RegExp.escape(about)}`),
       );
     }
   });

@@ -29,6 +29,7 @@ import { releaseCommands } from "./releases.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
 import { runCommand } from "./run.ts";
 import { scriptCommands } from "./scripts.ts";
+import { setupCommand } from "./setup.ts";
 import { takeOverCommand } from "./take-over.ts";
 import { underlayCommands } from "./underlay.ts";
 import { volumeCommands } from "./volume.ts";
@@ -40,6 +41,7 @@ interface Section {
 
 /** The commands by what an operator wants to do, in the order of `weft help`. */
 export const sections: readonly Section[] = [
+  { title: "Set up servers", commands: [setupCommand] },
   { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { title: "Back up a swarm", commands: swarmBackupCommands },
   { title: "Back up a host", commands: backupCommands },

@@ -5,6 +5,7 @@ import { dirname, join, normalize } from "node:path";
 const modules = [
   "daemon",
   "cli",
+  "setup",
   "deploy",
   "ui",
   "take-over",
@@ -46,9 +47,10 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
   lab: ["host", "kernel", "base"],
   host: ["network", "kernel", "base"],
   ui: ["api", "problems", "base"],
-  // This needs the API for the types of the daemon's answers.
+  // These need the API for the types of the daemon's answers.
   deploy: ["api", "base"],
-  cli: ["deploy", "ui", "take-over", "lab", "host", "api", "problems", "base"],
+  setup: ["api", "base"],
+  cli: ["setup", "deploy", "ui", "take-over", "lab", "host", "api", "problems", "base"],
 };
 
 /**

@@ -19,7 +19,8 @@ export interface ComposeOptions {
 
 type Invocation = ComposeOptions & { readonly cwd?: string; readonly input?: string };
 
-const requirement = "weft deploy needs the docker command with its plugin compose";
+const requirement =
+  "weft deploy needs the docker command with its plugin compose: https://docs.docker.com/compose/install/";
 const usualFiles = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /** @throws {EngineError} with compose's message. */

@@ -1,0 +1,154 @@
+import { createInterface } from "node:readline";
+import { systemClock } from "../base/clock.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
+import * as setup from "../setup/mod.ts";
+import type { Command, ParsedArguments } from "./command.ts";
+import { responseOf, responseTimeoutMs, sendToEndpoint } from "./daemon.ts";
+import { formatFinding } from "./doctor-report.ts";
+import { sshEndpoint } from "./endpoint.ts";
+import { settingsOf } from "./http.ts";
+import { print, printLine, table, warn } from "./output.ts";
+import { createContext, findClientProblems, observeContext, variableFor } from "./setup-context.ts";
+import { noTimeout } from "./weft-api.ts";
+
+export const setupCommand: Command = {
+  name: "setup",
+  summary: "Install or upgrade Weft on servers over ssh, and make a swarm of them",
+  details: `It shows its plan first. Run it again to continue after an interruption, to add hosts, or with newer packages.
+For an existing swarm, name one of its managers first. Users other than root need sudo without a password.`,
+  takes: [
+    {
+      name: "HOST",
+      about: "[USER@]HOST[:PORT] for ssh; add =ADDRESS to choose its address in the swarm",
+      isRepeated: true,
+    },
+  ],
+  options: {
+    email: {
+      value: "ADDRESS",
+      about: "enable HTTP routing, with certificates from Let's Encrypt and this contact address",
+      takes: { expected: "an email address", fits: (text) => /^[^\s@]+@[^\s@]+\.[^\s@]+$/.test(text) },
+    },
+    ca: { value: "URL", about: "get the certificates from this ACME server", requires: ["email"] },
+    "ca-root": { value: "FILE", about: "the root certificate for connecting to it", requires: ["ca"] },
+    packages: { value: "DIRECTORY", about: "the files of a release, or of 'weft package' (default dist)" },
+    reinstall: { about: "also upgrade hosts that have the packages' version, as for a new build" },
+    context: {
+      value: "NAME",
+      about: "the docker context to create (default: weft- and the first host)",
+      takes: { expected: "two or more letters, digits or _.+-", fits: (text) => /^[^\W_][\w.+-]+$/.test(text) },
+    },
+    "dry-run": { about: "show the plan; change nothing" },
+    json: { about: "print JSON", requires: ["dry-run"] },
+    yes: { short: "y", about: "do not ask before applying the plan" },
+  },
+  example: "weft setup root@a root@b root@c --email me@example.com",
+  run: runSetup,
+};
+
+async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<number> {
+  const {
+    words: [firstWord = "", ...otherWords],
+    has,
+    value,
+  } = given;
+  const [first, others] = [setup.parseTarget(firstWord), otherWords.map(setup.parseTarget)];
+  const packages = value("packages") ?? "dist";
+  await setup.checkPackages(packages);
+  const wanted = { http: has("email") ? await settingsOf(given) : undefined, shouldReinstall: has("reinstall") };
+  const context = await observeContext([first, ...others], value("context"));
+
+  await using connections = new AsyncDisposableStack();
+  const manager = connections.use(await openRemote(first, signal));
+  const firstHost = await setup.observeHost(manager, packages);
+  const remotes = new Map([[firstHost, manager]]);
+  // The logins follow each other, because ssh may ask about each host's key.
+  for (const target of others) {
+    const remote = connections.use(await openRemote(target, signal));
+    remotes.set(await setup.observeHost(remote, packages), remote);
+  }
+  const swarm = await setup.observeSwarm(manager, firstHost);
+  const { steps, notes, warnings } = setup.planSetup({ hosts: [...remotes.keys()], swarm }, wanted);
+
+  const rows = steps.map(setup.describeStep);
+  if (context.state === "missing") rows.push(["here", `create the docker context ${context.name}, and use it`]);
+  printPlan({ rows, notes }, given);
+  if (rows.length > 0 || has("dry-run")) for (const warning of warnings) warn(warning);
+  if (has("dry-run")) return 0;
+  if (rows.length > 0 && !has("yes")) await confirm(signal);
+
+  const options = { remotes, manager, packages, clock: systemClock };
+  try {
+    const onStep = (step: setup.Step) =>
+      printLine(`[${steps.indexOf(step) + 1}/${steps.length}] ${setup.describeStep(step).join(": ")}`);
+    await setup.applySteps(steps, { ...options, onStep }, signal);
+    if (context.state === "missing") await createContext(context);
+    await runDoctor([...remotes.values()], options, signal);
+    if (has("email")) await setup.awaitProxies(options, signal);
+  } catch (cause) {
+    const reason = signal.aborted ? "interrupted" : messageOf(cause);
+    throw new Error(`${reason}\nSetup has stopped. When the cause is removed, the same command continues it.`, {
+      cause,
+    });
+  }
+  if (has("email")) await Promise.all(remotes.values().map(checkWebPorts));
+  for (const problem of [...warnings, ...(await findClientProblems(context, signal))]) warn(problem);
+  printLine(`The swarm is ready. Run '${variableFor(context)}weft deploy' in a Compose project.`);
+  return 0;
+}
+
+async function openRemote(target: setup.Target, signal: AbortSignal): Promise<setup.Remote & AsyncDisposable> {
+  const ssh = await setup.openSsh(target, signal);
+  const endpoint = sshEndpoint(target.url, ssh.apiArguments);
+  return {
+    ...ssh,
+    async call<Response>(path: string, json?: object) {
+      const request =
+        json === undefined ? { path, timeoutMs: responseTimeoutMs } : { path, json, timeoutMs: noTimeout };
+      try {
+        return (await responseOf(await sendToEndpoint(request, endpoint, signal))) as Response;
+      } catch (cause) {
+        if (!(cause instanceof EngineError)) throw cause;
+        throw new EngineError(cause.code, `${target.name}: ${cause.message}`, { cause });
+      }
+    },
+  };
+}
+
+function printPlan(
+  { rows, notes }: { readonly rows: readonly (readonly [string, string])[]; readonly notes: readonly string[] },
+  { has }: ParsedArguments,
+): void {
+  const text = [rows.length === 0 ? "Nothing changes.\n" : table(rows), ...notes.map((note) => `${note}\n`)].join("");
+  print(text, { steps: rows.map(([subject, change]) => ({ subject, change })), notes }, has("json"));
+}
+
+async function confirm(signal: AbortSignal): Promise<void> {
+  process.stdout.write("Continue? [y/N] ");
+  using lines = createInterface({ input: process.stdin, signal });
+  const { value: answer = "" } = await lines[Symbol.asyncIterator]().next();
+  if (!process.stdin.isTTY) printLine(answer);
+  if (!/^y(es)?$/i.test(answer.trim()))
+    throw new Error("nothing was changed; to apply the plan, answer y or add --yes");
+}
+
+/** Prints each finding once, although every manager reports those of the swarm. */
+async function runDoctor(remotes: readonly setup.Remote[], options: setup.HealthOptions, signal: AbortSignal) {
+  const found: { name: string; text: string }[] = [];
+  for (const remote of remotes) {
+    const findings = await setup.awaitHealthy(remote, options, signal);
+    found.push(...findings.map((one) => ({ name: remote.target.name, text: formatFinding(one).join("\n") })));
+  }
+  if (found.length === 0) printLine("weft doctor finds no problem.");
+  for (const [text, hosts] of Map.groupBy(found, (one) => one.text)) {
+    printLine(`${hosts.map(({ name }) => name).join(", ")}: ${text}`);
+  }
+}
+
+async function checkWebPorts(remote: setup.Remote): Promise<void> {
+  const closed = (await setup.findClosedWebPorts(remote)).map((port) => `${port}/tcp`).join(" and ");
+  if (closed === "") return;
+  warn(
+    `this computer does not reach ${remote.target.name} on ${closed}: if it serves visitors, allow ${closed} from anywhere in your provider's firewall`,
+  );
+}

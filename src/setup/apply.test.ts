@@ -1,0 +1,101 @@
+import assert from "node:assert/strict";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { test } from "node:test";
+import { type Clock, systemClock } from "../base/clock.ts";
+import { messageOf } from "../base/errors.ts";
+import { getOwn } from "../base/records.ts";
+import { applySteps } from "./apply.ts";
+import type { Host, Remote } from "./model.ts";
+import { bareHost } from "./testing.ts";
+
+const swarm = { LocalNodeState: "active", NodeID: "n", NodeAddr: "", ControlAvailable: true, Error: "" };
+const version = (Version: string) => ({ "/version": { Components: [{ Name: "Weft", Version }] } });
+const doctor = (code: string) => ({
+  "/weft/doctor": { findings: [{ code, severity: "error", what: "", remedy: "" }] },
+});
+const nodes = (State: string, Reachability: string) => ({
+  "/nodes": [{ ID: "n", Spec: { Role: "manager" }, Status: { State }, ManagerStatus: { Reachability } }],
+});
+const services = (RunningTasks: number) => ({
+  "/services?status=true": [
+    { Spec: { Name: "web", Mode: { Replicated: {} } }, ServiceStatus: { RunningTasks, DesiredTasks: 2 } },
+  ],
+});
+const healthy = {
+  "/info": { Swarm: swarm },
+  "/weft/doctor": { findings: [] },
+  ...version("0.10.0"),
+  ...nodes("ready", "reachable"),
+  ...services(2),
+};
+
+/** Upgrades two hosts, whose API gives these responses before and after the first installation. */
+async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
+  using packages = mkdtempDisposableSync(join(tmpdir(), "weft-setup-"));
+  for (const name of ["install.sh", "SHA256SUMS", "weft_0.10.0_amd64.deb"])
+    writeFileSync(join(packages.path, name), "");
+  const installed: string[] = [];
+  const remoteOf = (target: Host): Remote => ({
+    target,
+    sshHost: "",
+    start: () => assert.fail(),
+    run: async () => String(installed.push(target.name)),
+    call: async <Response>(path: string) =>
+      getOwn<unknown>({ ...healthy, ...(installed.length === 0 ? before : after) }, path) as Response,
+  });
+  const hosts = ["a", "b"].map(
+    (name): Host => ({
+      ...bareHost(name, []),
+      engine: { kind: "running", version: name === "a" ? versionOfA : "0.9.0", swarm },
+    }),
+  );
+  let waitedMs = 0;
+  const clock: Clock = {
+    ...systemClock,
+    now: () => waitedMs,
+    async sleep(delayMs) {
+      waitedMs += delayMs;
+    },
+  };
+  const remotes = new Map(hosts.map((host) => [host, remoteOf(host)]));
+  const error = await applySteps(
+    hosts.map((host) => ({ kind: "upgrade", host, from: "0.9.0" })),
+    { remotes, manager: remoteOf(bareHost("a", [])), packages: packages.path, clock, onStep: () => {} },
+    new AbortController().signal,
+  ).then(() => "", messageOf);
+  return { installed, error, waitedMs };
+}
+
+for (const [after, message] of [
+  [doctor("WEFT204"), /WEFT204/],
+  [version("0.9.0"), /weftd is still 0.9.0/],
+  [nodes("down", "reachable"), /its node is down/],
+  [nodes("ready", "unknown"), /the manager n is not reachable/],
+  [services(1), /the service web lacks tasks/],
+] as const) {
+  test(`an upgrade stops after 90 s of: ${message.source}`, async () => {
+    const { installed, error, waitedMs } = await upgrade({}, after);
+    assert.deepEqual(installed, ["a"]);
+    assert.match(error, message);
+    assert.ok(waitedMs >= 90_000 && waitedMs < 93_000);
+  });
+}
+
+test("no upgrade begins while a manager is away", async () => {
+  assert.deepEqual((await upgrade(nodes("ready", "unreachable"), {})).installed, []);
+});
+
+test("a service that was failing before does not stop an upgrade", async () => {
+  const failing = { ...services(0), ...doctor("WEFT610") };
+  assert.deepEqual(await upgrade(failing, failing), { installed: ["a", "b"], error: "", waitedMs: 0 });
+});
+
+test("a service that lacked one task must not lose another", async () => {
+  assert.deepEqual((await upgrade(services(1), services(0))).installed, ["a"]);
+});
+
+test("a second run does not go on while the service that stopped the first lacks tasks", async () => {
+  assert.deepEqual((await upgrade(services(1), services(1), "0.10.0")).installed, []);
+});

@@ -1,0 +1,113 @@
+import type { Clock } from "../base/clock.ts";
+import { assertNever, EngineError, invariant, messageOf } from "../base/errors.ts";
+import { quoteForShell } from "../base/ssh.ts";
+import { listenAddressOf } from "./addresses.ts";
+import { awaitHealthy, readServices } from "./health.ts";
+import type { Host, Remote, Step, SwarmNode } from "./model.ts";
+import { daemonJsonPath, observeDaemon } from "./observe.ts";
+import { installPackage } from "./packages.ts";
+import { checkPorts } from "./ports.ts";
+
+export interface ApplyOptions {
+  readonly remotes: ReadonlyMap<Host, Remote>;
+  /** The first host. */
+  readonly manager: Remote;
+  /** The directory with the packages. */
+  readonly packages: string;
+  readonly clock: Clock;
+  /** Called before each step. */
+  readonly onStep: (step: Step) => void;
+}
+
+/** Applies one step at a time, and stops at the first that fails. */
+export async function applySteps(steps: readonly Step[], options: ApplyOptions, signal: AbortSignal): Promise<void> {
+  if (steps.some(({ kind }) => kind === "upgrade")) await checkBeforeUpgrades(options, signal);
+  for (const step of steps) {
+    options.onStep(step);
+    await applyStep(step, options, signal);
+  }
+}
+
+/** Keeps a second run from passing the host at which the first has stopped. */
+async function checkBeforeUpgrades(options: ApplyOptions, signal: AbortSignal): Promise<void> {
+  const running = [...options.remotes].flatMap(([{ engine, package: file }, remote]) =>
+    engine.kind === "running" ? { remote, isUpgraded: engine.version === file.version } : [],
+  );
+  // Once a host has the packages' release, that may be why a service lacks tasks.
+  const min = running.some(({ isUpgraded }) => isUpgraded) ? Number.POSITIVE_INFINITY : 0;
+  for (const { remote } of running) {
+    await awaitHealthy(remote, { ...options, minTasks: () => min }, signal).catch((cause: unknown) => {
+      const advice = "To upgrade hosts all the same, run install.sh on each.";
+      throw new EngineError("unavailable", `${messageOf(cause)}\n${advice}`, { cause });
+    });
+  }
+}
+
+async function applyStep(step: Step, options: ApplyOptions, signal: AbortSignal): Promise<unknown> {
+  const { remotes, manager, packages } = options;
+  const remoteOf = (host: Host) => {
+    const found = remotes.get(host);
+    invariant(found !== undefined, `no connection to ${host.name}`);
+    return found;
+  };
+  const { host } = step;
+  const remote = remoteOf(host);
+  switch (step.kind) {
+    case "upgrade": {
+      const isMember = (await observeDaemon(remote)).swarm.LocalNodeState !== "inactive";
+      const before = isMember ? await readServices(manager) : undefined;
+      const minTasks = (service: string) => before?.get(service)?.RunningTasks ?? 0;
+      await installPackage(remote, packages, host.package);
+      return await awaitHealthy(remote, { ...options, minTasks, version: host.package.version }, signal);
+    }
+    case "rotate-logs":
+      return await writeDaemonJson(remote, step.daemonJson);
+    case "install":
+      return await installPackage(remote, packages, host.package);
+    case "grant-access":
+      return await remote.run(`usermod -aG docker -- ${quoteForShell(step.user)}`);
+    case "check-ports":
+      return await checkPorts(step, remoteOf);
+    case "init":
+      return await remote.call("/swarm/init", {
+        ListenAddr: listenAddressOf(host, step.address),
+        AdvertiseAddr: step.address,
+      });
+    case "enable-tunnels":
+      return await remote.call("/weft/underlay/enable", {});
+    case "promote":
+      return await manager.run(`docker node promote -- ${quoteForShell(step.nodeId)}`);
+    case "join":
+      return await join(remote, { ...step, manager });
+    case "enable-http":
+      return await remote.call("/weft/http/enable", { ...step.settings, wait: true });
+    default:
+      return assertNever(step);
+  }
+}
+
+/** The file keeps its owner and mode, since it may have a proxy's password. */
+async function writeDaemonJson(remote: Remote, text: string): Promise<void> {
+  const script = `mkdir -p /etc/docker; file=$(readlink -f ${daemonJsonPath})
+[ ! -e "$file" ] || cp -p "$file" "$file.new"
+cat >"$file.new"; [ $(wc -c <"$file.new") = ${Buffer.byteLength(text)} ]
+sync "$file.new"; mv "$file.new" "$file"
+if systemctl --quiet is-active weftd.service; then weft restart; fi`;
+  await remote.run(script, text);
+}
+
+/** The token is only in the bodies of API calls. */
+async function join(
+  remote: Remote,
+  { manager, role, address }: Extract<Step, { kind: "join" }> & { readonly manager: Remote },
+): Promise<void> {
+  const { swarm } = await observeDaemon(manager);
+  const { ManagerStatus } = await manager.call<SwarmNode>(`/nodes/${encodeURIComponent(swarm.NodeID)}`);
+  const { JoinTokens } = await manager.call<{ JoinTokens: Record<"Manager" | "Worker", string> }>("/swarm");
+  await remote.call("/swarm/join", {
+    ListenAddr: "0.0.0.0",
+    AdvertiseAddr: address,
+    RemoteAddrs: [ManagerStatus?.Addr],
+    JoinToken: role === "manager" ? JoinTokens.Manager : JoinTokens.Worker,
+  });
+}

@@ -1,0 +1,84 @@
+// Decides whether a host is well: by its daemon, its node, the managers and `weft doctor`.
+import type { DoctorReport, Finding } from "../api/contract/mod.ts";
+import type { Clock } from "../base/clock.ts";
+import { EngineError } from "../base/errors.ts";
+import { shell } from "../base/foreign-text.ts";
+import { retry } from "../base/retry.ts";
+import { nodeName, type Remote, type SwarmNode } from "./model.ts";
+import { observeDaemon, proxyService } from "./observe.ts";
+
+export interface HealthOptions {
+  readonly manager: Remote;
+  readonly clock: Clock;
+  /** The release that the host must run. */
+  readonly version?: string;
+  /** How many tasks of a service must run, by its name. All of its tasks are always enough. */
+  readonly minTasks?: (service: string) => number;
+}
+
+interface Service {
+  readonly Spec: { readonly Name: string; readonly Mode: { readonly Replicated?: object; readonly Global?: object } };
+  readonly ServiceStatus: { readonly RunningTasks: number; readonly DesiredTasks: number };
+}
+
+const timeoutMs = 90_000;
+
+/**
+ * The doctor has no events, so it is asked again while a node settles after a join or a restart.
+ * @returns the doctor's warnings, and its findings about applications.
+ * @throws {EngineError} with what is still wrong after the timeout.
+ */
+export function awaitHealthy(remote: Remote, options: HealthOptions, signal: AbortSignal): Promise<readonly Finding[]> {
+  const { clock } = options;
+  const startedAt = clock.now();
+  const isRetryable = () => clock.now() - startedAt < timeoutMs;
+  return retry(() => examine(remote, options), { clock, backoff: { firstMs: 250, maxMs: 2000 }, isRetryable }, signal);
+}
+
+/** The tasks of each service, apart from jobs. */
+export async function readServices(manager: Remote): Promise<ReadonlyMap<string, Service["ServiceStatus"]>> {
+  const all = await manager.call<readonly Service[]>("/services?status=true");
+  const lasting = all.filter(({ Spec: { Mode } }) => (Mode.Replicated ?? Mode.Global) !== undefined);
+  return new Map(lasting.map(({ Spec, ServiceStatus }) => [Spec.Name, ServiceStatus]));
+}
+
+/** @throws {EngineError} unless there are HTTP proxies, and all of them run within the timeout. */
+export async function awaitProxies({ manager, clock }: HealthOptions, signal: AbortSignal): Promise<void> {
+  const minTasks = (service: string) => (service === proxyService ? Number.POSITIVE_INFINITY : 0);
+  await awaitHealthy(manager, { manager, clock, minTasks }, signal);
+  if ((await readServices(manager)).get(proxyService)?.RunningTasks) return;
+  throw new EngineError("unavailable", "no node runs an HTTP proxy: see weft http status");
+}
+
+async function examine(remote: Remote, options: HealthOptions): Promise<readonly Finding[]> {
+  const { version, swarm } = await observeDaemon(remote);
+  const { findings } = await remote.call<DoctorReport>("/weft/doctor");
+  // A failing application (WEFT6xx) is not the host's fault, and must not keep it from being upgraded.
+  const problems = findings
+    .filter(({ severity, code }) => severity === "error" && !code.startsWith("WEFT6"))
+    .map(({ what, code, remedy }) => `${what}  [${code}]\n    -> ${remedy}`);
+  if (version !== (options.version ?? version)) problems.push(`weftd is still ${version}: run 'weft restart' there`);
+  if (problems.length === 0 && swarm.LocalNodeState !== "inactive") {
+    // A manager is asked itself, because the others may not have noticed its restart.
+    const manager = swarm.ControlAvailable ? remote : options.manager;
+    problems.push(...(await findSwarmProblems(swarm.NodeID, { ...options, manager })));
+  }
+  if (problems.length === 0) return findings;
+  throw new EngineError("unavailable", [`${remote.target.name} is not healthy:`, ...problems].join("\n  "));
+}
+
+async function findSwarmProblems(nodeId: string, { manager, minTasks = () => 0 }: HealthOptions): Promise<string[]> {
+  const nodes = await manager.call<readonly SwarmNode[]>("/nodes");
+  const state = nodes.find(({ ID }) => ID === nodeId)?.Status.State ?? "missing";
+  const services = await readServices(manager);
+  return [
+    ...(state === "ready" ? [] : [`its node is ${state}: see docker node ls`]),
+    ...nodes
+      .filter(({ Spec, ManagerStatus }) => Spec.Role === "manager" && ManagerStatus?.Reachability !== "reachable")
+      .map((node) => `the manager ${nodeName(node)} is not reachable: see docker node ls`),
+    ...services
+      .entries()
+      .filter(([name, { RunningTasks, DesiredTasks }]) => RunningTasks < Math.min(DesiredTasks, minTasks(name)))
+      .map(([name]) => `the service ${name} lacks tasks: see ${shell`docker service ps ${name}`}`),
+  ];
+}

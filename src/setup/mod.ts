@@ -1,0 +1,15 @@
+/**
+ * `weft setup`: makes a swarm of hosts that the user reaches by ssh, adds hosts to it, and upgrades them. It runs on
+ * laptops too, and stores nothing: each run observes the hosts, plans what is missing, and applies that with the
+ * install script and the API.
+ */
+export { applySteps } from "./apply.ts";
+export { describeStep } from "./describe.ts";
+export { awaitHealthy, awaitProxies, type HealthOptions } from "./health.ts";
+export type { Remote, Step } from "./model.ts";
+export { observeHost, observeSwarm } from "./observe.ts";
+export { checkPackages } from "./packages.ts";
+export { planSetup } from "./plan.ts";
+export { findClosedWebPorts } from "./ports.ts";
+export { openSsh } from "./ssh.ts";
+export { parseTarget, type Target } from "./target.ts";

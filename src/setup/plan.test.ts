@@ -1,0 +1,155 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import fc from "fast-check";
+import type { Engine, Host, Membership, Role, Step, Swarm, SwarmNode } from "./model.ts";
+import { planSetup } from "./plan.ts";
+import type { Observed } from "./refusals.ts";
+import { bareHost } from "./testing.ts";
+
+const wanted = { http: {}, shouldReinstall: false };
+const outside: Membership = {
+  LocalNodeState: "inactive",
+  NodeID: "",
+  NodeAddr: "",
+  ControlAvailable: false,
+  Error: "",
+};
+const running = (swarm: Partial<Membership> = {}, version = "0.10.0"): Engine => ({
+  kind: "running",
+  version,
+  swarm: { ...outside, ...swarm },
+});
+
+function bare(count: number, network = "10.0.0"): Observed {
+  const hosts = Array.from({ length: count }, (_, at) => bareHost(`h${at + 1}`, [`eth0 ${network}.${at + 1}/24`]));
+  return { hosts, swarm: undefined };
+}
+
+function withHost(world: Observed, name: string, change: Partial<Host>): Observed {
+  return { ...world, hosts: world.hosts.map((host) => (host.name === name ? { ...host, ...change } : host)) };
+}
+
+function nodeOf(ID: string, role: Role, Addr = ""): SwarmNode {
+  const ManagerStatus = { Leader: ID === "h1", Reachability: "reachable", Addr: `${Addr}:2377` };
+  return { ID, Spec: { Role: role }, Status: { State: "ready", Addr }, ...(role === "manager" && { ManagerStatus }) };
+}
+
+/** A model of the hosts. It fails if a step comes at the wrong time. */
+function apply(world: Observed, step: Step): Observed {
+  const { name, engine } = world.hosts.find((host) => host.name === step.host.name) ?? assert.fail();
+  const swarm: Swarm = world.swarm ?? { nodes: [], ports: { vxlan: 4789, tunnels: undefined }, httpRouting: "off" };
+  if (step.kind === "join" || step.kind === "enable-http") {
+    assert.equal(swarm.ports.tunnels !== undefined, swarm.nodes[0]?.Status.Addr?.startsWith("203."), "tunnels");
+  }
+  switch (step.kind) {
+    case "rotate-logs":
+      return withHost(world, name, { daemonJson: step.daemonJson });
+    case "install":
+      assert.equal(engine.kind, "none");
+      return withHost(world, name, { engine: running() });
+    case "init":
+    case "join": {
+      assert.deepEqual(engine, running());
+      const node = nodeOf(name, step.kind === "init" ? "manager" : step.role, step.address);
+      const joined = running({ LocalNodeState: "active", NodeID: name, NodeAddr: step.address ?? "" });
+      return { ...withHost(world, name, { engine: joined }), swarm: { ...swarm, nodes: [...swarm.nodes, node] } };
+    }
+    case "promote": {
+      const nodes = swarm.nodes.map((one) =>
+        one.ID === step.nodeId ? nodeOf(one.ID, "manager", one.Status.Addr) : one,
+      );
+      return { ...world, swarm: { ...swarm, nodes } };
+    }
+    case "enable-tunnels":
+      return { ...world, swarm: { ...swarm, ports: { ...swarm.ports, tunnels: 51820 } } };
+    case "enable-http":
+      return { ...world, swarm: { ...swarm, httpRouting: "with-certificates" } };
+    default:
+      return world;
+  }
+}
+
+/** Runs setup for the first `count` hosts and the nodes, and interrupts it after `maxSteps`. */
+function run(world: Observed, { count = 99, maxSteps = 99 } = {}): Observed {
+  const { steps } = planSetup(
+    { ...world, hosts: world.hosts.slice(0, Math.max(count, world.swarm?.nodes.length ?? 0)) },
+    wanted,
+  );
+  return steps.slice(0, maxSteps).reduce(apply, world);
+}
+
+test("after any interrupted runs with fewer hosts, one more run finishes the swarm, and the next changes nothing", () => {
+  const count = fc.integer({ min: 1, max: 6 });
+  const runs = fc.array(fc.record({ count, maxSteps: fc.nat(20) }));
+  const property = fc.property(count, fc.constantFrom("10.0.0", "203.0.113"), runs, (size, network, earlier) => {
+    const world = run(earlier.reduce((before, one) => run(before, one), bare(size, network)));
+    assert.equal(world.swarm?.nodes.length, size);
+    assert.equal(world.swarm.nodes.filter(({ Spec }) => Spec.Role === "manager").length, size < 3 ? 1 : 3);
+    assert.equal(world.swarm.httpRouting, "with-certificates");
+    for (const { daemonJson } of world.hosts) assert.match(daemonJson, /max-size/);
+    assert.deepEqual(planSetup(world, wanted).steps, []);
+  });
+  fc.assert(property, { numRuns: 500 });
+});
+
+test("an upgrade takes the leader after the other managers, and changes no role, tunnel or log setting", () => {
+  const roles = ["manager", "worker", "manager", "worker"] as const;
+  const nodes = roles.map((role, at) => nodeOf(`h${at + 1}`, role, `203.0.113.${at + 1}`));
+  const hosts = bare(3, "203.0.113").hosts.map((host, at) => ({
+    ...host,
+    engine: running({ LocalNodeState: "active", NodeID: host.name, NodeAddr: `203.0.113.${at + 1}` }, "0.9.0"),
+  }));
+  const swarm: Swarm = { nodes, ports: { vxlan: 4789, tunnels: undefined }, httpRouting: "off" };
+  const { steps, notes } = planSetup({ hosts, swarm }, { ...wanted, http: undefined });
+  assert.deepEqual(
+    steps.map(({ kind, host }) => `${kind} ${host.name}`),
+    ["upgrade h3", "upgrade h1", "upgrade h2"],
+  );
+  assert.deepEqual(notes, ["Not named, and so not upgraded: h4."]);
+});
+
+test("a host keeps its own log settings", () => {
+  for (const own of [
+    { hasLogFlags: true },
+    { daemonJson: '{"log-driver":"journald"}' },
+    { daemonJson: '{"log-opts":{}}' },
+  ]) {
+    assert.equal(planSetup(withHost(bare(1), "h1", own), wanted).steps[0]?.kind, "install");
+  }
+});
+
+const refused: readonly (readonly [Partial<Host>, RegExp])[] = [
+  [{ engine: { kind: "docker" } }, /h4 has Docker/],
+  [{ engine: { kind: "uninstalled" } }, /h4 has the data of an earlier installation/],
+  [{ engine: running({}, "0.11.0") }, /h4 runs Weft 0.11.0, but the packages are 0.10.0/],
+  [{ engine: running({ LocalNodeState: "locked" }) }, /h4 is locked/],
+  [{ engine: running({ LocalNodeState: "active", NodeID: "other" }) }, /h4 is in a swarm that h1 does not manage/],
+  [{ listeningPorts: [22, 443] }, /h4 has a program on port 443/],
+  [{ daemonJson: "{," }, /h4 has an .*daemon.json that is not a JSON object/],
+  [bareHost("h4=10.0.0.2", []), /h4 has the address 10.0.0.2 of h2: .*docker node demote h2; docker node rm h2/],
+  [bareHost("h4", ["eth0 203.0.113.4/24"]), /the swarm uses the private address 10.0.0.1/],
+];
+for (const [change, message] of refused) {
+  test(`refused: ${message.source}`, () => {
+    assert.throws(() => planSetup(withHost(run(bare(4), { count: 3 }), "h4", change), wanted), message);
+  });
+}
+
+test("nodes that are not named get no certificates' keys, and running nodes no tunnels", () => {
+  const { hosts, swarm } = run(bare(3, "203.0.113"), { count: 2 });
+  assert.ok(swarm);
+  const withoutRouting = { hosts: hosts.slice(0, 1), swarm: { ...swarm, httpRouting: "off" } } as const;
+  assert.throws(() => planSetup(withoutRouting, wanted), /would give the certificates' keys to h2/);
+  const withoutTunnels = { hosts, swarm: { ...swarm, ports: { vxlan: 4789, tunnels: undefined } } };
+  assert.throws(() => planSetup(withoutTunnels, wanted), /run 'weft underlay enable' before/);
+});
+
+test("every run warns of a public VXLAN port", () => {
+  const world = run({ hosts: [bareHost("h1", ["eth0 203.0.113.1/24", "eth1 10.0.0.1/24"])], swarm: undefined });
+  assert.match(planSetup(world, wanted).warnings.join(), /4789\/udp at the public address of h1/);
+});
+
+test("a third host warns if the named ones cannot make three managers", () => {
+  const { hosts, swarm } = run(bare(3), { count: 2 });
+  assert.match(planSetup({ hosts: hosts.toSpliced(1, 1), swarm }, wanted).warnings.join(), /docker node promote/);
+});

@@ -1,0 +1,195 @@
+// Plans what is missing. The order of the steps lets a later run finish the same swarm after any of them. Pure.
+import { EngineError, invariant } from "../base/errors.ts";
+import { shell } from "../base/foreign-text.ts";
+import { type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
+import { parseJsonObject } from "../base/json.ts";
+import { chooseAddresses, publicAddressOf, swarmAddressOf } from "./addresses.ts";
+import { defaultPorts, type Host, type Member, nodeName, type Step, type SwarmPorts } from "./model.ts";
+import { compareVersions, nodeOf, type Observed, refusalOf } from "./refusals.ts";
+
+export interface Wanted {
+  /** The body of `POST /weft/http/enable`; undefined leaves HTTP routing as it is. */
+  readonly http: object | undefined;
+  /** Whether packages of the installed version count as newer. */
+  readonly shouldReinstall: boolean;
+}
+
+export interface Plan {
+  readonly steps: readonly Step[];
+  readonly notes: readonly string[];
+  /** The risks that remain after the steps. */
+  readonly warnings: readonly string[];
+}
+
+const managerCount = 3;
+const logOptions = { "max-size": "10m", "max-file": "3" };
+
+/** @throws {EngineError} `conflict` with each host that cannot be set up. */
+export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted): Plan {
+  const { hosts, swarm } = observed;
+  const [first] = hosts;
+  invariant(first !== undefined, "setup needs a host");
+  const refusals = hosts.flatMap((host) => {
+    const reason = refusalOf(host, { ...observed, wantsHttp: http !== undefined });
+    return reason === undefined ? [] : `${host.name} ${reason}`;
+  });
+  if (refusals.length > 0) throw refusal(...refusals);
+
+  const members = withManagers(membersOf(first, observed));
+  const newHosts = hosts.filter((host) => nodeOf(host, swarm) === undefined);
+  const address = members.find(({ host }) => host === first)?.address;
+  const tunnels = swarm?.ports.tunnels ?? (needsTunnels(address, members) ? defaultPorts.tunnels : undefined);
+  const ports = { vxlan: swarm?.ports.vxlan ?? defaultPorts.vxlan, tunnels };
+
+  const upgrades = planUpgrades(observed, { shouldReinstall });
+  const steps = [...upgrades, ...newHosts.flatMap(planInstall)];
+  const user = first.userWithoutAccess;
+  if (user !== undefined) steps.push({ kind: "grant-access", host: first, user });
+  if (newHosts.length > 0 && members.length > 1)
+    steps.push({ kind: "check-ports", host: first, members, ports, present: swarm?.ports });
+  if (swarm === undefined) steps.push({ kind: "init", host: first, address });
+  if (tunnels !== swarm?.ports.tunnels) steps.push({ kind: "enable-tunnels", host: first });
+  steps.push(...members.filter(({ host }) => host !== first).flatMap(planMembership));
+
+  const unnamed = namesOf(members.filter(({ host }) => host === undefined));
+  const notes = upgrades.length > 0 && unnamed !== "" ? [`Not named, and so not upgraded: ${unnamed}.`] : [];
+  if (http !== undefined && swarm?.httpRouting === "with-certificates") {
+    notes.push("HTTP routing is enabled and keeps its settings. 'weft http enable' changes them.");
+  } else if (http !== undefined) {
+    if (unnamed !== "") {
+      throw refusal(
+        `HTTP routing would give the certificates' keys to ${unnamed}: name them too, or leave out --email`,
+      );
+    }
+    steps.push({ kind: "enable-http", host: first, settings: http });
+  }
+  return { steps, notes, warnings: warningsOf(members, ports) };
+}
+
+/** For a swarm without tunnels. Setup does not change how its present nodes are connected. */
+function needsTunnels(address: IpAddress | undefined, members: readonly Member[]): boolean {
+  if (address === undefined || isPrivate(address)) return false;
+  const present = members.filter(({ node }) => node !== undefined).length;
+  if (present <= 1) return true;
+  if (present === members.length) return false;
+  throw refusal(
+    "the swarm's traffic crosses public addresses unencrypted: run 'weft underlay enable' before you add hosts",
+  );
+}
+
+function warningsOf(members: readonly Member[], { vxlan, tunnels }: SwarmPorts): readonly string[] {
+  const warnings = [];
+  const exposed = members.filter(({ host }) => host && host.firewall === undefined && publicAddressOf(host));
+  if (tunnels === undefined && exposed.length > 0) {
+    warnings.push(
+      `whoever reaches ${vxlan}/udp at the public address of ${namesOf(exposed)} can send packets to containers. Unless your firewall allows that port only for the nodes, run: weft underlay enable`,
+    );
+  }
+  if (members.length >= managerCount && members.filter(({ role }) => role === "manager").length < managerCount) {
+    warnings.push(
+      "the swarm has fewer than three managers. For nodes that are not behind NAT, run: docker node promote NODE",
+    );
+  }
+  return warnings;
+}
+
+function refusal(...reasons: readonly string[]): EngineError {
+  return new EngineError("conflict", ["cannot set up these hosts, and nothing was changed:", ...reasons].join("\n  "));
+}
+
+function namesOf(all: readonly { readonly name: string }[]): string {
+  return all.map(({ name }) => name).join(", ");
+}
+
+/** The swarm's nodes, and then the new hosts. */
+function membersOf(first: Host, { hosts, swarm }: Observed): readonly Member[] {
+  const present = (swarm?.nodes ?? []).map((node): Member => {
+    const host = hosts.find((one) => nodeOf(one, swarm) === node);
+    const address = (host && swarmAddressOf(host)) ?? tryParseIp(node.Status.Addr ?? "");
+    const isBehindNat = host?.addresses.some((one) => one.link === "weft-wg" && one.address === address) === true;
+    const name = host?.name ?? nodeName(node);
+    return { name, host, address: isBehindNat ? undefined : address, role: node.Spec.Role, node };
+  });
+  const newHosts = hosts.filter((host) => nodeOf(host, swarm) === undefined);
+  if (newHosts.length === 0) return present;
+  const joining = newHosts.filter((host) => host !== first);
+  const addresses = chooseAddresses(first, joining);
+  if (addresses === undefined) {
+    throw refusal(
+      swarm === undefined
+        ? `${first.name} has no public IPv4 address, and no private network that all hosts share: name each host's address, as in HOST=ADDRESS`
+        : `the swarm uses the private address ${swarmAddressOf(first)}, and not all of ${namesOf(joining)} have a route to it: attach them to that network, or name their private addresses, as in HOST=ADDRESS`,
+    );
+  }
+  const members = [...present];
+  for (const host of newHosts) {
+    const address = addresses.get(host);
+    const owner = address && members.find((member) => member.address === address);
+    if (owner) throw refusal(`${host.name} has the address ${address} of ${owner.name}: ${replacementAdvice(owner)}`);
+    members.push({ name: host.name, host, address, role: host === first ? "manager" : "worker", node: undefined });
+  }
+  return members;
+}
+
+function replacementAdvice({ node, role }: Member): string {
+  if (node === undefined) return "name each host's own, as in HOST=ADDRESS";
+  const demote = role === "manager" ? shell`docker node demote ${node.ID}; ` : "";
+  return `if it replaces that node, first run: ${demote}${shell`docker node rm ${node.ID}`}`;
+}
+
+/** Makes three managers if it can, of new hosts first. Roles change only in a run that adds a host. */
+function withManagers(members: readonly Member[]): readonly Member[] {
+  const missing = managerCount - members.filter(({ role }) => role === "manager").length;
+  const able = members
+    .filter(({ host, address, role }) => role === "worker" && host !== undefined && address !== undefined)
+    .filter(({ node }) => node === undefined || node.Status.State === "ready")
+    .toSorted((one, other) => Number(one.node !== undefined) - Number(other.node !== undefined));
+  if (missing <= 0 || able.length < missing || members.every(({ node }) => node !== undefined)) return members;
+  const chosen = able.slice(0, missing);
+  return members.map((member) => (chosen.includes(member) ? { ...member, role: "manager" } : member));
+}
+
+function planMembership({ host, node, role, address }: Member): readonly Step[] {
+  if (host === undefined || node?.Spec.Role === role) return [];
+  return [node === undefined ? { kind: "join", host, role, address } : { kind: "promote", host, nodeId: node.ID }];
+}
+
+/** Managers come first. The leader is the last of them, so that it changes only once. */
+function planUpgrades({ hosts, swarm }: Observed, { shouldReinstall }: Pick<Wanted, "shouldReinstall">): Step[] {
+  const rankOf = (host: Host) => {
+    const status = nodeOf(host, swarm)?.ManagerStatus;
+    return status === undefined ? 2 : Number(status.Leader === true);
+  };
+  return hosts
+    .toSorted((one, other) => rankOf(one) - rankOf(other))
+    .flatMap((host) => {
+      const { engine } = host;
+      if (engine.kind !== "running") return [];
+      const isDue = shouldReinstall || compareVersions(engine.version, host.package.version) < 0;
+      return isDue ? { kind: "upgrade", host, from: engine.version } : [];
+    });
+}
+
+function planInstall(host: Host): readonly Step[] {
+  const settings = settingsOf(host);
+  const steps: Step[] = [];
+  if (
+    !host.hasLogFlags &&
+    settings["log-opts"] === undefined &&
+    (settings["log-driver"] ?? "json-file") === "json-file"
+  ) {
+    const daemonJson = `${JSON.stringify({ ...settings, "log-opts": logOptions }, undefined, 2)}\n`;
+    steps.push({ kind: "rotate-logs", host, daemonJson });
+  }
+  if (host.engine.kind === "none") steps.push({ kind: "install", host });
+  return steps;
+}
+
+function settingsOf({ name, daemonJson }: Host): Readonly<Record<string, unknown>> {
+  try {
+    return parseJsonObject(daemonJson.trim() || "{}");
+  } catch {
+    // The parser's message would quote the file, which may have passwords.
+    throw refusal(`${name} has an /etc/docker/daemon.json that is not a JSON object: correct or delete it`);
+  }
+}
