@@ -64,7 +64,7 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
       images: { about: "include all images, so that restoring needs no registry" },
       list: {
         about: "show what FILE contains and whether it is complete; write nothing",
-        excludes: ["volumes", "images"],
+        overrides: ["VOLUME", "volumes", "consistent", "max-pause", "skip-old-copies", "images"],
       },
       json: { about: "print JSON", requires: ["list"] },
       ...passphrase,

@@ -24,11 +24,19 @@ export interface Command {
   readonly run: (given: ParsedArguments, signal: AbortSignal) => Promise<number | undefined>;
 }
 
-/** The rules for combining options and arguments. Options are named without dashes, arguments in capitals. */
+/**
+ * The rules for combining options and arguments. Options are named without dashes, arguments in capitals.
+ * `requires` and `excludes` reject the command line. One that a release has accepted may only get a warning, unless
+ * it does harm and is listed in docs/upgrades.md.
+ */
 interface Relations {
   readonly requires?: readonly string[];
   /** It is enough that one of two names the other. */
   readonly excludes?: readonly string[];
+  /** Those that the command ignores if this one is given. Each gets a warning, and its own rules do not apply. */
+  readonly overrides?: readonly string[];
+  /** The command ignores this one, with a warning, unless all of these are given. */
+  readonly ignoredWithout?: readonly string[];
 }
 
 export interface Argument extends Relations {
@@ -92,7 +100,7 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
   const extra = takes.at(-1)?.isRepeated === true ? undefined : words[takes.length];
   if (extra !== undefined) throw new UsageError(command, `unexpected argument ${quotedWord(extra)}`);
   const line = given(words, parsed.values);
-  checkCombination(command, line);
+  for (const warning of checkCombination(command, line)) onWarning(warning);
   for (const [name, option] of Object.entries(options)) {
     const values = (parsed.tokens ?? []).flatMap((one) =>
       one.kind === "option" && one.name === name ? one.value : [],
@@ -130,7 +138,8 @@ function repetitionWarning(name: string, { value = "" }: Option): string {
   return `--${name} was given more than once, and only its last value counts${advice}`;
 }
 
-function checkCombination(command: Command, { words, has, value }: ParsedArguments): void {
+/** @returns a warning for each option or argument that has no effect. */
+function checkCombination(command: Command, { words, has, value }: ParsedArguments): readonly string[] {
   const { takes = [], options = {} } = command;
   for (const [name, { isRequired, about }] of Object.entries(options)) {
     if (isRequired === true && !value(name)) throw new UsageError(command, `--${name} is missing: ${about}`);
@@ -139,7 +148,13 @@ function checkCombination(command: Command, { words, has, value }: ParsedArgumen
     ...Object.entries(options).filter(([name]) => has(name)),
     ...takes.slice(0, words.length).map((argument) => [argument.name, argument] as const),
   ]);
+  const warnings: string[] = [];
   for (const [name, { requires = [], excludes = [] }] of present) {
+    const reason = whyIgnored(name, present);
+    if (reason !== undefined) {
+      warnings.push(`${spell(name)} is ignored ${reason}`);
+      continue;
+    }
     const excluded = excludes.find((other) => present.has(other));
     if (excluded !== undefined) {
       throw new UsageError(command, `${spell(name)} cannot be used with ${spell(excluded)}: leave one out`);
@@ -150,6 +165,15 @@ function checkCombination(command: Command, { words, has, value }: ParsedArgumen
       throw new UsageError(command, `${spell(name)} requires ${spell(missing)} (${about})`);
     }
   }
+  return warnings;
+}
+
+function whyIgnored(name: string, present: ReadonlyMap<string, Relations>): string | undefined {
+  for (const [other, { overrides = [] }] of present) {
+    if (overrides.includes(name)) return `with ${spell(other)}`;
+  }
+  const missing = present.get(name)?.ignoredWithout?.filter((other) => !present.has(other)) ?? [];
+  return missing.length > 0 ? `without ${missing.map(spell).join(" and ")}` : undefined;
 }
 
 /** An option or argument as the usage shows it. */

@@ -30,8 +30,10 @@ for (const command of commands) {
 
   test(`weft ${name} requires and excludes only options and arguments that it has`, () => {
     const known = [...Object.keys(options), ...takes.map((argument) => argument.name)];
-    for (const { about, requires = [], excludes = [] } of [...Object.values(options), ...takes]) {
-      for (const other of [...requires, ...excludes]) assert.ok(known.includes(other), other);
+    for (const one of [...Object.values(options), ...takes]) {
+      const { about, requires = [], excludes = [], overrides = [], ignoredWithout = [] } = one;
+      for (const other of [...requires, ...excludes, ...overrides, ...ignoredWithout])
+        assert.ok(known.includes(other), other);
       assert.doesNotMatch(about, /^with --|\(required/, "a rule that is only in the help text is not checked");
     }
   });
@@ -92,17 +94,13 @@ test("options that contradict or need each other are refused before anything run
   for (const [line, message] of [
     ["take-over --json", /--json requires --check/],
     ["take-over --back --json", /--json requires --check/],
+    ["take-over --finish --json", /--json requires --check/],
     ["take-over --finish --back", /--back cannot be used with --finish/],
-    ["take-over --check --back", /--check cannot be used with --back/],
-    ["take-over --check --finish", /--check cannot be used with --finish/],
     ["backup file data", /VOLUME requires --volumes/],
-    ["backup --list --images file", /--list cannot be used with --images/],
     ["dashboard --tlscert file", /--tlscert requires --tlskey/],
     ["dashboard --tlskey file", /--tlskey requires --tlscert/],
     ["doctor web", /A requires B \(the container that it cannot reach\)/],
-    ["doctor --port 80", /--port requires A/],
     ["flows -f --since 1h", /--follow cannot be used with --since/],
-    ["http enable --staging --ca production", /--staging cannot be used with --ca/],
     ["peer add alice --network=", /--network is missing/],
     ["registry login -u deploy example.com", /--password-stdin is missing/],
   ] as const) {
@@ -110,6 +108,22 @@ test("options that contradict or need each other are refused before anything run
   }
   for (const line of ["take-over --check --json --leave", "take-over --back --leave", "backup --volumes file a b"]) {
     parse(line);
+  }
+});
+
+test("harmless extra options, which release 0.2.0 accepted, only get a warning", () => {
+  for (const [line, ...expected] of [
+    ["backup --list --volumes file", "--volumes is ignored with --list"],
+    ["backup --list --images file data", "--images is ignored with --list", "VOLUME is ignored with --list"],
+    ["doctor --port 80", "--port is ignored without A and B"],
+    ["doctor web db --port 80"],
+    ["take-over --check --back --finish", "--back is ignored with --check", "--finish is ignored with --check"],
+    ["http enable --staging --ca production", "--staging is ignored with --ca"],
+  ] as const) {
+    const { command, rest } = findCommand(line.split(" "));
+    const warnings: string[] = [];
+    parseArguments(command, rest, (text) => warnings.push(text));
+    assert.deepEqual(warnings, expected, line);
   }
 });
 

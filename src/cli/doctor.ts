@@ -22,7 +22,7 @@ found no problem but could not send packets.`,
       { name: "B", about: "the container that it cannot reach", isOptional: true },
     ],
     options: {
-      port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, requires: ["A", "B"] },
+      port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, ignoredWithout: ["A", "B"] },
       production: { about: "check the production checklist instead", excludes: ["A"] },
       all: { about: "also list the checks that passed" },
       json: { about: "print JSON" },

@@ -54,6 +54,7 @@ test("weft http enable sends only what is given", async () => {
     cluster: "",
     trusted: ["10.0.0.1", "10.1.0.0/16"],
   });
+  assert.deepEqual(await sent("--ca", "production", "--staging"), await sent("--ca", "production"));
   assert.deepEqual(await sent("--ca", "none"), { cluster: "", authority: null });
   assert.deepEqual(await sent("--email", "ops@a.test"), { cluster: "", authority: { email: "ops@a.test" } });
   assert.deepEqual(await sent("--entrypoint", "Internal=8080,lan=10.0.0.1:81,all=:82,v6=[fd00::1]:83"), {

@@ -33,11 +33,11 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
       email: { value: "ADDRESS", about: "get certificates from Let's Encrypt, with this contact address" },
       staging: {
         about: "get test certificates from Let's Encrypt's staging server; browsers do not trust them",
-        excludes: ["ca"],
       },
       ca: {
         value: "URL",
         about: "get certificates from this ACME server; production: Let's Encrypt; none: stop ordering",
+        overrides: ["staging"],
       },
       "ca-root": { value: "FILE", about: "the root certificate for connecting to the ACME server" },
       eab: {

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
@@ -19,4 +23,22 @@ test("a command whose reader has gone ends without a word", async () => {
   child.stdout.destroy();
   const [output, [code]] = await Promise.all([text(child.stderr), once(child, "exit")]);
   assert.deepEqual([output, code], ["", 141]);
+});
+
+test("an ignored option gets a warning, and the command does what it would without it", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "weft-cli-"));
+  const [socket, file] = [join(directory.path, "sock"), join(directory.path, "backup")];
+  await using server = createServer((request, response) => {
+    request.resume().on("end", () => response.writeHead(409).end(JSON.stringify({ message: `got ${request.url}` })));
+  });
+  await once(server.listen(socket), "listening");
+  await writeFile(file, "saved");
+  const env = { DOCKER_HOST: `unix://${socket}` };
+  const run = (...args: readonly string[]) => text(spawn(process.execPath, [program, ...args], { env }).stderr);
+  assert.match(await run("doctor", "--port", "80"), /^warning: --port is ignored.*\n.*got \/weft\/doctor\??\n$/);
+  assert.match(
+    await run("backup", "--list", "--volumes", file),
+    /^warning: --volumes is ignored.*\n.*got \/weft\/backup\/read\n$/,
+  );
+  assert.equal(await readFile(file, "utf8"), "saved");
 });

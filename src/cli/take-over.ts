@@ -9,7 +9,7 @@ export const takeOverCommand: Command = {
   details: `Nothing is copied, and you can roll back. Containers are down while Docker stops and Weft starts.
 --check changes nothing, and Docker keeps running.`,
   options: {
-    check: { about: "only report what can and cannot be migrated, and why", excludes: ["back", "finish"] },
+    check: { about: "only report what can and cannot be migrated, and why", overrides: ["back", "finish"] },
     json: { about: "print JSON", requires: ["check"] },
     leave: { about: "continue even if something cannot be migrated" },
     "unlock-key-file": { value: "PATH", about: "a file containing the unlock key of a locked swarm" },
