@@ -243,3 +243,9 @@ test("settings that take an entry point's middleware away give a warning", async
   const { notes } = await enable(api, { traefikService: "" });
   assert.ok(notes.includes("Warning: HTTP route shop.example/ of shop loses its address list"), notes.join("\n"));
 });
+
+test("in a swarm that has never run Traefik only the labels apply, and the command says so", async () => {
+  await using api = await swarmWith({ Image: "toolbox" });
+  assert.match((await enable(api, trial)).notes.join(), /labels alone decide/);
+  assert.deepEqual(await served(api), ["apart", "inner", "shop", "two", "unlisted"]);
+});

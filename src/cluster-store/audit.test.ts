@@ -17,7 +17,7 @@ import { Vnis } from "./vnis.ts";
 const signal = AbortSignal.timeout(600_000);
 
 /** Opens an audit whose clock the test sets. */
-function openAudit(kv: FakeKv) {
+function openAudit(kv: FakeKv, { lost = [] as readonly string[], forgetAfterMs = 0 } = {}) {
   const time = { now: 0 };
   const clock = { ...systemClock, now: () => time.now };
   const keys = keysBelow({ prefix: "", nodesPath: "docker/nodes" });
@@ -26,8 +26,8 @@ function openAudit(kv: FakeKv) {
   const vnis = new Vnis({ kv, swaps, keys });
   const parts = { kv, swaps, keys, addresses, clock, log: silentLog };
   const directory = new Directory({ ...parts, vnis, ownNetworks: () => [], random: systemRandom });
-  const hosts = { lostFor: () => new Set<never>(), setFound() {} };
-  const audit = new Audit({ ...parts, endpoints: new Endpoints(parts), directory, hosts, forgetAfterMs: 0 });
+  const hosts = { lostFor: () => new Set(lost.map(parseIp)), setFound() {} };
+  const audit = new Audit({ ...parts, endpoints: new Endpoints(parts), directory, hosts, forgetAfterMs });
   return { ...parts, audit, time };
 }
 
@@ -88,4 +88,17 @@ test("a problem that goes by itself begins anew when it comes again", async () =
   time.now = 110_000;
   await audit.check(signal);
   assert.equal(await row(), free);
+});
+
+test("a lost host keeps its addresses if weft.forget-after is 0", async () => {
+  const kv = new FakeKv();
+  await using host = await openTestHost(kv, 1);
+  const { id } = await host.store.networks.create(overlaySpec("cloth"), signal);
+  await host.store.networks.attach(attachRequest(id, "a"), signal);
+  await host.store[Symbol.asyncDispose]();
+  const before = await valuesOf(kv);
+  await openAudit(kv, { lost: [host.address], forgetAfterMs: 0 }).audit.check(signal);
+  assert.deepEqual(await valuesOf(kv), before);
+  await openAudit(kv, { lost: [host.address], forgetAfterMs: 1 }).audit.check(signal);
+  assert.notDeepEqual(await valuesOf(kv), before);
 });

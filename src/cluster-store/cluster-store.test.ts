@@ -255,3 +255,9 @@ test("a network goes or a container comes, but never both", async () => {
   const left = (await kv.list(`${root}/`, signal)).map(({ key }) => key.slice(root.length + 1)).sort();
   assert.deepEqual(left, ["idm/vxlan-id", "ipam/default/config/GlobalDefault"]);
 });
+
+test("containers of a host that advertises no address cannot join a network", async () => {
+  await using host = await openTestHost(new FakeKv(), 1, { advertise: "" });
+  const { id } = await host.store.networks.create(overlaySpec("cloth"), signal);
+  await assert.rejects(host.store.networks.attach(attachRequest(id, "a"), signal), /set --cluster-advertise/);
+});

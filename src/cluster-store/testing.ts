@@ -31,15 +31,16 @@ export async function openTestHost(
   more: {
     readonly options?: Readonly<Record<string, string>>;
     readonly log?: Log;
+    readonly advertise?: string;
     /** The real network module. Without it, the test only has a list of installed networks. */
     readonly networks?: () => NodeNetworks;
   } = {},
 ): Promise<TestHost> {
-  const { options = {}, log = silentLog } = more;
+  const { options = {}, log = silentLog, advertise = "eth0:2376" } = more;
   const address = `192.0.2.${number}`;
   const disk = new MemoryStore();
   const installed = new Map<string, SwarmNetwork>();
-  const settings = parseClusterStore({ store: "consul://fake", advertise: "eth0:2376", options });
+  const settings = parseClusterStore({ store: "consul://fake", advertise, options });
   if (settings === undefined) throw new TypeError("no store");
   const listing = {
     installSwarmNetwork: async (network: SwarmNetwork) => void installed.set(network.network.id, network),

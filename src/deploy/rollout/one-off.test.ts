@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { mountsOf } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
-import { checkOneOff, type OneOffCommand, planOneOff } from "./one-off.ts";
+import { checkOneOff, type OneOffCommand, planOneOff, selectForOneOff } from "./one-off.ts";
 
 function plan(web: object, { isDeployed = false, ...more }: Partial<OneOffCommand> & { isDeployed?: boolean } = {}) {
   const stack = stackOf({
@@ -102,4 +102,14 @@ test("only the secrets that the swarm lacks are its own", () => {
   const { files, service } = plan(web);
   assert.deepEqual([files[0]?.spec.Name, service.secrets[0]?.name], ["weft-run-1-0", "weft-run-1-0"]);
   assert.deepEqual(plan(web, { isDeployed: true }).files, []);
+});
+
+test("a missing dependency is deployed, and a deployed one is not updated", () => {
+  const db = { image: "db:1" };
+  const started = { condition: "service_started" };
+  const web = { image: "app", depends_on: { db: started, cache: started } };
+  const stack = stackOf({ services: { web, db: { image: "db:2" }, cache: { image: "cache" } } });
+  const swarm = swarmOf(stackOf({ services: { db } }));
+  const { selected, deployed } = selectForOneOff(stack, { service: "web", swarm, hasDependencies: true });
+  assert.deepEqual([selected, deployed], [new Set(["web", "cache"]), new Set(["db"])]);
 });

@@ -172,3 +172,8 @@ test("a health check that calls the service's own name reaches its own task", ()
 test("a service with a container name never runs twice", () => {
   assert.partialDeepStrictEqual(web({ container_name: "one" }).spec.UpdateConfig, { Order: "stop-first" });
 });
+
+test("a service is always restarted unless its file says otherwise", () => {
+  assert.equal(web({}).spec.TaskTemplate.RestartPolicy?.Condition, "any");
+  assert.equal(web({ restart: "no" }).spec.TaskTemplate.RestartPolicy?.Condition, "none");
+});

@@ -138,3 +138,12 @@ test("any text gives an entry that HAProxy can read, or a reason", () => {
     }),
   );
 });
+
+test("a path or cookie name with a character that HAProxy would misread gives no route", () => {
+  for (const character of `x'"\\#;<`) {
+    for (const label of [{ context_root: `/a${character}b` }, { sticky_session_cookie: `a${character}b` }]) {
+      const { entries } = read({ hosts: "a.example", port: "80", ...label });
+      assert.equal(entries.length, character === "x" ? 1 : 0, JSON.stringify(label));
+    }
+  }
+});

@@ -391,3 +391,18 @@ test("only an entry point that the proxies do not know has a code", () => {
     [],
   ]);
 });
+
+test("a router with an unreadable rule closes the service's other routers only if it might restrict access", () => {
+  const labels = {
+    "traefik.http.routers.web.rule": "Host(`a.example`)",
+    "traefik.http.routers.admin.rule": "Unknown(`/admin`)",
+  };
+  const restriction = {
+    "traefik.http.routers.admin.middlewares": "office",
+    "traefik.http.middlewares.office.ipallowlist.sourcerange": "192.0.2.0/24",
+  };
+  for (const settings of [defaultSettings, { ...defaultSettings, traefik: { definitions: {} } }]) {
+    assert.equal(readTraefik(facts(labels), settings).entries.length, 1);
+    assert.deepEqual(readTraefik(facts({ ...labels, ...restriction }), settings).entries, []);
+  }
+});

@@ -205,3 +205,17 @@ test("whatever happens, each kept volume is used on one node only, and by one ta
     assert.deepEqual([[...violations], world.running(id).length], [[], 3], `seed ${seed}`);
   }
 });
+
+test("a task with a kept volume ends before its successor starts, whatever the order and however slowly", async () => {
+  for (const order of [STOP_FIRST, START_FIRST]) {
+    const { world, deployOnN3, shown } = await openSwarm();
+    const id = await deployOnN3({ label: "keep", order });
+    world.clings = () => true;
+    await world.updateService(id, withImage("v2"));
+    assert.match(await shown(id), /waiting/);
+    assert.ok(!world.running(id).map(imageOf).includes("v2"));
+    world.clings = () => false;
+    assert.equal(await shown(id), "n3");
+    assert.deepEqual(world.running(id).map(imageOf), ["v2"]);
+  }
+});

@@ -47,6 +47,19 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       await assertRefused(weftOn(lab, 1, "peer", "add", "alice", "--network", "back"), /peer alice exists/);
     });
 
+    await t.test("cannot be reached by a container, even with a route to its gateway", async () => {
+      const task = await lab.ok(1, "ps", "-q", "--filter", "name=db");
+      const sandbox = await lab.ok(1, "inspect", "-f", "/proc/{{.State.Pid}}/ns/net", task);
+      const inTask = (...words: readonly string[]) => inNamespace(sandbox, ...words);
+      const [, device = ""] = /src (\S+)/.exec((await laptop.run("ip", "route", "get", "10.8.0.50")).stdout) ?? [];
+      const gateways = (await inTask("ip", "neigh")).stdout.match(/^10\.8\.0\.\d+/gm) ?? assert.fail("no gateway");
+      for (const gateway of gateways) {
+        await must(inTask("ip", "route", "add", device, "via", gateway));
+        assert.match((await inTask("ping", "-c1", "-W1", device)).stdout, /100% packet loss/);
+        await must(inTask("ip", "route", "del", device));
+      }
+    });
+
     await t.test("reaches nothing else, even if its file says so", async () => {
       // wireguard-go lists its peers in another order each time, so the key and its ranges come from one line.
       const { stdout } = await inNamespace(laptop.namespace, "wg", "show", "all", "allowed-ips");

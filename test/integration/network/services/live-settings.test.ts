@@ -80,6 +80,9 @@ test("a service's network settings are live", async (t) => {
       await answers("[2001:db8::2]", relayed);
       await update("--label-add", "weft.ipv6=direct");
       await answers("[2001:db8::2]", direct);
+      for (const host of [1, 2])
+        await lab.inHost(host, "ip", "addr", "add", `fe80::${host}/64`, "dev", "eth0", "nodad");
+      for (const address of ["[::1]", "[fe80::2%25eth0]"]) await answers(address, relayed);
       assert.equal(await taskIds(), tasks, "no label has replaced a task");
     });
 
