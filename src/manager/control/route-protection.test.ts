@@ -453,3 +453,11 @@ test("generated changes open no route without a warning, and none of a locked st
   }
   assert.ok(openedCount > 50, `only ${openedCount} requests were opened`);
 });
+
+test("a protected service of a locked stack cannot be removed while an open one would get its requests", async () => {
+  await change("prod_web", site);
+  await change("prod_admin", { ...admin, ...password });
+  await lock();
+  await assert.rejects(change("prod_admin", "remove"), /prod is locked/);
+  for (const name of ["prod_web", "prod_admin"]) await change(name, "remove");
+});
