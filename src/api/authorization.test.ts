@@ -86,7 +86,7 @@ test("a body that plugins have not seen, or could read in another way, makes no 
     '"User":"1000","user":null',
     '"User":"1","user":"0","User":"1000"',
   ]) {
-    assert.match((await create(`{"Image":"toolbox",${twice}}`)).text, /is there twice/, twice);
+    assert.match((await create(`{"Image":"toolbox",${twice}}`)).text, /appears twice/, twice);
   }
   assert.deepEqual(api.modules.containers.list(), []);
   const fine = {

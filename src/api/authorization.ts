@@ -92,7 +92,7 @@ async function queryPlugins(
       await plugins.activate(name, "authz", signal);
       response = decodeBody(decision, await plugins.call(name, `AuthZPlugin.${method}`, message, "Err", signal));
     } catch (cause) {
-      log.warn("a request is refused, because an authorization plugin failed", { name, reason: messageOf(cause) });
+      log.warn("request denied because an authorization plugin failed", { name, reason: messageOf(cause) });
       throw new EngineError("internal", `plugin ${name} failed with error: ${messageOf(cause)}`, { cause });
     }
     if (!response.Allow) throw new EngineError("forbidden", `authorization denied by plugin ${name}: ${response.Msg}`);

@@ -188,7 +188,7 @@ export class FakeServices implements ServiceControl {
   }
   async removeRegistry(server: string) {
     const at = this.#registries.findIndex(({ registry }) => registry === server);
-    if (at < 0) throw new EngineError("not-found", `no login is kept for registry ${server}`);
+    if (at < 0) throw new EngineError("not-found", `no login is stored for registry ${server}`);
     this.#registries.splice(at, 1);
   }
 

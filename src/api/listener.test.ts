@@ -78,7 +78,7 @@ test("a private key that everybody may read is reported, and only that", async (
     await chmod(at("key.pem"), mode);
     const { lines, api } = open(at, {});
     await (await api)[Symbol.asyncDispose]();
-    assert.equal(/everybody on this host can read the private key/.test(lines.join()), isReported, mode.toString(8));
+    assert.equal(/private key is world-readable/.test(lines.join()), isReported, mode.toString(8));
   }
 });
 

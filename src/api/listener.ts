@@ -168,7 +168,7 @@ async function checkKeyFile(path: string, log: Log): Promise<void> {
   const mode = (await stat(path).catch(() => undefined))?.mode ?? 0;
   if ((mode & 0o007) === 0) return;
   const octal = `0${(mode & 0o777).toString(8)}`;
-  log.warn("everybody on this host can read the private key of the API: run chmod 0600 on it", {
+  log.warn("the API's private key is world-readable: run chmod 0600 on it", {
     file: path,
     mode: octal,
   });

@@ -22,7 +22,7 @@ export function bodyOf(request: IncomingMessage): Readable {
   };
   const onEnd = () => body.push(null);
   const onClose = () => {
-    if (!request.complete) body.destroy(new Error("the client went away in the middle of the body"));
+    if (!request.complete) body.destroy(new Error("the client disconnected while sending the request body"));
   };
   const body = new Readable({
     read() {

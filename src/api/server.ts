@@ -161,7 +161,7 @@ class ApiServer {
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const gone = new AbortController();
-    const onGone = () => gone.abort(new Error("the client has gone"));
+    const onGone = () => gone.abort(new Error("the client disconnected"));
     // The socket is kept in a variable, because Node removes `request.socket` when the connection ends.
     const { socket } = request;
     socket.once("end", onGone);
@@ -217,7 +217,7 @@ class ApiServer {
     const onError = () => socket.destroy();
     socket.on("error", onError);
     const gone = new AbortController();
-    socket.once("close", () => gone.abort(new Error("the client has gone")));
+    socket.once("close", () => gone.abort(new Error("the client disconnected")));
     let accepted = false;
     try {
       const found = this.#find(request);
@@ -251,7 +251,7 @@ class ApiServer {
       }
     } catch (error) {
       if (accepted) {
-        this.#log.debug("a taken-over connection ended early", { url: request.url, error: messageOf(error) });
+        this.#log.debug("a hijacked connection closed early", { url: request.url, error: messageOf(error) });
         socket.destroy();
         return;
       }
@@ -295,7 +295,7 @@ class ApiServer {
 
   /** A request that ends because its client has disconnected is not an error of the daemon. */
   #logFailure({ method, url }: IncomingMessage, error: unknown, isGone: boolean): void {
-    if (isGone) this.#log.debug("a client went away early", { url, error: messageOf(error) });
+    if (isGone) this.#log.debug("a client disconnected early", { url, error: messageOf(error) });
     else this.#log.error("a request failed", { method, url, error });
   }
 

@@ -99,7 +99,7 @@ test("sendFiles() gives no file that it has not listed, and says which name it c
       yield create(PacketSchema, { type: Type.REQUEST, id: 0 });
       for await (const _ of ours);
     };
-    await assert.rejects(sendFiles(requesting, path), { message: /asks for a file that does not exist: 0/ });
+    await assert.rejects(sendFiles(requesting, path), { message: /requested a file that does not exist: 0/ });
     await writeFile(Buffer.concat([Buffer.from(`${path}/`), Buffer.from([0xfc])]), "");
     await assert.rejects(sendFiles(requesting, path), { message: /is not UTF-8: --output type=tar/ });
   }));

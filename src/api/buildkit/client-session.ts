@@ -43,7 +43,7 @@ export class ClientSession implements BuildClient, Disposable {
     const baseUrl = "http://client";
     let isUsed = false;
     const createConnection = () => {
-      if (isUsed) throw new Error("the client of the build has gone");
+      if (isUsed) throw new Error("the build client disconnected");
       isUsed = true;
       return stream;
     };

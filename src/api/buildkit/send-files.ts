@@ -31,7 +31,8 @@ export async function sendFiles(
     yield { type: Packet_Type.STAT };
     for await (const id of wanted) {
       const path = files.get(id);
-      if (path === undefined) throw new EngineError("invalid", `the client asks for a file that does not exist: ${id}`);
+      if (path === undefined)
+        throw new EngineError("invalid", `the client requested a file that does not exist: ${id}`);
       const content = createReadStream(join(directory, path), { highWaterMark: chunkBytes });
       for await (const data of content as AsyncIterable<Buffer>) yield { type: Packet_Type.DATA, id, data };
       yield { type: Packet_Type.DATA, id };

@@ -43,7 +43,7 @@ function note(keys: Keys, key: string, isText: boolean): void {
   const wasText = keys.folded.get(foldedName(key));
   if (keys.exact.has(key) || (wasText !== undefined && !(wasText && isText))) {
     const reason = "an authorization plugin could read the other one";
-    throw invalid(`invalid JSON: the field ${JSON.stringify(key.slice(0, 100))} is there twice, and ${reason}`);
+    throw invalid(`invalid JSON: the field ${JSON.stringify(key.slice(0, 100))} appears twice, and ${reason}`);
   }
   keys.exact.add(key);
   keys.folded.set(foldedName(key), isText);

@@ -133,7 +133,7 @@ function parseBindMount(mount: MountBody, refuse: Refuse): MountSpec {
   if ((top || all) && !mount.ReadOnly) {
     throw refuse(`field ${top ? "ReadOnlyNonRecursive" : "ReadOnlyForceRecursive"} needs ReadOnly to be set`);
   }
-  if (top && all) throw refuse("fields ReadOnlyNonRecursive and ReadOnlyForceRecursive exclude each other");
+  if (top && all) throw refuse("fields ReadOnlyNonRecursive and ReadOnlyForceRecursive are mutually exclusive");
   if (all && propagation !== "" && propagation !== "rprivate") {
     throw refuse(`field ReadOnlyForceRecursive needs propagation rprivate, found ${propagation}`);
   }

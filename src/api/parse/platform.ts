@@ -25,7 +25,7 @@ export function parsePlatformQuery(text: string): string | undefined {
     throw invalid(`failed to parse platform: ${String(cause)}`);
   }
   const parsed = wireForm.safeParse(withFieldNames(wireForm, json));
-  if (!parsed.success) throw invalid("failed to parse platform: its fields are not text");
+  if (!parsed.success) throw invalid("failed to parse platform: its fields are not strings");
   const { os = "", architecture = "", variant = "" } = parsed.data;
   if (os === "" || architecture === "") {
     throw invalid("both OS and Architecture must be provided: failed to parse platform");

@@ -137,7 +137,7 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
     } catch (error) {
       // Somebody has started or removed the container meanwhile.
       if (!(error instanceof EngineError)) throw error;
-      modules.log.debug("a container was not pruned", { container: record.id, error: error.message });
+      modules.log.debug("cannot prune a container", { container: record.id, error: error.message });
     }
   }
   publishPrune(modules, "container", reclaimedBytes);

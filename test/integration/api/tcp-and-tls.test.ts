@@ -74,7 +74,7 @@ test("the docker API over TCP", { skip: skipReason, timeout: 1_800_000 }, async 
     await writeFile(at("daemon.json"), JSON.stringify({ tls: true, tlsverify: true, ...files }));
     await chmod(file("server.key"), 0o644);
     await host.start("-H", "tcp://127.0.0.1:2376");
-    await host.until(/server\.key","mode":"0644","msg":"everybody on this host can read the private key/);
+    await host.until(/server\.key","mode":"0644","msg":"the API's private key is world-readable/);
     await writeFile(at("daemon.json"), "{}");
     await chmod(file("server.key"), 0o600);
     for (const docker of clients) {

@@ -141,7 +141,7 @@ async function withCheckedIds({ route, target }: Forwarded, response: Response, 
     }
     case "POST /containers/{id}/exec": {
       const id = createdId.safeParse(value["Id"]);
-      if (!id.success) throw response.failure("it has no id of an exec");
+      if (!id.success) throw response.failure("it has no exec ID");
       return { Id: remoteExecId({ ...target, id: id.data }) };
     }
     case "GET /exec/{id}/json":
@@ -159,7 +159,7 @@ async function objectOf({ responses, failure }: Response): Promise<Readonly<Reco
   try {
     return anyObject.parse(parseForeignJson(bytes.toString()));
   } catch {
-    throw failure("it is no JSON object");
+    throw failure("it is not a JSON object");
   }
 }
 
