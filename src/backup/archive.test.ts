@@ -62,11 +62,11 @@ test("a backup that is cut off, changed or something else is refused", async () 
   const bytes = await archive();
   const ends = [0, 100, 700, 5000, 3 << 20, bytes.length - 1500, bytes.length - 5000];
   for (const end of ends) {
-    await assert.rejects(readAll(chunked(bytes.subarray(0, end), 1 << 16)), /cut off|not a backup/, `cut at ${end}`);
+    await assert.rejects(readAll(chunked(bytes.subarray(0, end), 1 << 16)), /truncated|not a backup/, `cut at ${end}`);
   }
   const changed = Buffer.from(bytes);
   changed.write("X", 5 << 20);
-  await assert.rejects(readAll(chunked(changed, 1 << 16)), /damaged: volumes\/large is not what was written/);
+  await assert.rejects(readAll(chunked(changed, 1 << 16)), /damaged: volumes\/large does not match its checksum/);
   await assert.rejects(readAll(chunked(Buffer.alloc(5000, "no tar"), 1000)), /damaged|not a backup/);
 });
 
@@ -83,7 +83,7 @@ test("a sealed backup opens with its key alone, and only whole", async () => {
   const frame = 4 + (1 << 20) + 29;
   const first = file.length - 2 * frame - 4 - 5 - 29;
   for (const end of [first + frame, first + 2 * frame, file.length - 1, 60]) {
-    await assert.rejects(open(file.subarray(0, end), "warp and weft"), /cut off or damaged/, `cut at ${end}`);
+    await assert.rejects(open(file.subarray(0, end), "warp and weft"), /truncated or damaged/, `cut at ${end}`);
   }
   const swapped = Buffer.concat([
     file.subarray(0, first),

@@ -92,7 +92,7 @@ export async function readArchive(
       if (entry === undefined) throw cutOff();
       if (entry.header.name === contentsName) return await endOf(await textOf(entry), digests, entries);
       const name = partPattern.exec(entry.header.name)?.[1];
-      if (name === undefined) throw damaged(`"${entry.header.name}" has no place in it`);
+      if (name === undefined) throw damaged(`unexpected entry "${entry.header.name}"`);
       const hash = createHash("sha256");
       await take(name, entries.stream(name, entry, hash));
       digests.set(name, hash.digest("hex"));
@@ -162,7 +162,7 @@ async function checkHead(entry: Entry | undefined): Promise<void> {
 async function endOf(text: string, digests: ReadonlyMap<string, string>, entries: Entries): Promise<BackupContents> {
   const contents = parseContents(text);
   const wrong = Object.entries(contents.digests).find(([name, digest]) => digests.get(name) !== digest);
-  if (wrong !== undefined) throw damaged(`${wrong[0]} is not what was written`);
+  if (wrong !== undefined) throw damaged(`${wrong[0]} does not match its checksum`);
   if (digests.size !== Object.keys(contents.digests).length)
     throw damaged("it contains more than its list of contents");
   if ((await entries.next()) !== undefined) throw damaged("there is data after its end");
@@ -179,5 +179,5 @@ function damaged(what: string, cause?: unknown): EngineError {
 }
 
 function cutOff(cause?: unknown): EngineError {
-  return new EngineError("invalid", "the backup is cut off: its end is missing", { cause });
+  return new EngineError("invalid", "the backup is truncated: its end is missing", { cause });
 }

@@ -92,7 +92,7 @@ export async function* createBackup(
     yield* plan.key === undefined ? chunks : sealed(chunks, plan.key);
     return await written;
   } finally {
-    reading.abort(new Error("nobody reads the backup any more"));
+    reading.abort(new Error("the client stopped reading the backup"));
     tar.destroy();
     compressed.destroy();
     await written.catch(() => {});

@@ -37,7 +37,7 @@ export async function readBackup(
   } catch (error) {
     const { code = "" } = error as NodeJS.ErrnoException;
     if (code === "Z_BUF_ERROR" || /unexpected end of file/.test(messageOf(error))) {
-      throw new EngineError("invalid", "the backup is cut off: its end is missing", { cause: error });
+      throw new EngineError("invalid", "the backup is truncated: its end is missing", { cause: error });
     }
     if (code.startsWith("ZSTD_error"))
       throw new EngineError("invalid", "this is not a backup from weft, or it is damaged", { cause: error });
@@ -136,8 +136,7 @@ async function stage(
     await pipeline(Readable.from(chunks), createWriteStream(path, { mode: 0o600 }), { signal });
     return;
   }
-  if (!volumePattern.test(name))
-    throw new EngineError("invalid", `the backup is damaged: "${name}" has no place in it`);
+  if (!volumePattern.test(name)) throw new EngineError("invalid", `the backup is damaged: unexpected entry "${name}"`);
   const there = join(dataRoot, name);
   if (existsSync(there)) {
     throw new EngineError("conflict", `${there} exists, but there is no volume of that name: move it away first`);

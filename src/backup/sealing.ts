@@ -98,7 +98,7 @@ function sealOf(key: Secret<string>, salt: Uint8Array): Promise<Seal> {
 }
 
 function damaged(): EngineError {
-  return new EngineError("invalid", "the backup is cut off or damaged");
+  return new EngineError("invalid", "the backup is truncated or damaged");
 }
 
 /** Reads pieces of any length from chunks of other lengths. */

@@ -68,7 +68,7 @@ function endOf(tar: ReturnType<typeof spawn>, what: string, fine: readonly numbe
     tar.once("error", (cause) => reject(new EngineError("internal", `${what}: ${cause.message}`, { cause })));
     tar.once("close", (code) => {
       if (code !== null && fine.includes(code)) resolve();
-      else reject(new EngineError("internal", `${what}: ${output.trim().split("\n")[0] ?? `tar ended with ${code}`}`));
+      else reject(new EngineError("internal", `${what}: ${output.trim().split("\n")[0] ?? `tar exited with ${code}`}`));
     });
   });
 }

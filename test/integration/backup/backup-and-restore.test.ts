@@ -108,12 +108,12 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
       for (const end of [0, 1000, size >> 1, size - 100]) {
         copyFileSync(file, broken);
         truncateSync(broken, end);
-        await fails(lab, /cut off|not a backup/, 2, "restore", broken);
+        await fails(lab, /truncated|not a backup/, 2, "restore", broken);
       }
       const bytes = readFileSync(file);
       bytes.fill(0x55, size >> 1, (size >> 1) + 64);
       writeFileSync(broken, bytes);
-      await fails(lab, /damaged|cut off/, 2, "restore", broken);
+      await fails(lab, /damaged|truncated/, 2, "restore", broken);
       assert.deepEqual(await shown(lab, 2), isEmpty);
       await fails(lab, /not empty.*a membership in a swarm, 3 containers \(/s, 1, "restore", file);
       await fails(lab, /cannot be restored here/, 1, "restore", "--dry-run", file);

@@ -108,7 +108,7 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
       await lab.ok(3, "volume", "create", "unsaved");
       await weft(3, "backup", "--passphrase-file", key, "--volumes", file, "data");
       writeFileSync(`${file}.cut`, readFileSync(file).subarray(0, -3_000_000));
-      await assertRefused(weftOn(lab, 2, ...restore, "data", `${file}.cut`), /cut off|damaged/);
+      await assertRefused(weftOn(lab, 2, ...restore, "data", `${file}.cut`), /truncated|damaged/);
       await assertRefused(weftOn(lab, 2, "restore", "--volume", "data", file), /passphrase/);
       await assertRefused(weftOn(lab, 2, ...restore, "dada", file), /has no volume "dada"/);
       await assertRefused(weftOn(lab, 2, ...restore, "unsaved", file), /only the name of volume "unsaved"/);
