@@ -35,7 +35,7 @@ function processesBelow(path: string): readonly number[] {
  * @throws {TypeError} for any other path.
  */
 export function removeUnusedCgroups(parent: string): void {
-  if (!parentPattern.test(parent)) throw new TypeError(`not a cgroup of ours: ${parent}`);
+  if (!parentPattern.test(parent)) throw new TypeError(`not a Weft cgroup: ${parent}`);
   for (const hierarchy of hierarchies()) {
     const path = join(hierarchy, parent);
     for (const name of childrenOf(path)) removeIfUnused(join(path, name));

@@ -24,6 +24,6 @@ export function isolate(log: Log, subject: Subject, act: () => void): string | u
 
 /** Logs an unexpected error with one object, and returns the text to show on it. */
 export function reportFailure(log: Log, { kind, id }: Subject, error: unknown): string {
-  log.error("cannot handle an object; the others go on", { kind, id, error });
+  log.error("cannot process an object; continuing with the others", { kind, id, error });
   return `${internalErrorPrefix}${messageOf(error)}`;
 }

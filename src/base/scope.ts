@@ -27,9 +27,7 @@ export class Scope implements AsyncDisposable {
 
   /** Starts work that ends by itself or when its signal aborts. */
   run(name: string, work: (signal: AbortSignal) => Promise<void>): void {
-    this.#track(
-      work(this.signal).catch((error: unknown) => this.#report("a task in the background failed", name, error)),
-    );
+    this.#track(work(this.signal).catch((error: unknown) => this.#report("a background task failed", name, error)));
   }
 
   /** Starts a loop that only returns when its signal aborts. It is started again after an error. */
@@ -47,7 +45,7 @@ export class Scope implements AsyncDisposable {
       try {
         return await loop(this.signal);
       } catch (error) {
-        this.#report("a loop failed and is begun again", name, error);
+        this.#report("a background loop failed; restarting it", name, error);
         await this.#clock.sleep(retryMs, this.signal).catch(() => {}); // the scope was closed
       }
     }

@@ -37,8 +37,9 @@ const defaultTimeoutMs = isEmulated ? 600_000 : 120_000;
 /** The number of seconds that weftd may take to start. One that ends is noticed at once. */
 process.env["WEFT_LAB_PATIENCE_S"] ??= "300";
 
-/** Messages in the log about errors that no code expected (daemon/main.ts, base/scope.ts). */
-const faults = /an error that nobody handled|a loop failed|a task in the background failed/;
+/** Messages in the log about errors that no code expected (daemon/main.ts, base/scope.ts), also in 0.3.0. */
+const faults =
+  /unhandled error|a background (loop|task) failed|an error that nobody handled|a loop failed|a task in the background failed/;
 
 export interface Result {
   readonly code: number;
