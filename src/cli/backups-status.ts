@@ -31,7 +31,7 @@ export function formatSettings({ mode, repository, intervalMs, keepDays }: Swarm
   const where = `Repository: ${repository ?? "unknown, because its secret was removed: run weft backups enable REPOSITORY --password-file FILE"}`;
   if (mode === "held") return `${where}\n${resumeAdvice}`;
   if (mode === "off")
-    return `${where}\nBackups are off. Snapshots stay, and can be restored. To go on, run: weft backups enable`;
+    return `${where}\nBackups are off. Snapshots stay, and can be restored. To resume, run: weft backups enable`;
   const kept =
     keepDays === 0 ? "No snapshot is removed." : `The last 24 snapshots stay, and one a day for ${keepDays} days.`;
   return `${where}\nBackups are made every ${intervalText(intervalMs)}. ${kept}`;

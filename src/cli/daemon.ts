@@ -118,12 +118,12 @@ const startAdvice =
 function reasonOf(error: unknown, { name }: Endpoint): string {
   switch ((error as NodeJS.ErrnoException).code) {
     case "ENOENT":
-      return `weftd does not run, because its socket does not exist; ${startAdvice}`;
+      return `weftd is not running, because its socket does not exist; ${startAdvice}`;
     case "ECONNREFUSED":
       return `nothing listens there; ${startAdvice}`;
     case "ECONNRESET":
       return name.startsWith("ssh://")
-        ? "ssh has ended; check that you can log in there, and that 'docker version' works"
+        ? "ssh exited; check that you can log in there, and that 'docker version' works"
         : "it closed the connection; it may be restarting";
     case "EACCES":
       return "permission denied; use sudo, or join the socket's group";

@@ -118,7 +118,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
     .rollOut({ ...deployment, api, timeoutMs, report, shouldRollBack, routes, onDeployed }, signal)
     .catch((error: unknown) => {
       if (!signal.aborted) throw error;
-      throw new Error("interrupted; changes that have begun go on. Run the command again to finish");
+      throw new Error("interrupted; changes that have begun will continue. Run the command again to finish");
     });
   const services = stack.services.map(({ spec }) => spec.Name);
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));

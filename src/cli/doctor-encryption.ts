@@ -35,7 +35,7 @@ function formatNetwork({ name, vnis, isUp, peers, stoppedOut, stoppedIn }: Netwo
 
 function formatPeer(peer: EncryptionResponsePeer): string {
   const { vtep, isEncrypted, reason, sendSpi, receiveSpis, keyAgeS } = peer;
-  if (!isEncrypted) return `  ${vtep}  NOT ENCRYPTED: ${reason ?? "no reason known"}`;
+  if (!isEncrypted) return `  ${vtep}  NOT ENCRYPTED: ${reason ?? "unknown reason"}`;
   const spis = `SPI ${sendSpi === null ? "none" : hex(sendSpi)} out, ${receiveSpis.map(hex).join(" ") || "none"} in`;
   const age = keyAgeS === null ? "" : `, key ${formatAge(keyAgeS)} old`;
   const packets = `sent ${peer.sentPackets}, received ${peer.receivedPackets} packets`;

@@ -30,7 +30,7 @@ Run it on a manager, or point DOCKER_HOST at one.`,
         for (const line of remaining) if (!shown.includes(line)) printLine(line);
         shown = remaining;
       }
-      throw new Error("the manager has ended its response");
+      throw new Error("the manager closed the stream");
     } catch (cause) {
       if (cause instanceof EngineError || signal.aborted) throw cause;
       throw new Error(`cannot follow the drain (${messageOf(cause)}). It continues; to wait for it, run: ${again}`, {

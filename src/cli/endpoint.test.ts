@@ -80,7 +80,7 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
       await writeFile(ssh, "#!/bin/sh\nexec sleep 600\n");
       await assert.rejects(sendToDaemon({ path: "/info", timeoutMs: 50 }, other, signal), /no answer in 0.05 s/);
       await writeFile(ssh, "#!/bin/sh\nexit 255\n");
-      await assert.rejects(callDaemon("/info", other, signal), /Cannot reach weftd at ssh:\/\/me@host2: ssh has ended/);
+      await assert.rejects(callDaemon("/info", other, signal), /Cannot reach weftd at ssh:\/\/me@host2: ssh exited/);
       // The first login serves further requests.
       assert.deepEqual(await callDaemon("/version", environment, signal), { asked: "/version" });
     } finally {

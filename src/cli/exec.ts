@@ -41,7 +41,7 @@ Run it on a manager, or point DOCKER_HOST at one.`,
     await relay(socket, { isRaw: Tty }, signal);
     const { ExitCode } = (await callDaemon(`${path}/json`, process.env, signal)) as { readonly ExitCode?: unknown };
     if (typeof ExitCode === "number") return ExitCode;
-    throw new EngineError("unavailable", "the connection has ended, but the command still runs");
+    throw new EngineError("unavailable", "the connection closed, but the command is still running");
   },
 };
 

@@ -13,7 +13,7 @@ export const portNumber: OptionValue = {
 };
 
 export const wholeNumber: OptionValue = {
-  expected: "a whole number from 1 on",
+  expected: "a positive whole number",
   fits: (text) => /^[1-9]\d{0,8}$/.test(text),
 };
 
@@ -24,7 +24,7 @@ export function listOf(fits: (one: string) => boolean, hint: string): OptionValu
 
 export const networks = listOf(
   (text) => (tryParseIp(text) ?? tryParseCidr(text)) !== undefined,
-  "IP addresses or networks with commas between them, such as 10.0.0.0/8",
+  "comma-separated IP addresses or networks, such as 10.0.0.0/8",
 );
 
 export function oneOf(...words: readonly string[]): OptionValue {

@@ -15,7 +15,7 @@ export const psCommand: Command = {
     const report = await callWeft("GET /weft/tasks", { query: { name, usage: true } }, signal);
     const titles = ["NAME", "NODE", "STATE", "HEALTH", "CPU", "MEMORY"];
     print(table([titles, ...report.tasks.map(rowOf)]), report, has("json"));
-    for (const { node, reason } of report.missingNodes) warn(`no figures from ${node}: ${reason}`);
+    for (const { node, reason } of report.missingNodes) warn(`no statistics from ${node}: ${reason}`);
     return 0;
   },
 };

@@ -12,7 +12,7 @@ export async function readTraefikFiles(paths: readonly string[]): Promise<{ name
     for (const name of (await Promise.all(paths.map(namesIn))).flat()) {
       const found = await stat(name);
       bytes += found.size;
-      if (!found.isFile()) throw new Error(`${name} is no regular file`);
+      if (!found.isFile()) throw new Error(`${name} is not a regular file`);
       if (bytes > maxBytes) throw new Error("the files are larger than 1 MiB");
       files.push({ name, text: textOf(await readFile(name)) });
     }

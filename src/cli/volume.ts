@@ -63,7 +63,7 @@ No file is copied or deleted. ${onManager}`,
       const others = statuses.flatMap(({ supersededCopies = [] }) => supersededCopies);
       for (const other of new Set(others.filter((copy) => copy.name === name).map((copy) => copy.node))) {
         printLine(
-          `${other} stops using its copy and renames it. If ${other} is cut off, its task writes on until it is back.`,
+          `${other} stops using its copy and renames it. If ${other} is cut off, its task keeps writing until it is back.`,
         );
       }
       for (const { service, taskNode } of statuses.filter(({ state }) => state === "displaced")) {

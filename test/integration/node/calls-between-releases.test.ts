@@ -36,7 +36,7 @@ test("the leader runs this release", { timeout: 900_000 }, async (t) => {
     await t.test("it calls nodes of 0.2.0", (one) => useCalls(lab, 1, one));
     await t.test("weft exec and weft ps name a node of 0.2.0", async () => {
       await assertRefused(weftOn(lab, 1, "exec", "web", "true"), /on node host3: .* an earlier release of Weft/);
-      assert.match((await weftOn(lab, 1, "ps")).stderr, /no figures from host3: .* an earlier release of Weft/);
+      assert.match((await weftOn(lab, 1, "ps")).stderr, /no statistics from host3: .* an earlier release of Weft/);
     });
     await t.test("a manager of 0.2.0 calls a worker of this release through it", async (one) => {
       await upgrade(lab, 3);
