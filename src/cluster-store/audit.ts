@@ -82,7 +82,7 @@ export class Audit {
     this.#firstSeen = new Map(inconsistencies.map(({ what }) => [what, this.#firstSeen.get(what) ?? now]));
     for (const { what, repair } of inconsistencies) {
       if (now - (this.#firstSeen.get(what) ?? now) < certainAfterMs) continue;
-      log.info("put in order in the cluster store", { what });
+      log.info("repaired a record in the cluster store", { what });
       await repair(signal);
     }
   }
@@ -94,7 +94,7 @@ export class Audit {
         try {
           return [decode(entry)];
         } catch (error) {
-          this.#deps.log.debug("left out of the audit", { key: entry.key, error: messageOf(error) });
+          this.#deps.log.debug("skipped in the cluster store audit", { key: entry.key, error: messageOf(error) });
           return [];
         }
       });
@@ -130,14 +130,14 @@ export class Audit {
     for (const { network, isBeingRemoved } of seen.networks) {
       const { id, spec } = network;
       if (isBeingRemoved) {
-        const what = `network ${spec.name} (${id}) was removed by half`;
+        const what = `network ${spec.name} (${id}) was only partly removed`;
         inconsistencies.push({ what, repair: (until) => directory.finishRemoval(network, until) });
         continue;
       }
       const there = seen.endpoints.filter(({ networkId }) => networkId === id).length;
       const storedCount = counts.get(keys.count(id).slice(0, -1));
       if (storedCount !== undefined && decodeCount(storedCount) === there) continue;
-      const what = `network ${spec.name} (${id}) has ${there} containers, and ${storedCount ?? "no number"} stood there`;
+      const what = `network ${spec.name} (${id}) has ${there} containers, but the store had ${storedCount ?? "no number"}`;
       inconsistencies.push({ what, repair: (until) => this.#setCount(id, there, until) });
     }
     return [...inconsistencies, ...(await this.#lostAddresses(seen, signal))];

@@ -108,7 +108,7 @@ export class Claims implements AsyncDisposable {
       apply: (id) => this.#settleNow(id),
       onRefused: (id, error) => {
         const log = deps.connection.isAway ? "debug" : "warn";
-        deps.log[log]("cannot bring an endpoint up to date in the cluster store", { id, error: messageOf(error) });
+        deps.log[log]("cannot update an endpoint in the cluster store", { id, error: messageOf(error) });
       },
     });
   }
@@ -292,7 +292,7 @@ export class Claims implements AsyncDisposable {
     );
     const other = others.find(({ address }) => address.address === endpoint.address.address);
     if (other !== undefined) {
-      log.error("two containers have one address: start one of them again", {
+      log.error("two containers have the same address: restart one of them", {
         network: network.spec.name,
         address: formatCidr(endpoint.address),
         container: endpoint.name,

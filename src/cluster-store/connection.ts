@@ -83,7 +83,7 @@ export class Connection {
 
   #lose(here: AbortController, error: unknown): void {
     if (here !== this.#here || here.signal.aborted) return;
-    this.#deps.log.warn("the cluster store does not answer; networks keep working", { reason: messageOf(error) });
+    this.#deps.log.warn("the cluster store is not responding; networks keep working", { reason: messageOf(error) });
     here.abort(error);
     this.#deps.scope.run("cluster-store-probe", (signal) => this.#probe(signal));
   }
@@ -100,7 +100,7 @@ export class Connection {
         continue;
       }
       this.#here = new AbortController();
-      log.info("the cluster store answers again", { awayMs: Math.round(clock.now() - since) });
+      log.info("the cluster store is responding again", { awayMs: Math.round(clock.now() - since) });
       this.#back.emit();
       return;
     }

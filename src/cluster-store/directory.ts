@@ -83,7 +83,7 @@ export class Directory {
       return network;
     } catch (error) {
       await this.#erase(network, clock.timeout(5000)).catch((undoing: unknown) =>
-        this.#deps.log.warn("a network that was not made is left in the cluster store", {
+        this.#deps.log.warn("cannot remove a partly created network from the cluster store", {
           network: network.id,
           key: keys.network(network.id),
           store: kv.name,
@@ -249,10 +249,10 @@ function refuseWhatNobodyCan(spec: NetworkSpec): void {
       `cannot create network ${JSON.stringify(spec.name)} in the cluster store: ${reason}`,
     );
   if (spec.ingress) throw new EngineError("forbidden", "Ingress network can only be global scope network");
-  if (spec.configFrom !== undefined) throw refuse("its configuration cannot come from a network of one host");
+  if (spec.configFrom !== undefined) throw refuse("its configuration cannot come from a local network");
   if (spec.enableIpv6) throw refuse("its networks have IPv4 only");
   if (spec.options["encrypted"] !== undefined) throw refuse("only a swarm has keys for encrypted networks");
-  if (spec.ipam.driver !== "default") throw refuse(`IPAM driver ${JSON.stringify(spec.ipam.driver)} is of one host`);
+  if (spec.ipam.driver !== "default") throw refuse(`IPAM driver ${JSON.stringify(spec.ipam.driver)} has local scope`);
   wantedVnis(spec);
 }
 

@@ -57,7 +57,7 @@ export class Hosts {
     for (const address of back) this.#lost.delete(address);
     this.#soon.abort(new Error("now"));
     if (back.length === 0) return;
-    this.#deps.log.info("hosts are back", { hosts: back });
+    this.#deps.log.info("hosts are reachable again", { hosts: back });
     this.#deps.onChange();
   }
 
@@ -101,7 +101,7 @@ export class Hosts {
         if (isGone === this.#lost.has(address)) return;
         if (isGone) this.#lost.set(address, clock.now());
         else this.#lost.delete(address);
-        log.warn(isGone ? "a host is lost; removed its containers' names" : "a host answers again", {
+        log.warn(isGone ? "a host is lost; removed its containers' names" : "a host is responding again", {
           host: address,
         });
         onChange();

@@ -209,7 +209,7 @@ export class StorePeers implements PeerTable, Disposable {
     } catch (error) {
       // compat: dockerd writes an endpoint before it has an address.
       if (!this.#unreadable.has(entry.key)) {
-        this.#deps.log.debug("an endpoint in the cluster store is not complete", {
+        this.#deps.log.debug("an endpoint in the cluster store is incomplete", {
           key: entry.key,
           error: messageOf(error),
         });

@@ -35,7 +35,7 @@ export interface StoreResponse {
 /** The time for the response is over. */
 export class NoResponse extends Error {
   constructor() {
-    super("no answer in time");
+    super("request timed out");
   }
 }
 

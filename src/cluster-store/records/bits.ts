@@ -117,19 +117,19 @@ function countSet({ length, runs }: Bits): number {
 export function decodeBits(text: string): Bits {
   const bytes = Buffer.from(text, "base64");
   if (bytes.length < headerBytes || (bytes.length - headerBytes) % runBytes !== 0) {
-    throw new DecodeError("a row of bits", bytes.length, "it ends too early");
+    throw new DecodeError("a bitmap", bytes.length, "it is truncated");
   }
   const length = Number(bytes.readBigUInt64BE(0));
-  if (length > maxBits) throw new DecodeError("a row of bits", 0, `${length} bits, expected ${maxBits} at most`);
+  if (length > maxBits) throw new DecodeError("a bitmap", 0, `${length} bits, expected ${maxBits} at most`);
   const runs: Run[] = [];
   let blocks = 0;
   for (let at = headerBytes; at < bytes.length; at += runBytes) {
     const count = Number(bytes.readBigUInt64BE(at + 4));
     blocks += count;
-    if (blocks > Math.ceil(length / blockBits)) throw new DecodeError("a row of bits", at, "more blocks than bits");
+    if (blocks > Math.ceil(length / blockBits)) throw new DecodeError("a bitmap", at, "more blocks than bits");
     if (count > 0) runs.push({ block: bytes.readUInt32BE(at), count });
   }
-  if (blocks < Math.ceil(length / blockBits)) throw new DecodeError("a row of bits", bytes.length, "too few blocks");
+  if (blocks < Math.ceil(length / blockBits)) throw new DecodeError("a bitmap", bytes.length, "too few blocks");
   return { length, runs };
 }
 

@@ -270,7 +270,7 @@ test("hosts and stores that die", { skip: missingStore("consul"), timeout: 900_0
         const refused = await lab.docker(1, "run", "--rm", "--network", "cloth", "toolbox", "true");
         assert.match(
           refused.output,
-          /the cluster store consul:\/\/10\.30\.10\.1:8500 does not answer: no answer in time/,
+          /the cluster store consul:\/\/10\.30\.10\.1:8500 does not answer: request timed out/,
         );
         assert.ok(performance.now() - began < 60_000);
         assert.ok(await pings(1, "one", "two"));
