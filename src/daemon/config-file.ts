@@ -126,12 +126,12 @@ function toValue(path: string, option: Option, key: string, value: unknown): Val
       if (key === "host-gateway-ip" && typeof value === "string") return [value];
       if (option.name === "default-ulimit" && isMap) return ulimitTexts(value, refuse);
       if (isMap) return Object.keys(value);
-      if (!Array.isArray(value) || value.some((item) => typeof item !== "string")) throw refuse("a list of texts");
+      if (!Array.isArray(value) || value.some((item) => typeof item !== "string")) throw refuse("a list of strings");
       return value as string[];
     case "map":
     case "switches":
       if (!isMap) throw refuse("an object");
-      if (Object.values(value).flat().some(isObject)) throw refuse("an object of texts");
+      if (Object.values(value).flat().some(isObject)) throw refuse("an object of strings");
       return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, String(item)]));
   }
 }
@@ -155,7 +155,7 @@ function poolTexts(value: unknown, refuse: (wanted: string) => SyntaxError): rea
 function networkOptionTexts(value: unknown, refuse: (wanted: string) => SyntaxError): readonly string[] {
   const isMap = (item: unknown): item is Readonly<Record<string, unknown>> =>
     typeof item === "object" && item !== null && !Array.isArray(item);
-  const wanted = "an object of objects of texts, by driver and option";
+  const wanted = "an object of objects of strings, by driver and option";
   if (!isMap(value)) throw refuse(wanted);
   return Object.entries(value).flatMap(([driver, driverOptions]) => {
     if (!isMap(driverOptions)) throw refuse(wanted);
@@ -177,7 +177,7 @@ function ulimitTexts(value: object, refuse: (wanted: string) => SyntaxError): re
   return Object.entries(value).map(([key, item]) => {
     const { name = key, soft, hard } = fieldsOf(item);
     if (!Number.isInteger(soft) || !Number.isInteger(hard)) throw refuse("an object of limits with Soft and Hard");
-    if (typeof name !== "string") throw refuse("an object of limits whose Name is a text");
+    if (typeof name !== "string") throw refuse("an object of limits whose Name is a string");
     return `${name}=${soft}:${hard}`;
   });
 }

@@ -58,7 +58,7 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   stack.use(await claimPidFile(pidFile, "pid file"));
   stack.use(await claimPidFile(join(weftRoot, "weftd.pid"), "data root's lock"));
 
-  if (await installRestored(dataRoot)) log.info("the state of a backup is in place");
+  if (await installRestored(dataRoot)) log.info("restored the state from a backup");
   await closeToOthers([dataRoot, join(dataRoot, "volumes")], apiGroup);
   const events = new EventLog();
   const [key, id] = await Promise.all([sealKey(join(weftRoot, "seal.key")), engineId(join(weftRoot, "engine-id"))]);

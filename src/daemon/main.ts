@@ -60,7 +60,7 @@ async function run(flags: Given, started: ReadConfig): Promise<number> {
   let isRestarted = false;
   const restart = () => {
     isRestarted = true;
-    stop.abort(new Error("weftd starts anew"));
+    stop.abort(new Error("weftd is restarting"));
   };
   // `weft down --all` sends SIGPWR before it stops weftd.
   let stopsEverything = false;
@@ -186,10 +186,10 @@ function onDumpRequest(execRoot: string, log: Log): void {
     const file = join(execRoot, `weftd-stacks-${new Date().toISOString().replaceAll(":", "")}.json`);
     const mask = process.umask(0o077);
     try {
-      report.writeReport(file, new Error("asked for by SIGUSR1"));
+      report.writeReport(file, new Error("requested by SIGUSR1"));
       log.info("stacks written", { file });
     } catch (error) {
-      log.warn("cannot write the stacks", { file, reason: messageOf(error) });
+      log.warn("cannot write the stack dump", { file, reason: messageOf(error) });
     } finally {
       process.umask(mask);
     }
@@ -199,7 +199,7 @@ function onDumpRequest(execRoot: string, log: Log): void {
 /** Ends the process after an unexpected error. Containers continue, and the next start recovers. */
 function onFatalErrors(log: Log): void {
   const fail = (error: unknown) => {
-    log.error("an error that nobody handled", { error });
+    log.error("unhandled error", { error });
     process.exit(1);
   };
   process.on("uncaughtException", fail);

@@ -290,7 +290,7 @@ export const options: readonly Option[] = [
     "allow-nondistributable-artifacts",
     "list",
     "Allow push of nondistributable artifacts to registry",
-    ignored("layers are pushed whatever they are, as Docker does since version 28"),
+    ignored("all layers are pushed, as Docker does since version 28"),
   ),
   option("api-cors-header", "text", "Set CORS headers in the Engine API", ignored("use a proxy that sets them")),
   option("cluster-advertise", "text", "Address or interface name to advertise", done),

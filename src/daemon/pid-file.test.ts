@@ -40,7 +40,7 @@ test("the pid file of a living dockerd is refused, and stays", async (t) => {
   writeFileSync(file, String(child.pid));
   await assert.rejects(claimPidFile(file, "pid file"), {
     code: "conflict",
-    message: `dockerd is running as process ${child.pid}, and uses the pid file ${file}; stop it first, or set --pidfile, --exec-root and -H to other places`,
+    message: `dockerd is running as process ${child.pid}, and uses the pid file ${file}; stop it first, or set --pidfile, --exec-root and -H to other paths`,
   });
   assert.equal(readFileSync(file, "utf8"), String(child.pid));
 });

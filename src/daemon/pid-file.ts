@@ -14,7 +14,7 @@ export async function claimPidFile(path: string, what: string): Promise<AsyncDis
   try {
     await mkdir(dirname(path), { recursive: true });
   } catch (cause) {
-    throw new EngineError("invalid", `cannot make the directory of the ${what} ${path}: ${messageOf(cause)}`, {
+    throw new EngineError("invalid", `cannot create the directory of the ${what} ${path}: ${messageOf(cause)}`, {
       cause,
     });
   }
@@ -39,7 +39,7 @@ export async function claimPidFile(path: string, what: string): Promise<AsyncDis
     }
     const docker = dockerdIn(path);
     if (docker !== undefined) {
-      const help = "stop it first, or set --pidfile, --exec-root and -H to other places";
+      const help = "stop it first, or set --pidfile, --exec-root and -H to other paths";
       throw new EngineError(
         "conflict",
         `dockerd is running as process ${docker}, and uses the ${what} ${path}; ${help}`,

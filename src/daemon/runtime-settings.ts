@@ -22,7 +22,7 @@ export async function openRuntimeSettings(
   if (config.cgroupDriver === "systemd" && !existsSync("/run/systemd/system")) {
     throw new EngineError(
       "unsupported",
-      "cannot use native.cgroupdriver=systemd: systemd does not run on this host (there is no /run/systemd/system)",
+      "cannot use native.cgroupdriver=systemd: systemd is not running on this host (there is no /run/systemd/system)",
     );
   }
   if (config.initPath !== "" && !existsSync(config.initPath)) {

@@ -41,7 +41,7 @@ export async function stopContainers(
     ending === "host" ? swarm.stopTasks(limit) : undefined,
   ]);
   for (const result of results) {
-    if (result.status === "rejected") log.warn("not every container could be stopped", { error: result.reason });
+    if (result.status === "rejected") log.warn("cannot stop all containers", { error: result.reason });
   }
 }
 

@@ -46,7 +46,11 @@ async function followStall(last: bigint): Promise<void> {
   for (let waitedMs = 0; Atomics.load(heartbeat, 0) === last; waitedMs += checkEveryMs) {
     if (waitedMs === hungAfterMs) {
       const log = (await import("../../base/log.ts")).openLog(() => "error", logFormat);
-      log.error("the main thread hangs", { stalledMs: Number(monotonicMs() - last), blockedIn: waitChannel(), stack });
+      log.error("the main thread is blocked", {
+        stalledMs: Number(monotonicMs() - last),
+        blockedIn: waitChannel(),
+        stack,
+      });
     }
     await sleep(checkEveryMs, undefined, { ref: false });
   }
