@@ -20,7 +20,7 @@ export interface ComposeOptions {
 type Invocation = ComposeOptions & { readonly cwd?: string; readonly input?: string };
 
 const requirement =
-  "weft deploy needs the docker command with its plugin compose: https://docs.docker.com/compose/install/";
+  "weft deploy needs the docker command with the Compose plugin: https://docs.docker.com/compose/install/";
 const usualFiles = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /** @throws {EngineError} with compose's message. */

@@ -20,7 +20,7 @@ export function withAudit(stack: Stack, swarm: SwarmState): Stack {
       Object.hasOwn(spec.Labels, modeLabel) || [spec, ...networks].some(({ Labels }) => hasRules(Labels ?? {}));
     if (!isDecided && !targets.includes("host"))
       return { ...service, spec: { ...spec, Labels: { ...spec.Labels, [modeLabel]: "audit" } } };
-    const text = `its audit ends, and its rules are enforced; to go on, set the label ${modeLabel}: audit`;
+    const text = `its audit ends, and its rules are enforced; to keep auditing, set the label ${modeLabel}: audit`;
     if (deployed !== undefined) notes.push({ owner: `service ${service.name}`, key: "labels", text });
     return service;
   });

@@ -45,7 +45,7 @@ export async function converge(
     for (const step of steps.filter((one) => !waiting.has(one))) {
       const service = findService(state, step.name);
       if (service === undefined) {
-        const failure = { name: step.name, reason: "somebody has removed it", task: undefined };
+        const failure = { name: step.name, reason: "it was removed", task: undefined };
         return { kind: "failed", failure, failed: new Set() };
       }
       const now = progressOf(service, { ...state, isUpdated: step.apply !== undefined, ignored });

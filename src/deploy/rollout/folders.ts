@@ -230,7 +230,7 @@ export async function checkReleasedFolders(api: DockerApi, stack: Stack, swarm: 
       if (!(await hasImage(api, image)))
         refusals.push(finding(`this manager lacks that release's files of ${relative}: deploy its sources instead`));
       else if (folder?.volume !== undefined)
-        notes.push(finding(`the files of ${relative} go back too, unless a container has changed one of them`));
+        notes.push(finding(`the files of ${relative} are rolled back too, unless a container has changed one of them`));
     }
   }
   return { ...stack, notes, refusals };

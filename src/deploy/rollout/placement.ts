@@ -136,7 +136,7 @@ function checkOneNode(service: StackService, swarm: SwarmState): readonly Findin
 function noteSplitPath({ name, spec, isBoundToHost }: StackService, all: readonly StackService[]): readonly Finding[] {
   const other = all.find((one) => one.isBoundToHost && sharePath(spec, one.spec) && pinOf(one.spec) !== pinOf(spec));
   if (!isBoundToHost || other === undefined) return [];
-  const text = `it runs on another node than ${other.name}, so their common host path has different files`;
+  const text = `it runs on a different node from ${other.name}, so their common host path has different files`;
   return [{ owner: `service ${name}`, key: "volumes", text }];
 }
 

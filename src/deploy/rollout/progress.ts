@@ -88,6 +88,6 @@ function wantedTasks({ Spec: { Mode: mode }, ServiceStatus: status }: Service, s
 }
 
 function reasonOf({ Status }: Task): string {
-  const ended = 'the task has ended with status 0; if it is meant to run once, give it restart: "no"';
+  const ended = 'the task exited with status 0; if it is meant to run once, give it restart: "no"';
   return Status.State === "complete" ? ended : (Status.Err ?? Status.State);
 }

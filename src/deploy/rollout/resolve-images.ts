@@ -102,7 +102,7 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
   if (!(found instanceof EngineError)) return { reference: `${tagged}@${found.digest}`, volumes: found.volumes };
   // The nodes may have credentials or an image that the manager lacks.
   if (current === undefined) return { reference: name };
-  const problem = `cannot look for a newer ${name}: ${found.message}`;
+  const problem = `cannot check for a newer ${name}: ${found.message}`;
   const isFromRegistry = current.platform === undefined && current.reference.includes("@");
   if (!options.shouldPull || !isFromRegistry) return { ...current, note: problem };
   throw new EngineError("unavailable", `${problem}; nothing was changed. Without --pull, services keep their images`);

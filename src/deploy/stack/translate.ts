@@ -74,7 +74,7 @@ function translateService(
   const { deploy = {}, logging } = service;
   const serviceName = swarmName(project.name, name);
   if (!/^[a-zA-Z0-9](?:[\w-]{0,61}[a-zA-Z0-9])?$/.test(serviceName)) {
-    refuse("name", `${serviceName} is no valid name in a swarm: use letters, digits, - and _`);
+    refuse("name", `${serviceName} is not a valid name in a swarm: use letters, digits, - and _`);
   }
   const isAwaited = project.services
     .values()

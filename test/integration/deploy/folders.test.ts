@@ -117,7 +117,7 @@ test("weft deploy sends folders", { timeout: 1_200_000 }, async (t) => {
       assert.equal(stdout, "5\nnew\n");
       assert.match(stderr, /lacks your changes to \S*data\/app.conf/);
       await project.deploy();
-      assert.match(await run(...weft, "rollback"), /the files of \S*data go back too/);
+      assert.match(await run(...weft, "rollback"), /the files of \S*data are rolled back too/);
       assert.equal(await inApp("cat /data/app.conf /site/1"), "5\n1");
       await project.write({ "data/app.conf": "7\n" });
     });
