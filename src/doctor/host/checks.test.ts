@@ -149,7 +149,7 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   ],
   ["WEFT204", back(0, 1450), /^containers here do not reach those on host2 \(10\.30\.10\.112\): VXLAN/],
   ["WEFT208", back(1450, 100), /^packets of 1450 bytes between containers here and those on 10\.30\.10\.113 get lost/],
-  ["WEFT301", { counters: { ...counters, reversePath: 9 } }, /answers to them would leave through another interface/],
+  ["WEFT301", { counters: { ...counters, reversePath: 9 } }, /replies to them would leave through another interface/],
   [
     "WEFT317",
     { missingFiles: { ...complete, volumes: [{ name: "db", directory: "/v/db/_data", users: ["pg"] }] } },
@@ -224,7 +224,7 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
   [
     "WEFT407",
     { swarm: { ...swarm, silent: [address], gossip: { ...gossip, unreadable: [address, parseIp("203.0.113.9")] } } },
-    /^node host2 .* other gossip keys/,
+    /^node host2 .* different gossip keys/,
   ],
   ["WEFT408", { swarm: { ...swarm, gossip: { ...gossip, late: { times: 9, worstMs: 1900 } } } }, /not get enough CPU/],
   [

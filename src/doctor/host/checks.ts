@@ -66,14 +66,14 @@ export const hostChecks: readonly HostCheck[] = [
   {
     name: "way back",
     seen: ({ strictLinks, counters }) =>
-      `${strictLinks.length === 0 ? "no interface has the strict check" : `strict on ${strictLinks.join(", ")}`}; ${counters.reversePath} packets dropped so far`,
+      `${strictLinks.length === 0 ? "no interface uses strict filtering" : `strict on ${strictLinks.join(", ")}`}; ${counters.reversePath} packets dropped so far`,
     find: ([before, now]) => {
       const dropped = now.counters.reversePath - before.counters.reversePath;
       if (dropped <= 0 || now.strictLinks.length === 0) return [];
       const settings = now.strictLinks.map((link) => shell`net.ipv4.conf.${link}.rp_filter=2`).join(" ");
       return [
         cause("WEFT301", "error", {
-          what: "this host drops packets because answers to them would leave through another interface",
+          what: "this host drops packets because replies to them would leave through another interface",
           evidence: [
             `${dropped} packets dropped just now`,
             `strict check (rp_filter 1) on ${now.strictLinks.join(", ")}`,
@@ -125,7 +125,7 @@ export const hostChecks: readonly HostCheck[] = [
   }),
   fullTablesCheck,
   table("neighbours", "WEFT308", ({ neighbours }) => neighbours, {
-    what: "containers lose each other at random when the kernel's neighbour (ARP) table is full",
+    what: "containers lose connectivity at random when the kernel's neighbour (ARP) table is full",
     remedy: ({ limit, of = "ipv4" }) =>
       `sysctl -w net.${of}.neigh.default.gc_thresh3=${limit * 4} net.${of}.neigh.default.gc_thresh2=${limit * 2}`,
   }),
@@ -150,7 +150,7 @@ export const hostChecks: readonly HostCheck[] = [
       remarks.map(({ of, remark }) =>
         cause("WEFT316", "warning", {
           what: remark,
-          evidence: [`container ${of} asks for other options`],
+          evidence: [`container ${of} requests different options`],
           remedy:
             "docker volume inspect shows its options; to change them, save the data, then remove and create the container and the volume",
         }),

@@ -5,7 +5,7 @@ import { cause, type HostCheck } from "./check.ts";
 /** Reports what the dashboard shows about the containers that are no tasks. */
 export const containersCheck: HostCheck = {
   name: "containers",
-  seen: ({ containers }) => `${containers.length} that are no tasks of services`,
+  seen: ({ containers }) => `${containers.length} that are not service tasks`,
   find: ([, { containers }]) =>
     findWorkloadProblems({ containers, nodes: [], services: [], history: new Map(), current: new Map() }, 0).map(
       ({ code, severity, what, evidence, command }) => cause(code, severity, { what, evidence, remedy: command }),

@@ -21,7 +21,7 @@ export const edgeChecks: readonly HostCheck[] = [
           what: `this node cannot be the gateway for connections that leave from ${address}`,
           evidence: [error],
           remedy:
-            "fix what the line above names; weftd tries again by itself. A new gateway needs a manager, and a free address on the service's network",
+            "fix the error above; weftd retries automatically. A new gateway needs a manager, and a free address on the service's network",
         }),
       ),
     ],
@@ -61,12 +61,12 @@ export const edgeChecks: readonly HostCheck[] = [
 function addressCauses({ address, holder, standby, unable }: AddressStatus): readonly Cause[] {
   const evidence = unable.map(({ node, reason }) => `${node}: ${reason}`);
   if (holder === null) {
-    const remedy = "fix what the lines above name on one node, which then takes the address by itself";
+    const remedy = "fix the errors above on one node, which then takes the address automatically";
     return [cause("WEFT801", "error", { what: `no node holds the floating address ${address}`, evidence, remedy })];
   }
   if (standby.length > 0 || unable.length === 0) return [];
   const what = `the floating address ${address} would be lost with node ${holder}`;
-  return [cause("WEFT802", "warning", { what, evidence, remedy: "fix what the lines above name on another node" })];
+  return [cause("WEFT802", "warning", { what, evidence, remedy: "fix the errors above on another node" })];
 }
 
 function egressCause({ service, egress }: BlockedEgress): Cause {
@@ -82,7 +82,7 @@ function egressCause({ service, egress }: BlockedEgress): Cause {
           shell`see docker service ps ${gateway}, and put both services on one overlay`,
         ];
   return cause("WEFT803", "error", {
-    what: `tasks of service ${service} on this host reach nothing outside`,
+    what: `tasks of service ${service} on this host have no outbound connectivity`,
     evidence: [found],
     remedy,
   });

@@ -24,7 +24,7 @@ export const loadChecks: readonly HostCheck[] = [
       if (!isStolen && (perProcessor < crowded || cpuPressure < highPressure)) return [];
       return [
         cause("WEFT320", "warning", {
-          what: "this host is short of CPU, so its containers and commands are slow; that is no fault of the network",
+          what: "this host is short of CPU, so its containers and commands are slow; this is not a network problem",
           evidence: [
             loadText(load),
             ...(isStolen ? [`the hypervisor withholds ${percent(cpuSteal)} of the time`] : []),
@@ -45,10 +45,10 @@ export const loadChecks: readonly HostCheck[] = [
       const waited = ioPressure === undefined ? [] : [`all work waited for a disk ${percent(ioPressure)} of the time`];
       return [
         cause("WEFT321", "warning", {
-          what: "the disk of the data root is slow, so changes and starts wait for it; that is no fault of the network",
+          what: "the disk of the data root is slow, so changes and starts wait for it; this is not a network problem",
           evidence: [writeText(load), ...waited],
           remedy:
-            "find what writes so much with docker stats or iotop, check the disk's I/O credits, or use a faster one",
+            "find the heavy writers with docker stats or iotop, check the disk's I/O credits, or use a faster one",
         }),
       ];
     },

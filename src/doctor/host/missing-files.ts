@@ -9,7 +9,7 @@ export const missingFilesCheck: HostCheck = {
     if (missing === undefined) return { untested: "only checked on request" };
     if (missing.failure !== undefined) return { untested: `not all could be checked: ${missing.failure}` };
     const { volumes, containers, images } = missing;
-    return `${volumes.length} volumes, ${containers.length} containers and ${images.length} images miss directories`;
+    return `${volumes.length} volumes, ${containers.length} containers and ${images.length} images have missing directories`;
   },
   find: ([, { missingFiles: missing }]) =>
     missing === undefined ? [] : [...ofVolumes(missing), ...ofContainers(missing), ...ofImages(missing)],
@@ -27,7 +27,7 @@ function ofVolumes({ volumes }: MissingFiles): readonly Cause[] {
         const usedBy = users.length === 0 ? "" : ` (used by ${users.join(", ")})`;
         return `volume ${name}${usedBy}: ${directory} is missing`;
       }),
-      remedy: `${putBack}, or restore them from a backup; to go on with empty volumes instead, run: mkdir -p ${directories}`,
+      remedy: `${putBack}, or restore them from a backup; to continue with empty volumes instead, run: mkdir -p ${directories}`,
     }),
   ];
 }

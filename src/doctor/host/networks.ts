@@ -95,7 +95,7 @@ function silent({ addresses }: HostReadings["nameservers"], tries: HostReadings[
       what: isAlone
         ? "no name server answers, so containers cannot resolve outside names"
         : `name server ${servers.join(", ")} does not answer, so containers wait each time they resolve an outside name`,
-      evidence: [`asked on UDP 53 from this host: ${servers.join(", ")}`],
+      evidence: [`queried on UDP 53 from this host: ${servers.join(", ")}`],
       remedy: "correct /etc/resolv.conf, give weftd another server with --dns, or allow UDP and TCP 53 to the server",
     }),
   ];

@@ -24,7 +24,7 @@ function brokenGateways({ name, gateways }: PeerStatus): readonly Cause[] {
     cause("WEFT711", hasNone ? "error" : "warning", {
       what: `peer ${name} cannot use ${broken.map(({ hostname }) => hostname).join(" and ")} as a gateway`,
       evidence: broken.map(({ hostname, error }) => `${hostname}: ${error}`),
-      remedy: shell`fix what the lines above name; weftd tries again by itself. If a node is gone permanently, run weft peer rm ${name} and add the peer again`,
+      remedy: shell`fix the errors above; weftd retries automatically. If a node is gone permanently, run weft peer rm ${name} and add the peer again`,
     }),
   ];
 }

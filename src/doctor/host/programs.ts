@@ -6,7 +6,7 @@ import type { ProgramReadings } from "./readings.ts";
 /** Names the programs that were removed or upgraded while weftd ran. */
 export const programCheck: HostCheck = {
   name: "programs",
-  seen: ({ programs }) => `${programs.missing.length} missing, ${programs.replaced.length} replaced while they run`,
+  seen: ({ programs }) => `${programs.missing.length} missing, ${programs.replaced.length} replaced while running`,
   find: ([, { programs }]) => [
     ...programs.missing.map((name) =>
       cause("WEFT331", "error", {

@@ -98,7 +98,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
   return [
     ...unreadable.filter(isNode).map((address) =>
       cause("WEFT407", "error", {
-        what: `${named(address)} uses other gossip keys than this node, so neither knows the other's containers`,
+        what: `${named(address)} uses different gossip keys from this node, so neither knows the other's containers`,
         evidence: ["its packets arrive, but no key of this node decrypts them"],
         remedy:
           "nodes get these keys from a manager: check docker node ls, and that TCP 2377 from there to the managers is open",
@@ -113,7 +113,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
     ),
     ...withoutTcp.map((address) =>
       cause("WEFT405", "warning", {
-        what: `${named(address)} accepts no TCP connection from this node, so gossip messages that got lost are never repeated`,
+        what: `${named(address)} accepts no TCP connection from this node, so lost gossip messages are never resent`,
         evidence: ["it answers on port 7946 by UDP"],
         remedy: remedy("TCP", address),
       }),

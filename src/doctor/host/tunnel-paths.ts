@@ -49,9 +49,9 @@ function misrouted(now: HostReadings): Cause {
   const { swarm, blockedHosts = [] } = now;
   return cause("WEFT418", "error", {
     what: `overlay traffic from ${swarm.dataPath} is dropped here, because it would take the default route of another interface`,
-    evidence: blockedHosts.length === 0 ? [] : [`nothing comes back from ${named(blockedHosts, now)}`],
+    evidence: blockedHosts.length === 0 ? [] : [`no reply from ${named(blockedHosts, now)}`],
     remedy:
-      "if a VPN has lost its routes, restart it; if the default route is the right way, add a route to the other nodes' subnet: ip route add SUBNET via GATEWAY",
+      "if a VPN has lost its routes, restart it; if the default route is correct, add a route to the other nodes' subnet: ip route add SUBNET via GATEWAY",
   });
 }
 
@@ -71,11 +71,9 @@ function blockedHere(now: HostReadings): readonly Cause[] {
     cause("WEFT204", "error", {
       what: `containers here do not reach those on ${named(hosts, now)}: VXLAN packets get lost`,
       evidence: [
-        `nothing came back from ${hosts.length} of ${count} hosts, on UDP ${swarm.dataPort}`,
+        `no reply from ${hosts.length} of ${count} hosts, on UDP ${swarm.dataPort}`,
         ...(isAlone ? ["no host answers, so check this host's own firewall first"] : []),
-        ...(avoided.length > 0
-          ? [`this node leaves out tasks on ${avoided.join(", ")} while a service has others`]
-          : []),
+        ...(avoided.length > 0 ? [`this node avoids tasks on ${avoided.join(", ")} while a service has others`] : []),
       ],
       remedy: `allow UDP ${swarm.dataPort} between this host and ${hosts.join(", ")}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`,
     }),

@@ -37,7 +37,7 @@ function withoutDevice({ fault: problem }: HostTunnels): Cause {
   return cause("WEFT701", "error", {
     what: "this host cannot open its WireGuard tunnels, so its containers may not reach those on other hosts",
     evidence: [problem],
-    remedy: "mend what the line above names; weftd tries again by itself",
+    remedy: "fix the error above; weftd retries automatically",
   });
 }
 

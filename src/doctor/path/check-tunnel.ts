@@ -171,7 +171,7 @@ export function carries(path: Path): Step {
   const { from, to, shared, trip } = path;
   if (trip === undefined || shared === undefined || isExplained(path)) return untested(name);
   const loss = lossOf(path, smallProbeBytes);
-  if (loss === undefined) return ok(name, "arrive, and answers come back");
+  if (loss === undefined) return ok(name, "arrive, and replies come back");
   const { a, b, sent, came } = loss;
   const areHostsConnected = came !== 0 || trip.reach.direct?.state === "used";
   // Without probes, only a cut between the hosts can be told from an application that does not answer.
@@ -195,7 +195,7 @@ export function carries(path: Path): Step {
       ...common,
       what: `${b.node} cannot decrypt packets from ${a.node}: it has another key or none`,
       evidence: [...evidence, `${loss.refused.undecrypted} of them matched no key on ${b.node} (/proc/net/xfrm_stat)`],
-      remedy: `restart weftd on ${b.node}, which asks for the keys again; containers keep running. weft doctor encryption on both hosts compares their keys`,
+      remedy: `restart weftd on ${b.node}, which requests the keys again; containers keep running. weft doctor encryption on both hosts compares their keys`,
       node: b.node,
     });
   }
@@ -260,7 +260,7 @@ function lostBetween({ shared, isOtherPortOpen }: Path, { a, b }: Loss, common: 
       {
         ...common,
         evidence: [...evidence, "this is a VMware machine, and VMware NSX uses this port for its own tunnels"],
-        what: `VXLAN packets leave ${a.node} but never arrive at ${b.node}: the hypervisor keeps UDP ${port} for itself`,
+        what: `VXLAN packets leave ${a.node} but never arrive at ${b.node}: the hypervisor reserves UDP ${port}`,
         remedy: "use another port; this needs a new swarm: docker swarm init --data-path-port 7789",
       },
     ];
@@ -282,7 +282,7 @@ export function carriesLarge(path: Path): Step {
   if (trip === undefined || shared === undefined || isExplained(path)) return untested(name);
   if (trip.reach.sent.length === 0 || !trip.reach.answered.includes(smallProbeBytes)) return untested(name);
   const largest = Math.max(...trip.reach.sent);
-  if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and answers come back`);
+  if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and replies come back`);
   const [a, b] = trip.heard.sizes.includes(largest) ? [to, from] : [from, to];
   return bad(name, "WEFT208", {
     what: `packets of ${largest} bytes do not get from ${a.node} to ${b.node}, but smaller ones do`,
@@ -306,7 +306,7 @@ export function clocksAgree({ from, to }: Path): Step {
   const seconds = Math.round(Math.abs(apartMs) / 1000);
   const step = bad(name, "WEFT401", {
     what: `the clocks of ${behind.node} and ${ahead.node} differ by ${seconds} s`,
-    evidence: [`${ahead.node} is ahead`, "certificates outside their time of validity are refused"],
+    evidence: [`${ahead.node} is ahead`, "certificates outside their validity period are refused"],
     remedy: "run an NTP client on both hosts: timedatectl set-ntp true",
     node: behind.node,
   });

@@ -115,7 +115,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
   [
     "WEFT207",
     { ...cut, isOtherPortOpen: true, to: { ...to, vendor: "VMware, Inc." } },
-    /the hypervisor keeps UDP 4789 for itself/,
+    /the hypervisor reserves UDP 4789/,
   ],
   ["WEFT204", { ...cut, isOtherPortOpen: false, to: { ...to, vendor: "VMware, Inc." } }, /something between them/],
   ["WEFT211", seenAs("203.0.113.9"), /^node-a is seen as 203\.0\.113\.9, but advertises 192\.0\.2\.11/],

@@ -75,7 +75,7 @@ function runs(end: End): Step {
     return bad(name, "WEFT603", {
       what: `${named(end)} is not running`,
       evidence: [],
-      remedy: `${shell`docker start ${end.container.name}`}; docker logs shows why it ended; for a service: docker service ps --no-trunc`,
+      remedy: `${shell`docker start ${end.container.name}`}; docker logs shows why it exited; for a service: docker service ps --no-trunc`,
       node: end.node,
     });
   }

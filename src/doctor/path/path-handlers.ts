@@ -197,7 +197,7 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
 
   async stopListening({ ticket }: StopListeningRequest): Promise<Received> {
     const ear = this.#ears.get(ticket);
-    if (ear === undefined) throw new EngineError("not-found", "nobody listens for these probes any more");
+    if (ear === undefined) throw new EngineError("not-found", "the listener for these probes has closed");
     const frames = (await ear.frames?.read()) ?? null;
     const sizes = [...ear.listener.sizes];
     const refused = ear.pid === undefined ? ear.refusedBefore : since(ear.refusedBefore, await readRefusals(ear.pid));
@@ -211,7 +211,10 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     ear?.timer[Symbol.dispose]();
     ear?.listener[Symbol.dispose]();
     await ear?.frames?.stop().catch((error: unknown) => {
-      this.#options.log.warn("a table of the doctor is left behind until weftd restarts", { ticket, error });
+      this.#options.log.warn("cannot remove the doctor's nftables table; it remains until weftd restarts", {
+        ticket,
+        error,
+      });
     });
   }
 

@@ -118,7 +118,7 @@ async function withBlockedPort(t: TestContext, lab: TestLab): Promise<void> {
       t.diagnostic(`only reachable tasks after ${await eventuallyBy(lab, "host1")} s`);
       assert.deepEqual([await addressCount(lab, "turns"), await addressCount(lab, "tasks.turns")], [1, 2]);
       assert.match(await reported(lab, 1, "WEFT204"), /on host[23] \(.*\) do not reach those on host[23] \(/);
-      assert.match(await reported(lab, 2, "WEFT204"), new RegExp(`leaves out tasks on ${three} `));
+      assert.match(await reported(lab, 2, "WEFT204"), new RegExp(`avoids tasks on ${three} `));
     });
     t.diagnostic(`all tasks again after ${await eventuallyBy(lab, "host1,host3")} s`);
     assert.equal(await addressCount(lab, "turns"), 2);
