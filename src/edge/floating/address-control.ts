@@ -121,6 +121,6 @@ function parseAddress(text: string): IpAddress {
   if (address !== undefined) return address;
   throw new EngineError(
     "invalid",
-    `${JSON.stringify(text)} is no IP address: expected one such as 192.0.2.50, without a prefix length`,
+    `${JSON.stringify(text)} is not an IP address: expected one such as 192.0.2.50, without a prefix length`,
   );
 }

@@ -101,7 +101,7 @@ export class Binding implements Disposable {
       const lastLine = allVisible(stderr.trim().split("\n").at(-1) ?? "");
       return `${program} ended with ${status}${lastLine === "" ? "" : `: ${lastLine}`}`;
     } catch (error) {
-      if (late.aborted) return `${program} did not end within ${programTimeoutMs / 1000} s`;
+      if (late.aborted) return `${program} did not finish within ${programTimeoutMs / 1000} s`;
       return `${program} ended with ${(error as NodeJS.ErrnoException).code ?? messageOf(error)}`;
     }
   }

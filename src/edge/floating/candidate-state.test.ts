@@ -19,7 +19,7 @@ test("claimOf() keeps a node in line while a foreign machine answers at the addr
 test("claimOf() says why a node cannot hold the address, in a claim that others accept", () => {
   assert.partialDeepStrictEqual(claimOf(standby, { ...node, isLeaving: true }), {
     state: "unable",
-    problem: "it is drained or shuts down",
+    problem: "it is drained or shutting down",
   });
   assert.equal(claimSchema.parse(claimOf(vacant, { ...node, problem: "x".repeat(1000) })).state, "unable");
 });

@@ -51,7 +51,7 @@ export function claimOf(state: CandidateState, { problem, isLeaving, ...node }: 
       ...(linkAddress !== undefined && { linkAddress }),
     };
   }
-  const inability = problem ?? (isLeaving ? "it is drained or shuts down" : "");
+  const inability = problem ?? (isLeaving ? "it is drained or shutting down" : "");
   if (inability !== "") return { ...node, state: "unable", term: 0, problem: inability.slice(0, 400) };
   const isAnswered = state.kind === "vacant" && state.probe === "answered";
   return { ...node, state: "ready", term: 0, problem: isAnswered ? "another machine answers at this address" : "" };

@@ -208,7 +208,7 @@ export class Candidate {
     const { probe, nodes, claims, clock, log } = this.#deps;
     const node = nodes().get(holder.nodeId);
     if (await isHolderAlive({ probe, holder, node, isOnLink: linkAddress !== undefined }, signal)) return probePauseMs;
-    log.info("the holder of a floating address does not answer", { address: holder.address, node: node?.hostname });
+    log.info("the holder of a floating address is not responding", { address: holder.address, node: node?.hostname });
     claims.setAside(holder);
     // Only the signal rejects this.
     this.#awaitReturn(holder, signal).catch(() => {});
@@ -320,7 +320,7 @@ export class Candidate {
     await (this.#claim?.state === "leaving" ? this.#binding.retire(signal) : this.#binding.remove(signal));
     this.#state = standby;
     this.#save(null);
-    this.#deps.log.info("this node has given up a floating address", { address: this.spec.address, reason });
+    this.#deps.log.info("this node released a floating address", { address: this.spec.address, reason });
   }
 
   #fail(problem: string): void {

@@ -105,7 +105,7 @@ export class Peers {
     const { name, publicKey, port = 0 } = request;
     if (!namePattern.test(name)) {
       const expected = "at most 40 letters, digits, dashes and underscores";
-      throw new EngineError("invalid", `${JSON.stringify(name)} cannot name a peer: expected ${expected}`);
+      throw new EngineError("invalid", `${JSON.stringify(name)} is not a valid peer name: expected ${expected}`);
     }
     const key = Buffer.from(publicKey, "base64");
     if (!isPublicKey(key) || key.toString("base64") !== publicKey) {
@@ -130,7 +130,7 @@ export class Peers {
     const deadline = clock.now() + startTimeoutMs;
     const request = { id: peerId(peer), goal };
     const stateOn = async (node: Node | undefined) => {
-      if (node === undefined) throw new Error("it is not in the swarm any more");
+      if (node === undefined) throw new Error("it is no longer in the swarm");
       if (node.status?.state === NodeStatus_State.DOWN) throw new Error("it is down");
       for (;;) {
         const sentAt = clock.now();

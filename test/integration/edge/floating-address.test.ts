@@ -69,7 +69,7 @@ test("what answers at a floating address", { timeout: 600_000 }, async (t) => {
 
     await t.test("bad addresses are refused, and nothing changes", async () => {
       const add = (...words: readonly string[]) => weftOn(lab, 1, "address", "add", ...words);
-      await assertRefused(add("10.30.10.50/24"), /is no IP address/);
+      await assertRefused(add("10.30.10.50/24"), /is not an IP address/);
       await assertRefused(add("224.0.0.1"), /expected a unicast address/);
       await assertRefused(add(lab.host(2).address), /belongs to node host2/);
       await assertRefused(add("10.30.10.255"), /last address of the subnet/);

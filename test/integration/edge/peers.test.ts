@@ -21,7 +21,7 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
     await t.test("is refused with bad input, and nothing changes", async () => {
       const add = (...words: readonly string[]) => weftOn(lab, 1, "peer", "add", ...words);
       await assertRefused(add("alice"), /--network is missing/);
-      await assertRefused(add("a b", "--network", "back"), /cannot name a peer/);
+      await assertRefused(add("a b", "--network", "back"), /is not a valid peer name/);
       await assertRefused(add("alice", "--network", "nowhere"), /not found/);
       await assertRefused(add("alice", "--network", "ingress"), /routing mesh/);
       await assertRefused(add("alice", "--network", "back", "--range", "10.8.0.0/16"), /overlaps network back/);
