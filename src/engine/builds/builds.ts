@@ -109,7 +109,7 @@ export async function openBuilds(options: BuildsOptions): Promise<Builds & Async
   const work = join(await realpath(directory), "work");
   // Nobody waits for this, because it may take long.
   void removeEarlierStore(options).catch((error: unknown) => {
-    log.warn("cannot remove the build cache of an earlier release; the next start tries again", {
+    log.warn("cannot remove the build cache of an earlier release; retrying at the next start", {
       error: messageOf(error),
     });
   });
@@ -224,7 +224,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
           all,
         );
         this.#track(setImmediate().then(() => removeTree(work))).catch((error: unknown) => {
-          log.warn("cannot remove the directory of a build; the next start does", { error: messageOf(error) });
+          log.warn("cannot remove a build directory; retrying at the next start", { error: messageOf(error) });
         });
         return result;
       } catch (error) {

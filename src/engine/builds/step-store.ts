@@ -214,7 +214,7 @@ export class StepStore {
     for (;;) {
       const { bytes = 0 } = (await this.cache()) ?? {};
       if (bytes <= maxBytes) return;
-      this.#log.info("the disk is nearly full: the oldest part of the build cache is deleted", { bytes });
+      this.#log.info("the disk is nearly full: pruning the oldest build cache entries", { bytes });
       const entries = await this.#byLastUse("steps", "contexts");
       if (entries.length === 0) return void (await this.#remove());
       const isDone = await this.#whileIdle(async () => {
@@ -266,7 +266,7 @@ export class StepStore {
       if (this.#builds > 0 || allowed === Number.POSITIVE_INFINITY) return;
       await this.shrink(allowed);
     } catch (error) {
-      this.#log.warn("cannot put the build cache in order", { error: messageOf(error) });
+      this.#log.warn("cannot clean up the build cache", { error: messageOf(error) });
     }
   }
 

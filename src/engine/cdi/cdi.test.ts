@@ -124,6 +124,6 @@ test("later directories go over earlier ones; a damaged file and a name given tw
   assert.equal(problems.length, 3, problems.join("\n"));
   assert.throws(
     () => devicesFor([requested({ driver: "cdi", deviceIds: ["x.y/z=one"] })], found()),
-    /unresolvable CDI devices x\.y\/z=one \(.*c\.json: .*d\.yaml: .*x\.y\/z=one is there twice\)$/s,
+    /unresolvable CDI devices x\.y\/z=one \(.*c\.json: .*d\.yaml: .*x\.y\/z=one is defined twice\)$/s,
   );
 });

@@ -122,7 +122,7 @@ export function readCdiDevices(directories: readonly string[]): CdiDevices {
     for (const [name, device] of here) devices.set(name, device);
     for (const name of twice) {
       devices.delete(name);
-      problems.push(`${directory}: ${name} is there twice`);
+      problems.push(`${directory}: ${name} is defined twice`);
     }
   }
   return { devices, problems };

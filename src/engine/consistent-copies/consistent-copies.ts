@@ -117,7 +117,7 @@ export class ConsistentCopies {
     const never = new AbortController().signal;
     const remove = () => runProgram(["rm", "-rf", "--one-file-system", path], never);
     await retry(remove, { clock, ...attempts }, never).catch((error: unknown) => {
-      log.warn("cannot remove the copy of a volume; the next start does", { path, error });
+      log.warn("cannot remove the copy of a volume; retrying at the next start", { path, error });
     });
   }
 }

@@ -83,7 +83,7 @@ export async function startContainerd(
 }
 
 /** Whether a running containerd answers. The others complete a sentence that begins with its name. */
-type State = "answers" | "hangs" | "cannot be reached" | "has made no socket";
+type State = "answers" | "hangs" | "cannot be reached" | "has not created its socket";
 
 class Supervisor implements ContainerdProcess {
   readonly socketPath: string;
@@ -173,7 +173,7 @@ class Supervisor implements ContainerdProcess {
           this.#options.log.warn("containerd's program was replaced or removed; see 'weft doctor'", { pid: this.#pid });
         }
         if (isAlive(this.#pid)) continue;
-        this.#options.log.error("containerd has died; starting it again", { pid: this.#pid });
+        this.#options.log.error("containerd exited; restarting it", { pid: this.#pid });
         try {
           await this.ensure(signal);
         } catch (error) {
@@ -276,7 +276,7 @@ class Supervisor implements ContainerdProcess {
     while (clock.now() < deadline) {
       signal.throwIfAborted();
       if (!isAlive(this.#pid))
-        throw new EngineError("unavailable", `containerd ended at once: ${this.#log().split("\n").at(-1)}`);
+        throw new EngineError("unavailable", `containerd exited immediately: ${this.#log().split("\n").at(-1)}`);
       // The client is only made when the socket exists: looking for a file is cheap, and a starting containerd needs
       // the processor.
       if (existsSync(this.socketPath)) {
@@ -297,7 +297,7 @@ class Supervisor implements ContainerdProcess {
       if (lostAt !== undefined && clock.now() - lostAt > refusingMs) return "cannot be reached";
       await clock.sleep(15, signal);
     }
-    return existsSync(this.socketPath) ? "cannot be reached" : "has made no socket";
+    return existsSync(this.socketPath) ? "cannot be reached" : "has not created its socket";
   }
 
   #log(): string {

@@ -41,7 +41,7 @@ export function offerWaitingShim({ root, state, log }: Place): void {
     // The script cannot run, because the data root is mounted without the right to execute.
     if (!mayExecute(path)) rmSync(path);
   } catch (error) {
-    log.warn("no shim will wait for the next container, so that each starts later", { error });
+    log.warn("cannot start a spare shim, so containers will start more slowly", { error });
   }
 }
 

@@ -88,7 +88,7 @@ export class WrittenLayers {
       } catch (error) {
         await this.remove(id);
         signal.throwIfAborted();
-        const text = `cannot put back the files of container ${id}: ${rawMessage(error)}`;
+        const text = `cannot restore the files of container ${id}: ${rawMessage(error)}`;
         throw new EngineError("internal", text, { cause: error });
       }
       markRootfs(mounts);
@@ -128,7 +128,7 @@ export class WrittenLayers {
   async #store(leased: Leased, layer: AsyncIterable<Uint8Array>, signal: AbortSignal) {
     const ref = `weft-restore-${newHexId(this.#deps.random).slice(0, 16)}`;
     await using writer = await openBlob(leased.containerd, { ref }, this.#deps.clock, signal);
-    if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
+    if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
     for await (const chunk of layer) await writer.write(chunk);
     const { digest, sizeBytes } = await writer.commit();
     return { mediaType: mediaTypes.ociLayer, digest, size: BigInt(sizeBytes) };

@@ -185,7 +185,7 @@ export class Execs implements ContainerExecs {
       if (hasGroup) signalGroup(state.pid, "SIGKILL");
       await this.#options.containerd.tasks.kill({ containerId: container.id, execId: id, signal: 9 });
     } catch (error) {
-      if (!isNotFound(error)) throw new EngineError("internal", `cannot end exec ${id}: ${rawMessage(error)}`);
+      if (!isNotFound(error)) throw new EngineError("internal", `cannot stop exec ${id}: ${rawMessage(error)}`);
     }
   }
 

@@ -39,7 +39,7 @@ export function planOverwrite(
   const isCurrent = canOverwrite && versions.includes(version) && nowMs - comparedAtMs <= overwriteLifetimeMs;
   if (!isCurrent && state.image === "") return { paths: [] };
   if (!canOverwrite) return { refusal: "--overwrite was given only for an earlier deployment" };
-  if (isInUse) return { refusal: "another container is using it, and --overwrite needs it alone" };
+  if (isInUse) return { refusal: "another container is using it, and --overwrite needs exclusive access" };
   return isCurrent ? { paths: overwrite } : { refusal: "--overwrite was given for an earlier state of it" };
 }
 

@@ -104,7 +104,7 @@ async function follow(
   if (inputFailure !== undefined && (inputFailure as NodeJS.ErrnoException).code !== "EPIPE") throw inputFailure;
   throw new EngineError(
     "internal",
-    `working on the container's files ended early (${how})${complaint === "" ? "" : `: ${complaint}`}`,
+    `the file operation in the container ended unexpectedly (${how})${complaint === "" ? "" : `: ${complaint}`}`,
   );
 }
 

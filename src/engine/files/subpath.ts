@@ -30,7 +30,7 @@ export function mountSubpath(volumePath: string, subpath: string, place: string)
     const shown = join(volumePath, subpath);
     const text =
       code === "EXDEV" || code === "ELOOP"
-        ? `path ${JSON.stringify(shown)} leads out of the volume`
+        ? `path ${JSON.stringify(shown)} escapes the volume`
         : `cannot access path ${JSON.stringify(shown)}: ${code === "ENOENT" ? "no such file or directory" : code}`;
     throw new EngineError("invalid", text, { cause: error });
   } finally {

@@ -85,7 +85,7 @@ export class Probes {
         if (container.isFrozen || container.execGate.freezeCount !== freezeCount) continue;
         await this.#take(container, stepHealth(health, spec, { result, sinceStartMs }));
       } catch (error) {
-        log.warn("a health check could not be done", { container: container.id, error });
+        log.warn("cannot run a health check", { container: container.id, error });
       }
     }
   }

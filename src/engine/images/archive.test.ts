@@ -75,7 +75,7 @@ describe("readArchive()", () => {
       const read = async () => {
         for await (const { body } of readArchive(pieces(tar, 512), never)) await whole(body);
       };
-      await assert.rejects(read, { code: "invalid", message: /leads out of it/ }, entry.name);
+      await assert.rejects(read, { code: "invalid", message: /escapes the archive/ }, entry.name);
     }
   });
 

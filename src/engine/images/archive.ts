@@ -237,7 +237,7 @@ function linkTarget(path: string, header: Header): string {
 function cleanPath(name: string): string {
   const path = posix.normalize(`./${name}`).replace(/\/$/, "");
   if (path === ".." || path.startsWith("../")) {
-    throw new EngineError("invalid", `invalid archive: the path ${JSON.stringify(name)} leads out of it`);
+    throw new EngineError("invalid", `invalid archive: the path ${JSON.stringify(name)} escapes the archive`);
   }
   return path;
 }

@@ -164,7 +164,7 @@ async function archiveOf(
     const requested = { left: left.map(wired), right: right.map(wired), mediaType: mediaTypes.ociLayer, ref };
     const { diff } = await leased.containerd.diff.diff(requested, { signal });
     crashPoint("build.layer");
-    if (diff === undefined) throw new EngineError("internal", "containerd answered without the layer's archive");
+    if (diff === undefined) throw new EngineError("internal", "containerd did not return the layer's archive");
     return { digest: diff.digest, sizeBytes: Number(diff.size) };
   } catch (error) {
     signal.throwIfAborted();

@@ -270,7 +270,7 @@ function descriptor(wire: z.infer<typeof descriptorSchema>, defaultType: string)
 }
 
 export function parseJson(what: string, bytes: Uint8Array, maxBytes: number): unknown {
-  if (bytes.length > maxBytes) throw new DocumentError(what, `${bytes.length} bytes, at most ${maxBytes} are taken`);
+  if (bytes.length > maxBytes) throw new DocumentError(what, `${bytes.length} bytes, expected at most ${maxBytes}`);
   try {
     return parseForeignJson(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
   } catch (error) {

@@ -49,7 +49,7 @@ async function compress(
   await using stack = new AsyncDisposableStack();
   const fill = async () => {
     const writer = stack.use(await openBlob(containerd, { ref: `weft-gzip-${layer.digest}` }, clock, signal));
-    if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
+    if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
     for await (const chunk of gzip(streamBlob(containerd, layer.digest, signal), signal)) await writer.write(chunk);
     return writer;
   };

@@ -52,7 +52,7 @@ export async function diffContainer(
       { signal },
     );
     crashPoint("commit.diff");
-    if (diff === undefined) throw new EngineError("internal", "containerd answered without the container's changes");
+    if (diff === undefined) throw new EngineError("internal", "containerd did not return the container's changes");
     return diff.digest;
   } catch (error) {
     signal.throwIfAborted();
@@ -81,7 +81,7 @@ export async function storeContainerLayer(
   }
   const ref = `weft-commit-${newHexId(deps.random).slice(0, 16)}`;
   await using writer = await openBlob(leased.containerd, { ref }, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
+  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
   for await (const chunk of gzip(plain(), signal)) await writer.write(chunk);
   if (filter.kept === 0) return undefined;
   const stored = await writer.commit();

@@ -70,7 +70,7 @@ async function thaw({ containerd, log }: FreezeDeps, leaseId: string): Promise<v
     await containerd.tasks.resume({ containerId }, { timeoutMs: thawTimeoutMs });
   } catch (error) {
     if (!isNotFrozen(error)) {
-      log.error("cannot thaw a container: the next start tries again", {
+      log.error("cannot unpause a container; retrying at the next start", {
         container: containerId,
         error,
       });
@@ -80,7 +80,7 @@ async function thaw({ containerd, log }: FreezeDeps, leaseId: string): Promise<v
   try {
     await containerd.leases.delete({ id: leaseId, sync: false });
   } catch (error) {
-    if (!isNotFound(error)) log.warn("cannot delete a lease; it expires by itself", { lease: leaseId, error });
+    if (!isNotFound(error)) log.warn("cannot delete a lease; it expires automatically", { lease: leaseId, error });
   }
 }
 

@@ -56,7 +56,7 @@ export async function receiveImage(
   const manifestBytes = await readBody(read({ digest: "", offset: 0 }, signal), maxManifestBytes);
   const manifest = decodeManifest(manifestBytes, undefined);
   if (manifest.kind !== "manifest" || manifest.config.digest !== id) {
-    throw new EngineError("invalid", `the manifest is not that of the image ${id}`);
+    throw new EngineError("invalid", `the manifest does not belong to the image ${id}`);
   }
   const source: BlobSource = {
     fetchBlob: async (digest, offset, until) => ({
@@ -67,7 +67,7 @@ export async function receiveImage(
   const configBytes = await downloadDocument(source, manifest.config, maxConfigBytes, signal);
   const { diffIds } = decodeConfig(configBytes);
   if (diffIds.length !== manifest.layers.length)
-    throw new EngineError("invalid", "the manifest does not fit the configuration");
+    throw new EngineError("invalid", "the manifest does not match the configuration");
   // One layer at a time, so that the first is unpacked while the next arrives, and no buffer waits for other layers'.
   const single = new Slots(() => 1);
   const slots: LayerDeps["slots"] = {

@@ -259,7 +259,7 @@ class OpenImages implements Images, AsyncDisposable {
     const entries = await this.#catalog.entries();
     const find = (term: string) => findEntry(entries, term);
     const images = chooseImages(terms, entries, find);
-    if (images.length === 0) throw new EngineError("invalid", "no image is named to be saved");
+    if (images.length === 0) throw new EngineError("invalid", "no image specified to save");
     for (const { entry, names } of images) this.#checkPlatform(entry, names[0] ?? entry.id, options.platform);
     return this.#save(images, signal);
   }

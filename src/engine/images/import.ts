@@ -79,7 +79,7 @@ async function storeLayer(
 ): Promise<Descriptor> {
   const ref = `weft-import-${newHexId(deps.random).slice(0, 16)}`;
   await using writer = await openBlob(leased.containerd, { ref }, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
+  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
   for await (const chunk of checkTar(decompress(source, signal), deps.expect, signal)) await writer.write(chunk);
   const stored = await writer.commit();
   crashPoint("import.layer");

@@ -99,7 +99,7 @@ export class WorkLease {
       // Failed work leaves garbage too, which is deleted now.
       await this.#delete(current.id, current.hasGarbage);
     } catch (error) {
-      this.#log.warn("cannot delete a lease; the next start does", { lease: current.id, error });
+      this.#log.warn("cannot delete a lease; retrying at the next start", { lease: current.id, error });
     }
   }
 

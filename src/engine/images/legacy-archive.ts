@@ -43,12 +43,13 @@ export function legacyImages(layers: ReadonlyMap<string, LegacyLayer>, repositor
   const namesById = Map.groupBy(names, ({ id }) => id);
   const parents = new Set([...parsed.values()].map(({ json }) => json.parent));
   const tops = new Set([...namesById.keys(), ...[...parsed.keys()].filter((id) => !parents.has(id))]);
-  if (tops.size === 0) throw new DocumentError("archive", "its layers are their own parents");
+  if (tops.size === 0) throw new DocumentError("archive", "its layers' parents form a cycle");
   return [...tops].map((top) => {
     const chain = [];
     for (let id = top; id !== "" || chain.length === 0; ) {
       const layer = parsed.get(id);
-      if (layer === undefined) throw new DocumentError("archive", `layer ${JSON.stringify(id)} is named but missing`);
+      if (layer === undefined)
+        throw new DocumentError("archive", `layer ${JSON.stringify(id)} is referenced but missing`);
       if (chain.unshift(layer) > maxLayers) throw new DocumentError("archive", `more than ${maxLayers} layers`);
       id = layer.json.parent;
     }

@@ -136,7 +136,7 @@ class ArchivedFiles {
 
   get(path: string): ArchivedFile {
     const file = this.find(path.replace(/^\.?\//, ""));
-    if (file === undefined) throw new EngineError("invalid", `invalid archive: ${path} is named but missing`);
+    if (file === undefined) throw new EngineError("invalid", `invalid archive: ${path} is referenced but missing`);
     return file;
   }
 }
@@ -173,7 +173,7 @@ async function store(deps: LoadDeps, leased: Leased, entry: ArchiveEntry, signal
   const { head, body } = await peek(entry.body);
   const spec = { ref: `weft-load-${newHexId(deps.random).slice(0, 16)}`, sizeBytes: entry.sizeBytes };
   await using writer = await openBlob(leased.containerd, spec, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write of this name is there already");
+  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
   for await (const chunk of body) await writer.write(chunk);
   return { ...(await writer.commit()), layerType: layerType(head), bytes: undefined };
 }
@@ -319,7 +319,10 @@ function blobPath(digest: string): string {
 }
 
 function mismatch(blob: Descriptor): EngineError {
-  return new EngineError("invalid", `invalid archive: the content of ${blobPath(blob.digest)} has another digest`);
+  return new EngineError(
+    "invalid",
+    `invalid archive: the content of ${blobPath(blob.digest)} does not match its digest`,
+  );
 }
 
 /**

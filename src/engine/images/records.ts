@@ -108,7 +108,7 @@ export class Records implements Disposable {
         else this.#expected.delete(name);
       }
     } catch (error) {
-      if (!this.#closed.signal.aborted) log.debug("the stream of events about images broke", { error });
+      if (!this.#closed.signal.aborted) log.debug("the image event stream failed", { error });
     }
     this.#isWatching = false;
     this.#doubt();
@@ -138,7 +138,7 @@ export class Records implements Disposable {
     } catch (error) {
       // This record belongs to another program in our namespace, or was just deleted.
       if (!isNotFound(error) && !(error instanceof DocumentError)) throw error;
-      this.#deps.log.debug("an image record does not resolve", { name, error });
+      this.#deps.log.debug("cannot resolve an image record", { name, error });
       return undefined;
     }
   }

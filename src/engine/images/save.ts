@@ -120,7 +120,8 @@ export async function* saveImages(
     tar.finalize();
   });
   written.catch((error: unknown) => tar.destroy(error instanceof Error ? error : new Error(String(error))));
-  const onAbort = () => tar.destroy(signal.reason instanceof Error ? signal.reason : new Error("the client has gone"));
+  const onAbort = () =>
+    tar.destroy(signal.reason instanceof Error ? signal.reason : new Error("the client disconnected"));
   signal.addEventListener("abort", onAbort, { once: true });
   try {
     yield* tar as unknown as AsyncIterable<Uint8Array>;

@@ -93,7 +93,7 @@ class BlockReader {
     while (this.#held.length < count) {
       const next = await this.#chunks.next();
       if (next.done === true) {
-        if (this.#held.length > 0) throw damaged("it is cut off");
+        if (this.#held.length > 0) throw damaged("it is truncated");
         return undefined;
       }
       this.#held = this.#held.length === 0 ? next.value : Buffer.concat([this.#held, next.value]);
@@ -106,7 +106,7 @@ class BlockReader {
 
   async need(count: number): Promise<Uint8Array> {
     const taken = count === 0 ? new Uint8Array(0) : await this.take(count);
-    if (taken === undefined) throw damaged("it is cut off");
+    if (taken === undefined) throw damaged("it is truncated");
     return taken;
   }
 
@@ -115,7 +115,7 @@ class BlockReader {
     for (let left = count; left > 0; ) {
       if (this.#held.length === 0) {
         const next = await this.#chunks.next();
-        if (next.done === true) throw damaged("it is cut off");
+        if (next.done === true) throw damaged("it is truncated");
         this.#held = next.value;
       }
       const piece = this.#held.subarray(0, left);

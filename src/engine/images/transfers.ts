@@ -31,7 +31,7 @@ export class SharedWork<T, P> {
       if (running.watchers.size === 0) {
         // The work is removed first, so that later callers start it again instead of joining cancelled work.
         if (this.#running.get(key) === running) this.#running.delete(key);
-        running.stop.abort(signal.reason ?? new Error("nobody waits for it any more"));
+        running.stop.abort(signal.reason ?? new Error("all callers have cancelled"));
       }
     }
   }

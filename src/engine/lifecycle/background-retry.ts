@@ -42,7 +42,7 @@ export class BackgroundRetries {
           break;
         } catch (error) {
           signal.throwIfAborted();
-          const next = retries + 1 < maxAttempts ? ", trying again" : "; the next start of weftd does";
+          const next = retries + 1 < maxAttempts ? ", trying again" : "; retrying at the next start of weftd";
           log.warn(`cannot ${action}${next}`, { container: containerId, error });
         }
       }

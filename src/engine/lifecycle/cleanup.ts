@@ -152,7 +152,7 @@ export class ContainerCleanup {
     } catch (error) {
       this.#removeLater(container);
       signal.throwIfAborted();
-      const text = `cannot remove container "${container.record.name}": ${messageOf(error)}; weftd keeps trying until the cause is mended`;
+      const text = `cannot remove container "${container.record.name}": ${messageOf(error)}; weftd keeps trying until the cause is fixed`;
       const options = { cause: error };
       throw error instanceof EngineError ? new EngineError(error.code, text, options) : new Error(text, options);
     }
@@ -184,7 +184,7 @@ export class ContainerCleanup {
     try {
       saveExit(container, exit);
     } catch (error) {
-      this.#context.log.warn("cannot note how a run ended", { container: container.id, error });
+      this.#context.log.warn("cannot record a container's exit status", { container: container.id, error });
     }
   }
 
@@ -196,7 +196,7 @@ export class ContainerCleanup {
     try {
       return (await cleanUp) === "kept" ? {} : noSandbox;
     } catch (error) {
-      this.#context.log.error("cannot clean up after a run", { container: container.id, error });
+      this.#context.log.error("cannot clean up after a container exited", { container: container.id, error });
       this.#releaseLater(container);
       return {};
     }
@@ -204,7 +204,7 @@ export class ContainerCleanup {
 
   /** Repeats a failed clean-up, unless a new run or the removal has taken over what was left. */
   #releaseLater(container: LiveContainer): void {
-    this.#context.retries.add({ containerId: container.id, action: "clean up after a run" }, async () => {
+    this.#context.retries.add({ containerId: container.id, action: "clean up after a container exited" }, async () => {
       const { sandboxOwner } = container.record;
       await this.#actions.exclusively(container, async () => {
         if (container.isRunning || container.record.state.kind === "removing") return;

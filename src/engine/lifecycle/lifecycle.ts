@@ -157,7 +157,7 @@ export class Lifecycle {
       container.io.openOutputs();
       if (process === "runs") container.io.openInput();
     } catch (error) {
-      this.#context.log.warn("cannot take up a container's output", { container: container.id, error });
+      this.#context.log.warn("cannot reattach to a container's output", { container: container.id, error });
     }
   }
 

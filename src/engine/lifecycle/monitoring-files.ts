@@ -22,7 +22,7 @@ export function linkLayerDirectory(dataRoot: string, { snapshotter, log }: Conte
     mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
     symlinkSync("../../../containers", path);
   } catch (error) {
-    log.warn("cannot make the link by which cAdvisor finds containers", { path, error });
+    log.warn("cannot create the symlink that cAdvisor uses to find containers", { path, error });
   }
 }
 

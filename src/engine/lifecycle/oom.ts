@@ -24,7 +24,7 @@ export async function watchOom(
       }
     } catch (error) {
       if (signal.aborted) return;
-      if (!isUnavailable(error)) log.warn("the stream of containerd's events broke", { error });
+      if (!isUnavailable(error)) log.warn("containerd's event stream failed", { error });
     }
     await clock.sleep(retryMs, signal).catch(() => {});
   }

@@ -77,7 +77,7 @@ export class Pausing {
 
   /** Asks containerd whether the container is paused, because a call that has failed may have had its effect. */
   #checkLater(container: LiveContainer): void {
-    this.#context.retries.add({ containerId: container.id, action: "see whether a container is paused" }, (signal) =>
+    this.#context.retries.add({ containerId: container.id, action: "check whether a container is paused" }, (signal) =>
       this.#withGateClosed(container, async () => {
         const task = await queryTask(this.#context.containerd, container.id, signal);
         if (task.kind === "running" && task.isPaused !== container.isPaused)

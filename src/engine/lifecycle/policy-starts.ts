@@ -137,7 +137,7 @@ export class PolicyStarts {
         await this.#actions.start(container, changes, signal);
       } catch (error) {
         if (signal.aborted) return;
-        this.#context.log.warn("a restart policy's start failed", {
+        this.#context.log.warn("cannot restart a container under its restart policy", {
           container: container.id,
           error: failureText(error),
         });

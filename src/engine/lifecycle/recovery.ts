@@ -85,7 +85,7 @@ async function keepShared(
     if (live.has(record.sandboxId)) await recoverSandbox(context, container);
     else await context.lifecycle.closeUnusedSandbox(id);
   } catch (error) {
-    context.log.error("cannot see to the network that a container left to others", { container: id, error });
+    context.log.error("cannot recover a container's shared network", { container: id, error });
   }
 }
 
@@ -150,7 +150,7 @@ async function sweepUnfinished(context: RecoveryContext, tasks: ReadonlyMap<stri
   const failed = new Set<string>();
   for (const { id, labels } of containers) {
     if (leftBy(labels) === undefined) continue;
-    log.info("removing a container that no record knows", { container: id, task: tasks.get(id)?.kind ?? "none" });
+    log.info("removing an orphaned container", { container: id, task: tasks.get(id)?.kind ?? "none" });
     await steps.tasks.removeAny(id).catch((error: unknown) => {
       failed.add(id);
       reportFailure(log, { kind: "container", id }, error);

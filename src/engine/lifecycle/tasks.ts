@@ -56,7 +56,8 @@ export class Tasks {
         io.discard();
       }
     }
-    if (refusal !== undefined) log.warn("crun cannot run a container, runc does", { container: id, reason: refusal });
+    if (refusal !== undefined)
+      log.warn("crun cannot run a container; falling back to runc", { container: id, reason: refusal });
     if (request.runtimes.length > 1) this.#crunFailure = refusal;
     io.openInput();
   }

@@ -113,7 +113,7 @@ export class Forwarder {
           return;
         }
         const pauseMs = await step;
-        if (failures > 0) log.info("a log driver sends again", { container: this.log.id });
+        if (failures > 0) log.info("a log driver has resumed sending", { container: this.log.id });
         failures = 0;
         this.#isDown = false;
         await (pauseMs > 0 ? pause(pauseMs) : new Promise(setImmediate));
@@ -123,7 +123,7 @@ export class Forwarder {
         if (signal.aborted || closing.aborted) break;
         // With the longest pause this is once in a quarter of an hour.
         if (failures % 60 === 0) {
-          this.#warn("a log driver cannot send: the output waits on disk", { why: reasonOf(error) });
+          this.#warn("a log driver cannot send: the output is buffered on disk", { why: reasonOf(error) });
         }
         this.log.onFailure?.();
         await pause(backoffMs(backoff, failures));
@@ -165,12 +165,12 @@ export class Forwarder {
     const attempt = new AbortController();
     this.#attempt = attempt;
     using _stall = this.#context.clock.after(stallMs, () => this.#markDown());
-    using _end = this.#context.clock.after(sendMs, () => attempt.abort(new Error("the server does not answer")));
+    using _end = this.#context.clock.after(sendMs, () => attempt.abort(new Error("the server is not responding")));
     await sink.send(messages.slice(0, count), attempt.signal);
     try {
       backlog.advance(position);
     } catch (error) {
-      this.#warn("cannot note how much of a log was sent: a restart repeats lines", { error });
+      this.#warn("cannot save a log driver's position: a restart will resend lines", { error });
     }
     return isFull || count < messages.length || !this.log.isOpen() ? 0 : (sink.pauseMs ?? 0);
   }
@@ -187,7 +187,7 @@ export class Forwarder {
   async #openSink(): Promise<Sink> {
     const { openSink } = await import("./drivers/open.ts");
     const onRefusal = (reason: string) =>
-      this.#warn("a log driver's server refuses output: it is left out", { why: reason });
+      this.#warn("a log driver's server rejected output: dropping it", { why: reason });
     return openSink(
       this.log.destination(),
       { ...this.#context, onRefusal },

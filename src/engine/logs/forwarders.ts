@@ -151,7 +151,7 @@ export class Forwarders implements AsyncDisposable {
     for (const [index, [id, { bytes, removedAtMs }]] of newestFirst.entries()) {
       total += bytes;
       if (index < limits.containers && (total <= limits.bytes || index === 0) && removedAtMs > oldestMs) continue;
-      this.#context.log.error("the unsent output of a removed container is given up", { container: id, bytes });
+      this.#context.log.error("discarding the unsent output of a removed container", { container: id, bytes });
       this.#forget(id);
     }
   }

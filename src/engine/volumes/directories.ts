@@ -37,7 +37,7 @@ export async function checkDirectory(volume: Volume, signal: AbortSignal): Promi
   if (missing === undefined) return;
   const isBehindLink = missing !== volume.mountpoint;
   if (isBehindLink || (volume.isDirectoryMade === true && !isMountedVolume(volume.options))) {
-    const remedy = "put it back, or create it to go on with an empty volume";
+    const remedy = "restore it, or create it to continue with an empty volume";
     throw new EngineError(
       "conflict",
       `cannot mount volume ${volume.name}: ${missing}: no such file or directory; ${remedy}`,

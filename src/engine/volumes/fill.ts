@@ -30,7 +30,7 @@ export async function fillVolume(
   await writeDurably(mark);
   crashPoint("volume.fill-begun");
   const request = { task: { kind: "fill", rootfs, destination, volumePath: volume.mountpoint }, scratch } as const;
-  const missing = () => new EngineError("not-found", `cannot copy ${destination} into a volume: it is not there`);
+  const missing = () => new EngineError("not-found", `cannot copy ${destination} into a volume: it does not exist`);
   // The copy is always completed, even if the caller gives up.
   await startHelper({ request, missing }, new AbortController().signal).done;
   // The files must be on disk before the mark is deleted. After a power cut nobody would fill the volume again without

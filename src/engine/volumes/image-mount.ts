@@ -7,7 +7,7 @@ import { layersOf, type SnapshotMount } from "../runtime-spec/rootfs.ts";
 export function mountImage(view: readonly SnapshotMount[], place: string): void {
   const layers = layersOf(view);
   const [top] = layers;
-  if (top === undefined) throw new Error("the image has no layers, expected one at least");
+  if (top === undefined) throw new Error("the image has no layers, expected at least one");
   mkdirSync(place, { recursive: true, mode: 0o700 });
   unmountAt(place, "lazily");
   if (layers.length === 1) {

@@ -27,7 +27,7 @@ export function isOtherwiseMade(volume: Pick<Volume, "options">, options: Volume
 export function volumeWarnings(mounts: readonly MountPoint[]): readonly string[] {
   const names = new Set(mounts.flatMap((mount) => (mount.isOtherwiseMade === true ? [mount.name] : [])));
   return [...names].map(
-    (name) => `volume "${name}" has other driver options than requested, and keeps them until it is removed`,
+    (name) => `volume "${name}" has different driver options than requested, and keeps them until it is removed`,
   );
 }
 

@@ -69,7 +69,7 @@ async function completeCreations(
   try {
     if (made.length > 0) await store.commit(made.map((volume) => collection.putChange(volume.name, volume)));
   } catch (error) {
-    log.warn("cannot record the directories of volumes; the next start does", { error });
+    log.warn("cannot record the directories of volumes; retrying at the next start", { error });
   }
   return made;
 }
@@ -404,8 +404,7 @@ class LocalVolumes implements HostVolumes {
   }
 }
 
-const otherOptions =
-  "a volume was made with other driver options than are asked for now: it keeps them until it is removed";
+const otherOptions = "a volume has different driver options than requested: it keeps them until it is removed";
 
 function checkDriver(name: string, driver: string): void {
   if (driver === "" || driver === "local") return;

@@ -185,7 +185,7 @@ export class VolumeTransfers {
 
   async #step<T>({ moveId, name }: { readonly moveId: string; readonly name?: string }, act: () => Promise<T>) {
     if (!/^[a-z0-9]{25}$/.test(moveId))
-      throw new EngineError("invalid", `${JSON.stringify(moveId)} is no id of a move`);
+      throw new EngineError("invalid", `${JSON.stringify(moveId)} is not a valid move ID`);
     if (name !== undefined) checkName(name);
     return await this.#mutex.run(moveId, act);
   }

@@ -95,7 +95,7 @@ test("a container's mounts show which volumes have other options than it request
     }));
     const wanted = { mounts, inherited: [], anonymous: [] } as unknown as Parameters<typeof resolveMounts>[0];
     const resolved = await resolveMounts(wanted, volumes, noImages, never);
-    const remark = 'volume "plain" has other driver options than requested, and keeps them until it is removed';
+    const remark = 'volume "plain" has different driver options than requested, and keeps them until it is removed';
     assert.deepEqual(volumeWarnings(resolved.mounts), [remark]);
   });
 });

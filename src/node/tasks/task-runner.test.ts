@@ -126,7 +126,7 @@ test("a running task reports that a volume has other options than it requests", 
     fake.mounts = [{ name: "plain" }, { name: "data", isOtherwiseMade: true }];
   });
   const { err } = await until(TaskState.RUNNING);
-  assert.match(err, /^volume "data" has other driver options than requested/);
+  assert.match(err, /^volume "data" has different driver options than requested/);
   stop.abort();
 });
 

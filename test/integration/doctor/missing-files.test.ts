@@ -64,7 +64,7 @@ test("weft doctor names what has lost its files, and its remedies work", async (
     for (const command of ["start db", "start cache", "run --rm --net none -v new-data:/data toolbox true"]) {
       const { code, stderr } = await host.run(`docker ${command}`);
       assert.notEqual(code, 0);
-      assert.match(stderr, /cannot mount volume \w+-data: \S+\/_data: no such file or directory; put it back/);
+      assert.match(stderr, /cannot mount volume \w+-data: \S+\/_data: no such file or directory; restore it/);
     }
     await host.ok("docker start -a whole");
   });

@@ -90,7 +90,7 @@ export function readFeed({ state, ring }: FeedMemory): Source {
     for (;;) {
       const reported = Atomics.load(state, 0);
       const ready = (reported - read) & positions;
-      if ((reported & failed) !== 0) throw new Error("the client stopped in the middle of the build's files");
+      if ((reported & failed) !== 0) throw new Error("the client stopped before sending all build files");
       if (ready === 0 && (reported & ended) !== 0) return 0;
       if (ready === 0) {
         Atomics.wait(state, 0, reported);

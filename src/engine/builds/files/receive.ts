@@ -89,7 +89,7 @@ export function receivePackets(source: Source, files: ContextCache, send: (frame
       }
       if (isListed && open.size === 0) send(frameOf({ type: Packet_Type.FINISH }));
     }
-    throw new EngineError("invalid", "the client stopped in the middle of the build's files");
+    throw new EngineError("invalid", "the client stopped before sending all build files");
   } finally {
     for (const writer of open.values()) writer[Symbol.dispose]();
   }

@@ -99,7 +99,7 @@ export class FilesThreads implements AsyncDisposable {
     const { task, done, onBytes } = this.#waiting.shift() as Waiting;
     const onError = (error: unknown) => {
       this.#forget(worker);
-      done.reject(new EngineError("internal", `the thread for a build's files has ended: ${messageOf(error)}`));
+      done.reject(new EngineError("internal", `the worker thread for build files exited: ${messageOf(error)}`));
       this.#next();
     };
     worker.ref();

@@ -11,7 +11,7 @@ import { HttpTransport } from "./transport.ts";
  */
 export async function openAddress(url: string, options: RegistryOptions, signal: AbortSignal): Promise<FetchedContent> {
   if (!/^https?:/i.test(url) || !URL.canParse(url)) {
-    throw new EngineError("invalid", `invalid source ${JSON.stringify(url)}: no http URL`);
+    throw new EngineError("invalid", `invalid source ${JSON.stringify(url)}: not an HTTP URL`);
   }
   using transport = new HttpTransport({ ...options, tls: { ca: [], pairs: [] }, verifyTls: true });
   try {

@@ -171,6 +171,6 @@ function parse<T>(form: z.ZodType<T>, text: string): T {
   try {
     return form.parse(JSON.parse(text));
   } catch (cause) {
-    throw new RegistryError(200, [], `the registry's answer to a search is no list of repositories: ${String(cause)}`);
+    throw new RegistryError(200, [], `the registry's search response is not a list of repositories: ${String(cause)}`);
   }
 }

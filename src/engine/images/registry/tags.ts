@@ -33,6 +33,6 @@ function parseTags(text: string): readonly string[] {
   try {
     return listed.parse(JSON.parse(text)).tags ?? [];
   } catch (cause) {
-    throw new RegistryError(200, [], `the registry's list of tags is no such list: ${String(cause)}`);
+    throw new RegistryError(200, [], `the registry returned an invalid tag list: ${String(cause)}`);
   }
 }

@@ -228,7 +228,7 @@ export async function readAll(response: HttpResponse, maxBytes: number): Promise
     return await readBody(response.body, maxBytes);
   } catch (error) {
     throw error instanceof BodyTooLargeError
-      ? new TransportError(`answer is longer than ${maxBytes} bytes`, false)
+      ? new TransportError(`response is longer than ${maxBytes} bytes`, false)
       : error;
   }
 }

@@ -147,5 +147,5 @@ function isSuccess({ status }: { readonly status: number }): boolean {
 function locationOf(headers: Readonly<Record<string, string | string[] | undefined>>): string {
   const location = headers["location"];
   if (typeof location === "string") return location;
-  throw new RegistryError(202, [], "the registry names no place for the upload: its answer has no Location");
+  throw new RegistryError(202, [], "the registry's upload response has no Location header");
 }

@@ -54,7 +54,7 @@ async function served(request: HttpRequest, signal: AbortSignal): Promise<AwsCre
 
 function credentialsIn(json: string): AwsCredentials {
   const { AccessKeyId: keyId, SecretAccessKey: secret, Token: token } = fieldsOf(json);
-  return keyId && secret ? { keyId, secret, token } : refuse("the answer about AWS credentials contains no keys");
+  return keyId && secret ? { keyId, secret, token } : refuse("the AWS credentials response contains no keys");
 }
 
 /** Asks the metadata service of an EC2 instance, in its version 2. */
@@ -64,7 +64,9 @@ export async function queryInstanceMetadata(
   signal: AbortSignal,
 ): Promise<string> {
   if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") {
-    refuse("awslogs needs a region and credentials, and AWS_EC2_METADATA_DISABLED forbids asking the instance");
+    refuse(
+      "awslogs needs a region and credentials, and AWS_EC2_METADATA_DISABLED forbids querying the instance metadata",
+    );
   }
   const base = (environment["AWS_EC2_METADATA_SERVICE_ENDPOINT"] || "http://169.254.169.254").replace(/\/$/, "");
   using client = new HttpClient();

@@ -54,7 +54,7 @@ export class StreamConnection implements Connection {
     socket.setKeepAlive(true, 15_000).resume();
     await this.#clock.sleep(probationMs, signal);
     if (socket.writable && !socket.readableEnded) return socket;
-    throw socket.errored ?? new Error("the server has closed the connection at once");
+    throw socket.errored ?? new Error("the server closed the connection immediately");
   }
 
   async write(packets: readonly Uint8Array[], signal: AbortSignal): Promise<void> {

@@ -44,7 +44,7 @@ export function openGcplogs(destination: Destination, context: SinkContext): Sin
             ? await metadata("instance/service-accounts/default/token", signal)
             : await client.text(tokenRequest(account, clock.wall()), signal),
         );
-        if (token === undefined) throw new Error("Google's answer contains no access token");
+        if (token === undefined) throw new Error("Google's response contains no access token");
         access = { token, until: clock.now() + (Number(seconds) - 60) * 1000 };
       }
       const { payload, ...log } = position;

@@ -97,18 +97,18 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
         ["cut off", whole.subarray(0, whole.length >> 1), /unexpected EOF/],
         ["damaged gzip", damaged, /./],
         ["cut gzip", gzipSync(whole).subarray(0, 9000), /unexpected EOF/],
-        ["way out", await makeTar({ "../../etc/passwd": "x" }), /leads out of it/],
+        ["way out", await makeTar({ "../../etc/passwd": "x" }), /escapes the archive/],
         ["no JSON", await makeTar({ "manifest.json": "{" }), /invalid manifest.json/],
         ["wrong JSON", await makeTar({ "manifest.json": "[1]" }), /invalid manifest.json/],
         [
           "missing config",
           await makeTar({ "manifest.json": '[{"Config":"c","Layers":[]}]' }),
-          /c is named but missing/,
+          /c is referenced but missing/,
         ],
         ["bad tag", await dockerArchive(image, ["UP:1"]), /must be lowercase/],
         ["other layers", await dockerArchive(swapped, ["broken:1"]), /don't match image configuration/],
         ["fewer layers", await dockerArchive({ ...image, layers: [] }, ["broken:1"]), /expected 1, got 0/],
-        ["wrong config", oci, /has another digest|is named but missing/],
+        ["wrong config", oci, /does not match its digest|is referenced but missing/],
       ];
       const before = await world.contents();
       for (const [what, archive, message] of cases) {

@@ -171,7 +171,7 @@ describe("registries' habits", { timeout: 600_000 }, () => {
     };
     const load = async (changed: Readonly<Record<string, string>>) =>
       world.images.load(Readable.from([await makeTar({ ...files, ...changed })]), () => {}, never);
-    await assert.rejects(load({ repositories: '{"old":{"latest":"cc"}}' }), /layer "cc" is named but missing/);
+    await assert.rejects(load({ repositories: '{"old":{"latest":"cc"}}' }), /layer "cc" is referenced but missing/);
     await assert.rejects(load({ "aa/json": '{"parent":"bb"}' }), { code: "invalid" });
     await load({});
     const { config, diffIds } = await world.images.find("old");

@@ -111,7 +111,9 @@ test("a full disk", async (t) => {
 
       await fill();
       await lab.docker(1, "exec", "weaves", "touch", "/go");
-      await eventually("a start has failed", async () => log().includes("a restart policy's start failed"));
+      await eventually("a start has failed", async () =>
+        log().includes("cannot restart a container under its restart policy"),
+      );
       assert.match(log(), /cannot store a container's state/);
       rmSync(`${own}/ballast`);
       await eventually("it runs again", async () => /^true [1-9]/.test(await state()));

@@ -49,7 +49,7 @@ describe("the daemon's own choice of a runtime", { skip, timeout: 300_000 }, () 
     assert.ok(wasAsked());
     assert.equal((await output.stdout?.toArray())?.join(""), "one\n");
     assert.equal((await output.stderr?.toArray())?.join(""), "two\n");
-    assert.deepEqual(world.warnings, ["crun cannot run a container, runc does"]);
+    assert.deepEqual(world.warnings, ["crun cannot run a container; falling back to runc"]);
     assert.match(world.containers.crunFailure() ?? "", /OCI runtime create failed/);
     install('exec runc "$@"');
     await runToEnd(world, specOf(["true"]));

@@ -304,7 +304,7 @@ test("mounts", async (t) => {
           "true",
         );
         for (const out of ["out", "abs"])
-          await refused(lab, /leads out of the volume/, "run", "--rm", ...part(out), "toolbox", "true");
+          await refused(lab, /escapes the volume/, "run", "--rm", ...part(out), "toolbox", "true");
         const left = await command(["grep", "-c", `${lab.host(1).execRoot}/subpaths`, "/proc/mounts"]);
         assert.equal(left.stdout, "0\n");
       });
