@@ -247,7 +247,7 @@ class GossipEngine implements Gossip {
     try {
       const { messages, damaged } = decodePacket(bytes, this.#keyring);
       if (damaged > 0)
-        this.#log.debug("parts of a gossip packet were left out", { from: formatEndpoint(from), damaged });
+        this.#log.debug("parts of a gossip packet were skipped", { from: formatEndpoint(from), damaged });
       this.#problems.readable(from.address);
       this.#run({ kind: "packet", from, messages });
     } catch (error) {
@@ -358,11 +358,11 @@ class GossipEngine implements Gossip {
       const answer = await this.#transport?.exchange(to, message, { awaitResponse: true, ...options });
       this.#problems.conversed(to.address, "answered");
       if (answer?.kind !== "error") return answer;
-      this.#log.warn("a gossip peer refused us", { to: formatEndpoint(to), error: answer.message });
+      this.#log.warn("a gossip peer rejected this node", { to: formatEndpoint(to), error: answer.message });
     } catch (error) {
       // A ping says nothing about TCP: it may be for the former name of a node that has restarted at this address.
       if (message.kind !== "ping") this.#unanswered(to);
-      this.#log.debug("a gossip peer does not answer", { to: formatEndpoint(to), error: messageOf(error) });
+      this.#log.debug("a gossip peer is not responding", { to: formatEndpoint(to), error: messageOf(error) });
     }
     return undefined;
   }
@@ -414,7 +414,7 @@ class GossipEngine implements Gossip {
   }
 
   #assertOpen(): void {
-    if (this.#isClosed) throw new EngineError("unavailable", "the gossip of this node is closed");
+    if (this.#isClosed) throw new EngineError("unavailable", "gossip is shut down on this node");
   }
 }
 

@@ -110,9 +110,9 @@ class SocketTransport implements Transport {
       const [address] = from.address.split("%") as [string];
       this.#handlers.packet(bytes, { address: parseIp(address), portHostOrder: from.port });
     });
-    udp.on("error", (error) => this.#log.warn("the gossip socket reports an error", { error }));
+    udp.on("error", (error) => this.#log.warn("gossip socket error", { error }));
     tcp.on("connection", (socket) => this.#serve(socket));
-    tcp.on("error", (error) => this.#log.warn("the gossip server reports an error", { error }));
+    tcp.on("error", (error) => this.#log.warn("gossip server error", { error }));
   }
 
   send(to: Endpoint, datagram: Uint8Array): void {
@@ -130,7 +130,7 @@ class SocketTransport implements Transport {
     this.#own(socket, options.timeoutMs ?? conversationTimeoutMs);
     socket.on("error", reject);
     socket.once("connect", () => options.onConnect?.());
-    socket.on("close", () => reject(new EngineError("unavailable", `${formatEndpoint(to)} closed the conversation`)));
+    socket.on("close", () => reject(new EngineError("unavailable", `${formatEndpoint(to)} closed the connection`)));
     const request = this.#handlers.encode(message);
     if (!options.awaitResponse) {
       socket.end(request, () => resolve(undefined));
@@ -175,7 +175,9 @@ class SocketTransport implements Transport {
     this.#own(socket, conversationTimeoutMs);
     socket.on("close", () => this.#inbound.remove(socket));
     const from = `${socket.remoteAddress}:${socket.remotePort}`;
-    socket.on("error", (error) => this.#log.debug("a gossip conversation broke off", { from, error: error.message }));
+    socket.on("error", (error) =>
+      this.#log.debug("a gossip connection was interrupted", { from, error: error.message }),
+    );
     const decoder = this.#handlers.decoder();
     let isDone = false;
     socket.on("end", () => {
@@ -215,7 +217,7 @@ class SocketTransport implements Transport {
     if (now - this.#complaints.at < complaintMs) return;
     const { count } = this.#complaints;
     this.#complaints = { count: 0, at: now };
-    this.#log.warn("a gossip conversation could not be read", { from, error: error.message, count });
+    this.#log.warn("cannot read from a gossip connection", { from, error: error.message, count });
   }
 
   #own(socket: Socket, timeoutMs: number): void {

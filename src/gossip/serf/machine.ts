@@ -101,7 +101,7 @@ export function receive(serf: SerfNode, bytes: Uint8Array): readonly SerfOutput[
 export function receiveState(serf: SerfNode, bytes: Uint8Array): readonly SerfOutput[] {
   if (bytes.length === 0) return [];
   const message = decodeSerf(bytes);
-  if (message?.kind !== "state") throw new DecodeError("serf's state", 0, "it is another message");
+  if (message?.kind !== "state") throw new DecodeError("serf's state", 0, "unexpected message type");
   return merge(serf, message);
 }
 

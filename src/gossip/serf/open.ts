@@ -239,7 +239,7 @@ class SerfEngine implements Serf {
       const limit = timeoutMs === undefined ? {} : { timeoutMs };
       return await this.#transport?.exchange(to, message, { awaitResponse: true, ...limit });
     } catch (error) {
-      this.#deps.log.debug("a serf peer does not answer", { to: formatEndpoint(to), error: messageOf(error) });
+      this.#deps.log.debug("a serf peer is not responding", { to: formatEndpoint(to), error: messageOf(error) });
       return undefined;
     }
   }

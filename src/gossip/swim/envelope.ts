@@ -19,7 +19,7 @@ export const envelopeOverheadBytes = 1 + nonceBytes + tagBytes;
 /** Encrypts with the first key. `aad` is authenticated in addition; empty for packets. */
 export function seal(plain: Uint8Array, keyring: Keyring, random: Random, aad: Uint8Array): Uint8Array {
   const key = keyring[0];
-  if (key === undefined) throw new TypeError("sealing needs a key");
+  if (key === undefined) throw new TypeError("encryption needs a key");
   const nonce = random.bytes(nonceBytes);
   const cipher = createCipheriv(key.algorithm, key.key, nonce, { authTagLength: tagBytes });
   cipher.setAAD(aad);

@@ -184,7 +184,7 @@ function alive(turn: Turn, message: Alive): void {
   const isSelf = message.node === swim.config.name;
   if ((isSelf && swim.hasLeft) || message.incarnation > highest(turn)) return;
   if (!isSane(message.versions)) {
-    note(turn, "warn", "a member announces protocol versions that make no sense", { member: message.node });
+    note(turn, "warn", "a member advertises invalid protocol versions", { member: message.node });
     return;
   }
   const known = swim.members.get(message.node);
@@ -202,7 +202,7 @@ function alive(turn: Turn, message: Alive): void {
     return;
   }
   if (known === undefined && swim.members.size >= limits.nodes) {
-    note(turn, "debug", "there are more members than there can be", { member: message.node });
+    note(turn, "debug", "too many gossip members", { member: message.node });
     return;
   }
   const movedAfterLeaving = known !== undefined && !isSameEndpoint(known, message);
@@ -247,7 +247,7 @@ function accuse(turn: Turn, message: Suspect): void {
   const state: MemberState = { kind: "suspect", since: now, suspicion };
   swim.members.put({ ...known, incarnation: message.incarnation, state });
   swim.broadcasts.add(known.name, encodeMessage(message));
-  note(turn, "info", "a gossip peer is suspected to be gone", { peer: known.name, by: message.from });
+  note(turn, "info", "a gossip peer is suspected to have failed", { peer: known.name, by: message.from });
 }
 
 function dead(turn: Turn, message: Dead): void {

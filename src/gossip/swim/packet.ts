@@ -122,7 +122,7 @@ export function encodeCompressed(plain: Uint8Array): Uint8Array {
 export function inflate(bytes: Uint8Array, maxBytes: number): Uint8Array {
   const fields = new MsgpackReader(bytes, 1).struct("compress");
   const algorithm = fields.get("Algo") ?? 0;
-  if (algorithm !== 0) throw new DecodeError("compress Algo", 1, "only LZW is known");
+  if (algorithm !== 0) throw new DecodeError("compress Algo", 1, "only LZW is supported");
   const body = fields.get("Buf");
   if (!(body instanceof Uint8Array)) throw new DecodeError("compress Buf", 1, "expected bytes");
   return decompress(body, maxBytes);

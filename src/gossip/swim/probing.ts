@@ -168,14 +168,14 @@ function probeFailed(turn: Turn, probe: Probe): MemberRecord | undefined {
     tookDetour(swim, probe);
     if (probe.isReachedByOthers) return undefined;
     if (probe.isReachedByStream) {
-      note(turn, "warn", "a member answers over TCP only: UDP may be blocked", { member: target.name });
+      note(turn, "warn", "a member responds over TCP only: UDP may be blocked", { member: target.name });
       return undefined;
     }
     const missing = probe.expectedNacks - probe.nacks;
     adjustAwareness(swim, probe.expectedNacks > 0 ? missing : 1);
   }
   swim.isUnanswered = true;
-  note(turn, "debug", "a member does not answer", { member: target.name });
+  note(turn, "debug", "a member is not responding", { member: target.name });
   return target;
 }
 

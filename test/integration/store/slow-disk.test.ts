@@ -51,7 +51,7 @@ test("a slow disk holds up only what is written to it", async () => {
     assert.match(await lab.ok(1, "exec", "named", "ping", "-c1", "-W2", "named"), / 0% packet loss/);
 
     const log = (await readFile(lab.host(2).logFile, "utf8")).slice(logBefore);
-    assert.doesNotMatch(log, /suspected to be gone|a node is down/);
+    assert.doesNotMatch(log, /suspected to have failed|a node is down/);
     assert.equal((await stateOf2()).match(/Ready/g)?.length, 2);
   });
 });
