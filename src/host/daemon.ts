@@ -151,7 +151,8 @@ export async function hostRestart(print: Print): Promise<void> {
   const ended = before.filter((container) => !isAlive(container.pid)).map(({ id }) => id.slice(0, 12));
   if (before.length === 0) print("weftd has restarted");
   else if (ended.length === 0) print("weftd has restarted; containers kept running");
-  else print(`weftd has restarted; ${ended.length} of ${before.length} containers ended meanwhile: ${ended.join(" ")}`);
+  else
+    print(`weftd has restarted; ${ended.length} of ${before.length} containers exited meanwhile: ${ended.join(" ")}`);
 }
 
 /** This signal ends weftd without stopping containers (daemon/main.ts). */

@@ -106,7 +106,7 @@ export function isAlive(pid: number): boolean {
  */
 export async function untilEnded(pid: number): Promise<void> {
   for (const end = Date.now() + 60_000; isAlive(pid); await sleep(20))
-    if (Date.now() > end) throw new EngineError("unavailable", `process ${pid} does not end`);
+    if (Date.now() > end) throw new EngineError("unavailable", `process ${pid} did not exit`);
 }
 
 /** Sends SIGTERM, and SIGKILL after the grace period. */

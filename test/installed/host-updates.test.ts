@@ -81,7 +81,7 @@ test("maintenance of the host stops no container", async (t) => {
     host.write("/etc/systemd/system/weftd.service.d/test.conf", `[Service]\nExecStopPost=-/bin/kill -9 ${pid}\n`);
     assert.equal(
       await host.ok("weft restart"),
-      `weftd has restarted; 1 of 2 containers ended meanwhile: ${id.slice(0, 12)}`,
+      `weftd has restarted; 1 of 2 containers exited meanwhile: ${id.slice(0, 12)}`,
     );
   });
 
