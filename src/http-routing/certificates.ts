@@ -19,10 +19,10 @@ export function readCertificate(id: string, data: Uint8Array): ProxyCertificate 
   const blocks = new TextDecoder().decode(data).match(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+-----END \1-----/g) ?? [];
   const key = blocks.find((block) => /BEGIN ([A-Z]+ )?PRIVATE KEY/.test(block));
   const chain = blocks.filter((block) => block.includes("BEGIN CERTIFICATE-"));
-  if (key === undefined) throw new Error("there is no private key in it (PEM, without a password)");
+  if (key === undefined) throw new Error("it contains no private key (PEM, without a password)");
   const privateKey = createPrivateKey(key);
   const own = chain.find((block) => new X509Certificate(block).checkPrivateKey(privateKey));
-  if (own === undefined) throw new Error("there is no certificate in it that belongs to the private key");
+  if (own === undefined) throw new Error("it contains no certificate that matches the private key");
   const certificate = new X509Certificate(own);
   // Other characters would have a meaning in HAProxy's list of certificates.
   const names = [...(certificate.subjectAltName ?? "").matchAll(/DNS:((?:\*\.)?[\w.-]+)(?=,|$)/g)].map(

@@ -93,7 +93,7 @@ export class HttpProxy implements AsyncDisposable {
           if (other.cluster === proxy.cluster) void other.traffic.followUntilExit();
         this.#running.set(key, proxy);
       } catch (error) {
-        this.#options.log.error("cannot lead a proxy", { container: id, error: messageOf(error) });
+        this.#options.log.error("cannot manage an HTTP proxy", { container: id, error: messageOf(error) });
       }
     }
     for (const key of [...this.#running.keys()]) if (!found.has(key)) this.#end(key);

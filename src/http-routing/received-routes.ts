@@ -65,7 +65,7 @@ export class ReceivedRoutes {
       if (service === undefined) continue;
       this.#refused.set(JSON.stringify(service), reason);
       this.#keep(id, service);
-      this.#log.error("HAProxy refuses what a service asks for, so it is not served", {
+      this.#log.error("HAProxy rejected a service's configuration, so it is not served", {
         service: service.name,
         reason,
       });
@@ -74,7 +74,7 @@ export class ReceivedRoutes {
     for (const [id, reason] of certificates) {
       this.#refused.set(id, reason);
       if (!this.#certificates.delete(id)) continue;
-      this.#log.error("HAProxy refuses a certificate, so it is not used", { secret: id, reason });
+      this.#log.error("HAProxy rejected a certificate, so it is not used", { secret: id, reason });
       this.changes.emit();
     }
   }

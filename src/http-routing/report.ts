@@ -126,7 +126,7 @@ function validRoutes(
       };
     }
     if (proxies === undefined && facts.proxySets().length > 0) {
-      return { code: "no-proxy", reason: "only proxies with a name run: weft http enable" };
+      return { code: "no-proxy", reason: "only named sets of proxies are running: weft http enable" };
     }
     if (leading.has(route)) return proxies && observedFault({ serviceId, cluster, entries: [] }, seen);
     const entries = entriesAt(route, host);

@@ -92,7 +92,7 @@ export class RunningProxy implements AsyncDisposable {
       totals,
       restart: () => process.kill(container.pid, "SIGHUP"),
       onLost: () => {
-        log.warn("HAProxy has ended by itself and is started again", { container: container.id });
+        log.warn("HAProxy exited unexpectedly; restarting it", { container: container.id });
         this.#reconcile();
       },
     });
@@ -133,7 +133,7 @@ export class RunningProxy implements AsyncDisposable {
   /** Never rejects. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#timeout[Symbol.dispose]();
-    this.#closed.abort(new Error("the proxy has ended"));
+    this.#closed.abort(new Error("the proxy has exited"));
     await this.#joining.stop();
     await this.#serving.stop();
     this.traffic[Symbol.dispose]();

@@ -38,7 +38,7 @@ export function runCommand({ folder, socket }: AdminSocket, command: string, sig
     const connection = folder.connect(socket, signal);
     const chunks: Buffer[] = [];
     connection.setTimeout(responseTimeoutMs, () =>
-      connection.destroy(new Error(`HAProxy does not answer on ${socket}`)),
+      connection.destroy(new Error(`HAProxy is not responding on ${socket}`)),
     );
     connection.on("data", (chunk) => chunks.push(chunk));
     connection.on("error", reject);

@@ -258,7 +258,7 @@ export class Haproxy {
         signal.throwIfAborted();
         const { code } = error as NodeJS.ErrnoException;
         if (code !== "ENOENT" && code !== "ECONNREFUSED" && code !== "ECONNRESET") throw error;
-        if (clock.now() > end) throw new Error("HAProxy does not start; 'docker service logs weft-http' says why");
+        if (clock.now() > end) throw new Error("HAProxy failed to start; 'docker service logs weft-http' says why");
       }
       const refusal = this.#processes.refusal(String(this.#generation));
       if (refusal !== undefined) return refusal;

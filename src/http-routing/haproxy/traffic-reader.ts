@@ -61,7 +61,7 @@ export class TrafficReader implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#closed.abort(new Error("the proxy has ended"));
+    this.#closed.abort(new Error("the proxy has exited"));
     this.#totals.setRoutes(this, []);
   }
 

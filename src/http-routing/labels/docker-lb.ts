@@ -83,7 +83,7 @@ function optionsOf(labels: Readonly<Record<string, string>>): EntryOptions {
   const fails = labels[`${prefix}max_fails`];
   const withinMs = parseDuration(`${prefix}fail_timeout`, labels[`${prefix}fail_timeout`] ?? `${defaultOutageMs}ms`);
   if (fails !== undefined && !/^\d{1,6}$/.test(fails)) {
-    throw new LabelError(`${prefix}max_fails`, `${JSON.stringify(fails)} is no number`);
+    throw new LabelError(`${prefix}max_fails`, `${JSON.stringify(fails)} is not a number`);
   }
   const hasOutage = Number(fails ?? 0) > 0;
   if (hasOutage && withinMs > maxOutageMs) throw new LabelError(`${prefix}fail_timeout`, "is more than 24 days");

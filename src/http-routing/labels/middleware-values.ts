@@ -17,7 +17,7 @@ export function parseUsers(label: string, text: string): Passwords["users"] {
       `the hash of ${name} is not ${formats}: make one with htpasswd -nB, and write each $ as $$ in a stack file`,
     );
   });
-  if (users.length === 0) throw new LabelError(label, "has no user");
+  if (users.length === 0) throw new LabelError(label, "has no users");
   if (users.reduce((sum, [, hash]) => sum + (hashMs(hash) ?? 0), 0) > maxListMs) {
     throw new LabelError(
       label,

@@ -68,11 +68,11 @@ test("host names and prefixes go into maps, and the rest of a rule becomes condi
   assert.equal(routes(Array.from({ length: 500 }, (_, index) => `Host(\`h${index}\`)`).join("||")).length, 1);
   const wrong: readonly (readonly [string, RegExp])[] = [
     ["", /expected a matcher/],
-    ["Host(a)", /expected a text between backticks, found a/],
+    ["Host(a)", /expected a string in backticks, found a/],
     ["Host(`a`) & Path(`/`)", /expected && or \|\|/],
     ["(Host(`a`)", /expected \), found the end/],
     ["Query(`a`, `b`)", /Query is not supported/],
-    ["Path(`x`)", /is not a path/],
+    ["Path(`x`)", /is not an ASCII path/],
     ["HostRegexp(`(`)", /is not a regular expression/],
     ...["(a)\\1", "(?=a)", "(*LIMIT_MATCH=1)", "a++", "\\pL"].map(
       (text) => [`PathRegexp(\`${text}\`)`, /not supported in a regular/] as const,
@@ -101,7 +101,7 @@ test("a middleware that cannot be followed closes its route, and the label is na
     ["m.forwardauth.address=http://auth/", /no service on an overlay network has the name or alias auth/],
     ["m.forwardauth.address=http://ann:secret@a.example/", /^(?!.*secret).*is not an address/],
     ["m.forwardauth.address=http://a.example/a b", /is not a path/],
-    ["m.ratelimit.period=soon", /is not a time/],
+    ["m.ratelimit.period=soon", /is not a duration/],
   ];
   for (const [line, reason] of cases) {
     const { service: routed, faults } = read([...router, `middlewares.${line}`]);

@@ -11,8 +11,7 @@ const token =
  */
 export function parsePattern(label: string, text: string): string {
   const refuse = (why: string) => new LabelError(label, `${JSON.stringify(text.slice(0, 100))} ${why}`);
-  if (text.length > maxLength || !/^[ -~]+$/.test(text))
-    throw refuse(`must have 1 to ${maxLength} characters of ASCII`);
+  if (text.length > maxLength || !/^[ -~]+$/.test(text)) throw refuse(`must have 1 to ${maxLength} ASCII characters`);
   const tokens = text.match(token) ?? [];
   const escapes = tokens.flatMap((one) => one.match(/\\x[\da-f]{2}|\\./gi) ?? []);
   const unknown = [

@@ -32,7 +32,7 @@ export function parseRule(label: string, rule: string): Alternatives {
     do {
       if (all.length > 0 && tokens[at] === ")") break;
       const text = unquoted(tokens[at] ?? "");
-      if (text === undefined) throw unexpected("a text between backticks");
+      if (text === undefined) throw unexpected("a string in backticks");
       all.push(text);
       at++;
     } while (take(","));
@@ -121,7 +121,7 @@ function conditionOf(label: string, matcher: string, texts: readonly string[]): 
     case "pathprefix": {
       const odd = texts.find((text) => !/^\/[!-~]*$/.test(text) || /%/.test(text));
       if (odd !== undefined)
-        throw new LabelError(label, `${JSON.stringify(odd)} is not a path of ASCII without %, such as /app`);
+        throw new LabelError(label, `${JSON.stringify(odd)} is not an ASCII path without %, such as /app`);
       if (!hasVariables) return { subject: "path", test: name === "path" ? "is" : "begins", values: texts };
       return {
         subject: "path",

@@ -58,7 +58,7 @@ export class Section {
       const parts = [...(/^\d+$/.test(text) ? `${text}s` : text).matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)|./gs)];
       const sum = parts.reduce((all, [, number, unit = ""]) => all + Number(number) * (units.get(unit) ?? 0), 0);
       if (sum <= maxDurationMs) return Math.ceil(sum);
-      throw new LabelError(label, `${JSON.stringify(text)} is not a time such as 10s, of at most 168h`);
+      throw new LabelError(label, `${JSON.stringify(text)} is not a duration such as 10s, of at most 168h`);
     });
     return ms || undefined;
   }

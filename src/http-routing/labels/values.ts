@@ -64,7 +64,7 @@ export function parseFlag(label: string, text: string | undefined): boolean {
 
 export function parsePort(label: string, text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  if (port < 1 || port > 65535) throw new LabelError(label, `${JSON.stringify(text)} is no port`);
+  if (port < 1 || port > 65535) throw new LabelError(label, `${JSON.stringify(text)} is not a port`);
   return port;
 }
 
@@ -129,7 +129,7 @@ const units: Readonly<Record<string, number>> = { "": 1000, ms: 1, s: 1000, m: 6
 export function parseDuration(label: string, text: string): number {
   const [, number = "", unit = ""] = /^(\d{1,9})(ms|s|m|h|)$/.exec(text.trim()) ?? [];
   const ms = Number(number) * (getOwn(units, unit) ?? Number.NaN);
-  if (number === "" || ms <= 0) throw new LabelError(label, `${JSON.stringify(text)} is not a time such as 10s`);
+  if (number === "" || ms <= 0) throw new LabelError(label, `${JSON.stringify(text)} is not a duration such as 10s`);
   return ms;
 }
 

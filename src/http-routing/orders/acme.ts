@@ -132,7 +132,7 @@ export class AcmeClient {
       const problem = problemOf(response);
       if (problem.type?.endsWith(":badNonce") && attempt < maxNonces) continue;
       const [about] = problem.subproblems ?? [];
-      const reason = `the authority refuses: ${about?.detail ?? problem.detail ?? `status ${response.status}`}`;
+      const reason = `the certificate authority rejected the request: ${about?.detail ?? problem.detail ?? `status ${response.status}`}`;
       const refused = about?.identifier?.value;
       const retryAfterMs = parseRetryAfter(String(response.headers["retry-after"]), systemClock.wall().getTime());
       if (refused !== undefined) throw new NameRefusal(refused, reason, retryAfterMs);

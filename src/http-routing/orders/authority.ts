@@ -182,7 +182,7 @@ async function settled(read: () => Promise<AcmeObject>, signal: AbortSignal): Pr
     if (found.status === "valid") return found;
     if (!["pending", "processing", "ready"].includes(found.status)) {
       const error = found.error ?? found.challenges?.find((challenge) => challenge.error !== undefined)?.error;
-      throw new Error(`the authority refuses: ${error?.detail ?? found.status}`);
+      throw new Error(`the certificate authority rejected the request: ${error?.detail ?? found.status}`);
     }
     await sleep(backoffMs(pollBackoff, polls), undefined, { signal });
   }

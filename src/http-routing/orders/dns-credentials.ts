@@ -21,7 +21,7 @@ export function parseDnsCredentials(secretName: string, data: Uint8Array): Reado
     if (!/^[A-Z][A-Z0-9_]*$/.test(name) || line.includes("\0")) {
       throw refuse(`line ${index + 1} is not NAME=value in UTF-8, such as CF_DNS_API_TOKEN=…`);
     }
-    if (forbidden.test(name)) throw refuse(`it sets ${name}, which is no setting of a provider; remove that line`);
+    if (forbidden.test(name)) throw refuse(`it sets ${name}, which is not a provider setting; remove that line`);
     variables.set(name, value);
   }
   if (variables.size === 0) throw refuse("it has no line NAME=value");

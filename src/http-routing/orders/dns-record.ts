@@ -42,8 +42,8 @@ async function run(program: string | undefined, words: readonly string[], signal
   const late = AbortSignal.timeout(programMs);
   const { status, stderr } = await runInGroup([program, ...words], { graceMs }, AbortSignal.any([signal, late])).catch(
     (error: unknown) => {
-      throw failure(late.aborted ? `it did not end within ${programMs / 1000} s` : messageOf(error), error);
+      throw failure(late.aborted ? `it did not finish within ${programMs / 1000} s` : messageOf(error), error);
     },
   );
-  if (status !== 0) throw failure(stderr.trim().slice(-200) || `it ended with ${status}`);
+  if (status !== 0) throw failure(stderr.trim().slice(-200) || `it exited with ${status}`);
 }

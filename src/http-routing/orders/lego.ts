@@ -111,7 +111,7 @@ async function writeFiles({ account, csrPem, directory }: LegoOrder): Promise<vo
 
 async function readCertificate(folder: string): Promise<string> {
   const name = (await readdir(folder)).find((one) => one.endsWith(".crt") && !one.endsWith(".issuer.crt"));
-  if (name === undefined) throw new Error("lego has ended without an error, but has written no certificate");
+  if (name === undefined) throw new Error("lego exited successfully, but wrote no certificate");
   return await readFile(join(folder, name), "utf8");
 }
 

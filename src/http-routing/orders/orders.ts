@@ -158,7 +158,7 @@ async function orderNext(options: OrdersOptions, { closedSince, renewals }: Memo
   for (const name of needless) {
     const unused = known.filter((one) => one.isOrdered && one.names[0] === name && one.names.every(isIn(needless)));
     if (unused.length === 0 && !failures.has(name)) continue;
-    log.info("a name needs no automatic certificate any more", { name });
+    log.info("a name no longer needs an automatic certificate", { name });
     await swarm.forget(
       name,
       unused.map(({ id }) => id),
@@ -200,7 +200,7 @@ async function orderNext(options: OrdersOptions, { closedSince, renewals }: Memo
         pem,
         earlier.map(({ id }) => id),
       );
-      log.info("names have a new certificate", { names: open.join() });
+      log.info("obtained a new certificate", { names: open.join() });
     } catch (error) {
       signal.throwIfAborted();
       // If the authority refused only one name, the others are ordered without it.

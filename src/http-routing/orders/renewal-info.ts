@@ -45,7 +45,7 @@ export async function readRenewalWindows(
     await client.readDirectory(signal);
     for (const id of client.offers("renewalInfo") ? ids : []) {
       const { status, text, headers } = await client.get("renewalInfo", id, signal);
-      if (status >= 500) throw new Error(`the authority responds with status ${status}`);
+      if (status >= 500) throw new Error(`the certificate authority returned status ${status}`);
       const window = status === 200 ? parseWindow(text) : undefined;
       const retryAfterMs = parseRetryAfter(String(headers["retry-after"]), systemClock.wall().getTime());
       if (window !== undefined) windows.set(id, { ...window, retryAfterMs });

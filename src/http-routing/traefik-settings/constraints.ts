@@ -38,14 +38,14 @@ export function parseConstraints(text: string): Constraint {
   let at = 0;
   const take = (token: string) => tokens[at] === token && ++at > 0;
   const unexpected = (wanted: string) =>
-    new SettingsError(`the constraints ${text.trim()} have ${tokens[at] ?? "their end"} in the place of ${wanted}`);
+    new SettingsError(`the constraints ${text.trim()} have ${tokens[at] ?? "their end"} instead of ${wanted}`);
   const need = (token: string) => {
     if (!take(token)) throw unexpected(token);
   };
   const textAfter = (token: string) => {
     need(token);
     const quoted = tokens[at] ?? "";
-    if (!/^[`"]./s.test(quoted)) throw unexpected("a text between backticks");
+    if (!/^[`"]./s.test(quoted)) throw unexpected("a string in backticks");
     at++;
     return quoted.startsWith("`") ? quoted.slice(1, -1) : quoted.slice(1, -1).replace(/\\(.)/g, "$1");
   };

@@ -52,8 +52,7 @@ export class TraefikContainer {
     const path = named ? this.#resolve(named) : usual.find((one) => this.#files.has(one) || this.#isMountPoint(one));
     if (path !== undefined) {
       const text = this.#files.get(path);
-      if (text === undefined)
-        throw new SettingsError(`its settings are in ${path}, which is no plain config of the swarm`);
+      if (text === undefined) throw new SettingsError(`its settings are in ${path}, which is not a plain swarm config`);
       return { options: parseFile({ name: path, text }) };
     }
     const options = flags.size > 0 ? flags : parseVariables(this.variables);

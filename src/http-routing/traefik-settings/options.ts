@@ -78,7 +78,7 @@ function isSection(value: unknown): value is object {
 function documentOf({ name, text }: SettingsFile): unknown {
   if (!isSettingsFile(name)) throw new SettingsError(`${name} does not end with .yml, .yaml or .toml`);
   if (text.length > maxFileLength) throw new SettingsError(`${name} is larger than ${maxFileLength / 1024} KiB`);
-  if (nestingOf(text) > maxBrackets) throw new SettingsError(`${name} has too many brackets that are not closed`);
+  if (nestingOf(text) > maxBrackets) throw new SettingsError(`${name} has too many unclosed brackets`);
   const isToml = /\.toml$/i.test(name);
   try {
     const content = text.replace(/^\ufeff/, "").replace(/\r\n?/g, "\n");

@@ -48,8 +48,11 @@ test("Traefik is known by its image or flags, and programs for it are not", () =
 test("settings that the swarm does not have are unknown, whatever the flags say", () => {
   const unreadable: readonly [Container, RegExp][] = [
     [{}, /in a file of a volume, a host or its image/],
-    [{ args, mounts: [{ target: "/traefik.toml" }] }, /in \/traefik\.toml, which is no plain config/],
-    [{ args: [...args, "--configFile", "/run/secrets/a.yml"], secrets: [{ target: at("a.yml") }] }, /no plain config/],
+    [{ args, mounts: [{ target: "/traefik.toml" }] }, /in \/traefik\.toml, which is not a plain swarm config/],
+    [
+      { args: [...args, "--configFile", "/run/secrets/a.yml"], secrets: [{ target: at("a.yml") }] },
+      /not a plain swarm config/,
+    ],
     [{ command: ["sh", "-c"], args }, /started by a script/],
     [{ args: ["--providers.docker"] }, /reads no services/],
     [{ args: ["--providers.swarm=false"] }, /reads no services/],
@@ -116,7 +119,7 @@ test("invalid files are refused with the reason", () => {
     [['http: { middlewares: { a: { ipAllowList: { sourceRange: "{{ env "LAN" }}" } } } }'], /uses the variable LAN/],
     [["http: &a { b: *a }"], /20 levels/],
     [[["a0: &a0 [x]", ...levels].join("\n")], /not valid YAML/],
-    [["[".repeat(40_000)], /too many brackets/],
+    [["[".repeat(40_000)], /too many unclosed brackets/],
     [["#".repeat(300_000)], /larger than 256 KiB/],
   ];
   for (const [texts, message] of refused) assert.throws(() => fromFiles(...texts), message);

@@ -69,7 +69,7 @@ function sortFiles(files: readonly SettingsFile[], variables: ReadonlyMap<string
         throw new SettingsError(`${found.name} and ${file.name} both have static settings: name one`);
       found = { name: file.name, options };
     } else if (options.size > 0 && !hasFileSettings(options)) {
-      notes.push(`${file.name} is left out: it has none of Traefik's sections.`);
+      notes.push(`${file.name} is ignored: it has none of Traefik's sections.`);
     }
   }
   if (files.length > 0 && found === undefined && provided.length === 0) {

@@ -80,7 +80,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
       assert.equal(await tasks(), before);
       await lab.ok(1, "service", "update", "-d", "--label-add", "com.docker.lb.port=none", "shop");
       await answers("new.example.com", "/cgi-bin/who", /^rest /);
-      assert.match(await weft(lab, 1, "http", "status"), /com\.docker\.lb\.port: "none" is no port/);
+      assert.match(await weft(lab, 1, "http", "status"), /com\.docker\.lb\.port: "none" is not a port/);
     });
 
     await t.test("Traefik's labels may name what another service defines", async () => {
@@ -119,7 +119,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
         }
         assert.equal(await ask(2, "tls.example.com"), "308");
         assert.match(await weft(lab, 1, "http", "status"), /^tls\.example\.com\/ +rest +3\/3 +own, 8 days +served$/m);
-        assert.match(await readFile(lab.host(1).logFile, "utf8"), /HAProxy refuses a certificate/);
+        assert.match(await readFile(lab.host(1).logFile, "utf8"), /HAProxy rejected a certificate/);
       } finally {
         await rm(directory, { recursive: true });
       }
