@@ -9,7 +9,7 @@ const AF_UNIX = 1;
  * @throws {KernelError} if nobody listens there.
  */
 export function notifyServiceManager(socketPath: string, message: string): void {
-  const step = `tell the service manager at ${socketPath} ${message}`;
+  const step = `notify the service manager at ${socketPath} ${message}`;
   const path = Buffer.from(socketPath.replace(/^@/, "\0"));
   const address = Buffer.concat([Uint8Array.of(AF_UNIX, 0), path]);
   const fd = openSocketFd(step, AF_UNIX, SOCK.datagram, 0);

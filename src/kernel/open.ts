@@ -279,7 +279,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
       if (found !== undefined) namespace.announcer().send(found.index, announcement(ip, mac));
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
-      this.#log.debug("an announcement was not sent", { link, ip, error });
+      this.#log.debug("cannot send an address announcement", { link, ip, error });
     }
   }
 
@@ -300,7 +300,7 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
       for (const frame of frames) this.#namespaces.get(ns).announcer().send(linkIndex, frame);
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
-      this.#log.debug("a frame was not sent", { linkIndex, error });
+      this.#log.debug("cannot send a frame", { linkIndex, error });
     }
   }
 

@@ -83,7 +83,7 @@ export class Reconciler {
       const held = this.claims.of(unit);
       const steps = plan(held, desired, (key) => this.claims.countOf(key) > (held.has(key) ? 1 : 0));
       if (steps.length === 0) return { steps: done, fresh };
-      if (round > maxRounds) throw new InvariantError(`the plan of "${unit}" does not become empty`);
+      if (round > maxRounds) throw new InvariantError(`the plan of "${unit}" does not converge`);
       const context: StepContext = {
         unit,
         isRepair,

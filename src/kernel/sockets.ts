@@ -77,7 +77,7 @@ export function unixAddress(path: string): Uint8Array {
  */
 export function giveToDgram(socket: Socket, fd: number): void {
   socket.bind({ fd, exclusive: true });
-  setSocketOption("keep a UDP port from other programs", fd, SO_REUSEADDR, 0);
+  setSocketOption("reserve a UDP port", fd, SO_REUSEADDR, 0);
 }
 
 const IP_TTL = [0, 2] as const;

@@ -166,7 +166,7 @@ function sweepLearnt({ nft, units }: World, ns: Netns): Promise<readonly KernelO
     }
     const none = { removeTables: [], ensureTables: [] };
     const script = transaction({ ...none, removeElements, ensureElements: again }, []);
-    if (removeElements.length > 0) await context.run("sweep what was learnt", script);
+    if (removeElements.length > 0) await context.run("remove stale learned entries", script);
     return removeElements.map((element): KernelObject => ({ kind: "nft-element", ns, element }));
   });
 }

@@ -26,7 +26,7 @@ let ioctl: ReturnType<typeof declare> | undefined;
 export function cardCounters(link: string): ReadonlyMap<string, number> {
   ioctl ??= declare();
   const call = ioctl;
-  const socket = openSocketFd("read a card's counters", AF_INET, SOCK_DGRAM, 0);
+  const socket = openSocketFd("read NIC counters", AF_INET, SOCK_DGRAM, 0);
   const request = (minBytes: number, fill: (view: DataView) => void): DataView | undefined => {
     const bytes = minBytes + spareBytes;
     const [request, command] = [koffi.alloc("uint8_t", 40), koffi.alloc("uint8_t", bytes)];

@@ -60,7 +60,7 @@ export function serveDatagramFlows(
 ): DatagramServer {
   const family = socketName(fd).getUint16(0, true) === AF.inet ? 4 : 6;
   const { option, indexAt } = packetInfo[family];
-  setSocketOption("ask for the destination of datagrams", fd, option, 1);
+  setSocketOption("request the destination address of datagrams", fd, option, 1);
   const passOn: BatchHandler = (received, sendAll) => {
     for (const { bytes, peer, control: info } of received) {
       const isMulticast = family === 6 && info?.[16] === 0xff;

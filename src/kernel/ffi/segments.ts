@@ -32,5 +32,5 @@ export function connectWithSmallSegments<S extends Socket>(
 
 function limit(owner: Server | Socket): void {
   const fd = descriptorOf(owner);
-  if (fd !== undefined) setSocketOption("limit a connection's segments", fd, maxSegment, safeSegmentBytes);
+  if (fd !== undefined) setSocketOption("set a connection's maximum segment size", fd, maxSegment, safeSegmentBytes);
 }

@@ -18,7 +18,7 @@ export function setUserTimeout(
 ): void {
   const limit = (ms: number) => {
     const fd = descriptorOf(socket);
-    if (fd !== undefined) setSocketOption("limit a connection's silence", fd, userTimeout, ms);
+    if (fd !== undefined) setSocketOption("set TCP_USER_TIMEOUT", fd, userTimeout, ms);
   };
   const connected = () => {
     limit(limits.silentMs);

@@ -12,7 +12,7 @@ const NETNSA = { NSID: 1, FD: 3 } as const;
  * Notifications only arrive from namespaces with a number (netlink(7), NETLINK_LISTEN_ALL_NSID).
  */
 export function namespaceNumber(socket: NetlinkSocket, namespaceFd: number): number | undefined {
-  const step = "number a namespace";
+  const step = "assign a namespace ID";
   try {
     const any = Uint8Array.of(0xff, 0xff, 0xff, 0xff);
     socket.request(

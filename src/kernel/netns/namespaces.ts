@@ -89,7 +89,7 @@ export class Namespaces implements AsyncDisposable {
       this.#ours.add(path);
       return false;
     }
-    const step = `make network namespace "${path}"`;
+    const step = `create network namespace "${path}"`;
     mkdirSync(dirname(path), { recursive: true });
     // A file without a namespace, for example from before a reboot, is used as its place.
     closeSync(openSync(path, "a", 0o444));

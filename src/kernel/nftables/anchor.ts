@@ -41,7 +41,7 @@ ${baseChain(nftTables.anchor, "postrouting", ["ct state invalid accept"])}
     } catch (error) {
       if (!(error instanceof KernelError)) throw error;
       // Linux before 5.12 has no owners, and another daemon in the namespace may have the name.
-      this.#log.debug("connections will not outlive a flush of nftables", { family, error });
+      this.#log.debug("connections will not survive an nftables flush", { family, error });
     }
   }
 

@@ -13,7 +13,7 @@ import { flags, type NetlinkSocket } from "../netlink/socket.ts";
  */
 export function ensureDnsChains(socket: NetlinkSocket, chains: DnsChains): void {
   try {
-    socket.batch("make Docker's chains for names", nftablesSubsystem, dnsChainMessages(chains));
+    socket.batch("create Docker's DNS chains", nftablesSubsystem, dnsChainMessages(chains));
   } catch (error) {
     if (!(error instanceof KernelError) || error.errno !== errno.EEXIST) throw error;
   }

@@ -91,7 +91,7 @@ function listChain(name: ForeignChainName): Promise<string | undefined> {
       const failure =
         error.code === 1
           ? nftError(command, stderr)
-          : new KernelError(command, errno.EIO, `nft ended with ${error.signal ?? error.code}`);
+          : new KernelError(command, errno.EIO, `nft exited with ${error.signal ?? error.code}`);
       return isNotFound(failure) ? resolve(undefined) : reject(failure);
     });
   });

@@ -92,7 +92,7 @@ export class GuardCopies implements AsyncDisposable {
       // Linux before 5.12 has no owners, and another daemon in the namespace may have the name. The tables themselves
       // exist.
       if (!this.#isLogged)
-        this.#log.warn("network policy and the guards of encrypted networks will not outlive a flush of nftables", {
+        this.#log.warn("network policy and the guards of encrypted networks will not survive an nftables flush", {
           error,
         });
       this.#isLogged = true;

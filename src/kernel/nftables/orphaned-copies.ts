@@ -22,7 +22,7 @@ export async function removeOrphanedCopies(socket: () => NetlinkSocket, log: Log
       }
     }
   } catch (error) {
-    log.warn("cannot remove the rules that an earlier weftd has left", { error });
+    log.warn("cannot remove the rules left by an earlier weftd", { error });
   }
 }
 

@@ -42,10 +42,10 @@ export async function livingHolder(file: string, log: Log) {
   const holder = holderIn(file);
   if (holder === undefined) return undefined;
   try {
-    const store = copyDescriptors("take the socket store over", holder.pid, storeDescriptors).map(raiseDescriptor);
+    const store = copyDescriptors("recover the socket store", holder.pid, storeDescriptors).map(raiseDescriptor);
     return { holder, store };
   } catch (error) {
-    log.warn("cannot take over the sockets that were kept", { reason: messageOf(error) });
+    log.warn("cannot recover the stored sockets", { reason: messageOf(error) });
     endHolder(holder);
     return undefined;
   }

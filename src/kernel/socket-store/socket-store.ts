@@ -60,7 +60,7 @@ export async function openSocketStore(
   const file = holderFile(options.directory);
   try {
     const found = await livingHolder(file, log);
-    const store = found?.store ?? socketPair("make a socket store", storeBytes).map(raiseDescriptor);
+    const store = found?.store ?? socketPair("create a socket store", storeBytes).map(raiseDescriptor);
     const [sender = -1, receiver = -1] = store;
     const holder = found?.holder ?? (await startHolder(file, [sender, receiver]));
     return new Store({ file, holder, sender, receiver, log });
@@ -89,7 +89,7 @@ class Store implements SocketStore {
     for (const { text, descriptors } of this.#drain()) {
       const [bundle] = descriptors;
       if (bundle === undefined) continue;
-      const kept = receiveDescriptors("take kept sockets", bundle)?.descriptors.map(raiseDescriptor) ?? [];
+      const kept = receiveDescriptors("recover stored sockets", bundle)?.descriptors.map(raiseDescriptor) ?? [];
       closeFd(bundle);
       // The sockets are kept again before anything else, so that a crash on the next line loses nothing.
       const entry = kept.length > 0 ? this.#put(text, kept) : undefined;
@@ -154,7 +154,7 @@ class Store implements SocketStore {
       this.#entries.set(label, entry);
       return entry;
     } catch (error) {
-      this.#deps.log.debug("sockets are not kept", { label, reason: messageOf(error) });
+      this.#deps.log.debug("cannot store sockets", { label, reason: messageOf(error) });
       return undefined;
     }
   }
@@ -162,7 +162,7 @@ class Store implements SocketStore {
   #release(entry: Entry): void {
     if (this.#closed || this.#entries.get(entry.label) !== entry) return;
     this.#entries.delete(entry.label);
-    const waiting = receiveDescriptors("give up kept sockets", entry.bundle)?.descriptors ?? [];
+    const waiting = receiveDescriptors("release stored sockets", entry.bundle)?.descriptors ?? [];
     for (const fd of [...waiting, ...entry.untaken, entry.bundle]) closeFd(fd);
     this.#emptied += 1;
     if (this.#emptied > Math.max(maxEmpty, this.#entries.size)) this.#compact();

@@ -73,7 +73,7 @@ export async function startProgram(
   child.unref();
   let end: string | undefined;
   child.once("error", ({ message }) => (end = message));
-  child.once("exit", (code) => (end = `it ended with status ${code}`));
+  child.once("exit", (code) => (end = `it exited with status ${code}`));
   while (!(await isProgramRunning(location))) {
     if (end !== undefined) {
       const hint = `Does this host have /dev/net/tun, and no other link named ${name}?`;
@@ -89,7 +89,7 @@ function request({ name, directory }: ProgramLocation, lines: readonly string[])
     const socket = connect(join(directory, `${name}.sock`)).setEncoding("utf8");
     let text = "";
     socket.setTimeout(responseTimeoutMs, () =>
-      socket.destroy(new Error(`wireguard-go does not answer within ${responseTimeoutMs} ms`)),
+      socket.destroy(new Error(`wireguard-go did not respond within ${responseTimeoutMs} ms`)),
     );
     socket.on("error", reject);
     socket.on("close", () => reject(new Error("wireguard-go has closed the connection")));

@@ -53,13 +53,13 @@ export function openProbeSocket(onDatagram: (bytes: Uint8Array, from: HostPort) 
       const family = familyOf(address);
       const fd = sockets.get(family);
       if (fd === undefined || owned.disposed) return;
-      if (hops !== undefined) setSocketOption("limit a probe's hops", fd, options[family].hops, hops);
+      if (hops !== undefined) setSocketOption("set a probe's hop limit", fd, options[family].hops, hops);
       try {
         sendBytesTo("send a probe", fd, bytes, socketAddress(address, port));
       } catch (error) {
         if (!(error instanceof KernelError)) throw error;
       }
-      if (hops !== undefined) setSocketOption("limit a probe's hops", fd, options[family].hops, usualHops);
+      if (hops !== undefined) setSocketOption("set a probe's hop limit", fd, options[family].hops, usualHops);
     },
     [Symbol.dispose]: () => owned.dispose(),
   };
