@@ -23,7 +23,7 @@ export async function openDashboard(lab: Lab): Promise<string> {
     const link = /^\s*(http:\S+#key=\S+)$/m.exec(await readFile(log, "utf8"))?.[1];
     if (link !== undefined) return link;
   }
-  throw new EngineError("unavailable", `the dashboard does not start: see ${log}`);
+  throw new EngineError("unavailable", `the dashboard failed to start: see ${log}`);
 }
 
 /** Ends the lab's dashboards. Each demo has started one. */

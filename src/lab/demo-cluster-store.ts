@@ -46,7 +46,7 @@ async function startEtcd(lab: Lab, clientUrl: string): Promise<void> {
     const health = await run([...enter, "curl", "-s", "-m", "2", `${clientUrl}/health`]).catch(() => "");
     if (health.includes("true")) return;
     if (ended.aborted || Date.now() > end) {
-      throw new EngineError("unavailable", `etcd does not start: see ${directory}/log`);
+      throw new EngineError("unavailable", `etcd failed to start: see ${directory}/log`);
     }
   }
 }

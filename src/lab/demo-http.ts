@@ -87,7 +87,7 @@ async function untilServed({ socket }: LabHost, signal: AbortSignal): Promise<vo
   const list = ["docker", "-H", `unix://${socket}`, "service", "ls", "--filter", "name=weft-http"];
   while (!/ 3\/3 /.test(await run(list))) {
     if (performance.now() > end)
-      throw new EngineError("unavailable", "the proxies do not run: docker service ps weft-http");
+      throw new EngineError("unavailable", "the proxies are not running: docker service ps weft-http");
     await sleep(200, undefined, { signal });
   }
 }

@@ -94,7 +94,7 @@ async function tryForbiddenCalls(hosts: readonly LabHost[], print: Print): Promi
       await show({ host, why, args: ["exec", task, "wget", "-qO-", url], status: 1 }, print);
     return;
   }
-  throw new EngineError("internal", "no task of shop_web runs");
+  throw new EngineError("internal", "no task of shop_web is running");
 }
 
 async function isWhole(lab: Lab, { address }: LabHost): Promise<boolean> {
