@@ -103,7 +103,7 @@ export class LocalManager {
   async open(start: Omit<RunningManagerStart, "own" | "handlers">, signal: AbortSignal): Promise<Manager> {
     const own = this.store;
     if (own === undefined || start.member.addresses.advertise === undefined) {
-      throw new EngineError("internal", "a manager without its store");
+      throw new EngineError("internal", "the manager has no store");
     }
     this.#managing = await openRunningManager(this.#options, { ...start, own, handlers: this.#handlers }, signal);
     this.#changeListener = own.objects.changes.listen((changes) => {

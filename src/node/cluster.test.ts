@@ -35,8 +35,11 @@ describe("a swarm of two of our nodes over real TLS", () => {
   it("is not made with another root CA's key, or with an address that is none for an external CA", async () => {
     const bytes = new TextEncoder().encode("-----BEGIN PRIVATE KEY-----");
     const cases: [MessageInitShape<typeof CAConfigSchema>, RegExp][] = [
-      [{ signingCaCert: bytes }, /a new swarm makes its own root CA: give it another with "docker swarm ca --rotate"/],
-      [{ signingCaKey: bytes }, /^EngineError: a new swarm makes its own root CA/],
+      [
+        { signingCaCert: bytes },
+        /a new swarm generates its own root CA: replace it afterwards with "docker swarm ca --rotate"/,
+      ],
+      [{ signingCaKey: bytes }, /^EngineError: a new swarm generates its own root CA/],
       [
         { externalCas: [create(ExternalCASchema, { url: "http://127.0.0.1" })] },
         /code = InvalidArgument desc = invalid HTTP scheme in external CA URL/,

@@ -174,7 +174,7 @@ export class Allocator implements Disposable {
       if (failure === undefined) this.#waiting.nodes.delete(id);
       else if (!this.#waiting.nodes.has(id)) {
         this.#waiting.nodes.add(id);
-        log.warn("no address for a node", { failure });
+        log.warn("cannot allocate an address for a node", { failure });
       }
     }
   }

@@ -42,9 +42,9 @@ test("a node gets neither another node's key nor its address", () => {
   const other = publicNode(1);
   assert.throws(
     () => joins("203.0.113.7", "203.0.113.7", [other], other.weftUnderlay?.publicKey),
-    /another node has it/,
+    /another node uses it/,
   );
-  assert.throws(() => joins("203.0.113.7", "203.0.113.7", [], new Uint8Array(32)), /no WireGuard key/);
+  assert.throws(() => joins("203.0.113.7", "203.0.113.7", [], new Uint8Array(32)), /WireGuard key is invalid/);
   assert.throws(() => joins("203.0.113.1", "203.0.113.1", [other]), /by which the swarm knows n1/);
 });
 

@@ -84,7 +84,7 @@ export function underlayAddressFor(
     !isPublicKey(publicKey) ||
     assignments.some((assignment) => Buffer.from(assignment.publicKey).equals(publicKey))
   ) {
-    throw new ConnectError("this is no WireGuard key, or another node has it", Code.InvalidArgument);
+    throw new ConnectError("the WireGuard key is invalid, or another node uses it", Code.InvalidArgument);
   }
   const subnet = parseCidr(settings.subnet);
   const before = node.weftUnderlay;

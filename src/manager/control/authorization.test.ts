@@ -116,7 +116,7 @@ describe("authorize()", () => {
     assert.match(refusal("nobody"), /remote certificate not part of OUs: \[swarm-worker swarm-manager\]$/);
     assert.match(refusal("stranger"), /remote certificate not part of organization: us/);
     assert.match(refusal("removed"), /node removed was removed from swarm/);
-    assert.match(refusal("late"), /not part of OUs: .*: the certificate shown is not accepted: CERT_HAS_EXPIRED$/);
+    assert.match(refusal("late"), /not part of OUs: .*: the certificate presented is not accepted: CERT_HAS_EXPIRED$/);
   });
 });
 

@@ -76,7 +76,7 @@ export function authorize(method: string, caller: Caller, { cluster, isDemoted }
   const units = roles.map((role) => unitOf[role]).join(" ");
   const { identity, refused } = caller;
   if (identity === undefined || !roles.includes(identity.role)) {
-    const reason = refused === undefined ? "" : `: the certificate shown is not accepted: ${refused}`;
+    const reason = refused === undefined ? "" : `: the certificate presented is not accepted: ${refused}`;
     throw denied(`remote certificate not part of OUs: [${units}]${reason}`);
   }
   if (identity.clusterId !== cluster.id) {

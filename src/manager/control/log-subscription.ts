@@ -124,7 +124,7 @@ export class LogSubscription {
     if (isComplete || this.#isClosed) {
       source.state = "done";
       this.#arrived.notify();
-    } else if (source.state === "publishing") this.unavailable(nodeId, "stopped telling its logs");
+    } else if (source.state === "publishing") this.unavailable(nodeId, "stopped sending its logs");
   }
 
   /**

@@ -147,7 +147,7 @@ export class Manager implements AsyncDisposable {
   acceptCalls(socket: Socket, nodeId: string | undefined): void {
     const { clock, log } = this.#options;
     acceptCalls({ socket, nodeId }, { lead: this.#lead, clock }, this.#closed.signal).catch((error: unknown) => {
-      log.debug("cannot take a node's connection for calls", { error });
+      log.debug("cannot accept a node's connection for calls", { error });
       socket.destroy();
     });
   }
@@ -236,7 +236,7 @@ export class Manager implements AsyncDisposable {
    */
   async #settle(): Promise<void> {
     // This aborts at once, because everything that the former leader still does here must end.
-    if (this.#leadership.leader !== this.#leader) this.#over.abort(new Error("another reign has begun"));
+    if (this.#leadership.leader !== this.#leader) this.#over.abort(new Error("a new leadership term has begun"));
     await this.#turns.run("", async () => {
       const { leader } = this.#leadership;
       if (leader === this.#leader || this.#closed.signal.aborted) return;
@@ -281,7 +281,7 @@ export class Manager implements AsyncDisposable {
       if (this.#server === undefined) throw error;
       this.#leader = undefined;
       if (this.#closed.signal.aborted) return;
-      this.#options.log.warn("cannot lead the swarm now", { error });
+      this.#options.log.warn("cannot become the swarm's leader now", { error });
       this.#options.clock.after(againMs, () => void this.#settle()); // logs its failures
     }
   }

@@ -59,7 +59,7 @@ export class NodeChannels implements NodeAccess, Disposable {
   }
 
   [Symbol.dispose](): void {
-    this.#closed.abort(new Error("this manager leads no more"));
+    this.#closed.abort(new Error("this manager is no longer the leader"));
     for (const socket of this.#sockets) socket.destroy();
   }
 

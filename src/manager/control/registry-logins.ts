@@ -31,7 +31,7 @@ export function saveLogin(
 /** @throws {EngineError} `not-found` when there is none. */
 export function removeLogin(draft: Draft, registry: string): void {
   const known = loginFor(draft, registry);
-  if (known === undefined) throw new EngineError("not-found", `no login is kept for registry ${registry}`);
+  if (known === undefined) throw new EngineError("not-found", `no login is stored for registry ${registry}`);
   removeData(draft, "secret", known.id);
 }
 

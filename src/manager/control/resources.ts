@@ -43,7 +43,7 @@ export function putResource(draft: Draft, request: EncodedResource, known = rule
   const { name } = request;
   if (!namePattern.test(name)) {
     const expected = "at most 64 letters, digits, dots, dashes and underscores";
-    throw new EngineError("invalid", `${JSON.stringify(name)} cannot name a ${kind.noun}: expected ${expected}`);
+    throw new EngineError("invalid", `${JSON.stringify(name)} is not a valid ${kind.noun} name: expected ${expected}`);
   }
   const parsed = kind.schema.safeParse(parseJson(request.json));
   if (!parsed.success)

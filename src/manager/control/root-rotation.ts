@@ -92,7 +92,7 @@ export class RootRotation implements Disposable {
         nodes: this.#pending.size,
       });
     } else if (before?.rootRotation !== undefined)
-      log.info("the root CA is settled", { root: digestOfRoot(rootCa.caCert) });
+      log.info("the root CA rotation is complete", { root: digestOfRoot(rootCa.caCert) });
     this.#scheduleReconcile(0);
   }
 
@@ -130,7 +130,7 @@ export class RootRotation implements Disposable {
       .write((draft) => (chosen.length === 0 ? this.#finish(draft) : mark(draft, chosen)))
       .then(
         () => crashPoint(chosen.length === 0 ? "ca.rotated" : "ca.marked"),
-        (error: unknown) => log.error("cannot go on with the rotation of the root CA", { error: messageOf(error) }),
+        (error: unknown) => log.error("cannot continue the root CA rotation", { error: messageOf(error) }),
       )
       .finally(() => {
         this.#isBusy = false;

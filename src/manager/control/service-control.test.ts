@@ -71,7 +71,7 @@ describe("a service's spec", () => {
     ],
     [
       "a time for drains that is none",
-      'label weft.drain-timeout: "soon" is not a time up to 24h such as 30s or 1m30s',
+      'label weft.drain-timeout: "soon" is not a duration up to 24h such as 30s or 1m30s',
       { spec: { annotations: { name: "web", labels: { "weft.drain-timeout": "soon" } } } },
     ],
     [

@@ -116,7 +116,8 @@ export class Term implements LeaderDependencies, Disposable {
   /** Updates node attachments; call it in each write that changes tasks, nodes or networks. */
   reallocate(draft: Draft): void {
     const failures = allocateNodes(draft, nodesTouched(draft, draft.edited()), this.pointers);
-    for (const failure of failures.values()) this.#options.log.warn("no address for a node", { failure });
+    for (const failure of failures.values())
+      this.#options.log.warn("cannot allocate an address for a node", { failure });
   }
 
   /** The root after a change of the spec. Writes nothing. @throws {ConnectError} if it is impossible. */

@@ -305,7 +305,7 @@ export class Dispatcher implements Disposable {
       .until(() => isAlive() || isGone(), AbortSignal.any([ended, ...limit]))
       .catch(() => ended.throwIfAborted());
     if (!isAlive()) return;
-    log.warn("a copy of a node was refused", { node: nodeId, original: connectedFrom, copy: address });
+    log.warn("rejected a duplicate node", { node: nodeId, original: connectedFrom, copy: address });
     throw new ConnectError(`node ${nodeNameOf(objects, nodeId)} is running at ${connectedFrom}`, Code.AlreadyExists);
   }
 
@@ -421,7 +421,7 @@ export class Dispatcher implements Disposable {
     const down = [...new Set([...lost, ...this.#removed]).difference(living)].filter((address) => address !== "");
     if (next.join() === this.#unreachable.join() && down.join() === this.#down.join()) return;
     this.#down = down;
-    this.#options.log.info("nodes that do not answer", { addresses: next });
+    this.#options.log.info("nodes are not responding", { addresses: next });
     this.#unreachable = next;
     this.#ringAll();
   }

@@ -128,7 +128,7 @@ export class LostNodes implements Disposable {
         if (this.#lost.has(nodeId)) act(draft);
       })
       .then(onStored, (error: unknown) => {
-        log.error("cannot store what becomes of a lost node, trying again", { node: nodeId, error });
+        log.error("cannot store the state of a lost node, trying again", { node: nodeId, error });
         this.#wait(nodeId, retryMs, () => this.#write(nodeId, act, onStored));
       });
   }

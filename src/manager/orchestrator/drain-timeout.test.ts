@@ -49,7 +49,7 @@ test("drainTimeoutMs() reads times, and nothing else", () => {
   for (const text of ["", "30", "s", "0s", "-1s", "25h", "30 s", "soon"]) {
     assert.throws(
       () => drainTimeoutMs(annotated(text)),
-      /label weft.drain-timeout: ".*" is not a time up to 24h such as/,
+      /label weft.drain-timeout: ".*" is not a duration up to 24h such as/,
     );
   }
 });

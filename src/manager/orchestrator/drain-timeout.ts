@@ -15,6 +15,6 @@ export function drainTimeoutMs(spec: Pick<ServiceSpec, "annotations"> | undefine
   const ms = parseGoDuration(text) ?? 0;
   if (ms > 0 && ms <= maxMs) return ms;
   throw new SyntaxError(
-    `label ${serviceLabels.drainTimeout}: ${JSON.stringify(text)} is not a time up to 24h such as 30s or 1m30s`,
+    `label ${serviceLabels.drainTimeout}: ${JSON.stringify(text)} is not a duration up to 24h such as 30s or 1m30s`,
   );
 }

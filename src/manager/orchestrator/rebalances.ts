@@ -148,7 +148,7 @@ export class Rebalances implements Disposable {
     const { log } = this.#options;
     const name = service.spec?.annotations?.name;
     if (reason === undefined) log.info("a service is balanced", { service: name });
-    else log.warn("balancing a service ended", { service: name, why: reason });
+    else log.warn("stopped rebalancing a service", { service: name, why: reason });
   }
 
   #nowMs(): number {

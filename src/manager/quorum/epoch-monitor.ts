@@ -132,7 +132,7 @@ export class EpochMonitor implements AsyncDisposable {
     );
     if (silent.length === 0) return "";
     const reason = silent.map(({ manager, problem }) => `${manager.address} ${problem}`).join(", ");
-    const what = `This manager may be alone: it cannot tell whether the swarm continues without it, because ${reason}. It finds out by itself when they answer`;
+    const what = `This manager may be alone: it cannot tell whether the swarm continues without it, because ${reason}. This resolves automatically when they respond`;
     // With a wrong clock the others are well, and the advice below would split the swarm.
     if (silent.some(({ problem }) => problem === untimely)) return what;
     return isLeaderless
@@ -149,7 +149,7 @@ export class EpochMonitor implements AsyncDisposable {
   async #noteLeader(): Promise<void> {
     const { leader, ledForMs, history, log } = this.#options;
     if (leader() === undefined || this.#absent().length === 0) return;
-    await history.note(ledForMs()).catch((error: unknown) => log.debug("cannot store who leads", { error }));
+    await history.note(ledForMs()).catch((error: unknown) => log.debug("cannot store the current leader", { error }));
   }
 
   /** Whether this group had a leader when that manager was made to go on alone. */
@@ -249,7 +249,7 @@ export class EpochMonitor implements AsyncDisposable {
       this.#neverResponded.delete(manager.nodeId);
       return "";
     } catch (error) {
-      log.debug("a manager does not report whether the swarm goes on with it", { manager: manager.address, error });
+      log.debug("cannot confirm this manager's membership with another manager", { manager: manager.address, error });
       return problemOf(error);
     }
   }

@@ -60,7 +60,7 @@ test("requests and responses of release 0.1.0 are read, and written as that rele
 });
 
 test("a malformed call is refused, and the message names it", () => {
-  const refusal = { code: "unsupported", message: /^cannot understand the request swarm\.updateNode: / };
+  const refusal = { code: "unsupported", message: /^cannot parse the request swarm\.updateNode: / };
   assert.throws(() => decodeLegacyRequest({ name: "swarm.updateNode", arguments: '["a","x1","old"]' }), refusal);
   assert.throws(() => decodeLegacyRequest({ name: "swarm.explode", arguments: '["a"]' }), { code: "unsupported" });
   const method: DescMethod = Leader.method.createService;

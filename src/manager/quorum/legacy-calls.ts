@@ -72,7 +72,7 @@ function decoding<T>(subject: string, decode: () => T): T {
   try {
     return decode();
   } catch (error) {
-    const text = `cannot understand ${subject}: ${messageOf(error)}. Do all managers run the same release of Weft?`;
+    const text = `cannot parse ${subject}: ${messageOf(error)}. Do all managers run the same release of Weft?`;
     throw new EngineError("unsupported", text, { cause: error });
   }
 }

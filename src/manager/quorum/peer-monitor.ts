@@ -54,7 +54,7 @@ export async function monitorPeers(options: PeerMonitorOptions, signal: AbortSig
         for (const id of leased) await election.evict(id, until);
       }
     } catch (error) {
-      log.debug("cannot end the lease of a manager that is gone", { error });
+      log.debug("cannot revoke the lease of a manager that is gone", { error });
     }
     await clock.sleep(leased.length > 0 ? evictionCheckMs : checkMs, signal).catch(() => {}); // ended
   }
@@ -80,7 +80,7 @@ export async function alignEtcdLeader(options: PeerMonitorOptions, signal: Abort
         if (target !== undefined) await client.maintenance.moveLeader({ targetID: target.ID }, call);
       }
     } catch (error) {
-      log.debug("cannot move the leadership of etcd", { error });
+      log.debug("cannot transfer etcd leadership", { error });
     }
   }
 }

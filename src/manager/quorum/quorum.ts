@@ -382,7 +382,7 @@ export class Quorum implements Leadership, AsyncDisposable {
       if (this.#etcd === undefined || seat === undefined) return;
       if (status === undefined || status.isLearner || status.leader === 0n) continue;
       await this.#save({ ...this.#etcd, seat: { ...seat, isVoter: true } });
-      this.#options.log.info("this manager votes");
+      this.#options.log.info("this manager is now a voter");
       return reconnect(shared);
     }
   }
@@ -429,7 +429,7 @@ export class Quorum implements Leadership, AsyncDisposable {
   async #onMemberRemoved(): Promise<boolean> {
     const [etcd, shared] = [this.#etcd, this.#shared];
     if (etcd === undefined || shared === undefined) return true;
-    this.#options.log.info("this manager has no vote any more");
+    this.#options.log.info("this manager is no longer a voter");
     try {
       await this.#save({ token: etcd.token });
       shared.member.forget();

@@ -84,7 +84,7 @@ export class Tunnel implements Disposable {
       const trust = { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own } as const;
       this.#join(socket, connectToManager({ host, port, protocol }, trust));
     });
-    server.on("error", (error) => log.error("cannot carry etcd's connections", { to: name, error }));
+    server.on("error", (error) => log.error("cannot relay etcd's connections", { to: name, error }));
     server.listen(path);
     this.#servers.set(name, server);
   }

@@ -138,7 +138,7 @@ export class VoterReconciler implements AsyncDisposable {
       this.#learner = nodeId === undefined ? undefined : { nodeId, since: clock.now() };
     if (this.#learner === undefined || this.#learner.isLogged || clock.now() - this.#learner.since < graceMs) return;
     this.#learner.isLogged = true;
-    log.warn("a manager does not begin to vote; the log of its weftd tells why", { node: nodeId });
+    log.warn("a manager has not become a voter; see its weftd log", { node: nodeId });
   }
 
   /** Managers that have enlisted, as candidates for a vote. */
@@ -154,7 +154,7 @@ export class VoterReconciler implements AsyncDisposable {
     const waiting = `${kind} ${nodeId}`;
     if (this.#waiting === waiting) return;
     this.#waiting = waiting;
-    const text = "the managers' votes cannot change until more of the managers answer";
+    const text = "cannot change the voters until more managers respond";
     this.#options.log.warn(text, { step: kind, node: nodeId });
   }
 
@@ -162,7 +162,7 @@ export class VoterReconciler implements AsyncDisposable {
     this.#waiting = "";
     const options = { signal, timeoutMs: callMs };
     const member = await change(client, step, options);
-    this.#options.log.info("the managers' votes change", { step: step.kind, node: step.nodeId });
+    this.#options.log.info("changing the voting managers", { step: step.kind, node: step.nodeId });
     // The node learns of its place from this record.
     const node = this.#options.objects.get("node", step.nodeId);
     if (node !== undefined) await this.#put([node], (one) => withMember(one, member));

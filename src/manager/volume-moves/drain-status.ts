@@ -32,7 +32,7 @@ export async function* followDrain(
 }
 
 export function drainStatusOf(view: View, nodeId: string): DrainStatus {
-  if (!isDrainedNode(view, nodeId)) return { state: "failed", remaining: ["the node is not drained any more"] };
+  if (!isDrainedNode(view, nodeId)) return { state: "failed", remaining: ["the node is no longer drained"] };
   const groups = Array.from(keptGroupsOn(view, nodeId), (group) => progressOf(view, group));
   const remaining = groups.map(({ text }) => text);
   if (groups.length > 0 && groups.every(({ isStuck }) => isStuck)) return { state: "failed", remaining };

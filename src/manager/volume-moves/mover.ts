@@ -50,7 +50,7 @@ export class VolumeMover implements Disposable {
   [Symbol.dispose](): void {
     this.#stack.dispose();
     this.#timer?.[Symbol.dispose]();
-    for (const { stop } of this.#running.values()) stop.abort(new Error("this manager leads no more"));
+    for (const { stop } of this.#running.values()) stop.abort(new Error("this manager is no longer the leader"));
   }
 
   #onChange({ kind, id, after }: ObjectChange): void {

@@ -27,7 +27,7 @@ export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: Re
       ({ location, service }) => location !== undefined || services.includes(service),
     );
     if (!services.every((service) => bindings.some((binding) => binding.service === service))) {
-      throw new EngineError("conflict", `services have got another copy of volume "${name}" during the restore`);
+      throw new EngineError("conflict", `services switched to another copy of volume "${name}" during the restore`);
     }
     const [id] = bindings.flatMap(({ claim }) => claim?.identity?.id ?? []);
     // A newer generation of an identity that other services go on with would supersede their copy.

@@ -107,7 +107,7 @@ function checkUnused(view: View, name: string, tasks: readonly Task[]): void {
   const task = tasks.find(({ nodeId }) => nodeId !== "");
   if (task === undefined) return;
   const node = hostnameIn(view, volumeRecordOf(view, name), task.nodeId);
-  const remedy = `stop the service first, or go on with that copy: ${shell`weft volume use ${name} ${node}`}`;
+  const remedy = `stop the service first, or continue with that copy: ${shell`weft volume use ${name} ${node}`}`;
   throw new EngineError("conflict", `service ${serviceOf(task)} is using volume "${name}" on node ${node}: ${remedy}`);
 }
 

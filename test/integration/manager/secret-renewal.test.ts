@@ -54,7 +54,7 @@ test("logins, secrets and configs are renewed under running services", async (t)
           assert.doesNotMatch(await lab.ok(1, "secret", "inspect", id), /right|Data/);
           const out = await run(["registry", "logout", `${host}/team`]);
           assert.equal(out.code, 0, out.output);
-          assert.match((await run(["registry", "logout", `${host}/team`])).stderr, /no login is kept for registry/);
+          assert.match((await run(["registry", "logout", `${host}/team`])).stderr, /no login is stored for registry/);
           await lab.ok(1, "service", "rm", "pulls");
         });
       });

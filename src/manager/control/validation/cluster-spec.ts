@@ -39,6 +39,6 @@ export function checkFirstClusterSpec(spec: ClusterSpec): void {
   if (signingCaCert.length === 0 && signingCaKey.length === 0) return;
   throw new EngineError(
     "invalid",
-    'a new swarm makes its own root CA: give it another with "docker swarm ca --rotate" when it is there',
+    'a new swarm generates its own root CA: replace it afterwards with "docker swarm ca --rotate"',
   );
 }

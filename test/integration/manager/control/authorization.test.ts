@@ -218,7 +218,7 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
     const { message } = await call(session, "docker.swarmkit.v1.Dispatcher/Session");
     assert.match(
       message,
-      /remote certificate not part of OUs.*: the certificate shown is not accepted: CERT_HAS_EXPIRED$/,
+      /remote certificate not part of OUs.*: the certificate presented is not accepted: CERT_HAS_EXPIRED$/,
     );
     session.close();
   });
