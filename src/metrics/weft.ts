@@ -47,7 +47,7 @@ export class WeftMetrics {
     ]);
     this.#requestDurations = new Histogram({
       name: "weft_api_request_duration_seconds",
-      help: "Time from an API request to the end of its answer",
+      help: "Time from an API request to the end of its response",
       buckets: requestBuckets,
       registers: [registry],
     });
@@ -106,7 +106,7 @@ export class WeftMetrics {
     );
     this.#set(
       "weft_network_addresses_used_ratio",
-      "Part of a network's IPv4 addresses that is taken; of the swarm's networks on managers",
+      "Fraction of a network's IPv4 addresses in use; on managers, for the swarm's networks",
       all.flatMap((network) => {
         const local = network.scope === "local" ? networks.endpoints(network.id) : [];
         const own = new Set(local.flatMap(({ ipv4 }) => ipv4?.address ?? []));
@@ -160,15 +160,15 @@ export class WeftMetrics {
   #sampleTables({ connections, neighbours }: HostSummary): void {
     const ratio = (fill: HostSummary["connections"]) =>
       fill === undefined ? [] : [[{}, fill.used / fill.limit] as const];
-    this.#set("weft_conntrack_used_ratio", "How full the kernel's table of connections is", ratio(connections));
-    this.#set("weft_neighbours_used_ratio", "How full the kernel's table of neighbours is", ratio(neighbours));
+    this.#set("weft_conntrack_used_ratio", "How full the kernel's connection tracking table is", ratio(connections));
+    this.#set("weft_neighbours_used_ratio", "How full the kernel's neighbour table is", ratio(neighbours));
   }
 
   #sampleLoad({ load }: HostSummary): void {
     const set = (name: string, help: string, value: number | undefined) =>
       this.#set(name, `${help}, in the last minute`, value === undefined ? [] : [[{}, value]]);
     set("weft_cpu_pressure_ratio", "Fraction of time that a process waited for a CPU", load.cpuPressure);
-    set("weft_cpu_steal_ratio", "Part of the processors' time that the hypervisor withheld", load.cpuSteal);
+    set("weft_cpu_steal_ratio", "Fraction of CPU time that the hypervisor withheld", load.cpuSteal);
     set("weft_io_pressure_ratio", "Fraction of time that all work waited for a disk", load.ioPressure);
     set("weft_store_slowest_write_seconds", "The longest write of weftd's store", load.slowestWriteMs / 1000);
   }
@@ -177,14 +177,14 @@ export class WeftMetrics {
     const ends = swarm.certificatesEnd();
     this.#set(
       "weft_certificate_expiry_timestamp_seconds",
-      "When this node's certificate and the swarm's root certificate end, since 1970",
+      "When this node's certificate and the swarm's root certificate expire, as Unix time",
       ends === undefined
         ? []
         : (["node", "root"] as const).map((kind) => [{ kind }, Math.floor(ends[kind].getTime() / 1000)]),
     );
     this.#set(
       "weft_http_certificate_expiry_timestamp_seconds",
-      "When the certificate of an HTTPS host ends, since 1970; on managers",
+      "When the certificate of an HTTPS host expires, as Unix time; on managers",
       hostCertificates.map(({ host, endsMs }) => [{ host }, Math.floor(endsMs / 1000)]),
     );
   }
