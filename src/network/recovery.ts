@@ -72,7 +72,7 @@ export class NetworkRecovery implements Disposable {
     await shared.reap(signal);
     await overlay.recovered();
     const swept = await kernel.sweep(join(this.#deps.execRoot, "netns"), signal);
-    if (swept.length > 0) log.info("swept what dead processes left", { objects: swept.length });
+    if (swept.length > 0) log.info("removed resources left by dead processes", { objects: swept.length });
     crashPoint("networks.recovered");
     this.#learningOwn?.[Symbol.dispose]();
     socketStore?.recovered();

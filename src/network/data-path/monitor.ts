@@ -111,7 +111,7 @@ export class DataPathMonitor implements Disposable {
       }
     }
     this.#schedule();
-    this.#report(unblocked, "hosts that were blocked are not probed any more");
+    this.#report(unblocked, "stopped probing blocked hosts");
   }
 
   #schedule(): void {
@@ -162,7 +162,7 @@ export class DataPathMonitor implements Disposable {
     if (!this.#hasSendError) this.#deps.log.info("cannot probe other hosts", { error: messageOf(error) });
     this.#hasSendError = true;
     this.#closeSocket();
-    this.#markReachable(address, "hosts that were blocked cannot be probed");
+    this.#markReachable(address, "cannot probe blocked hosts");
   }
 
   #markReachable(address: IpAddress, message: string): void {

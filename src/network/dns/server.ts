@@ -283,7 +283,7 @@ class Resolver implements DnsServer {
   }
 
   #refuseBusy(query: Query): Uint8Array {
-    this.#warn("too many forwarded queries under way, refusing more");
+    this.#warn("too many forwarded queries in flight, refusing more");
     return encodeEmpty(query, rcode.refused);
   }
 }

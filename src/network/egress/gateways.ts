@@ -122,7 +122,7 @@ export class EgressGateways implements AsyncDisposable {
     const sweep = () =>
       void kernel
         .sweepPeers(ns, signal)
-        .catch((error: unknown) => this.#deps.log.warn("cannot sweep an egress gateway", { error }));
+        .catch((error: unknown) => this.#deps.log.warn("cannot remove a stale egress gateway", { error }));
     this.#opened.set(id, this.#opened.get(id) ?? inherited.whenSweepable(networkId, sweep));
   }
 

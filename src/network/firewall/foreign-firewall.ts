@@ -38,7 +38,7 @@ export function ensureForwardRule(options: FirewallOptions, signal: AbortSignal)
 /** Removes our rule, for a weftd that stops. Idempotent. firewalld keeps our zone, because a new one costs a reload. */
 export async function withdrawForwardRule(options: FirewallOptions, signal: AbortSignal): Promise<void> {
   for (const refusal of await bring(false, options, signal))
-    options.log.warn("could not remove our rule", { ...refusal });
+    options.log.warn("could not remove Weft's forward rule", { ...refusal });
 }
 
 /** Removes all that we have put into other firewalls. Idempotent. */
@@ -48,7 +48,7 @@ export async function removeForwardRule(options: FirewallOptions, signal: AbortS
     await removeZone(options.chains, signal);
   } catch (error) {
     signal.throwIfAborted();
-    options.log.warn("could not remove our zone from firewalld", { reason: messageOf(error) });
+    options.log.warn("could not remove Weft's zone from firewalld", { reason: messageOf(error) });
   }
 }
 
@@ -69,14 +69,17 @@ async function bring(wanted: boolean, options: FirewallOptions, signal: AbortSig
     try {
       await apply(step, options.chains, signal);
       crashPoint(step.kind);
-      const done = step.kind === "forward-rule.ensure" ? "placed our rule in a foreign chain" : "removed our rule";
+      const done =
+        step.kind === "forward-rule.ensure"
+          ? "added Weft's forward rule to another firewall's chain"
+          : "removed Weft's forward rule";
       options.log.info(done, { via, table, chain });
     } catch (error) {
       signal.throwIfAborted();
       // The chain or the rule is gone. Such a change is reported, and then we check again.
       if (isNotFound(error)) continue;
       const firewall = via === "nft" ? `nft ${family} ${table} ${chain}` : `${via} ${table} ${chain}`;
-      const remedy = `${wanted ? "make this chain accept" : "delete there the rule that accepts"} ${ruleDescription}`;
+      const remedy = `${wanted ? "make this chain accept" : "delete this chain's rule that accepts"} ${ruleDescription}`;
       refusals.push({ firewall, reason: messageOf(error), remedy });
     }
   }

@@ -54,7 +54,7 @@ export class ForwardRuleReconciler implements AsyncDisposable {
       if (unheard.length > 0) this.#options.log.warn(ignoredRulesWarning(unheard));
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.log.warn("could not place the forward rule", { error: messageOf(error) });
+      this.#options.log.warn("could not add the forward rule", { error: messageOf(error) });
     }
   }
 

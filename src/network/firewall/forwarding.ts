@@ -119,7 +119,7 @@ export class HostForwarding {
     // The table comes first, so that the host is never open.
     await kernel.reconcile(`forwarding/${family}`, tables, signal);
     if (tables.length > 0) this.#closed.add(family);
-    if (!isOn) log.info("switched IP forwarding on", { family, forEverybody: isOpen });
+    if (!isOn) log.info("enabled IP forwarding", { family, forEverybody: isOpen });
     const key = family === 4 ? "net.ipv4.ip_forward" : "net.ipv6.conf.all.forwarding";
     await kernel.reconcile(
       `forwarding/${family}`,

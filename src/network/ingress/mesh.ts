@@ -235,7 +235,7 @@ export class RoutingMesh implements AsyncDisposable {
       await opened.flows.cutForgotten();
       crashPoint("mesh.sweep");
     } catch (error) {
-      if (!opened.stack.disposed) log.warn("cannot sweep published ports that are gone", { error });
+      if (!opened.stack.disposed) log.warn("cannot remove stale published ports", { error });
     }
   }
 

@@ -249,7 +249,10 @@ export class RemoteIpam {
     } catch (error) {
       // compat: plugins older than this method have no capabilities.
       if (!(error instanceof MethodMissing)) throw error;
-      this.#deps.log.debug("an IPAM plugin names no capabilities", { plugin: driver, error: messageOf(error) });
+      this.#deps.log.debug("an IPAM plugin does not report its capabilities", {
+        plugin: driver,
+        error: messageOf(error),
+      });
     }
     const capabilities = {
       requiresMac: response["RequiresMACAddress"] === true,

@@ -52,7 +52,7 @@ export class PredefinedNetworks {
       if (isSettled) log.warn(`the default bridge is in use: ${what} waits for a restart without containers on it`);
     };
     if (config.bridgeDisabled) {
-      if (isUsed) warn("taking it away");
+      if (isUsed) warn("its removal");
       else if (found !== undefined) await this.#drop(found, signal);
       return;
     }

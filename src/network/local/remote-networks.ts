@@ -54,7 +54,7 @@ export class RemoteNetworks {
     await this.#drivers.load();
     for (const { network, isUnfinished } of catalogue.records()) {
       if (isUnfinished !== true) continue;
-      log.info("a network with a plugin was made or removed half: it goes", { network: network.spec.name });
+      log.info("removing a partly created or partly removed plugin network", { network: network.spec.name });
       await this.forget(network);
     }
     await this.#outbox.load();

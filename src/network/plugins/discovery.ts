@@ -95,7 +95,7 @@ function addressOf(file: string, url: string, tls: PluginTls): PluginAddress {
   if (url.startsWith("unix://")) return { kind: "unix", path: url.slice("unix://".length) };
   const http = url.replace(/^tcp:\/\//, tls.certificateFile === undefined ? "http://" : "https://");
   if (!URL.canParse(http) || !/^https?:/.test(http)) {
-    throw new EngineError("invalid", `plugin file ${file} names no address: ${JSON.stringify(url)} is not a URL`);
+    throw new EngineError("invalid", `plugin file ${file} has an invalid address: ${JSON.stringify(url)} is not a URL`);
   }
   return http.startsWith("https:") ? { kind: "https", url: http, tls } : { kind: "http", url: http };
 }

@@ -102,12 +102,12 @@ export class Plugins {
     if (!Array.isArray(list)) {
       throw new EngineError(
         "unavailable",
-        `plugin ${JSON.stringify(name)} did not say what it implements: it answered Plugin.Activate with status ${response.status}`,
+        `plugin ${JSON.stringify(name)} did not report its interfaces: it answered Plugin.Activate with status ${response.status}`,
       );
     }
     const implemented = new Set(list.map(String));
     this.#activated.set(key, implemented);
-    this.#deps.log.info("a plugin is there", { plugin: name, implements: [...implemented] });
+    this.#deps.log.info("activated a plugin", { plugin: name, implements: [...implemented] });
     return implemented;
   }
 
@@ -135,7 +135,7 @@ export class Plugins {
       } catch (error) {
         if (signal.aborted) throw signal.reason;
         if (late.aborted) {
-          const text = `plugin ${JSON.stringify(name)} took ${method} and did not answer within ${responseTimeoutMs / 1000} s`;
+          const text = `plugin ${JSON.stringify(name)} received ${method} but did not respond within ${responseTimeoutMs / 1000} s`;
           throw new EngineError("unavailable", text);
         }
         if (!(error instanceof PluginUnreachable)) throw error;

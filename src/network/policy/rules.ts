@@ -111,7 +111,7 @@ function parsePeer(text: string): RulePeer {
   }
   const word = peerWords.find((one) => one === text);
   if (word !== undefined) return { kind: word };
-  if (text === "none") throw new SyntaxError("none cannot have a port or stand beside other entries");
+  if (text === "none") throw new SyntaxError("none cannot have a port or be combined with other entries");
   if (text === "*") throw new SyntaxError("write any to allow everybody");
   const [first = "", name] = text.split(":");
   const prefix = prefixes.find((one) => one === first);

@@ -70,7 +70,9 @@ export class HostPorts implements Disposable {
   /** Held ports by protocol and number, so that a range of a thousand ports need not be compared with all others. */
   readonly #byPort = new Map<string, Set<Held>>();
   readonly #warn: Log["warn"];
-  readonly #clients = new RelayedClients(() => this.#warn("too many relayed TCP clients, closing the most idle ones"));
+  readonly #clients = new RelayedClients(() =>
+    this.#warn("too many relayed TCP clients, closing the longest idle ones"),
+  );
   #next: number;
 
   constructor(options: {
@@ -166,7 +168,7 @@ export class HostPorts implements Disposable {
         this.#take(binding, request);
       } catch (error) {
         if (!(error instanceof EngineError)) throw error;
-        this.#log.warn("another program has a published port", { ...binding, error: error.message });
+        this.#log.warn("another program is using a published port", { ...binding, error: error.message });
         this.#hold({ binding, holder, descriptor: undefined, server: undefined, isWanted: true });
       }
     }
@@ -242,7 +244,7 @@ export class HostPorts implements Disposable {
       if (protocol === "sctp" || host === undefined || isKernels) continue;
       const start = protocol === "tcp" ? startRelay : startUdpRelay;
       const to = { host, port: binding.containerPort };
-      const onFull = () => this.#warn("too many relayed UDP clients, forgetting the most idle ones", { to });
+      const onFull = () => this.#warn("too many relayed UDP clients, dropping the longest idle ones", { to });
       const end = start({
         descriptor,
         to,

@@ -35,7 +35,7 @@ export function startRelay(options: {
     ] as const) {
       open.add(socket);
       socket.on("error", (error) => {
-        options.log.debug("a relayed connection broke", { to: options.to, error: error.message });
+        options.log.debug("a relayed connection failed", { to: options.to, error: error.message });
         other.destroy();
       });
       socket.on("close", () => open.delete(socket));
@@ -65,7 +65,9 @@ export function startRelay(options: {
 /** Resets every connection to a listening socket. Disposing it closes the socket. */
 export function startRejecter(options: { readonly descriptor: number; readonly log: Log }): Disposable {
   const server = createServer({ pauseOnConnect: true }, (client) => client.resetAndDestroy());
-  server.on("error", (error) => options.log.warn("a published port refuses nobody any more", { error: error.message }));
+  server.on("error", (error) =>
+    options.log.warn("cannot reject connections to a published port", { error: error.message }),
+  );
   server.listen({ fd: options.descriptor });
   server.unref();
   return { [Symbol.dispose]: () => void server.close() };

@@ -154,7 +154,7 @@ function host(port: PublishedPort, facts: FirewallFacts): Verdict {
   const lost = unreachable(port);
   if (lost !== undefined) return lost;
   const closed = chainsOf(port, facts, "input").filter((chain) => chain.policy === "drop" && chain.isEmpty);
-  if (closed.length > 0) return { verdict: "no", why: `${names(closed)} drops everything, answers too` };
+  if (closed.length > 0) return { verdict: "no", why: `${names(closed)} drops everything, including replies` };
   if (port.isRelayed) return { verdict: "yes", why: "through weftd" };
   const { hostAddress } = port;
   if (familyOf(hostAddress) === 6 && isLoopback(hostAddress)) {

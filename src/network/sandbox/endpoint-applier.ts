@@ -159,7 +159,7 @@ export class EndpointApplier implements Disposable {
     try {
       this.#deps.kernel.ensureDnsChains({ path }, chains);
     } catch (error) {
-      this.#deps.log.debug("could not make Docker's chains for names", { error: messageOf(error) });
+      this.#deps.log.debug("could not create Docker's DNS chains", { error: messageOf(error) });
     }
   }
 

@@ -85,7 +85,7 @@ export class Balancers implements AsyncDisposable {
         if (client !== undefined) await this.#apply(client, signal);
       },
       onRefused: (sandbox, error) =>
-        log.error("cannot change a container's balancing, trying again", { sandbox, error: messageOf(error) }),
+        log.error("cannot update a container's load balancing, trying again", { sandbox, error: messageOf(error) }),
       keysPerTurn: 1,
     });
     this.#cutting = new KeyedLoop({

@@ -218,7 +218,7 @@ export class SharedNetworks implements AsyncDisposable {
       await act();
     } catch (error) {
       if (signal.aborted) throw error;
-      this.#deps.log.error("cannot use a swarm network of before the restart", { network: network.spec.name, error });
+      this.#deps.log.error("cannot use a swarm network from before the restart", { network: network.spec.name, error });
     }
   }
 

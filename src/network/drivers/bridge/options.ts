@@ -127,7 +127,7 @@ function parseInterfaces(text: string): readonly string[] {
 /** Checks an interface prefix. A number follows it, so some of the 15 bytes must stay free. */
 function parsePrefix(prefix: string): string {
   if (!isInterfaceName(prefix) || Buffer.byteLength(prefix) > 12) {
-    throw parseFailure(bridgeOptionKeys.interfacePrefix, prefix, "not the beginning of an interface name");
+    throw parseFailure(bridgeOptionKeys.interfacePrefix, prefix, "not a valid interface name prefix");
   }
   return prefix;
 }

@@ -18,7 +18,7 @@ const flags: readonly IpvlanLink["flag"][] = ["bridge", "private", "vepa"];
 /** Parses the options. Other keys are ignored and stay in the spec, as with Docker. @throws {EngineError} `invalid`. */
 export function parseIpvlanOptions(options: NetworkSpec["options"]): IpvlanOptions {
   if (options["macvlan_mode"] !== undefined) {
-    const text = `option macvlan_mode=${options["macvlan_mode"]} is not one of the ipvlan driver: use -d macvlan, or -o ipvlan_mode with l2, l3 or l3s`;
+    const text = `option macvlan_mode=${options["macvlan_mode"]} is not supported by the ipvlan driver: use -d macvlan, or -o ipvlan_mode with l2, l3 or l3s`;
     throw new EngineError("invalid", text);
   }
   const requested = { mode: options["ipvlan_mode"] ?? "", flag: options["ipvlan_flag"] ?? "" };

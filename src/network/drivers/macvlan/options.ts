@@ -21,7 +21,7 @@ export function parseMacvlanOptions(options: NetworkSpec["options"]): MacvlanOpt
   // Ignoring this option would create a macvlan for somebody who wants an ipvlan: the ipvlan driver's option was once
   // spelled this way.
   if (options["ipvlan_mode"] !== undefined) {
-    const text = `option ipvlan_mode=${options["ipvlan_mode"]} is not one of the macvlan driver: use -d ipvlan -o ipvlan_mode=${options["ipvlan_mode"]}`;
+    const text = `option ipvlan_mode=${options["ipvlan_mode"]} is not supported by the macvlan driver: use -d ipvlan -o ipvlan_mode=${options["ipvlan_mode"]}`;
     throw new EngineError("invalid", text);
   }
   const requested = options["macvlan_mode"] ?? "";

@@ -176,7 +176,7 @@ class Overlays implements OverlayDriver {
     this.#encryption.refresh();
     await this.#bringUp(installed, dataPath, signal);
     for (const peer of published.values()) this.#publish(installed, { ...peer, vtep: dataPath.address });
-    this.#deps.log.info("tunnels start at another address", { network: network.id, address: dataPath.address });
+    this.#deps.log.info("the local tunnel address has changed", { network: network.id, address: dataPath.address });
   }
 
   announceAgain(network: Network, endpoint: Endpoint): void {
@@ -258,12 +258,12 @@ class Overlays implements OverlayDriver {
     try {
       const removed = await kernel.sweepPeers(overlayNamespace(network, netnsDirectory), this.#closed.signal);
       installed.isSwept = true;
-      if (removed.length > 0) log.info("swept peers that are gone", { network: network.id, entries: removed.length });
+      if (removed.length > 0) log.info("removed stale peers", { network: network.id, entries: removed.length });
       crashPoint("overlay.sweep");
       await this.#encryption.sweepIfDue();
     } catch (error) {
       if (sweeping.disposed) return;
-      log.warn("cannot sweep peers, trying again", { network: network.id, error });
+      log.warn("cannot remove stale peers, trying again", { network: network.id, error });
       sweeping.use(this.#deps.clock.after(sweepRetryMs, () => this.#sweep(installed)));
     }
   }
@@ -440,7 +440,7 @@ class Overlays implements OverlayDriver {
       await this.#deps.kernel.reconcile(`network/${network.id}`, [], this.#closed.signal);
       await security.unguard(this.#closed.signal);
     } catch (error) {
-      this.#deps.log.warn("cannot remove what is left of a network that did not come up", {
+      this.#deps.log.warn("cannot clean up a network that failed to come up", {
         network: network.id,
         error,
       });

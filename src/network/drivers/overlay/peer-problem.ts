@@ -11,8 +11,9 @@ export function peerProblem(
 ): string | undefined {
   if (subnetFor(subnets, peer.address) === undefined) return "its address is in none of the network's subnets";
   if (peer.mac === floodMac || ((macToBytes(peer.mac)[0] as number) & 1) !== 0)
-    return "its hardware address is a group address";
-  if (isUnspecified(peer.vtep) || isMulticast(peer.vtep)) return "its tunnel endpoint is no host's address";
-  if (family !== undefined && familyOf(peer.vtep) !== family) return "its tunnel endpoint is of another address family";
+    return "its hardware address is a multicast address";
+  if (isUnspecified(peer.vtep) || isMulticast(peer.vtep)) return "its tunnel endpoint is not a host address";
+  if (family !== undefined && familyOf(peer.vtep) !== family)
+    return "its tunnel endpoint has a different address family";
   return undefined;
 }

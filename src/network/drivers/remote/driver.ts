@@ -85,7 +85,7 @@ export class RemoteDrivers {
           await this.#deps.outbox.deliver([name]);
           const { scope } = await capabilitiesOf(signal);
           if (scope === "local") return;
-          const text = `plugin ${JSON.stringify(name)} drives networks of a whole swarm, which this version does not support: expected a driver of scope "local"`;
+          const text = `plugin ${JSON.stringify(name)} has global scope, which this version does not support: expected a driver of scope "local"`;
           throw new EngineError("unsupported", text);
         },
         wantsGateways: async (options, signal) => {
@@ -122,7 +122,7 @@ export class RemoteDrivers {
       try {
         await plugins.call(name, "NetworkDriver.DiscoverNew", body, "Err", signal);
       } catch (error) {
-        log.warn("a plugin did not take this node's address", { plugin: name, error: messageOf(error) });
+        log.warn("cannot send this node's address to a plugin", { plugin: name, error: messageOf(error) });
       }
     }
     return capabilities;
@@ -211,10 +211,14 @@ export class RemoteDrivers {
   async #readInfo(name: string, ids: object, signal: AbortSignal): Promise<void> {
     try {
       const info = await this.#deps.plugins.call(name, "NetworkDriver.EndpointOperInfo", ids, "Err", signal);
-      this.#deps.log.debug("a plugin described an endpoint", { plugin: name, ...ids, info });
+      this.#deps.log.debug("got endpoint information from a plugin", { plugin: name, ...ids, info });
     } catch (error) {
       if (!(error instanceof EngineError)) throw error;
-      this.#deps.log.debug("a plugin did not describe an endpoint", { plugin: name, ...ids, error: error.message });
+      this.#deps.log.debug("cannot get endpoint information from a plugin", {
+        plugin: name,
+        ...ids,
+        error: error.message,
+      });
     }
   }
 

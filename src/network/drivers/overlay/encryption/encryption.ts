@@ -160,11 +160,11 @@ export class Encryption {
       const removed = await kernel.sweepSecurity("host", own, this.#closed.signal);
       this.#isSwept = true;
       if (removed.length === 0) return;
-      log.info("swept security associations that are gone", { objects: removed.length });
+      log.info("removed stale security associations", { objects: removed.length });
       crashPoint("overlay.sweep-security");
     } catch (error) {
       if (this.#closed.signal.aborted) return;
-      log.warn("cannot sweep security associations, trying again", { error });
+      log.warn("cannot remove stale security associations, trying again", { error });
       clock.after(sweepRetryMs, () => void this.sweepIfDue()); // logs its own failure
     }
   }
