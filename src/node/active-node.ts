@@ -427,7 +427,7 @@ export class ActiveNode implements AsyncDisposable {
         isAlone: () => this.agent.lastError !== undefined && rejectionReason(this.agent.lastError) === "",
         credentials: () => this.credentials,
         onFound: (manager) => {
-          log.info("a manager answers at another address", { manager: manager.address });
+          log.info("a manager's address has changed", { manager: manager.address });
           this.#remotes.add(manager);
           this.agent.reconnect();
         },
@@ -452,7 +452,7 @@ export class ActiveNode implements AsyncDisposable {
     if (keys.length === 0 || times === this.#keyTimes) return;
     this.#keyTimes = times;
     if (keys.filter(({ subsystem }) => subsystem === gossipSubsystem).length !== keysPerSubsystem) {
-      this.#options.log.error("the manager sent a number of gossip keys that is not 3", { keys: keys.length });
+      this.#options.log.error("the manager sent the wrong number of gossip keys, expected 3", { keys: keys.length });
       return;
     }
     this.#options

@@ -52,7 +52,7 @@ export async function followHost(membership: LocalMembership, hidden?: IpAddress
   try {
     await membership.change(() => reconcileAddresses(membership, hidden));
   } catch (error) {
-    membership.options.log.error("cannot follow this host to its new address", { error });
+    membership.options.log.error("cannot switch to this host's new address", { error });
   }
 }
 
@@ -78,7 +78,7 @@ async function reconcileAddresses(membership: LocalMembership, hidden: IpAddress
     const proven = runtime.isRegistered ? findAddress(links, node.advertiseAddress) : undefined;
     return membership.noteAddresses({ ...addresses, lastSeen: addresses.lastSeen ?? proven }, links);
   }
-  options.log.info("this node goes on at another address", { from: node.advertiseAddress });
+  options.log.info("this node has switched to a new address", { from: node.advertiseAddress });
   const next = { ...member, addresses: tunnel === undefined ? addresses : atTunnel(member.addresses, tunnel) };
   await membership.moveTo(next);
   await membership.takeUp(next, closed, member);

@@ -34,7 +34,7 @@ export async function checkReached(
     });
   } catch (error) {
     signal.throwIfAborted();
-    const text = `${where} is not an address of this host, and nobody answers there (${messageOf(error)}), so the other nodes would not find this manager: nothing was changed`;
+    const text = `${where} is not an address of this host, and nothing responds there (${messageOf(error)}), so the other nodes would not find this manager: nothing was changed`;
     throw new EngineError("unavailable", text, { cause: error });
   } finally {
     socket.destroy();

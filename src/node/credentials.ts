@@ -36,7 +36,9 @@ export async function loadCredentials({ certificates, clock }: CredentialsOption
   const expired = parseBundle(credentials.chainPem).find(({ validToDate }) => validToDate < now);
   if (expired !== undefined) {
     // Docker's text has no dates, but they show a clock that is ahead.
-    const cause = new Error(`it was valid until ${expired.validToDate.toISOString()}, and now is ${now.toISOString()}`);
+    const cause = new Error(
+      `it was valid until ${expired.validToDate.toISOString()}, and it is now ${now.toISOString()}`,
+    );
     throw new UntimelyCertificate(refusal("expired").message, { cause });
   }
   verifyChain(credentials.chainPem, credentials.rootPem, now);
@@ -64,7 +66,7 @@ export async function loadManagerCredentials(
   const credentials = await issueOwn(options, { ...manager, expired: found }, signal);
   await certificates.save(credentials);
   crashPoint("certificate.reissued");
-  log.info("this manager has made itself a new certificate", { node: manager.nodeId });
+  log.info("this manager has issued itself a new certificate", { node: manager.nodeId });
   return credentials;
 }
 
@@ -93,7 +95,7 @@ export async function signOwn(
 function authorityOf(options: CredentialsOptions, objects: ObjectStore, own: NodeCredentials | undefined) {
   const credentials = () => {
     if (own !== undefined) return own;
-    throw new EngineError("unavailable", "this manager has no certificate to show to an external CA");
+    throw new EngineError("unavailable", "this manager has no certificate to present to an external CA");
   };
   const externalCas = new ExternalCas({ clock: options.clock, credentials });
   const checkNewManager = async () => {}; // it is one already
@@ -117,7 +119,7 @@ async function issueOwn(
   const { certificate } = objects.get("node", nodeId) ?? {};
   if (certificate === undefined || certificate.certificate.length === 0) {
     const reason = certificate?.status?.err ?? "its node is not known";
-    throw new EngineError("unavailable", `cannot make a new certificate for this manager: ${reason}`);
+    throw new EngineError("unavailable", `cannot issue a new certificate for this manager: ${reason}`);
   }
   return { keyPem, chainPem: certificate.certificate, rootPem: objects.cluster().rootCa?.caCert ?? new Uint8Array() };
 }

@@ -31,7 +31,7 @@ export async function stepDown(
     await administration.release(nodeId);
     await objects.changes.until(isDone, until);
   } catch (error) {
-    log.warn("the other managers still count this one: demote it there", { node: nodeId, error });
+    log.warn("the other managers still list this node as a manager: demote it there", { node: nodeId, error });
   }
 }
 

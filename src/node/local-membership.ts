@@ -93,7 +93,7 @@ export class LocalMembership {
       },
       onCopy: (evidence) => {
         this.change(() => this.#stopAsCopy(evidence)).catch((error: unknown) =>
-          options.log.error("cannot stop the work of this copy of a node", { error }),
+          options.log.error("cannot stop the tasks of this duplicate node", { error }),
         );
       },
       onDataPathPort: (dataPathPort) => this.#remember({ dataPathPort }),
@@ -129,7 +129,7 @@ export class LocalMembership {
     if (JSON.stringify(addresses) !== JSON.stringify(this.joined?.addresses)) this.#remember({ addresses });
     const lost = this.joined && lostAddressOf(this.joined, this.own.store?.objects, links);
     if (lost !== undefined && this.#lostAddress === undefined) {
-      this.options.log.warn("this host has lost the address by which the swarm knows it", { ...lost });
+      this.options.log.warn("this host has lost its advertised swarm address", { ...lost });
     }
     this.#lostAddress = lost;
   }
@@ -173,7 +173,7 @@ export class LocalMembership {
       await this.goOn({ ...before, addresses }, signal);
     } catch (error) {
       const reason = messageOf(fromRpc(error));
-      if (reason !== this.#error) this.options.log.error("cannot take up the swarm membership", { error });
+      if (reason !== this.#error) this.options.log.error("cannot resume the swarm membership", { error });
       this.#error = reason;
       if (error instanceof UntimelyCertificate) this.retryAfter(clockCheckMs, () => this.#takeUpAgain());
     }
@@ -271,7 +271,7 @@ export class LocalMembership {
   async #stopAsCopy(copyEvidence: string): Promise<void> {
     if (this.joined === undefined || this.closed.aborted) return;
     this.#error = `this host is a copy of another one, and runs no tasks: ${copyEvidence}. To make it a node of its own, run "docker swarm leave --force" here and join again`;
-    this.options.log.error("this host stays out of the swarm", { error: this.#error });
+    this.options.log.error("this host is a duplicate node, and stays out of the swarm", { error: this.#error });
     await this.save({ ...this.joined, copyEvidence }, "swarm.copy");
     await this.stop();
     await this.underlay.remove();
@@ -281,7 +281,7 @@ export class LocalMembership {
   #takeUpAgain(): void {
     this.change(async () => {
       if (this.joined !== undefined && this.runtime.node === undefined) await this.takeUp(this.joined, this.closed);
-    }).catch((error: unknown) => this.options.log.error("cannot take up the swarm membership", { error }));
+    }).catch((error: unknown) => this.options.log.error("cannot resume the swarm membership", { error }));
   }
 
   #remember(facts: Partial<Pick<Member, "addresses" | "managers" | "dataPathPort">>): void {
@@ -289,7 +289,7 @@ export class LocalMembership {
     this.#record = { ...this.joined, ...facts };
     this.#store
       .save(this.#record)
-      .catch((error: unknown) => this.options.log.error("cannot store what is known of the swarm", { error }));
+      .catch((error: unknown) => this.options.log.error("cannot store this node's swarm state", { error }));
   }
 }
 

@@ -122,7 +122,7 @@ export class NodeGossip implements AsyncDisposable {
         return this.#opened;
       } catch (error) {
         this.error = messageOf(error);
-        log.error("cannot open the gossip, trying again", { error });
+        log.error("cannot start gossip, trying again", { error });
         await clock.sleep(retryMs, signal);
       }
     }

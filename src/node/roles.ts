@@ -34,7 +34,7 @@ export async function changeRole(
     await membership.change(async () => {
       const before = membership.joined;
       if (before === undefined || before.role === role || membership.closed.aborted) return;
-      log.info("this node has another role now", { role });
+      log.info("this node's role has changed", { role });
       const managers = known ?? membership.runtime.node?.managers ?? before.managers;
       const member: Member = { ...before, managers: managers.filter(({ nodeId }) => nodeId !== before.nodeId) };
       if (role === "manager") await promote(membership, await asManager(member), credentials);

@@ -243,7 +243,7 @@ export class SwarmNode implements Swarm {
           this.#member.runtime.stay();
           throw error;
         }
-        this.#options.log.warn("swarm networks are left behind", { error });
+        this.#options.log.warn("cannot remove some swarm networks", { error });
       }
       await this.#member.save({ kind: "leaving" }, "swarm.leaving");
       await this.#member.runtime.node?.leave();

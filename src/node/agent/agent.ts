@@ -153,9 +153,9 @@ export class Agent {
     const { onChange } = managerHosts;
     const probe = async (host: string, signal: AbortSignal) => (await managerHosts.probe(host, signal)) !== "silent";
     const onGone = (host: string) => {
-      log.info("a manager's host does not answer", { host });
+      log.info("a manager's host is not responding", { host });
       onChange(watch.gone);
-      if (this.#currentHost === host) this.#current?.abort(new Error("the manager's host does not answer"));
+      if (this.#currentHost === host) this.#current?.abort(new Error("the manager's host is not responding"));
     };
     const onBack = (host: string) => {
       onChange(watch.gone);
@@ -261,7 +261,9 @@ export class Agent {
     let timeout = this.#timeout.start(0, () => ended.abort(new Error("session initiation timed out")));
     const expectHeartbeat = (afterMs: number) => {
       timeout[Symbol.dispose]();
-      timeout = this.#timeout.start(afterMs, () => ended.abort(new Error("the manager does not answer heartbeats")));
+      timeout = this.#timeout.start(afterMs, () =>
+        ended.abort(new Error("the manager is not responding to heartbeats")),
+      );
     };
     try {
       const client = createClient(Dispatcher, connection.transport);
@@ -299,7 +301,7 @@ export class Agent {
           );
           for (const loop of loops)
             loop.then(
-              () => ended.abort(new Error("a part of the session ended")),
+              () => ended.abort(new Error("a session stream ended")),
               (error) => ended.abort(error),
             );
         }

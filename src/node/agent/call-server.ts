@@ -46,7 +46,7 @@ export class CallServer {
     if (takesCalls) {
       const connect = async () => {
         await this.#serveOn(await openManagerSocket(routeTo(manager), "weft-calls", signal), signal);
-        throw new Error("the manager has closed it");
+        throw new Error("the manager closed the connection");
       };
       const isRetryable = (error: unknown) => !isUnknownProtocol(error);
       const onRetry = (error: unknown) => log.debug("the connection for managers' calls has ended", { error });

@@ -14,5 +14,5 @@ import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 export function checkDemotion(stored: Node | undefined, reported: Node | undefined, peer: ManagerPeer): void {
   const isManager = stored?.spec?.desiredRole === NodeRole.MANAGER && stored.role === NodeRole.MANAGER;
   if (!isManager || reported?.role !== NodeRole.WORKER || peer.nodeId === stored.id) return;
-  throw new EngineError("unavailable", `${peer.address} calls this manager a worker, but its own records do not`);
+  throw new EngineError("unavailable", `${peer.address} lists this manager as a worker, but its own records do not`);
 }

@@ -34,7 +34,7 @@ export async function refuseToManage(
       await client.removeNode({ nodeId, force: true }, { signal: clock.timeout(callTimeoutMs) });
       return new EngineError("invalid", `${what}: ${joinAsWorker}`);
     } catch (error) {
-      log.warn("cannot take back a join as a manager", { manager: address, node: nodeId, error });
+      log.warn("cannot undo a join as a manager", { manager: address, node: nodeId, error });
     } finally {
       connection.close();
     }

@@ -34,7 +34,7 @@ export class HeartbeatSender {
       return createClient(Dispatcher, transport).heartbeat({ sessionId }, { signal: this.#signal });
     }
     if (this.#stream !== "none" && clock.now() - this.#stream.openedAt > streamLifetimeMs) {
-      this.#stream.cancel(new Error("the stream of heartbeats is replaced"));
+      this.#stream.cancel(new Error("the heartbeat stream was replaced"));
       this.#stream = "none";
     }
     const isFirst = this.#stream === "none";
@@ -73,7 +73,7 @@ class HeartbeatStream {
   async exchange(): Promise<HeartbeatResponse> {
     this.#due.resolve();
     const next = await this.#responses.next();
-    if (next.done === true) throw new Error("the manager closed the stream of heartbeats");
+    if (next.done === true) throw new Error("the manager closed the heartbeat stream");
     return next.value;
   }
 

@@ -61,7 +61,7 @@ export async function syncVolumes(leader: Leader, options: VolumeSyncOptions, si
         reported.resolve();
       }
     }),
-    persist("cannot follow the kept volumes", async () => {
+    persist("cannot watch the kept volumes", async () => {
       // Before the report, the leader would leave out the kept volumes that it does not expect here.
       await withSignal(reported.promise, signal);
       for await (assignments of leader.watch({}, { signal })) toApply.notify();

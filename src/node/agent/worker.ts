@@ -258,7 +258,7 @@ export class Worker {
         } catch (error) {
           if (signal.aborted) throw error;
           // An endpoint still uses the network. A later release removes it.
-          this.#options.log.warn("a swarm network stays for now", { network: id, error });
+          this.#options.log.warn("cannot remove a swarm network yet", { network: id, error });
         }
         this.#installed.delete(id);
       });

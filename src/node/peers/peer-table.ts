@@ -377,7 +377,7 @@ class GossipPeerTable implements NodePeerTable {
     try {
       return decode(key, fromBinary(schema, value));
     } catch (error) {
-      this.#warn("a gossip record does not parse", {
+      this.#warn("cannot parse a gossip record", {
         key,
         record: schema.typeName,
         error: messageOf(error),

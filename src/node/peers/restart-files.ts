@@ -75,7 +75,7 @@ export function recordsFile(options: RestartFileOptions): RecordsFile {
         const records = snapshot.read();
         return records && withChanges(records, readChanges());
       } catch (error) {
-        log.debug("cannot read what the previous weftd has left", { path, error });
+        log.debug("cannot read the gossip state saved by the previous weftd", { path, error });
         return undefined;
       }
     },
@@ -116,7 +116,7 @@ function restartFile<T>(name: string, schema: z.ZodType<T>, options: RestartFile
       try {
         return schema.parse(JSON.parse(Buffer.from(seal.open(readFileSync(path), context)).toString()));
       } catch (error) {
-        log.debug("cannot read what the previous weftd has left", { path, error });
+        log.debug("cannot read the gossip state saved by the previous weftd", { path, error });
         return undefined;
       }
     },

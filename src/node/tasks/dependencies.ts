@@ -125,7 +125,7 @@ export class Dependencies {
   #write(act: () => Promise<void>): void {
     this.#writing = this.#writing.then(act).catch((error: unknown) => {
       this.#hasFailed = true;
-      this.#log.error("cannot store what the manager sent for tasks", { error });
+      this.#log.error("cannot store task assignments", { error });
     });
   }
 }

@@ -66,7 +66,7 @@ export async function ensureImage(
       throw new EngineError("not-found", `No such image: ${image}: ${messageOf(error)}`, { cause: error });
     }
     if (isLocal || clock.now() - startedAt >= silenceMs) silent.note(image, clock.now());
-    log.info("cannot pull a task's image, using the one that is here", { image, error: messageOf(error) });
+    log.info("cannot pull a task's image, using the local image", { image, error: messageOf(error) });
     return isHere ? remark(messageOf(error)) : undefined;
   }
 }

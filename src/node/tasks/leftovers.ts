@@ -15,7 +15,7 @@ export async function removeLeftovers(
     } catch (error) {
       signal.throwIfAborted();
       if (!hasCode(error, "not-found")) {
-        log.warn("cannot remove a container that no task has", { container: id, error });
+        log.warn("cannot remove an orphaned task container", { container: id, error });
       }
     }
   });

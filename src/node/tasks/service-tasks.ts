@@ -77,7 +77,7 @@ export async function forgetTasks(
     await removeLeftovers({ containers, files }, { isKept: () => false, log: options.log }, signal);
   };
   void sweep().catch((error: unknown) => {
-    if (!signal.aborted) options.log.warn("cannot remove what tasks left behind", { error });
+    if (!signal.aborted) options.log.warn("cannot clean up after tasks", { error });
   });
 }
 
@@ -132,7 +132,7 @@ export class ServiceTasks {
     this.#taking = this.#taking
       .then(() => this.#ready)
       .then(() => this.#takeQueued())
-      .catch((error: unknown) => this.#options.log.error("cannot take what the manager assigned", { error }));
+      .catch((error: unknown) => this.#options.log.error("cannot apply the manager's assignments", { error }));
   }
 
   /** The node leaves the swarm: ends every task, removes the containers, and accepts no new ones. */
@@ -226,7 +226,7 @@ export class ServiceTasks {
   async #save(task: Task, status: TaskStatus): Promise<void> {
     const { records, log } = this.#options;
     await records.putTask({ task, status }).catch((error: unknown) => {
-      log.error("cannot store a task that was assigned", { task: task.id, error });
+      log.error("cannot store an assigned task", { task: task.id, error });
     });
   }
 
@@ -260,7 +260,7 @@ export class ServiceTasks {
       } catch (error) {
         if (signal.aborted) return;
         // An error in one task must not affect others. Its record stays for the next start.
-        log.error("a task is left as it is", { task: id, error });
+        log.error("cannot manage a task; leaving it unchanged", { task: id, error });
         if (this.#runners.get(id) === runner) this.#runners.delete(id);
       }
       this.#ended.notify();

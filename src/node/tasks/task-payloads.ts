@@ -72,7 +72,7 @@ function targetOf(kind: DependencyKind, { name }: FileTarget): string {
 function ownerOf(text: string, name: string): number {
   if (text === "") return 0;
   if (!/^\d{1,10}$/.test(text)) {
-    throw new EngineError("invalid", `cannot give ${name} to owner ${JSON.stringify(text)}: expected a number`);
+    throw new EngineError("invalid", `cannot set the owner of ${name} to ${JSON.stringify(text)}: expected a number`);
   }
   return Number(text);
 }

@@ -151,7 +151,7 @@ export class TaskRunner {
   }
 
   #halt(): void {
-    this.#halted.abort(new Error("the task is to stop"));
+    this.#halted.abort(new Error("the task is being stopped"));
   }
 
   async #runToEnd(signal: AbortSignal): Promise<void> {
@@ -209,7 +209,7 @@ export class TaskRunner {
       if (!(await untilPrerequisitesExist({ images, clock }, spec, signal))) return;
       await this.#advance(TaskState.REJECTED, unblockedMessage, { err: this.#status.err });
     } catch (error) {
-      if (!signal.aborted) log.info("cannot see what a rejected task lacks", { task: this.#task.id, error });
+      if (!signal.aborted) log.info("cannot check a rejected task's requirements", { task: this.#task.id, error });
     }
   }
 
@@ -403,7 +403,7 @@ export class TaskRunner {
   async #save(): Promise<void> {
     const { save, log } = this.#context;
     await save(this.#task, this.#status).catch((error: unknown) => {
-      log.error("cannot store how far a task is", { task: this.#task.id, error });
+      log.error("cannot store a task's state", { task: this.#task.id, error });
     });
   }
 

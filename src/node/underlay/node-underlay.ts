@@ -325,7 +325,7 @@ export class NodeUnderlay implements AsyncDisposable {
       if (own?.kept.length === 0 && own.address !== node.advertiseAddress) this.#owner.onHidden(own.address);
     } catch (error) {
       if (!signal.aborted)
-        throw new Error(`no manager has taken this node's WireGuard key: ${messageOf(error)}`, { cause: error });
+        throw new Error(`no manager has accepted this node's WireGuard key: ${messageOf(error)}`, { cause: error });
     }
   }
 

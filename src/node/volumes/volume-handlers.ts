@@ -33,7 +33,7 @@ export function volumeHandlers(
     async *compareContent(requests, signal) {
       const iterator = requests[Symbol.asyncIterator]();
       const first = await iterator.next();
-      if (first.done) throw new EngineError("invalid", "the call names no volume");
+      if (first.done) throw new EngineError("invalid", "the call specifies no volume");
       for await (const data of contents.compare(first.value.name, dataOf(iterator), signal)) yield { data };
     },
     async inspectVolume({ name }, signal) {
@@ -76,7 +76,7 @@ async function* connect(
 ): AsyncGenerator<{ readonly data: Uint8Array }> {
   const iterator = requests[Symbol.asyncIterator]();
   const first = await iterator.next();
-  if (first.done || first.value.start === undefined) throw new EngineError("invalid", "the call names no volume");
+  if (first.done || first.value.start === undefined) throw new EngineError("invalid", "the call specifies no volume");
   const output = new PassThrough().on("error", () => {}); // the loop below throws it
   run(first.value.start, { input: dataOf(iterator), output }).then(
     () => output.end(),

@@ -170,7 +170,7 @@ test("a worker follows its host to another address, without a restart", { timeou
     };
     const isWeb = async (asked: Promise<{ readonly stdout: string }>) => (await asked).stdout.trim() === "host2";
     const moves = () =>
-      readFileSync(lab.host(2).logFile, "utf8").match(/this node goes on at another address/g)?.length ?? 0;
+      readFileSync(lab.host(2).logFile, "utf8").match(/this node has switched to a new address/g)?.length ?? 0;
     const first = lab.host(2).address;
     await eventually("all is reached", isWholeAt(first));
 

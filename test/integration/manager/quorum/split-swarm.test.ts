@@ -35,9 +35,9 @@ test("a manager that restarts or loses its leader during a split is not made a w
     // The follower's agent now looks for another manager, and finds the one in whose records it is a worker.
     await plug(leader, "down");
     const logged = () => readFile(lab.host(follower).logFile, "utf8");
-    const outcome = /this node has another role now|calls this manager a worker/;
+    const outcome = /this node's role has changed|lists this manager as a worker/;
     await eventually("the follower has reached the other part", async () => outcome.test(await logged()));
-    assert.doesNotMatch(await logged(), /this node has another role now/);
+    assert.doesNotMatch(await logged(), /this node's role has changed/);
 
     await plug(leader, "up");
     await eventually("the two take changes again", async () => {
