@@ -40,10 +40,10 @@ export function parseTarget(url: Secret<string>, format: string | undefined): Ta
   const parsed = text.length <= maxUrlLength && /^https?:\/\/\S+$/i.test(text) ? URL.parse(text) : null;
   if (parsed === null) {
     const expected = `one URL that begins with https:// or http://, without spaces, of at most ${maxUrlLength} characters`;
-    throw new EngineError("invalid", `invalid URL of a receiver: expected ${expected}`);
+    throw new EngineError("invalid", `invalid receiver URL: expected ${expected}`);
   }
   if (format !== undefined && !isFormat(format)) {
-    throw new EngineError("invalid", `invalid format of a receiver: expected one of ${formats.join(", ")}`);
+    throw new EngineError("invalid", `invalid receiver format: expected one of ${formats.join(", ")}`);
   }
   const target = { url, format: format ?? formatOf(parsed) };
   if (target.format === "ntfy" && parsed.pathname === "/") {

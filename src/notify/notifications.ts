@@ -158,7 +158,7 @@ function nameFor(
   }
   if (!isReceiverName(name)) {
     const expected = "at most 40 letters and digits, with dashes or underscores between them";
-    throw new EngineError("invalid", `invalid name of a receiver: expected ${expected}`);
+    throw new EngineError("invalid", `invalid receiver name: expected ${expected}`);
   }
   const other = known.find((one) => one.name === name);
   if (other === undefined) return name;

@@ -80,7 +80,7 @@ export class Sender {
     if (error === this.#error) return;
     this.#error = error;
     this.#isSaved = false;
-    if (error !== "") this.#options.log.warn("cannot reach a receiver of notifications; retrying", { error });
+    if (error !== "") this.#options.log.warn("cannot reach a notification receiver; retrying", { error });
   }
 
   /** Sending goes on if this fails, because a full disk is one of the problems to report. */
@@ -91,7 +91,7 @@ export class Sender {
       this.#isSaved = true;
     } catch (error) {
       signal.throwIfAborted();
-      this.#options.log.warn("cannot record what a receiver has got; retrying", { error: messageOf(error) });
+      this.#options.log.warn("cannot record which notifications were delivered; retrying", { error: messageOf(error) });
     }
   }
 

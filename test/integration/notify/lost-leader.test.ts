@@ -63,7 +63,7 @@ test("each problem is sent once, and its end once", { timeout: 1_500_000 }, asyn
         [["add", `hooks.example/${token}`], /expected one URL that begins with https:/],
         [["add", urlOf("hook")], /webhook has this URL/],
         [["add", "--name", "away", urlOf("other")], /away exists/],
-        [["add", "--name", urlOf("other"), urlOf("other")], /invalid name/],
+        [["add", "--name", urlOf("other"), urlOf("other")], /invalid receiver name/],
         [["add", "--format", "mail", urlOf("other")], /expected one of webhook, ntfy/],
         [["rm", urlOf("hook")], /no receiver has this name; the swarm has: away, heartbeat, ntfy, webhook$/m],
       ] as const) {
@@ -127,7 +127,7 @@ test("each problem is sent once, and its end once", { timeout: 1_500_000 }, asyn
         await docker(1, "secret inspect weft-notify-webhook weft-notify-away"),
         ...(await Promise.all(lab.hosts.map(({ logFile }) => readFile(logFile, "utf8")))),
       ].join("\n");
-      assert.match(outputs, /cannot reach a receiver of notifications/);
+      assert.match(outputs, /cannot reach a notification receiver/);
       for (const part of [token, new URL(receiver.origin).host]) assert.ok(!outputs.includes(part), part);
     });
   });
