@@ -38,7 +38,7 @@ export async function suggestFromAudit(
   const findings = await checkNodes(sources, { ...request, ...report });
   for (const idle of await idleServices(sources, { ...request, ...report })) {
     findings.notes.add(
-      `${idle} does not run, and made no connection during the audit: run it once, or add its rules by hand`,
+      `${idle} is not running, and made no connection during the audit: run it once, or add its rules by hand`,
     );
   }
   const [services, networks] = [await listServices(sources), await sources.networks.list()];

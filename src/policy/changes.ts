@@ -118,7 +118,10 @@ export async function labelNetwork(
   const { id, spec, scope } = await sources.networks.find(name);
   if (scope !== "swarm" || spec.driver !== "overlay") {
     const advice = 'Create it again with the labels; with compose, "docker compose down" and "up" do that';
-    throw new EngineError("unsupported", `cannot change network ${spec.name}: it is no overlay of a swarm. ${advice}`);
+    throw new EngineError(
+      "unsupported",
+      `cannot change network ${spec.name}: it is not a swarm overlay network. ${advice}`,
+    );
   }
   const foreign =
     Object.keys(add).find((label) => !isPolicyLabel(label)) ?? remove.find((label) => !isPolicyLabel(label));

@@ -46,7 +46,7 @@ export interface SideFlows extends Workload {
 /** Bridges deliver multicast without these reports of membership. */
 const igmp = "2";
 
-export const repeatAudit = "let the audit go on, and choose the time after that with --since";
+export const repeatAudit = "let the audit continue, and choose the time after that with --since";
 
 /** The present rules and the missing ones; undefined if the side needs no label. Pure but for `findings`. */
 export function suggestRules(input: SideFlows, findings: Findings): readonly Rule[] | undefined {
@@ -152,7 +152,7 @@ function rulesForLookups({ identity, flows, kept }: SideRules, { gaps, notes }: 
     } else if (isExpressible("to", rule)) {
       notes.add("NAME:icmp keeps a name resolving that was looked up, but not called");
       return [rule];
-    } else notes.add(`${identity.name} gets no rule for its lookups of names that are no host names`);
+    } else notes.add(`${identity.name} gets no rule for its lookups of names that are not host names`);
     return [];
   });
 }

@@ -37,7 +37,7 @@ test("weft deploy while something else is broken", { timeout: 1_200_000 }, async
       async () => {
         await project.run(...weft, "policy", "audit", "shop");
         assert.match(await project.deploy(), /^Nothing changes\.$/m);
-        assert.match((await project.run(...weft, "policy", "suggest", "shop")).output, /shop_migrate does not run/);
+        assert.match((await project.run(...weft, "policy", "suggest", "shop")).output, /shop_migrate is not running/);
         await project.define({
           web: web("1"),
           migrate: { ...job("curl -m 3 web"), labels: { "weft.allow.to": "none" } },
@@ -69,7 +69,7 @@ test("weft deploy while something else is broken", { timeout: 1_200_000 }, async
         await project.deploy("--pull");
         assert.equal(await project.exec("web", "echo $NEWER"), "yes");
       });
-      await project.fails(/cannot look for a newer .*nothing was changed/, "--pull");
+      await project.fails(/cannot check for a newer .*nothing was changed/, "--pull");
     });
 
     await t.test("services that had a task on a node that is down are updated", async () => {

@@ -166,7 +166,7 @@ test("a stack stays locked down", { timeout: 900_000 }, async (t) => {
         const network = (status: number, ...options: readonly string[]) =>
           weft(status, "policy", "network", "shop_default", ...options);
         assert.match(await network(1, "--from", "api:http"), /expected a port/);
-        assert.match(await weft(1, "policy", "network", "bridge", "--from", "none"), /no overlay of a swarm/);
+        assert.match(await weft(1, "policy", "network", "bridge", "--from", "none"), /not a swarm overlay network/);
         await network(0, "--from", "api:80,wbe");
         assert.match(await weft(0, "policy", "ls"), /network shop_default: "wbe" .* mean web\?/);
         assert.deepEqual(await callers(), { api: true, web: false });
