@@ -31,7 +31,7 @@ export function findWorkloadProblems(workloads: Workloads, nowMs: number): reado
 function ofManager({ id, name, state, reachability }: NodeFacts): Found {
   // A node that is down is reported as that.
   if (state === "down" || reachability !== "unreachable") return [];
-  const evidence = ["The other managers do not reach it on port 2377"];
+  const evidence = ["The other managers cannot reach it on port 2377"];
   const command = shell`docker node inspect --pretty ${id}`;
   return [{ code: "WEFT420", severity: "error", what: `Manager ${name} is unreachable`, evidence, command }];
 }
