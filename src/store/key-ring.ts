@@ -72,7 +72,8 @@ export class KeyRing implements Seal {
     }
     const number = ((sealed[1] as number) << 8) | (sealed[2] as number);
     const seal = this.#seals[number];
-    if (seal === undefined) throw new DecodeError("sealed value", 1, `sealed with key ${number}, which is not here`);
+    if (seal === undefined)
+      throw new DecodeError("sealed value", 1, `sealed with key ${number}, which is not available`);
     return seal.open(sealed.subarray(headerBytes), context);
   }
 }

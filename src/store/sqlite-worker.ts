@@ -19,7 +19,7 @@ const damagedFile: readonly number[] = [11, 26];
 
 function reasonOf(error: unknown): string {
   const code = ((error as { readonly errcode?: number } | null)?.errcode ?? 0) & 0xff;
-  if (code === fullDisk) return `the disk that ${path} is on is full: make room there`;
+  if (code === fullDisk) return `the disk that ${path} is on is full: free some space`;
   if (damagedFile.includes(code)) return `${messageOf(error)}: check the disk with 'dmesg', and restore a backup`;
   if (!brokenDisk.includes(code)) return messageOf(error);
   return `${messageOf(error)}: the disk that ${path} is on cannot be written; 'dmesg' says why`;
@@ -66,7 +66,7 @@ try {
     }
     if ("scrub" in message) {
       try {
-        const failure = scrub() ? {} : { message: "somebody else reads the database" };
+        const failure = scrub() ? {} : { message: "another process is reading the database" };
         send({ kind: "scrubbed", scrub: message.scrub, ...failure });
       } catch (error) {
         send({ kind: "scrubbed", scrub: message.scrub, message: reasonOf(error) });

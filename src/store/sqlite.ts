@@ -96,7 +96,7 @@ class SqliteStore implements Store, AsyncDisposable {
     worker.on("message", (reply: WorkerReply) => this.#onReply(reply));
     worker.on("error", (error) => this.#fail(messageOf(error)));
     worker.on("exit", () => {
-      if (!this.#closed) this.#fail("the store's worker has ended");
+      if (!this.#closed) this.#fail("the store's worker exited");
     });
   }
 

@@ -135,7 +135,7 @@ test("a full disk is reported as one, and with space again the store goes on", {
       await writeFile(`${place}/ballast`, Buffer.alloc(1 << 20)).catch(() => {});
       await assert.rejects(put("large", new Uint8Array(100_000)), {
         code: "unavailable",
-        message: `cannot write to the store: the disk that ${place}/db is on is full: make room there`,
+        message: `cannot write to the store: the disk that ${place}/db is on is full: free some space`,
       });
       await rm(`${place}/ballast`);
       await put("large", new Uint8Array(100_000));

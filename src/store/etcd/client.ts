@@ -97,7 +97,7 @@ export class EtcdClient implements Disposable {
     }
     try {
       for await (const { TTL } of this.lease.leaseKeepAlive(requests(), options)) return TTL;
-      throw new ConnectError("etcd closed the renewal of a lease", Code.Unavailable);
+      throw new ConnectError("etcd closed the lease keep-alive stream", Code.Unavailable);
     } finally {
       done.resolve();
     }

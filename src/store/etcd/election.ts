@@ -116,7 +116,7 @@ export class Election {
     const { clock, log } = this.#options;
     while (!signal.aborted) {
       await work().catch((error: unknown) => {
-        if (!signal.aborted) log.debug("no part in the election now", { error });
+        if (!signal.aborted) log.debug("cannot take part in the leader election now", { error });
       });
       await clock.sleep(retryMs, signal).catch(() => {}); // ended
     }
@@ -207,7 +207,7 @@ export class Election {
     if (lease === undefined) return;
     this.#lease = undefined;
     await this.#options.client.lease.leaseRevoke({ ID: lease.id }, { timeoutMs: revokeTimeoutMs }).catch(() => {});
-    lease.ended.abort(new Error("the lease was given up"));
+    lease.ended.abort(new Error("the lease was released"));
   }
 
   #publish(): void {

@@ -98,7 +98,7 @@ export class EtcdMember implements AsyncDisposable {
    */
   get problem(): string {
     return (
-      this.#problem || (this.#shortRuns >= maxShortRuns ? `etcd keeps ending on this manager: ${this.#crash}` : "")
+      this.#problem || (this.#shortRuns >= maxShortRuns ? `etcd keeps exiting on this manager: ${this.#crash}` : "")
     );
   }
 
@@ -137,7 +137,7 @@ export class EtcdMember implements AsyncDisposable {
       }
       if (!this.isRunning && this.#again === undefined) break;
     }
-    throw new EngineError("unavailable", `etcd does not start: ${this.#lastLines.join(" / ") || "it says nothing"}`);
+    throw new EngineError("unavailable", `etcd does not start: ${this.#lastLines.join(" / ") || "no output"}`);
   }
 
   /**
@@ -202,7 +202,7 @@ export class EtcdMember implements AsyncDisposable {
     const sockets = members.filter((member) => member !== name).map((member) => this.socketOf(member));
     const queries = sockets.map((socket) => queryVersions(socket, clock.timeout(statusMs)));
     const { server } = await Promise.any(queries).catch((cause: unknown) => {
-      throw new EngineError("unavailable", "no other manager's etcd answers with its version", { cause });
+      throw new EngineError("unavailable", "no other manager's etcd reported its version", { cause });
     });
     return chooseBeside(server, found);
   }
@@ -249,8 +249,8 @@ export class EtcdMember implements AsyncDisposable {
         // compat: etcd ends with this code when it learns that it was removed from the cluster, and at each start after
         // that.
         if (code === 0) return void this.#retryUnless(this.#options.onRemoved(), cluster); // never rejects
-        log.error("etcd has ended; starting it again", { code, reason, words: this.#lastLines });
-        this.#crash = reason ?? this.#lastLines.at(-1) ?? "it says nothing";
+        log.error("etcd exited; restarting it", { code, reason, words: this.#lastLines });
+        this.#crash = reason ?? this.#lastLines.at(-1) ?? "no output";
         // Without a code, something else has killed it.
         if (code === null || ++this.#shortRuns < maxShortRuns) this.#beginAfter(restartMs, cluster);
         else void this.#replaceOrRetry(cluster, reason); // never rejects

@@ -17,7 +17,7 @@ export async function monitorQuota(
 ): Promise<void> {
   while (!signal.aborted) {
     await reclaimSpace(client, log, signal).catch((error: unknown) =>
-      log.debug("etcd's space cannot be looked at", { error }),
+      log.debug("cannot check etcd's database size", { error }),
     );
     await clock.sleep(checkIntervalMs, signal).catch(() => {}); // ended
   }

@@ -205,7 +205,7 @@ export class SharedStore implements Store {
         if (signal.aborted) return;
         // A watch that etcd's election has ended goes on where it was. Reading all again would add to the load.
         isCompared &&= error instanceof ConnectError && error.code === Code.Unavailable;
-        log.debug("the copy of the swarm's state waits for etcd", { error });
+        log.debug("the local copy of the swarm's state is waiting for etcd", { error });
         await clock.sleep(reconnectMs, signal).catch(() => {}); // ended
       }
     }
@@ -226,7 +226,7 @@ export class SharedStore implements Store {
     // Everything is read, because changes from before the watch may be compacted. This also corrects the copy after a
     // problem.
     const { revision, entries } = await client.list(prefix, { signal, timeoutMs: readMs });
-    if (revision < this.#copied) throw new EngineError("unavailable", "this member of etcd is behind");
+    if (revision < this.#copied) throw new EngineError("unavailable", "this etcd member is behind");
     const shared = new Map(entries.map((entry) => [decode(entry.key), entry.value]));
     const changes: Change[] = [];
     for (const { key, value } of await local.list(prefix)) {

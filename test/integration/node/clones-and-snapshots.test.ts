@@ -180,7 +180,7 @@ test("one of three managers", async (t) => {
       await writeFile(`${programs}/etcd.broken`, "");
       await restart(lab, 3, { environment: { PATH: `${programs}:${process.env["PATH"]}` } });
       await join(3);
-      await untilError(lab, 3, /etcd keeps ending.*broken/);
+      await untilError(lab, 3, /etcd keeps exiting.*broken/);
       const status = "node inspect host3 -f {{.ManagerStatus.Reachability}},{{.Status.Message}}";
       assert.equal(await docker(1, status), "unknown,this manager does not vote yet");
       await rm(`${programs}/etcd.broken`);
@@ -255,7 +255,7 @@ test("one of three managers", async (t) => {
           sh('dd if=/dev/zero of="$1" bs=64k count=1 conv=notrunc', `${disk}/etcd/data/member/snap/db`),
         );
         await eventually("the reason is shown", async () =>
-          /etcd keeps ending.*invalid database/.test(await docker(3, "info -f {{.Swarm.Error}}")),
+          /etcd keeps exiting.*invalid database/.test(await docker(3, "info -f {{.Swarm.Error}}")),
         );
       });
       await takesPart("repaired");
