@@ -240,7 +240,7 @@ function onlyWhenVerified(socket: TLSSocket, verify: () => void): void {
 function verifyManager(socket: TLSSocket, trust: Extract<Trust, { kind: "root" }>): void {
   const { rootPem, serverName, own, onIdentity } = trust;
   const leaf = socket.getPeerX509Certificate();
-  if (leaf === undefined) throw new EngineError("invalid", "the manager shows no certificate");
+  if (leaf === undefined) throw new EngineError("invalid", "the manager presented no certificate");
   // The intermediates of our own certificate are signed by the root we trust. With them we recognise a manager that
   // was renewed in a rotation while this node was away.
   const trusted = Buffer.concat([rootPem, intermediatesOf(own?.chainPem ?? new Uint8Array())]);

@@ -129,7 +129,7 @@ async function verifiedPublicKey(csrPem: Uint8Array): Promise<x509.PublicKey> {
   } catch (cause) {
     throw new EngineError("invalid", `cannot read the certificate request: ${messageOf(cause)}`, { cause });
   }
-  throw new EngineError("invalid", "cannot accept the certificate request: its signature is not by its own key");
+  throw new EngineError("invalid", "cannot accept the certificate request: its signature does not match its key");
 }
 
 /** A serial number of 20 bytes, positive and without a leading zero byte. */

@@ -36,7 +36,7 @@ export function parseBundle(pem: Uint8Array): readonly X509Certificate[] {
   try {
     return blocks.map((block) => new X509Certificate(block));
   } catch (cause) {
-    throw new EngineError("invalid", "cannot read certificates: one of them does not parse", { cause });
+    throw new EngineError("invalid", "cannot read certificates: one of them cannot be parsed", { cause });
   }
 }
 
@@ -79,7 +79,7 @@ export function intermediatesOf(chainPem: Uint8Array): Uint8Array {
 export function verifyRoots(rootPem: Uint8Array, now: Date): void {
   for (const root of parseBundle(rootPem)) {
     checkDates(root, now);
-    if (!isIssuedBy(root, root)) throw new EngineError("invalid", "the root certificate is not signed by itself");
+    if (!isIssuedBy(root, root)) throw new EngineError("invalid", "the root certificate is not self-signed");
   }
 }
 
@@ -138,7 +138,7 @@ export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate
 function checkDates(certificate: X509Certificate, now: Date): void {
   if (now < certificate.validFromDate || now > certificate.validToDate) {
     throw new UntimelyChain(
-      `certificate ${certificate.serialNumber} is valid from ${certificate.validFrom} to ${certificate.validTo}, and it is ${now.toISOString()}`,
+      `certificate ${certificate.serialNumber} is valid from ${certificate.validFrom} to ${certificate.validTo}, and it is now ${now.toISOString()}`,
     );
   }
 }

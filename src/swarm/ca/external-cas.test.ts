@@ -136,7 +136,7 @@ describe("an external CA", needsProgram("openssl"), () => {
     await assert.rejects(externalCas.check(url, other.certificatePem, signal), foreign);
     await assert.rejects(sign({ success: false, errors: [{ code: 5100, message: "policy" }] }), /it refused: policy/);
     await assert.rejects(sign({ success: true, result: {} }), /contains no certificate/);
-    await assert.rejects(sign("<html>"), /its answer is not JSON/);
+    await assert.rejects(sign("<html>"), /its response is not JSON/);
     await assert.rejects(sign(" ".repeat(256 * 1024 + 1)), /the response is longer than 262144 bytes/);
     answer = { status: 404, body: "no such page" };
     const order = { csrPem: new Uint8Array(), subject: { CN: "x", names: [] }, hosts: [] };
@@ -160,7 +160,7 @@ describe("what an external CA has signed", needsProgram("openssl"), () => {
     verifySignedNode(chainPem, { csrPem, identity, rootPem }, now);
     const refused = (pem: Uint8Array, reason: RegExp) =>
       assert.throws(() => verifySignedNode(pem, { csrPem, identity, rootPem }, now), reason);
-    refused((await issue(authority)).chainPem, /is not for the key of the request/);
+    refused((await issue(authority)).chainPem, /does not match the key of the request/);
     const signed = async (by: Authority, to: Identity) =>
       await signNodeCertificate(by, { csrPem, identity: to, validityMs: 3_600_000 }, sources);
     refused(await signed(authority, { ...identity, nodeId: "m".repeat(25) }), /and not for manager n{25}/);
@@ -178,7 +178,7 @@ describe("what an external CA has signed", needsProgram("openssl"), () => {
     verifyCrossSigned(await crossSign(authority, next.certificatePem, sources), roots, now);
     assert.throws(
       () => verifyCrossSigned(authority.certificatePem, roots, now),
-      /is not for the key of the coming root/,
+      /does not match the key of the new root/,
     );
     assert.throws(() => verifyCrossSigned(next.certificatePem, roots, now), /is not signed by the swarm's root CA/);
     const order = await createRootRequest(next.certificatePem, next.keyPem);

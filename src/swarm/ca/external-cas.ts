@@ -141,7 +141,7 @@ function certificateIn(response: string): Uint8Array {
   try {
     parsed = JSON.parse(response);
   } catch {
-    throw new Error("its answer is not JSON");
+    throw new Error("its response is not JSON");
   }
   const { success, result, errors } = (parsed ?? {}) as {
     success?: unknown;
@@ -152,7 +152,7 @@ function certificateIn(response: string): Uint8Array {
     const reason = Array.isArray(errors) ? errors.map(({ message }) => String(message)).join("; ") : "";
     throw new Error(`it refused: ${reason === "" ? "no reason given" : reason.slice(0, shownBytes)}`);
   }
-  if (typeof result.certificate !== "string") throw new Error("its answer contains no certificate");
+  if (typeof result.certificate !== "string") throw new Error("its response contains no certificate");
   return new TextEncoder().encode(result.certificate);
 }
 
@@ -165,7 +165,7 @@ function tlsReason(error: unknown): string {
   }
   const text = messageOf(error);
   return /alert|ECONNRESET|socket hang up/.test(`${code} ${text}`)
-    ? `it ended the connection; does it trust the swarm's root CA for client certificates? (${text})`
+    ? `it closed the connection; does it trust the swarm's root CA for client certificates? (${text})`
     : text;
 }
 

@@ -35,9 +35,9 @@ export function checkGivenRoot(rootPem: Uint8Array, keyPem: Secret<string> | und
   if (root === undefined) throw invalid("no valid root CA certificates found");
   signingAlgorithmOf(root.publicKey);
   if (!isIssuedBy(root, root)) {
-    throw invalid("the desired CA certificate is not a root: it is not signed by itself, with SHA-256 or better");
+    throw invalid("the desired CA certificate is not a root: it is not self-signed with SHA-256 or better");
   }
-  if (!root.ca) throw invalid("the desired CA certificate is not that of an authority: CA:TRUE is missing");
+  if (!root.ca) throw invalid("the desired CA certificate is not a CA certificate: CA:TRUE is missing");
   if (keyPem !== undefined) {
     const key = parsePrivateKey(keyPem);
     if (!root.checkPrivateKey(key)) throw invalid("certificate key mismatch");

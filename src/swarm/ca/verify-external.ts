@@ -20,7 +20,7 @@ export function verifySignedNode(
 ): void {
   const leaf = onlyOne(certificatePem);
   const { csrPem, identity, rootPem } = requested;
-  if (!spkiOf(leaf).equals(requestedKey(csrPem))) throw wrong("is not for the key of the request");
+  if (!spkiOf(leaf).equals(requestedKey(csrPem))) throw wrong("does not match the key of the request");
   const found = leaf.ca ? undefined : tryIdentityOf(leaf);
   if (found?.nodeId !== identity.nodeId || found.role !== identity.role || found.clusterId !== identity.clusterId) {
     throw wrong(`is for ${JSON.stringify(leaf.subject)} and not for ${identity.role} ${identity.nodeId}`);
@@ -46,12 +46,12 @@ export function verifyCrossSigned(
 ): void {
   const signed = onlyOne(crossSignedPem);
   const [next] = parseBundle(roots.nextPem);
-  if (next === undefined || !spkiOf(signed).equals(spkiOf(next))) throw wrong("is not for the key of the coming root");
+  if (next === undefined || !spkiOf(signed).equals(spkiOf(next))) throw wrong("does not match the key of the new root");
   // The names are compared byte for byte, because engines compare issuers and subjects like this.
   if (!Buffer.from(subjectOf(signed)).equals(Buffer.from(subjectOf(next)))) {
     throw wrong(`is for ${JSON.stringify(signed.subject)} and not for ${JSON.stringify(next.subject)}`);
   }
-  if (!signed.ca) throw wrong('is not that of an authority: the external CA needs a profile "CA" with is_ca');
+  if (!signed.ca) throw wrong('is not a CA certificate: the external CA needs a profile "CA" with is_ca');
   checkIssuer(signed, roots.currentPem, now);
 }
 

@@ -69,7 +69,7 @@ export function chooseTraefik(
   } catch (error) {
     if (!(error instanceof SettingsError)) throw error;
     const isNamed = traefikService !== undefined || files.length > 0;
-    const hint = "name its files with --traefik-file, or go by labels alone with --traefik-service ''";
+    const hint = "name its files with --traefik-file, or use only labels with --traefik-service ''";
     const reason =
       service === undefined
         ? error.message

@@ -21,9 +21,7 @@ export class ResourceTable implements NodeResources, AsyncDisposable {
   readonly #table: StoredTable<EncodedResource>;
 
   constructor(deps: StoredTableDeps) {
-    this.changes = new Hub((error) =>
-      deps.log.error("a listener has failed on a change of the swarm's resources", { error }),
-    );
+    this.changes = new Hub((error) => deps.log.error("a listener for swarm resource changes failed", { error }));
     this.#table = new StoredTable(deps, {
       prefix: "node-resource",
       codec: { version: 1, upgrade: (json) => stored.parse(json) },

@@ -68,7 +68,7 @@ export class ObjectStore implements ClaimsView, Disposable {
 
   private constructor(options: StoreOptions, tables: Tables, index: bigint) {
     const { log } = options;
-    this.changes = new Hub(log && ((error) => log.error("a listener has failed on a change of the swarm", { error })));
+    this.changes = new Hub(log && ((error) => log.error("a listener for swarm state changes failed", { error })));
     this.#store = options.store;
     this.#seal = options.seal;
     this.#clock = options.clock;

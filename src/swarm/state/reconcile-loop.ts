@@ -45,7 +45,7 @@ export class ReconcileLoop implements Disposable {
         await this.#round();
       } catch (error) {
         if (this.#isClosed) break;
-        log.error("a round failed", { loop: name, error });
+        log.error("a reconciliation round failed", { loop: name, error });
         this.#retry?.[Symbol.dispose]();
         this.#retry = clock.after(retryMs, () => this.trigger());
       }

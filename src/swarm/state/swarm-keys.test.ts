@@ -87,7 +87,7 @@ describe("SwarmKeys", () => {
     await put(keys.shown(unlockKey));
     const after = keys.seal.seal(plain, context);
     assert.equal(text(copy.seal.open(before, context)), "planted");
-    assert.throws(() => copy.seal.open(after, context), /sealed with key \d, which is not here/);
+    assert.throws(() => copy.seal.open(after, context), /sealed with key \d, which is not available/);
     const unlocked = await SwarmKeys.unlock(options, unlockKey);
     for (const sealed of [before, after]) assert.equal(text(unlocked.seal.open(sealed, context)), "planted");
   });

@@ -54,7 +54,7 @@ export function checkBackupLabels(spec: ServiceSpec): void {
       );
     }
     if (label === backupDump && writtenVolumesOf(spec).size !== 1) {
-      throw refuse(`a dump stands for one volume, but the service can write to ${writtenVolumesOf(spec).size}`);
+      throw refuse(`a dump covers one volume, but the service can write to ${writtenVolumesOf(spec).size}`);
     }
   }
 }
