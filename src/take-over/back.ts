@@ -53,7 +53,7 @@ export async function goBack({ leave }: { readonly leave: boolean }, print: Prin
   const isUp = weftdIn(hostPaths.pidFile) !== undefined && (await isAnswering(socket));
   const made = isUp && !leave ? await madeSince(journal, signal) : [];
   if (made.length > 0) {
-    const what = `Docker does not know ${made.join(", ")}, made since the take-over`;
+    const what = `Docker does not know ${made.join(", ")}, created since the take-over`;
     const help = "with --leave it goes back without them; their files stay in /var/lib/weft until the next take-over";
     throw new EngineError("conflict", `cannot go back to Docker yet: ${what}; ${help}`);
   }
@@ -76,7 +76,7 @@ export async function goBack({ leave }: { readonly leave: boolean }, print: Prin
   await startUnits(units);
   writeEnvironment({});
   await writeJournal(dataRoot, { ...returning, phase: "back" });
-  print("Docker runs again. Weft's own data stays in /var/lib/weft until the next take-over.");
+  print("Docker is running again. Weft's own data stays in /var/lib/weft until the next take-over.");
 }
 
 /** Whether this host runs on Docker's files, and Docker is still there to use them again. */

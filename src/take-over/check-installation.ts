@@ -21,7 +21,7 @@ async function serviceSettings({ dockerd }: Facts): Promise<readonly Finding[]> 
     found.push({ kind: "comes", about: "environment", text: `${names.join(", ")}, in ${hostPaths.environmentFile}` });
   }
   if (dockerd.pid === undefined) {
-    const text = `dockerd does not run, so its flags and variables are not known: put proxies and credentials into ${hostPaths.environmentFile}`;
+    const text = `dockerd is not running, so its flags and variables are not known: put proxies and credentials into ${hostPaths.environmentFile}`;
     found.push({ kind: "differs", about: "environment", text });
   }
   const units = (await dockerService(dockerd).dependents()).join(", ");
@@ -38,7 +38,7 @@ async function serviceSettings({ dockerd }: Facts): Promise<readonly Finding[]> 
   const dropIns = isService() ? (await readDropIns()).join("\n") : "";
   if (/^\s*ExecStart\s*=/m.test(dropIns)) {
     const text =
-      "ExecStart in a drop-in of docker.service will be ignored: its flags come, and later ones go into /etc/default/weft";
+      "ExecStart in a drop-in of docker.service will be ignored: its flags are migrated, and later ones go into /etc/default/weft";
     found.push({ kind: "differs", about: "drop-ins", text });
   }
   for (const [line] of dropIns.matchAll(/^\s*Exec(?!Start\s*=)\w+\s*=.+/gm)) {

@@ -84,7 +84,7 @@ async function programs({ dockerd }: Facts): Promise<readonly Finding[]> {
   } catch (error) {
     const output = (error as { readonly stderr?: string }).stderr ?? messageOf(error);
     found.push(
-      stops("settings", `weftd does not take Docker's settings: ${output.replace(/^weftd: /, "").split("\n")[0]}`),
+      stops("settings", `weftd does not accept Docker's settings: ${output.replace(/^weftd: /, "").split("\n")[0]}`),
     );
   }
   return found;
@@ -109,7 +109,7 @@ function settings(reported: z.output<typeof info>): readonly Finding[] {
   }
   for (const plugin of reported.Plugins?.Authorization ?? []) {
     if (findPlugin(plugin, pluginDirectories) !== undefined) {
-      found.push({ kind: "comes", about: "security", text: `the authorization plugin ${plugin} is asked as before` });
+      found.push({ kind: "comes", about: "security", text: `the authorization plugin ${plugin} is used as before` });
     } else {
       const reason = `has no socket in ${pluginDirectories.sockets} and no file, so weftd would refuse every request`;
       found.push(stops("security", `the authorization plugin ${plugin} ${reason}: run it as a service of the host`));
@@ -119,7 +119,7 @@ function settings(reported: z.output<typeof info>): readonly Finding[] {
 }
 
 function managedPlugin({ name, isEnabled }: ReturnType<typeof readManagedPlugins>[number]): Finding {
-  const text = `the plugin ${name} cannot come, because weftd does not run those of 'docker plugin install'`;
+  const text = `the plugin ${name} cannot be migrated, because weftd does not run plugins from 'docker plugin install'`;
   return { kind: isEnabled ? "stays" : "differs", about: "plugins", text };
 }
 
@@ -142,7 +142,7 @@ function imageFindings({ converted: { images, store }, containerd }: Facts): rea
     "they get new ids, and can still be found by their old ones",
     ...(others.length === 0
       ? []
-      : [`Weft keeps one platform of each image, so ${others.length} further ones do not come`]),
+      : [`Weft keeps one platform of each image, so ${others.length} further ones are not migrated`]),
   ];
   return [
     { kind: "comes", about: "images", text: `${images.length}, with their names` },
@@ -168,16 +168,20 @@ function things({ converted, ran }: Facts): readonly Finding[] {
     comes("networks", `${networks.filter(({ name }) => !predefinedNames.has(name)).length}, with their subnets`),
     ...(running.length === 0 ? [] : [downtime(running.map(({ record }) => record))]),
     ...left.map(
-      ({ what, why: reason }): Finding => ({ kind: "stays", about: "left", text: `${what} cannot come: ${reason}` }),
+      ({ what, why: reason }): Finding => ({
+        kind: "stays",
+        about: "left",
+        text: `${what} cannot be migrated: ${reason}`,
+      }),
     ),
-    ...(brief.length === 0 ? [] : [differs("--rm", `${named(brief)} will end with Docker, and are then removed`)]),
+    ...(brief.length === 0 ? [] : [differs("--rm", `${named(brief)} will stop with Docker, and then be removed`)]),
     ...(paused.length === 0 ? [] : [differs("paused", `${named(paused)} will run again, and not be paused`)]),
     ...(local.length === 0
       ? []
       : [
           differs(
             "logs",
-            `${named(local)} begin anew in docker logs: only files of Docker's driver "json-file" can come`,
+            `${named(local)} will start empty in docker logs: only files of Docker's driver "json-file" can be migrated`,
           ),
         ]),
   ];
@@ -190,7 +194,7 @@ async function userRules(): Promise<readonly Finding[]> {
     const listed = await run([program, "-w", "-S", "DOCKER-USER"]).catch(() => "");
     const own = listed.split("\n").filter((line) => line.startsWith("-A") && line !== "-A DOCKER-USER -j RETURN");
     if (own.length === 0) continue;
-    const text = "the rules in the chain DOCKER-USER will decide nothing: put them into the table inet user-weft";
+    const text = "the rules in the chain DOCKER-USER will have no effect: put them into the table inet user-weft";
     return [{ kind: "differs", about: "firewall", text }];
   }
   return [];

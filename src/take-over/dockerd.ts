@@ -171,6 +171,6 @@ export async function callDockerd(
     if (response.status < 400) return json;
     throw new Error(errorBody.safeParse(json).data?.message ?? `status ${response.status}`);
   } catch (cause) {
-    throw new EngineError("unavailable", `cannot ask dockerd on ${socketPath}: ${messageOf(cause)}`, { cause });
+    throw new EngineError("unavailable", `cannot query dockerd on ${socketPath}: ${messageOf(cause)}`, { cause });
   }
 }

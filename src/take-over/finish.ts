@@ -18,12 +18,12 @@ const { dataRoot, execRoot, socket } = hostPaths;
 export async function finish(print: Print, signal: AbortSignal): Promise<void> {
   const journal = readJournal(dataRoot);
   if (journal?.phase !== "done" && journal?.phase !== "finishing") {
-    throw new EngineError("conflict", "there is nothing to finish: this host runs on no take-over");
+    throw new EngineError("conflict", "there is nothing to finish: this host has no pending take-over");
   }
   const { dockerRoot: root } = journal;
   const isRootNear = canMove(root, dataRoot);
   if (!isRootNear || hasUnmovedSnapshots(journal)) {
-    const text = `${isRootNear ? journal.containerd?.root : root} is on another disk than ${dataRoot}, so its files would have to be copied: keep it where it is`;
+    const text = `${isRootNear ? journal.containerd?.root : root} is on a different disk from ${dataRoot}, so its files would have to be copied: keep it where it is`;
     throw new EngineError("unsupported", `cannot make Weft independent of Docker's directories: ${text}`);
   }
   if (!(await isAnswering(socket)))

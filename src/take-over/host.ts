@@ -67,7 +67,7 @@ export async function gatherFacts(unlockKey: Secret<string> | undefined, signal:
 function refuseRepeat(journal: Journal | undefined): void {
   const refuse = (text: string) => new EngineError("conflict", text);
   if (journal?.phase === "returning")
-    throw refuse("the way back to Docker was interrupted: run 'weft take-over --back' again");
+    throw refuse("the rollback to Docker was interrupted: run 'weft take-over --back' again");
   if (journal !== undefined && ["done", "finishing", "finished"].includes(journal.phase)) {
     throw refuse("this host is taken over already: start weftd with 'weft up'");
   }

@@ -114,7 +114,7 @@ async function explained(steps: () => Promise<void>): Promise<void> {
   try {
     await steps();
   } catch (error) {
-    const help = "nothing of Docker's is lost: run 'weft take-over' again to go on, or with --back to go back";
+    const help = "no Docker data is lost: run 'weft take-over' again to continue, or with --back to roll back";
     throw new EngineError("unavailable", `${messageOf(error)}; ${help}`, { cause: error });
   }
 }

@@ -41,7 +41,7 @@ export async function readBbolt(path: string): Promise<Bucket> {
     // The owner reuses the pages of older transactions, so the copy may be a mixture.
     if (!isOld) return decodeBbolt(file);
   }
-  throw new EngineError("unavailable", `cannot read ${path}: it changes all the time`);
+  throw new EngineError("unavailable", `cannot read ${path}: it keeps changing`);
 }
 
 /** Finds a bucket below another by the names on the way. */
@@ -147,6 +147,6 @@ function readPage(pages: Pages, { at, end }: Range, { into, depth }: Place): voi
 
 /** @throws {DecodeError} if the bytes are not wholly in the range. */
 function within({ at, end }: Range, from: number, size: number): number {
-  if (from < at || from + size > end) throw new DecodeError("bbolt page", at, "it ends too early");
+  if (from < at || from + size > end) throw new DecodeError("bbolt page", at, "it is truncated");
   return from;
 }

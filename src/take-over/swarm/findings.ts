@@ -36,7 +36,7 @@ export function findingsOf(records: ManagerRecords, nodeId: string): readonly Fi
   if (own > 0) {
     const node = nameOf(list("node").find(({ id }) => id === nodeId));
     const advice = `. To have other nodes take them first, run: ${shell`docker node update --availability drain ${node}`}`;
-    const text = `${counted(own, "task")} of services on this host will start anew${others.length > 0 ? advice : ""}`;
+    const text = `${counted(own, "task")} of services on this host will be restarted${others.length > 0 ? advice : ""}`;
     findings.push({ kind: "differs", about, text });
   }
   for (const { spec } of services) {
@@ -47,7 +47,7 @@ export function findingsOf(records: ManagerRecords, nodeId: string): readonly Fi
     findings.push({ kind: "stays", about, text });
   }
   if (records.volumes.length > 0) {
-    const text = `${counted(records.volumes.length, "cluster volume")} cannot come: Weft has no such volumes`;
+    const text = `${counted(records.volumes.length, "cluster volume")} cannot be migrated: Weft has no such volumes`;
     findings.push({ kind: "stays", about, text });
   }
   return findings;
@@ -63,7 +63,7 @@ export function blockerIn(records: ManagerRecords, nodeId: string): string | und
   });
   if (managers.length > 0) {
     const commands = managers.map((node) => shell`docker node demote ${nameOf(node)}`).join("; ");
-    return `the swarm has ${counted(managers.length, "other manager")}, and would go on there without this one. Promote them again when their hosts run Weft, and until then run: ${commands}`;
+    return `the swarm has ${counted(managers.length, "other manager")}, and would continue there without this one. Promote them again when their hosts run Weft, and until then run: ${commands}`;
   }
   return rootProblem(cluster);
 }

@@ -58,7 +58,7 @@ test("a locked manager is only read with its key", () => {
   assert.equal(isLocked(keyFile(locked)), true);
   assert.throws(() => openNodeKey(keyFile(locked), undefined), /the swarm is locked: its unlock key is needed/);
   const other = new Secret(`SWMKEY-1-${Buffer.alloc(32, 7).toString("base64").replace(/=+$/, "")}`);
-  assert.throws(() => openNodeKey(keyFile(locked), other), /does not open the swarm/);
+  assert.throws(() => openNodeKey(keyFile(locked), other), /does not unlock the swarm/);
   assert.throws(() => openNodeKey(keyFile(locked), new Secret("mellon")), /invalid key string/);
   using open = openSample("28");
   assert.equal(isLocked(keyFile(open)), false);

@@ -86,5 +86,5 @@ function targetsIn(snapshot: RaftSnapshot, keys: readonly RecordKey[]): readonly
 function opened(record: Uint8Array, keys: readonly RecordKey[], what: string): Uint8Array {
   const plain = openRecord(record, keys);
   if (plain !== undefined) return plain;
-  throw new EngineError("invalid", `no key of this manager opens ${what}: swarm-node.key does not belong to it`);
+  throw new EngineError("invalid", `no key of this manager decrypts ${what}: swarm-node.key does not belong to it`);
 }

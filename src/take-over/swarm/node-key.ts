@@ -55,13 +55,13 @@ export function openNodeKey(file: string, unlockKey: Secret<string> | undefined)
 }
 
 function wrongKey(): EngineError {
-  return new EngineError("unauthenticated", "the key that was given does not open the swarm");
+  return new EngineError("unauthenticated", "the given key does not unlock the swarm");
 }
 
 function parsePem(file: string) {
   const [, label, inside] = pemPattern.exec(file) ?? [];
   if (label === undefined || inside === undefined) {
-    throw new EngineError("invalid", "there is no complete private key in it");
+    throw new EngineError("invalid", "it contains no complete private key");
   }
   const headers = Array.from(inside.matchAll(headerPattern), ([, name = "", value = ""]) => ({ name, value }));
   return { label, headers, body: inside.replace(headerPattern, "").trimStart() };

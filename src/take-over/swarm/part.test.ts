@@ -72,7 +72,7 @@ test("the check says what comes, and what stops a take-over", async () => {
   };
   assert.deepEqual(await texts(hostOf(open)), [
     "comes: this host stays the manager of its swarm: 1 service, 1 secret, 1 config, 5 networks, the same join tokens",
-    "differs: 2 tasks of services on this host will start anew",
+    "differs: 2 tasks of services on this host will be restarted",
   ]);
   using locked = openSample("20");
   const [stops] = await texts({ ...hostOf(locked), unlockKey: undefined });

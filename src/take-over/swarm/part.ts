@@ -61,7 +61,7 @@ export const swarmPart: Part = {
 /** The records as Weft's manager goes on with them. */
 function continued({ objects, index }: ManagerRecords): NonNullable<ImportedMember["records"]> {
   const [cluster] = objects.flatMap(({ kind, object }) => (kind === "cluster" ? [object] : []));
-  if (cluster === undefined) throw new EngineError("internal", "a manager's records without their cluster");
+  if (cluster === undefined) throw new EngineError("internal", "the manager's records have no cluster object");
   // dockerd's manager writes the cluster anew whenever it has rotated the network keys. So the next rotation does not
   // come while the nodes are still looking for their manager.
   const { updatedAt } = cluster.meta ?? {};
@@ -110,7 +110,7 @@ function workerFindings({ identity, managers, validTo }: DockerMember): readonly
     {
       kind: "differs",
       about,
-      text: `services' tasks on this host will start anew. To have other nodes take them first, run on a manager: docker node update --availability drain ${identity.nodeId}`,
+      text: `services' tasks on this host will be restarted. To have other nodes take them first, run on a manager: docker node update --availability drain ${identity.nodeId}`,
     },
   ];
 }

@@ -21,7 +21,7 @@ test("weft take-over brings a host of Docker with all that it has, and back", as
   const check = await host.ok("weft take-over --check");
   assert.match(check, /^ {2}containers: 10, with their files and logs; 7 run now and will run again$/m);
   assert.match(check, /^ {2}networks: 2, /m);
-  assert.match(check, /^ {2}plugins: the plugin made:latest cannot come, /m);
+  assert.match(check, /^ {2}plugins: the plugin made:latest cannot be migrated, /m);
   assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
   assert.deepEqual(unnamedDifferences(before, await inspectAll(host)), [], "the check changes nothing");
 
@@ -52,7 +52,7 @@ test("weft take-over brings a host of Docker with all that it has, and back", as
     );
     const refused = await host.run("weft take-over --back");
     assert.equal(refused.code, 1);
-    assert.match(refused.stderr, /Docker does not know container younger, volume [0-9a-f]{64}, made since/);
+    assert.match(refused.stderr, /Docker does not know container younger, volume [0-9a-f]{64}, created since/);
   });
   await host.ok("weft take-over --back --leave");
   const after = await inspectAll(host);

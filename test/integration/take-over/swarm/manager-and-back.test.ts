@@ -48,7 +48,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     const check = await host.ok("weft take-over --check");
     assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 2 services, 1 secret, /m);
     assert.match(check, /^ {2}swarm: 1 other node will find this manager again/m);
-    assert.match(check, /^ {2}security: the authorization plugin guard is asked as before$/m);
+    assert.match(check, /^ {2}security: the authorization plugin guard is used as before$/m);
     assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
 
     t.diagnostic(await host.ok("weft take-over"));
@@ -76,7 +76,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     await host.ok(`docker service create -d --no-resolve-image --name late ${image} sleep 9999`);
     await host.ok("docker service update -d --no-resolve-image --env-add NEW=1 web");
     const refused = await host.run("weft take-over --back");
-    assert.match(refused.stderr, /Docker does not know .*service late.* made since/);
+    assert.match(refused.stderr, /Docker does not know .*service late.* created since/);
     assert.match(refused.stderr, /the changes of service web/);
     await host.ok("weft take-over --back --leave");
     await allReady(host);
