@@ -99,7 +99,7 @@ export async function follow(daemon: Daemon, report: (message: Message) => void,
       if (signal.aborted) return;
       report({ kind: "lost", why: disconnectReason(error) });
     } finally {
-      stop.abort(new Error("it begins anew"));
+      stop.abort(new Error("restarting the stream"));
     }
     await sleep(retryMs, undefined, { signal }).catch(() => {});
   }

@@ -95,7 +95,7 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
     port,
     url: `${tls === undefined ? "http" : "https"}://${shown}:${port}/#key=${key}`,
     async [Symbol.asyncDispose]() {
-      stop.abort(new Error("the dashboard ends"));
+      stop.abort(new Error("the dashboard is shutting down"));
       server.closeAllConnections();
       await new Promise((resolve) => server.close(resolve));
     },
