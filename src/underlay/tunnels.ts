@@ -233,7 +233,7 @@ export class Tunnels implements AsyncDisposable {
       machine?.tick(found.peers, { now: clock.now(), wallMs: clock.wall().getTime() }) ?? {};
     if (machine?.isDeviceDown(clock.now()) === true) {
       await this.#options.kernel.reconcile(units.device, [], signal);
-      throw new Error(`${underlayDevice} sends nothing, and is made anew`);
+      throw new Error(`${underlayDevice} is not sending packets; recreating it`);
     }
     const { privateKey } = this.#start;
     const hasChanged = await device.ensure(found, { privateKey, port: this.#setting.directory.port, peers });

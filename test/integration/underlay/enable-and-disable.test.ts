@@ -307,7 +307,8 @@ test("a join that is killed after it got its place goes on, and the host keeps i
       const [first, second] = [await runBox(lab, 1, "cloth"), await runBox(lab, 2, "cloth")];
       await untilAnswers(first, second.address);
       await must(lab.inHost(2, "python3", "-c", silenceProgram, lab.host(2).execRoot));
-      const hasNoticed = async () => (await readFile(lab.host(2).logFile, "utf8")).includes("weft-wg sends nothing");
+      const hasNoticed = async () =>
+        (await readFile(lab.host(2).logFile, "utf8")).includes("weft-wg is not sending packets");
       await eventually("host2 notices", hasNoticed);
       await untilAnswers(first, second.address);
     });
