@@ -73,7 +73,7 @@ export function readPacket(take: (bytes: number) => Uint8Array | undefined): Pac
   const head = take(headBytes);
   if (head === undefined) return undefined;
   const length = Buffer.from(head.buffer, head.byteOffset, head.length).readUInt32BE(1);
-  if (head[0] !== 0) throw new DecodeError("compressed", 0, "nobody asked for a compressed message");
+  if (head[0] !== 0) throw new DecodeError("compressed", 0, "unexpected compressed message");
   if (length > maximumPacketBytes) throw new DecodeError("length", 1, `longer than ${maximumPacketBytes} bytes`);
   const message = length === 0 ? new Uint8Array(0) : take(length);
   if (message === undefined) throw new DecodeError("message", headBytes, "unexpected EOF");

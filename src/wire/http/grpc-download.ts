@@ -25,7 +25,7 @@ export async function serveDownload<Input extends DescMessage>(
 ): Promise<void> {
   const closed = new AbortController();
   const { signal } = closed;
-  request.stream.once("close", () => closed.abort(new ConnectError("the client has gone", Code.Canceled)));
+  request.stream.once("close", () => closed.abort(new ConnectError("the client disconnected", Code.Canceled)));
   response.writeHead(200, { "content-type": "application/grpc+proto" });
   try {
     const message = fromBinary(input, await withSignal(receiveMessage(request), signal));

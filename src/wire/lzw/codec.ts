@@ -118,7 +118,7 @@ export function decompress(input: Uint8Array, maxBytes: number): Uint8Array {
     }
     stack[depth++] = walk;
 
-    if (length + depth > maxBytes) throw new DecodeError("lzw", offset, `more than ${maxBytes} bytes come out`);
+    if (length + depth > maxBytes) throw new DecodeError("lzw", offset, `the output exceeds ${maxBytes} bytes`);
     if (length + depth > out.length) {
       const larger = new Uint8Array(Math.min(maxBytes, Math.max(out.length * 2, length + depth)));
       larger.set(out.subarray(0, length));

@@ -256,7 +256,7 @@ export class MsgpackReader {
     for (let i = 0; i < count; i++) {
       const start = this.offset;
       const key = this.#value(field, depth + 1);
-      if (!(key instanceof Uint8Array)) throw new DecodeError(field, start, "expected a text key");
+      if (!(key instanceof Uint8Array)) throw new DecodeError(field, start, "expected a string key");
       map.set(textOf(field, key, start), this.#value(field, depth + 1));
     }
     return map;
