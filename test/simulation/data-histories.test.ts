@@ -128,3 +128,10 @@ test("start-empty works when several nodes were restored without the volume's fi
     [deploy, on("move", 1), on("back up", 1), on("move", 2), on("back up", 2), on("restore", 2), on("restore", 1)],
     1,
   ));
+
+test("a task that was pending in the manager's backup runs again on the node that is stopping it", async () => {
+  const pending = [deploy, on("move", 2), { kind: "scale to 0" }, on("cut off", 2), { kind: "scale to 1" }] as const;
+  // The seed decides in which order the nodes connect.
+  for (const order of [1, 2, 3])
+    await play([...pending, on("back up", 1), on("reconnect", 2), on("restore", 1)], order);
+});

@@ -267,3 +267,20 @@ test("at a shutdown of the host, running tasks end with it even with exit code 0
   await host.reached("t2", TaskState.RUNNING);
   await host.reached("t3", TaskState.RUNNING);
 });
+
+test("a task that is withdrawn and assigned again while it stops gets a new container", async () => {
+  await using host = new Host();
+  const task = on("t1", "ov1");
+  host.assign(task);
+  await host.reached("t1", TaskState.RUNNING);
+  host.reported.clear();
+  const { REMOVE, UPDATE } = AssignmentChange_AssignmentAction;
+  const changes = [REMOVE, UPDATE].map((action) => ({
+    action,
+    assignment: { item: { case: "task", value: task } as const },
+  }));
+  host.tasks.assign(create(AssignmentsMessageSchema, { type: AssignmentsMessage_Type.INCREMENTAL, changes }));
+  await host.reached("t1", TaskState.RUNNING);
+  assert.equal(host.fake.calls.filter((call) => call === "start").length, 2);
+  assert.deepEqual([host.fake.containers.size, (await host.records.tasks()).length], [1, 1]);
+});

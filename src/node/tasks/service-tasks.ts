@@ -88,6 +88,8 @@ export async function forgetTasks(
 export class ServiceTasks {
   readonly #options: ServiceTasksOptions;
   readonly #runners = new Map<string, TaskRunner>();
+  /** Tasks that were withdrawn and assigned again, as by a restored manager. Each waits until its former run is removed. */
+  readonly #reassigned = new Map<string, Task>();
   readonly #ready: Promise<void>;
   readonly #starts: StartLimiter;
   /** The messages that came while an earlier one was stored, as one. */
@@ -178,6 +180,7 @@ export class ServiceTasks {
       if (item?.case === "task") {
         if (isRemoved) {
           tasks.delete(item.value.id);
+          this.#reassigned.delete(item.value.id);
           this.#runners.get(item.value.id)?.unassign();
         } else if (isServiceTask(item.value)) tasks.set(item.value.id, item.value);
       } else if (item?.case === "secret" || item?.case === "config" || item?.case === "weftRoute") {
@@ -187,10 +190,11 @@ export class ServiceTasks {
     }
     if (isComplete) {
       dependencies.keepOnly(others);
+      this.#reassigned.clear();
       for (const [id, runner] of this.#runners) {
         const task = tasks.get(id);
         if (task === undefined) runner.unassign();
-        else if (!isSameStatus(task.status, runner.status)) runner.reportAgain();
+        else if (runner.isAssigned && !isSameStatus(task.status, runner.status)) runner.reportAgain();
       }
     }
     // They are stored before a task that needs them arrives.
@@ -204,6 +208,11 @@ export class ServiceTasks {
 
   async #assignTask(task: Task): Promise<void> {
     const known = this.#runners.get(task.id);
+    if (known?.isAssigned === false) {
+      this.#reassigned.set(task.id, task);
+      return;
+    }
+    this.#reassigned.delete(task.id);
     if (known !== undefined) {
       // Each new session repeats all tasks.
       const isChanged = !equals(TaskSchema, withoutProgress(known.task), withoutProgress(task));
@@ -263,6 +272,8 @@ export class ServiceTasks {
         log.error("cannot manage a task; leaving it unchanged", { task: id, error });
         if (this.#runners.get(id) === runner) this.#runners.delete(id);
       }
+      const next = this.#reassigned.get(id);
+      if (next !== undefined && !this.#isLeaving) await this.#assignTask(next);
       this.#ended.notify();
       onEnd();
     });
