@@ -12,7 +12,7 @@ import { createService, removeService, updateService } from "../../src/manager/c
 import { ManualTestClock, newNode } from "../../src/manager/orchestrator/testing.ts";
 import { withImage, withReplicas } from "../../src/manager/orchestrator/testing-specs.ts";
 import { requestMove } from "../../src/manager/volume-moves/phases.ts";
-import { rebindVolume } from "../../src/manager/volumes/rebind.ts";
+import { rebindAndStart } from "../../src/manager/volume-restores/start-again.ts";
 import { ownCapabilities } from "../../src/swarm/capabilities.ts";
 import { type Draft, ObjectStore, type View } from "../../src/swarm/state/objects.ts";
 import { isOneOff, oneOffLabel } from "../../src/swarm/state/one-off.ts";
@@ -165,7 +165,7 @@ export class SimulatedCluster implements Cluster, Disposable {
         createService(draft, { ...request, id: this.#newId(), spec });
       }
     } else if (step.kind === "start empty")
-      rebindVolume(draft, { name: volumeName, service: "", nodeId: "" }, this.#newId());
+      rebindAndStart(draft, { name: volumeName, service: "", nodeId: "" }, this.#newId());
     else if (step.kind === "mistype") update(withImage(mistypedImage));
     else if (step.kind === "rollback") update((spec) => spec);
     else if (step.kind !== "remove") update(withReplicas(step.kind === "scale to 0" ? 0 : 1));
@@ -192,7 +192,7 @@ export class SimulatedCluster implements Cluster, Disposable {
       case "move":
         return this.#write((draft) => requestMove(draft, request, this.#newId()));
       case "use":
-        return this.#write((draft) => rebindVolume(draft, request, this.#newId()));
+        return this.#write((draft) => rebindAndStart(draft, request, this.#newId()));
       case "back up":
         return this.#backups.set(host, withoutVolumeFiles(await node.disk()));
       case "back up volumes":

@@ -24,8 +24,8 @@ import type { Config, Secret, Service } from "../../wire/gen/swarm_objects_pb.ts
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { requestMove } from "../volume-moves/phases.ts";
+import { rebindAndStart } from "../volume-restores/start-again.ts";
 import { switchToRestored } from "../volume-restores/switch.ts";
-import { rebindVolume } from "../volumes/rebind.ts";
 import { putVersion, versionedLabel } from "./data-versions.ts";
 import {
   createConfig,
@@ -115,7 +115,7 @@ export class Services implements ServiceChanges, NodeStreams {
 
   rebindVolume(request: VolumeRebinding): Promise<void> {
     const id = this.#newId();
-    return this.#write((draft) => rebindVolume(draft, request, id));
+    return this.#write((draft) => rebindAndStart(draft, request, id));
   }
 
   moveVolume(request: VolumeRebinding): Promise<string> {

@@ -1,21 +1,15 @@
 // Gives services the volumes that a node has restored under other names. One write decides for all of them. The rest
 // follows from the claims, also after a crash: tasks stop, and the node renames the volumes.
-import { createHash } from "node:crypto";
 import { EngineError } from "../../base/errors.ts";
 import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
-import { isOneOff } from "../../swarm/state/one-off.ts";
 import type { RestoredVolumes } from "../../swarm/swarm.ts";
 import { claimOn } from "../../swarm/volumes/claims.ts";
 import { bindingsAt, isLostNode, nodeNameOf, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
-import { isCurrent } from "../../swarm/volumes/status.ts";
-import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { VolumeClaim_Accepts as Accepts } from "../../wire/gen/volumes_pb.ts";
-import { nextTask } from "../volume-moves/group.ts";
 import { bindServices, nextClaim, putVolumeRecord } from "../volumes/bindings.ts";
 import { followTasks } from "../volumes/task-history.ts";
 import { checkReplaceable, replacedBindingsOf } from "./plan.ts";
+import { startAgain } from "./start-again.ts";
 
 /** @throws {EngineError} `conflict` if the data has gone to another node since the restore was planned. */
 export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: RestoredVolumes, newId: string): void {
@@ -42,24 +36,6 @@ export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: Re
       followTasks(draft, service.id);
       startAgain(draft, service, { name, newId });
     }
-  }
-}
-
-/** Gives each slot with this volume a task, whatever the restart policy. Jobs and one-off commands are not repeated. */
-function startAgain(
-  draft: Draft,
-  service: Service,
-  { name, newId }: { readonly name: string; readonly newId: string },
-): void {
-  const { spec } = service;
-  if (spec?.mode.case !== "replicated" || isOneOff(spec.annotations)) return;
-  const tasks = draft.tasksOf("service", service.id).filter(({ desiredState }) => desiredState < TaskState.REMOVE);
-  for (const [slot, own] of Map.groupBy(tasks, (task) => task.slot)) {
-    if (own.some(isCurrent)) continue;
-    const digest = createHash("sha256").update(`${newId} ${service.id} ${slot}`).digest("hex");
-    const id = BigInt(`0x${digest}`).toString(36).slice(-25);
-    const next = nextTask(draft, service, { id, slot, nowMs: draft.nowMs });
-    if (next !== undefined && boundVolumesOf(spec, next).includes(name)) draft.put("task", next);
   }
 }
 
