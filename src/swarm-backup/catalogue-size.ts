@@ -1,6 +1,7 @@
 // Backups stop before the catalogue is too long to be read, so that restores and prunes go on working.
 import { EngineError } from "../base/errors.ts";
-import { maxOutputBytes, type Snapshot } from "./restic.ts";
+import { maxOutputBytes } from "./restic.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 /** restic 0.18 lists about this much for a snapshot, besides its tags. */
 const bytesPerSnapshot = 800;

@@ -1,6 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { chooseSnapshot, readCatalogue, recordsTags, type SavedVolume, volumeTags } from "./catalogue.ts";
+import {
+  chooseSnapshot,
+  readCatalogue,
+  readCatalogueInTurns,
+  recordsTags,
+  type SavedVolume,
+  volumeTags,
+} from "./catalogue.ts";
 
 const volume: SavedVolume = {
   name: "data",
@@ -66,4 +73,14 @@ test("a restore gets the newest snapshot up to a time that is not another servic
     chooseSnapshot(catalogue, { name: "data", foreignIds, atMs })?.entryId;
   assert.deepEqual([chosen([]), chosen(["b"]), chosen(["a", "b"])], ["e2", "e1", undefined]);
   assert.deepEqual([chosen([], 20), chosen([], 19), chosen([], 9), chosen([], 0)], ["e1", "e0", undefined, undefined]);
+});
+
+test("other work goes on while a long catalogue is read", async (t) => {
+  const listed = Array.from({ length: 1200 }, (_, index) =>
+    entry(`e${index}`, volumeTags([{ ...volume, timeMs: index % 7 }])),
+  );
+  const other = t.mock.fn();
+  setImmediate(() => setImmediate(other));
+  assert.deepEqual(await readCatalogueInTurns(listed), readCatalogue(listed));
+  assert.equal(other.mock.callCount(), 1);
 });

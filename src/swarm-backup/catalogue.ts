@@ -5,10 +5,13 @@
 //
 // JSON is in base64url, because restic splits tags at commas. The leader adds an entry only after a node has reported a
 // complete and consistent snapshot. Other snapshots of volumes are never restored.
+import { setImmediate as nextTurn } from "node:timers/promises";
 import * as z from "zod";
 import { isVolumeName } from "../engine/mod.ts";
 import { parseJson } from "../swarm/mod.ts";
-import type { Snapshot } from "./restic.ts";
+import type { Snapshot } from "./snapshot-list.ts";
+
+const snapshotsPerTurn = 500;
 
 /** Later releases read these, so the schemas only get new fields, each with a default. */
 export const savedVolume = z.object({
@@ -73,8 +76,25 @@ export function readCatalogue(snapshots: readonly Snapshot[]): Catalogue {
       images: decode(tags, "image", savedImage),
     })),
   );
+  return merge([{ volumes, records }]);
+}
+
+/** Like `readCatalogue`, but the main thread can answer DNS queries in between. */
+export async function readCatalogueInTurns(snapshots: readonly Snapshot[]): Promise<Catalogue> {
+  const parts: Catalogue[] = [];
+  for (let start = 0; start < snapshots.length; start += snapshotsPerTurn) {
+    await nextTurn();
+    parts.push(readCatalogue(snapshots.slice(start, start + snapshotsPerTurn)));
+  }
+  return merge(parts);
+}
+
+function merge(parts: readonly Catalogue[]): Catalogue {
   const byTime = (a: { timeMs: number }, b: { timeMs: number }) => a.timeMs - b.timeMs;
-  return { volumes: volumes.sort(byTime), records: records.sort(byTime) };
+  return {
+    volumes: parts.flatMap(({ volumes }) => volumes).sort(byTime),
+    records: parts.flatMap(({ records }) => records).sort(byTime),
+  };
 }
 
 /**

@@ -1,7 +1,7 @@
 // Two swarms may have one repository, as when the lost hosts boot again after a recovery. A swarm that takes it over
 // begins a higher epoch. What the other one adds after that does not count, and it stops when it sees the epoch. Pure.
 import type { BackupSettings } from "../swarm/mod.ts";
-import type { Snapshot } from "./restic.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 /** The tags of every entry. The retention is for the swarm that takes the repository over. */
 export function writerTags({ epoch = 0, keepDays }: Pick<BackupSettings, "epoch" | "keepDays">): readonly string[] {

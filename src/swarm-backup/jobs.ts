@@ -11,7 +11,7 @@ import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
 import {
   type Catalogue,
-  readCatalogue,
+  readCatalogueInTurns,
   recordsTags,
   type SavedImage,
   type SavedVolume,
@@ -23,11 +23,12 @@ import type { SwarmBackupDeps } from "./deps.ts";
 import { newestEpochOf, withoutSuperseded, writerTags } from "./epochs.ts";
 import { describeSwarm, imagesToSave, recordsPaths, saveImages } from "./records.ts";
 import type { Repository } from "./repository.ts";
-import type { Snapshot, SnapshotSource } from "./restic.ts";
+import type { SnapshotSource } from "./restic.ts";
 import { planExpiry } from "./retention.ts";
 import type { Job } from "./schedule.ts";
 import { openScratch } from "./scratch.ts";
 import { readRepository, stopBackups } from "./settings.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 export interface JobOutcome {
   readonly savedAtMs: number;
@@ -64,7 +65,7 @@ export class Jobs {
     if (job.kind === "volumes") return await this.#saveVolumes(target, job, signal);
     // One damaged entry must not stop backups. A prune needs the whole list, and reports it.
     const snapshots = await this.#listAsWriter(target, signal, job.kind === "records" ? () => {} : undefined);
-    const catalogue = readCatalogue(withoutSuperseded(snapshots));
+    const catalogue = await readCatalogueInTurns(withoutSuperseded(snapshots));
     if (job.kind === "prune") return await this.#prune(repository, { catalogue, keepDays: settings.keepDays }, signal);
     const sizeWarning = checkCatalogueSize(snapshots);
     const outcome = await this.#saveRecords(target, catalogue.records.at(-1)?.images ?? [], signal);

@@ -8,7 +8,7 @@ import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import type { RecordsEntry, SavedImage, SavedRecords } from "./catalogue.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import type { Repository } from "./repository.ts";
-import type { Snapshot } from "./restic.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 /** In a snapshot: a file of `weft backup` below `/data`, and the key that opens it if the swarm locks its managers. */
 export const recordsPaths = { fileName: "records.weft", unlockKey: "/unlock-key" };

@@ -11,6 +11,7 @@ import { type ConfinedMount, confine } from "../engine/mod.ts";
 import { parseJson } from "../swarm/mod.ts";
 import { runConfined } from "./process.ts";
 import type { Repository } from "./repository.ts";
+import { readSnapshotList, type Snapshot, snapshotId } from "./snapshot-list.ts";
 
 export interface ResticOptions {
   /** For restic's cache, which is encrypted, and its temporary files. */
@@ -37,21 +38,13 @@ export type SnapshotSource =
   | ({ readonly directory: string } & Pick<Command, "files">)
   | { readonly fileName: string; readonly input: AsyncIterable<Uint8Array> };
 
-const snapshotId = z.string().regex(/^[0-9a-f]{8,64}$/);
 const summary = z.object({ snapshot_id: snapshotId, total_bytes_processed: z.number().default(0) });
-const listed = z.object({ id: snapshotId, time: z.string(), tags: z.array(z.string()).default([]) });
 const jsonError = z.object({ message: z.string().optional(), error: z.object({ message: z.string() }).optional() });
-
-export interface Snapshot {
-  readonly id: string;
-  readonly timeMs: number;
-  readonly tags: readonly string[];
-}
 
 const transferTimeoutMs = 300_000;
 /** For commands that a user may be waiting for. restic 0.17 and newer would retry for 15 minutes. */
 const requestTimeoutMs = 24_000;
-/** The main thread parses a list of this size. */
+/** Limits the memory that a list of snapshots takes. */
 export const maxOutputBytes = 64 << 20;
 const caBundles = ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 const sshConfig = `IdentityFile /run/key
@@ -138,12 +131,10 @@ export class Restic {
       onUnreadable(`some snapshots in ${repository.name} cannot be read, and are left out: ${reason}`);
     };
     const words = ["snapshots", "--json", "--no-lock"];
-    const text = await this.#text(repository, { words, onSuccess, stallTimeoutMs: 4 * requestTimeoutMs }, signal);
-    const { data } = z.array(listed).nullable().safeParse(parseJson(text));
-    if (data === undefined) throw new EngineError("internal", `cannot read restic's list of ${repository.name}`);
-    return (data ?? [])
-      .map(({ id, time, tags }) => ({ id, tags, timeMs: Date.parse(time) }))
-      .sort((a, b) => a.timeMs - b.timeMs);
+    const command = { words, onSuccess, stallTimeoutMs: 4 * requestTimeoutMs };
+    const list = await readSnapshotList(this.#limited(repository, command, signal));
+    if (list === undefined) throw new EngineError("internal", `cannot read restic's list of ${repository.name}`);
+    return list;
   }
 
   /** Writes a snapshot's `/data` into a directory, and reads it back to compare it. */
@@ -183,14 +174,16 @@ export class Restic {
   }
 
   async #text(repository: Repository, command: Command, signal: AbortSignal): Promise<string> {
-    const chunks: Uint8Array[] = [];
+    return Buffer.concat(await Array.fromAsync(this.#limited(repository, command, signal))).toString("utf8");
+  }
+
+  async *#limited(repository: Repository, command: Command, signal: AbortSignal): AsyncGenerator<Uint8Array> {
     let bytes = 0;
     for await (const chunk of this.#run(repository, command, signal)) {
       bytes += chunk.length;
       if (bytes > maxOutputBytes) throw new EngineError("exhausted", `restic prints too much for ${repository.name}`);
-      chunks.push(chunk);
+      yield chunk;
     }
-    return Buffer.concat(chunks).toString("utf8");
   }
 
   async *#run(repository: Repository, command: Command, signal: AbortSignal): AsyncGenerator<Uint8Array> {

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import type { Catalogue, RecordsEntry, VolumeEntry } from "./catalogue.ts";
-import type { Snapshot } from "./restic.ts";
 import { planExpiry } from "./retention.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 const [hourMs, dayMs] = [3_600_000, 86_400_000];
 const hex = (number: number) => number.toString(16).padStart(8, "0");

@@ -1,7 +1,7 @@
 // Decides which snapshots expire. The rules count snapshots and do not know the present, so nothing expires because
 // backups have stopped or a clock is wrong. Pure.
 import type { Catalogue, VolumeEntry } from "./catalogue.ts";
-import type { Snapshot } from "./restic.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 const recentCount = 24;
 const dayMs = 86_400_000;

@@ -16,11 +16,11 @@ import {
   parseJson,
 } from "../swarm/mod.ts";
 import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
-import { type Catalogue, readCatalogue } from "./catalogue.ts";
+import { type Catalogue, readCatalogueInTurns } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
 import { lastKeepDaysOf, newestEpochOf, withoutSuperseded } from "./epochs.ts";
 import { Repository } from "./repository.ts";
-import type { Snapshot } from "./restic.ts";
+import type { Snapshot } from "./snapshot-list.ts";
 
 export interface EnableRequest {
   /** Undefined keeps the current one. */
@@ -71,7 +71,8 @@ export async function fetchCatalogue(
   signal: AbortSignal,
   report?: Report,
 ): Promise<Catalogue> {
-  const { volumes, records } = readCatalogue(withoutSuperseded(await fetchSnapshots(deps, repository, signal, report)));
+  const snapshots = await fetchSnapshots(deps, repository, signal, report);
+  const { volumes, records } = await readCatalogueInTurns(withoutSuperseded(snapshots));
   // A snapshot from a leader whose clock was far ahead would stay the newest.
   const maxTimeMs = deps.clock.wall().getTime() + maxClockErrorMs;
   const isPast = ({ timeMs }: { readonly timeMs: number }) => timeMs <= maxTimeMs;
@@ -143,7 +144,7 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
   const repositoryId = await requireRepositoryId(deps, repository, signal);
   const same = current?.repositoryId === repositoryId ? current : undefined;
   const snapshots = isNew || same?.mode === "on" ? [] : await restic.snapshots(repository.ofSwarm(), signal);
-  const last = readCatalogue(withoutSuperseded(snapshots)).records.at(-1);
+  const last = (await readCatalogueInTurns(withoutSuperseded(snapshots))).records.at(-1);
   const isOwn = same ? same.mode !== "held" : last === undefined || last.swarmId === swarm.info().cluster?.id;
   const settings = { ...continuing(snapshots, { request, current, same }), repositoryId, intervalMs };
   await storeRepository(deps, repository, { ...settings, mode: isOwn ? "on" : "held" });
