@@ -32,8 +32,10 @@ import type { Snapshot } from "./snapshot-list.ts";
 
 export interface JobOutcome {
   readonly savedAtMs: number;
-  /** Says what it had to leave out. Empty if nothing. */
-  readonly warning: string;
+  /** Says what it had to leave out. */
+  readonly omission?: string;
+  /** Says what will make later jobs fail. */
+  readonly warning?: string;
 }
 
 interface Target {
@@ -67,9 +69,9 @@ export class Jobs {
     const snapshots = await this.#listAsWriter(target, signal, job.kind === "records" ? () => {} : undefined);
     const catalogue = await readCatalogueInTurns(withoutSuperseded(snapshots));
     if (job.kind === "prune") return await this.#prune(repository, { catalogue, keepDays: settings.keepDays }, signal);
-    const sizeWarning = checkCatalogueSize(snapshots);
+    const warning = checkCatalogueSize(snapshots);
     const outcome = await this.#saveRecords(target, catalogue.records.at(-1)?.images ?? [], signal);
-    return { ...outcome, warning: outcome.warning || sizeWarning };
+    return { ...outcome, warning };
   }
 
   /** @throws {EngineError} after holding backups, if another swarm has taken the repository over. */
@@ -121,7 +123,7 @@ export class Jobs {
       });
       const source = { fileName: "volumes.json", input: Readable.from([Buffer.from(JSON.stringify(saved))]) };
       await this.#addEntry(target, { source, tags: volumeTags(saved) }, signal);
-      return { savedAtMs: timeMs, warning: "" };
+      return { savedAtMs: timeMs };
     });
   }
 
@@ -136,14 +138,14 @@ export class Jobs {
     });
     const records = await describeSwarm(swarm, { isLocked: unlockKey !== undefined });
     const images = await imagesToSave(this.#deps, former);
-    const warning = await saveImages(this.#deps, { repository: target.repository.ofImages(), images }, signal).then(
+    const omission = await saveImages(this.#deps, { repository: target.repository.ofImages(), images }, signal).then(
       () => "",
       (error: unknown) => `the records were saved, but not all images: ${messageOf(error)}`,
     );
     const files = new Map(unlockKey === undefined ? [] : [[recordsPaths.unlockKey, unlockKey.reveal()]]);
     const source = { directory: scratch.directory, files };
     await this.#addEntry(target, { source, tags: recordsTags(records, images) }, signal);
-    return { savedAtMs, warning };
+    return { savedAtMs, omission };
   }
 
   /** Entries are removed last, so that an interrupted prune is repeated. */
@@ -187,7 +189,7 @@ export class Jobs {
         unused.map(({ id }) => id),
       );
     if (problems.length > 0) throw new EngineError("unavailable", problems.slice(0, 2).join("; "));
-    return { savedAtMs, warning: "" };
+    return { savedAtMs };
   }
 
   async #addEntry(

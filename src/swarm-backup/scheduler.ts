@@ -23,7 +23,9 @@ const minSleepMs = 500;
 const maxErrorLength = 1000;
 
 type Outcome = JobOutcome | { readonly error: unknown };
-type Waiter = PromiseWithResolvers<string>;
+/** Both are empty after a job without problems. */
+type Problems = Readonly<Record<"error" | "warning", string>>;
+type Waiter = PromiseWithResolvers<Problems>;
 
 export class Scheduler {
   readonly #deps: SwarmBackupDeps;
@@ -39,10 +41,10 @@ export class Scheduler {
     this.#jobs = new Jobs(deps);
   }
 
-  /** Resolves with each item's error, or an empty text, when a job that began after this call has ended for it. */
-  async runNow(keys: readonly string[], signal: AbortSignal): Promise<readonly string[]> {
+  /** Resolves with each item's problems when a job that began after this call has ended for it. */
+  async runNow(keys: readonly string[], signal: AbortSignal): Promise<readonly Problems[]> {
     const ended = keys.map((key) => {
-      const waiter = this.#requested.get(key) ?? Promise.withResolvers<string>();
+      const waiter = this.#requested.get(key) ?? Promise.withResolvers<Problems>();
       this.#requested.set(key, waiter);
       return waiter.promise;
     });
@@ -119,7 +121,7 @@ export class Scheduler {
         return { error };
       });
       await this.#store(job, settings, outcome);
-      for (const waiter of waiters) waiter.resolve(errorOf(outcome));
+      for (const waiter of waiters) waiter.resolve(problemsOf(outcome));
     } catch (error) {
       for (const waiter of waiters) waiter.reject(error);
       if (!signal.aborted) log.warn("cannot store the result of a backup job", { error });
@@ -134,8 +136,9 @@ export class Scheduler {
   async #store(job: Job, { repositoryId }: BackupSettings, outcome: Outcome): Promise<void> {
     const control = this.#deps.swarm.control();
     const attemptedAtMs = this.#deps.clock.wall().getTime();
+    const { error, warning } = problemsOf(outcome);
     const resultOf = ({ revision, result: last }: BackupItem): BackupResult => {
-      const changed = { repositoryId, attemptedAtMs, error: errorOf(outcome) };
+      const changed = { repositoryId, attemptedAtMs, error: error || warning };
       return "error" in outcome
         ? { revision: "", ...last, ...changed, failures: (last?.failures ?? 0) + 1 }
         : { ...changed, revision, savedAtMs: outcome.savedAtMs, failures: 0 };
@@ -159,6 +162,8 @@ export class Scheduler {
   }
 }
 
-function errorOf(outcome: Outcome): string {
-  return ("error" in outcome ? messageOf(outcome.error) : outcome.warning).slice(0, maxErrorLength);
+function problemsOf(outcome: Outcome): Problems {
+  const [error = "", warning = ""] =
+    "error" in outcome ? [messageOf(outcome.error)] : [outcome.omission, outcome.warning];
+  return { error: error.slice(0, maxErrorLength), warning };
 }

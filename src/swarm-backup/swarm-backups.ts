@@ -1,7 +1,7 @@
 import { EngineError, hasCode } from "../base/errors.ts";
 import { Scope } from "../base/scope.ts";
 import type { BackupOverview, NodeHandlers } from "../swarm/mod.ts";
-import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
+import { BackupCalls, type RunJobsResponse } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
 import type { Catalogue } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
@@ -55,7 +55,8 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
     handlers: {
       ...nodeHandlers(deps),
       async *runJobs({ keys }, signal) {
-        yield { errors: await scheduler.runNow(keys, signal) };
+        const problems = await scheduler.runNow(keys, signal);
+        yield { errors: problems.map(({ error }) => error), warnings: problems.map(({ warning }) => warning) };
       },
     },
     probe: (repository, signal) => probeRepository(deps, repository, signal),
@@ -76,7 +77,7 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
       if ((await readOverview(deps)).prune.intervalMs === undefined) {
         throw new EngineError("conflict", "no snapshot expires with --keep 0: change that with weft backups enable");
       }
-      const [error] = await runOnLeader(deps, ["prune"], signal);
+      const [error] = (await runOnLeader(deps, ["prune"], signal)).errors;
       if (error) throw new EngineError("unavailable", error);
     },
     verify: async (request, signal) => verifyBackups(deps, { ...request, ...(await openSource(signal)) }, signal),
@@ -108,7 +109,7 @@ async function saveNow(
   const chosen = all.filter(({ name }) => names.length === 0 || names.includes(name));
   const records = { key: "records", name: "records and images" };
   const items = [...chosen.filter(({ isBlocked }) => !isBlocked), ...(names.length === 0 ? [records] : [])];
-  const errors = await runOnLeader(
+  const { errors, warnings } = await runOnLeader(
     deps,
     items.map(({ key }) => key),
     signal,
@@ -118,16 +119,16 @@ async function saveNow(
     ...items.map(({ name }, index) => ({ name, error: errors[index] ?? "" })),
   ];
   for (const { name, error } of results) report(`${name}: ${error || "saved"}`);
+  for (const warning of warnings) if (warning !== "") report(`warning: ${warning}`);
   const failed = results.filter(({ error }) => error !== "").map(({ name }) => name);
   if (failed.length > 0) throw new EngineError("unavailable", `cannot back up ${failed.join(", ")}`);
 }
 
-/** @returns each job's error, or an empty text. */
 async function runOnLeader(
   deps: SwarmBackupDeps,
   keys: readonly string[],
   signal: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<RunJobsResponse> {
   const { swarm } = deps;
   const { settings } = await readOverview(deps);
   if (settings.mode !== "on")
@@ -135,5 +136,5 @@ async function runOnLeader(
   const leader = (await swarm.nodes()).find(({ managerStatus }) => managerStatus?.leader === true);
   if (leader === undefined) throw new EngineError("unavailable", "the swarm has no leader: see docker node ls");
   const call = swarm.nodeClient(BackupCalls, leader.id).runJobs({ keys }, signal);
-  return (await responseOf(call, leader.description?.hostname ?? leader.id)).errors;
+  return await responseOf(call, leader.description?.hostname ?? leader.id);
 }
