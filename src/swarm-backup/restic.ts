@@ -87,6 +87,18 @@ export class Restic {
     return true;
   }
 
+  /** Writes a lock and removes it, which append-only storage allows too. @throws {EngineError} if that fails. */
+  async checkWritable(repository: Repository, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#text(repository, { words: ["cat", "config"], stallTimeoutMs: requestTimeoutMs }, signal);
+    } catch (cause) {
+      signal.throwIfAborted();
+      // The lock of a prune, which may be that of a lost leader, must not prevent new settings.
+      if (/already locked/.test(messageOf(cause))) return;
+      throw new EngineError("unavailable", `cannot write to the storage: ${messageOf(cause)}`, { cause });
+    }
+  }
+
   /** Removes the locks that no program has renewed for 30 minutes. It needs the right to delete only if there are some. */
   async unlock(repository: Repository, signal: AbortSignal): Promise<void> {
     await this.#text(repository, { words: ["unlock"] }, signal);

@@ -121,12 +121,9 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
     throw new EngineError("invalid", `the interval is ${formatGoDuration(intervalMs)}: expected from 1m to 744h`);
   }
   if (request.repository === undefined && current !== undefined) {
-    const snapshots = await fetchSnapshots(
-      deps,
-      await readRepository(deps, current),
-      signal,
-      current.mode === "on" ? () => {} : undefined,
-    );
+    const stored = await readRepository(deps, current);
+    const snapshots = await fetchSnapshots(deps, stored, signal, current.mode === "on" ? () => {} : undefined);
+    if (current.mode !== "on") await restic.checkWritable(stored.ofSwarm(), signal);
     return await putSettings(deps, {
       ...current,
       ...continuing(snapshots, { request, current, same: current }),
@@ -146,6 +143,8 @@ export async function enableBackups(deps: SwarmBackupDeps, request: EnableReques
   const snapshots = isNew || same?.mode === "on" ? [] : await restic.snapshots(repository.ofSwarm(), signal);
   const last = (await readCatalogueInTurns(withoutSuperseded(snapshots))).records.at(-1);
   const isOwn = same ? same.mode !== "held" : last === undefined || last.swarmId === swarm.info().cluster?.id;
+  // A swarm whose backups are held only reads.
+  if (isOwn && !isNew) await restic.checkWritable(repository.ofSwarm(), signal);
   const settings = { ...continuing(snapshots, { request, current, same }), repositoryId, intervalMs };
   await storeRepository(deps, repository, { ...settings, mode: isOwn ? "on" : "held" });
 }

@@ -23,7 +23,7 @@ export interface Storage extends AsyncDisposable {
   /** A directory for the test's files. */
   readonly scratch: string;
   stop(): Promise<void>;
-  start(): Promise<void>;
+  start(access?: "read-only"): Promise<void>;
   /** With `SIGSTOP`, the server accepts connections and never responds. */
   signal(name: "SIGSTOP" | "SIGCONT"): void;
 }
@@ -54,8 +54,11 @@ export async function openStorage(
   const stop = async () => {
     if (server?.kill("SIGKILL") === true) await once(server, "exit");
   };
-  const start = async () => {
-    server = spawn("setpriv", ["--pdeathsig", "KILL", ...inside, ...words], { stdio: "ignore" });
+  const start: Storage["start"] = async (mode) => {
+    const readOnly = ["unshare", "--mount", "sh", "-ec", 'mount --bind -o ro "$0" "$0"; exec "$@"', root];
+    server = spawn("setpriv", ["--pdeathsig", "KILL", ...inside, ...(mode === "read-only" ? readOnly : []), ...words], {
+      stdio: "ignore",
+    });
     await eventually(
       "the storage listens",
       async () => (await command([...inside, "ss", "-Hltn", "src", endpoint])).stdout !== "",
