@@ -4832,7 +4832,7 @@ components:
             type: string
           description: The other nodes that have a volume of this name.
         leftoverCopies:
-          description: The copies that moves have left behind.
+          description: The copies that moves and restores have left behind.
           type: array
           items:
             $ref: "#/components/schemas/LeftoverCopy"
@@ -4922,6 +4922,9 @@ components:
           type:
             - number
             - "null"
+        isRestored:
+          description: Whether it is from a restore that is running or was interrupted.
+          type: boolean
       required:
         - name
         - node

@@ -116,16 +116,24 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
       ...rows,
     ]),
     ...notes,
-    formatLeftovers(statuses),
+    formatLeftovers(statuses, "LEFT BY MOVES", { isRestored: false }),
+    formatLeftovers(statuses, "UNFINISHED RESTORES", { isRestored: true }),
   ].join("");
 }
 
-function formatLeftovers(statuses: readonly VolumeStatus[]): string {
+function formatLeftovers(
+  statuses: readonly VolumeStatus[],
+  title: string,
+  kind: { readonly isRestored: boolean },
+): string {
   const byVolume = new Map(statuses.map(({ name, leftoverCopies = [] }) => [name, leftoverCopies]));
-  const rows = [...byVolume.values()].flat().map(({ name, node, sizeBytes }) => [name, node, sizeText(sizeBytes)]);
+  const rows = [...byVolume.values()]
+    .flat()
+    .filter(({ isRestored = false }) => isRestored === kind.isRestored)
+    .map(({ name, node, sizeBytes }) => [name, node, sizeText(sizeBytes)]);
   if (rows.length === 0) return "";
   const advice = "When you no longer need one, remove it on its node with docker volume rm.";
-  return `\n${table([["LEFT BY MOVES", "NODE", "SIZE"], ...rows])}${advice}\n`;
+  return `\n${table([[title, "NODE", "SIZE"], ...rows])}${advice}\n`;
 }
 
 function sizeText(bytes: VolumeStatus["sizeBytes"]): string {

@@ -1,5 +1,6 @@
 // `weft volume restore`: a node makes new volumes from snapshots while the services go on. Only then do they switch.
 
+import { crashPoint } from "../base/crash-point.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { ageOf } from "../base/human-duration.ts";
@@ -59,6 +60,7 @@ export async function restoreVolumes(
     for (const { entry, restoredAs } of volumes) {
       await download(deps, { ...request, entry, nodeId: plan.nodeId, name: restoredAs }, signal);
       made.push(restoredAs);
+      crashPoint("restore.downloaded");
     }
     if (restored.volumes.length === 0)
       return report(`restored ${made.join(", ")}: a service that mounts it will start on ${plan.node}`);

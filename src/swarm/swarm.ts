@@ -480,6 +480,8 @@ export interface LeftoverCopy {
   readonly nodeId: string;
   /** The move lost its source before this copy was complete. */
   readonly isPartial: boolean;
+  /** It is from a backup, and its restore is still running or was interrupted. */
+  readonly isRestored: boolean;
 }
 
 export interface DrainStatus {

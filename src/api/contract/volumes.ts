@@ -28,6 +28,7 @@ const leftoverCopy = namedObject("LeftoverCopy", {
   nodeId: z.string(),
   isPartial: z.boolean().describe("Whether the move lost its source before this copy was complete."),
   sizeBytes,
+  isRestored: z.boolean().optional().describe("Whether it is from a restore that is running or was interrupted."),
 });
 
 const drainStatus = namedObject("DrainStatus", {
@@ -48,7 +49,7 @@ const volumeStatus = namedObject("VolumeStatus", {
     .describe("Null unless the swarm has backups and a service keeps this copy."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
-  leftoverCopies: z.array(leftoverCopy).optional().describe("The copies that moves have left behind."),
+  leftoverCopies: z.array(leftoverCopy).optional().describe("The copies that moves and restores have left behind."),
   supersededCopies: z
     .array(namedObject("SupersededCopy", { node: z.string(), name: z.string() }))
     .optional()

@@ -67,10 +67,14 @@ export function restoredCopyName(name: string, tag: string): string {
   return withSuffix(name, `.restored-${tag.slice(0, 8)}`);
 }
 
-/** Reads a name from `oldCopyName` or `partialCopyName`. Anybody can choose such a name, so this is only for display. */
-export function parseCopyName(name: string): { readonly original: string; readonly isPartial: boolean } | undefined {
-  const [, original, kind] = /^(.+)\.(old|partial)-[a-z0-9]{8}$/.exec(name) ?? [];
-  return original === undefined ? undefined : { original, isPartial: kind === "partial" };
+/** Reads a name from one of these functions. Anybody can choose such a name, so this is only for display. */
+export function parseCopyName(
+  name: string,
+): { readonly original: string; readonly isPartial: boolean; readonly isRestored: boolean } | undefined {
+  const [, original, kind] = /^(.+)\.(old|partial|restored)-[a-z0-9]{8}$/.exec(name) ?? [];
+  return original === undefined
+    ? undefined
+    : { original, isPartial: kind === "partial", isRestored: kind === "restored" };
 }
 
 function withSuffix(name: string, suffix: string): string {

@@ -27,7 +27,14 @@ import {
   withIdentity,
 } from "./model.ts";
 import { MountedVolumes, mountPointsIn } from "./mounted.ts";
-import { installStaged, makeStaged, removeStaged, renameDurably, type StagedVolume } from "./staging.ts";
+import {
+  installStaged,
+  makeStaged,
+  recordRestoredCopies,
+  removeStaged,
+  renameDurably,
+  type StagedVolume,
+} from "./staging.ts";
 
 export interface VolumesOptions {
   /** Volumes live in `<data root>/volumes/<name>/_data`. */
@@ -51,7 +58,11 @@ export async function openVolumes(options: VolumesOptions, signal: AbortSignal):
   for (const volume of await completeCreations([...volumes.values()], collection, options)) {
     volumes.set(volume.name, volume);
   }
-  return new LocalVolumes({ ...options, kept: await openKeptNames(options) }, collection, volumes, signal);
+  const local = new LocalVolumes({ ...options, kept: await openKeptNames(options) }, collection, volumes, signal);
+  await recordRestoredCopies(join(options.dataRoot, "volumes"), local).catch((error: unknown) => {
+    options.log.warn("cannot record a restored volume", { error });
+  });
+  return local;
 }
 
 /**

@@ -6,7 +6,7 @@ import type { WeftVolumeMove } from "../../wire/gen/swarm_objects_pb.ts";
 import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
 import type { ObjectStore, View } from "../state/objects.ts";
 import type { LeftoverCopy, VolumeMoveStatus } from "../swarm.ts";
-import { nodeNameOf, type VolumeUse } from "./locations.ts";
+import { nodeNameOf, type VolumeUse, volumeRecordOf } from "./locations.ts";
 import { hasFailed, isDrainedNode, isUndecided, type Move, movesOf, toMove } from "./moves.ts";
 
 /** The last move that has brought a service's data to its node, or tries to take it away. */
@@ -39,18 +39,20 @@ function phaseOf(move: Move): VolumeMoveStatus["phase"] {
   return move.phase === Phase.STOPPED ? "stopped" : "moved";
 }
 
-/** The old and partial copies that nodes have reported, by the name of their volume. */
+/** The old, partial and restored copies that nodes have reported, by the name of their volume. */
 export function leftoverCopiesOf(view: View): ReadonlyMap<string, readonly LeftoverCopy[]> {
   const found = new Map<string, LeftoverCopy[]>();
   for (const { id: name, spec } of view.list("volume")) {
     const parsed = parseCopyName(name);
     if (parsed === undefined || spec === undefined) continue;
-    const copies = found.get(parsed.original) ?? [];
+    const { original, ...kind } = parsed;
+    // Its node is about to give it the volume's name.
+    if (volumeRecordOf(view, original).bindings.some(({ claim }) => claim?.setAsideAs === name)) continue;
+    const copies = found.get(original) ?? [];
     for (const { nodeId, setAsideFrom } of spec.copies) {
-      if (setAsideFrom === "")
-        copies.push({ name, node: nodeNameOf(view, nodeId), nodeId, isPartial: parsed.isPartial });
+      if (setAsideFrom === "") copies.push({ name, node: nodeNameOf(view, nodeId), nodeId, ...kind });
     }
-    found.set(parsed.original, copies);
+    found.set(original, copies);
   }
   return found;
 }

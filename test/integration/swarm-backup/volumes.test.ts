@@ -1,14 +1,16 @@
 // Backups of kept volumes in a swarm of three hosts, and their restore. Plain restic reads the repository from outside.
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
-import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { once } from "node:events";
+import { existsSync, readdirSync, readFileSync, watch } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import type { SwarmBackupsStatus } from "../../../src/api/mod.ts";
+import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { enableBackups, openLabStorage, weftWith, withoutS3 } from "../../support/backup-storage.ts";
 import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
-import { command, eventually, withLab } from "../../support/lab.ts";
+import { command, eventually, restart, withLab } from "../../support/lab.ts";
 import { sh } from "../../support/volume-files.ts";
 
 /** Each number goes into `wal` before `data`, so copies from one moment differ by at most the last line. */
@@ -64,8 +66,11 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
 
     await formSwarm(lab);
     await lab.ok(2, "volume", "create", "--label", "of=shop", "data");
+    // The task may be scheduled before host2 has reported the volume.
+    await lab.ok(1, "node", "update", "--availability=pause", "host3");
     await create("db", "--constraint node.role==worker --mount src=data,dst=/data --mount src=wal,dst=/wal", writer);
     await untilWrites(2);
+    await lab.ok(1, "node", "update", "--availability=active", "host3");
 
     await t.test("what cannot work is refused, and changes nothing", async () => {
       const enable = (...words: readonly string[]) => weftWith(storage, lab.host(1), "backups", "enable", ...words);
@@ -186,6 +191,66 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       assert.equal((await running).code, 0);
     });
 
+    const untilSaved = () =>
+      eventually("a backup succeeds", async () => (await weftOn(lab, 1, "backups", "run", "data")).code === 0);
+    const untilNoStrayFiles = () =>
+      eventually("each directory on host2 is a volume", async () => {
+        const names = await volumesOn(2);
+        return readdirSync(join(lab.host(2).dataRoot, "volumes")).every((name) => names.includes(name));
+      });
+
+    await t.test(
+      "after a kill of the node or the leader during an upload, the next backup works",
+      async ({ signal }) => {
+        for (const host of [2, 1]) {
+          const watcher = watch(join(storage.directory, "volume-data/data"), { recursive: true, signal });
+          const running = weftOn(lab, 1, "backups", "run", "data");
+          await once(watcher, "change");
+          storage.signal("SIGSTOP");
+          watcher.close();
+          process.kill(weftdIn(lab.host(host).pidFile) ?? assert.fail(), "SIGKILL");
+          storage.signal("SIGCONT");
+          assert.notEqual((await running).code, 0);
+          await untilWrites(2);
+          await restart(lab, host);
+          await untilSaved();
+          await untilNoStrayFiles();
+        }
+      },
+    );
+
+    const restoreUntil = async (host: number, step: string) => {
+      await restart(lab, host, { environment: { WEFT_CRASH_AFTER: step } });
+      await untilSaved();
+      await sh('touch "$1/unsaved"', files(2, "data"));
+      const restoring = weftOn(lab, 1, "volume", "restore", "data", "wal");
+      await eventually(`weftd dies after ${step}`, () => weftdIn(lab.host(host).pidFile) === undefined);
+      await restart(lab, host);
+      await restoring;
+    };
+
+    await t.test("a kill before a restore's switch changes no service, and what it leaves is listed", async () => {
+      const task = await lab.ok(2, "ps", "-q");
+      await restoreUntil(2, "volume.staged-renamed");
+      await restoreUntil(1, "restore.downloaded");
+      assert.equal(await lab.ok(2, "ps", "-q"), task);
+      const left = (await volumesOn(2)).filter((name) => name.includes(".restored-"));
+      await eventually("they are listed", async () => {
+        const [, listed = ""] = (await weftOk(lab, "volume", "ls")).split("UNFINISHED RESTORES");
+        return left.every((name) => listed.includes(name));
+      });
+      await lab.ok(2, "volume", "rm", ...left);
+      await sh('rm "$1/unsaved"', files(2, "data"));
+      await untilNoStrayFiles();
+    });
+
+    await t.test("a node that is killed during the switch completes it", async () => {
+      await restoreUntil(2, "volume.renamed");
+      await eventually("both are renamed", async () => !(await volumesOn(2)).join().includes(".restored-"));
+      await untilWrites(2);
+      assert.equal(existsSync(join(files(2, "data"), "unsaved")), false);
+    });
+
     await t.test("after the loss of its host, one command runs the service elsewhere", async () => {
       const saved = rows(2);
       await weftOk(lab, "backups", "run");
@@ -225,6 +290,19 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       await assertRefused(weftOn(lab, 1, "volume", "restore", "wal", "data"), /restic restore on .*volume-wal/);
       assert.equal(await task(), before);
       assert.deepEqual(readdirSync(join(lab.host(3).dataRoot, "volumes")).sort(), ["data", "wal"]);
+    });
+
+    await t.test("backups are not enabled on storage that can only be read", async () => {
+      const enable = (...words: readonly string[]) => weftWith(storage, lab.host(1), "backups", "enable", ...words);
+      await weftOk(lab, "backups", "disable");
+      await storage.stop();
+      await storage.start("read-only");
+      await Promise.all(
+        [enable(), enable(storage.location)].map((one) => assertRefused(one, /cannot write to the storage/)),
+      );
+      await storage.stop();
+      await storage.start();
+      assert.equal((await enable(storage.location)).code, 0);
     });
 
     for (const { logFile } of lab.hosts) {
