@@ -42,6 +42,7 @@ for (const kind of ["s3", "rest", "sftp"] satisfies StorageKind[]) {
     assert.equal(await restic.ensure(repository, signal), true);
     const { id } = await restic.backup(repository, { source: { directory: source } }, signal);
     assert.equal(await restic.ensure(repository, signal), false);
+    await restic.checkWritable(repository, signal);
     await restic.restore(repository, { id, directory: target }, signal);
     // restic 0.14 writes holes as zeros.
     const describe = describeFiles.replace(/; \[ \$\(stat -c %b.*$/, "");
