@@ -50,6 +50,13 @@ export function planJobs(
   return { start, nextAtMs: later?.dueAtMs ?? Number.POSITIVE_INFINITY };
 }
 
+/** Whether a move or a restore has replaced a copy that the job was to save. */
+export function isOutdated(job: Job, { volumes }: BackupOverview): boolean {
+  const isCurrent = ({ key, nodeId, revision }: BackupVolume) =>
+    volumes.some((now) => now.key === key && now.nodeId === nodeId && now.revision === revision);
+  return job.kind === "volumes" && !job.items.every(isCurrent);
+}
+
 function fitsBeside(job: Job, others: readonly Job[]): boolean {
   // A prune must not remove an image that the records which are being saved rely on.
   if (job.kind !== "volumes") return others.every(({ kind }) => kind === "volumes");

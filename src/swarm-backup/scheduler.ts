@@ -14,7 +14,7 @@ import {
 import type { SwarmBackupDeps } from "./deps.ts";
 import { type JobOutcome, Jobs } from "./jobs.ts";
 import { readRecovery } from "./recover.ts";
-import { type Job, jobsOf, planJobs } from "./schedule.ts";
+import { isOutdated, type Job, jobsOf, planJobs } from "./schedule.ts";
 
 /** Not every change that makes a job due is reported, such as a volume's new identity. */
 const maxSleepMs = 60_000;
@@ -43,11 +43,7 @@ export class Scheduler {
 
   /** Resolves with each item's problems when a job that began after this call has ended for it. */
   async runNow(keys: readonly string[], signal: AbortSignal): Promise<readonly Problems[]> {
-    const ended = keys.map((key) => {
-      const waiter = this.#requested.get(key) ?? Promise.withResolvers<Problems>();
-      this.#requested.set(key, waiter);
-      return waiter.promise;
-    });
+    const ended = keys.map((key) => this.#request(key));
     this.#wakeup.notify();
     return await withSignal(Promise.all(ended), signal);
   }
@@ -81,7 +77,7 @@ export class Scheduler {
     }
     const possible = new Set(overview ? jobsOf(overview).flatMap(({ items }) => items.map(({ key }) => key)) : []);
     const impossible = new EngineError("unavailable", "the backup cannot run any more: see weft backups status");
-    for (const waiter of this.#takeWaiters([...this.#requested.keys()].filter((key) => !possible.has(key))))
+    for (const [, waiter] of this.#takeWaiters([...this.#requested.keys()].filter((key) => !possible.has(key))))
       waiter.reject(impossible);
     if (overview === undefined) return maxSleepMs;
     const nowMs = this.#deps.clock.wall().getTime();
@@ -115,21 +111,39 @@ export class Scheduler {
     this.#running.set(job, { secret: settings.secret, stop });
     const waiters = this.#takeWaiters(job.items.map(({ key }) => key));
     try {
-      const outcome = await this.#jobs.run(job, settings, signal).catch((error: unknown) => {
-        signal.throwIfAborted();
-        log.warn("a backup job has failed", { job: job.kind, error });
-        return { error };
-      });
+      const outcome = await this.#attempt(job, settings, signal);
+      if (outcome === undefined) {
+        // Without a stored result the job is still due, and its callers wait for the next one.
+        for (const [key, waiter] of waiters) waiter.resolve(this.#request(key));
+        return;
+      }
       await this.#store(job, settings, outcome);
-      for (const waiter of waiters) waiter.resolve(problemsOf(outcome));
+      for (const waiter of waiters.values()) waiter.resolve(problemsOf(outcome));
     } catch (error) {
-      for (const waiter of waiters) waiter.reject(error);
+      for (const waiter of waiters.values()) waiter.reject(error);
       if (!signal.aborted) log.warn("cannot store the result of a backup job", { error });
       // Without a stored result the job is still due.
       await clock.sleep(maxSleepMs, signal).catch(() => {});
     } finally {
       this.#running.delete(job);
       this.#wakeup.notify();
+    }
+  }
+
+  /** @returns undefined if the job has failed on a copy that is no longer the one to save. */
+  async #attempt(job: Job, settings: BackupSettings, signal: AbortSignal): Promise<Outcome | undefined> {
+    const { swarm, log } = this.#deps;
+    try {
+      return await this.#jobs.run(job, settings, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      const overview = await swarm.control().backups();
+      if (overview !== undefined && isOutdated(job, overview)) {
+        log.info("a volume was moved or replaced during its backup", { error });
+        return undefined;
+      }
+      log.warn("a backup job has failed", { job: job.kind, error });
+      return { error };
     }
   }
 
@@ -155,8 +169,14 @@ export class Scheduler {
     }
   }
 
-  #takeWaiters(keys: readonly string[]): readonly Waiter[] {
-    const waiters = keys.flatMap((key) => this.#requested.get(key) ?? []);
+  #request(key: string): Promise<Problems> {
+    const waiter = this.#requested.get(key) ?? Promise.withResolvers<Problems>();
+    this.#requested.set(key, waiter);
+    return waiter.promise;
+  }
+
+  #takeWaiters(keys: readonly string[]): ReadonlyMap<string, Waiter> {
+    const waiters = new Map([...this.#requested].filter(([key]) => keys.includes(key)));
     for (const key of keys) this.#requested.delete(key);
     return waiters;
   }
