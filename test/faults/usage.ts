@@ -5,6 +5,7 @@ import { fileURLToPath } from "node:url";
 import { weftdIn } from "../../src/base/weftd-process.ts";
 import type { LabHost } from "../../src/lab/mod.ts";
 import { command, succeeds, type TestLab } from "../support/lab.ts";
+import { entriesOfLargest, type KernelTable, readTables, totalEntries } from "./kernel-entries.ts";
 
 /** Each measure with the growth that caches and the varying number of containers explain. */
 const allowedGrowth = {
@@ -17,7 +18,10 @@ const allowedGrowth = {
 } as const;
 
 type Measure = keyof typeof allowedGrowth;
-type Usage = Readonly<Record<Measure, number>>;
+export interface Usage extends Readonly<Record<Measure, number>> {
+  readonly hostname: string;
+  readonly tables: readonly KernelTable[];
+}
 const measures = Object.keys(allowedGrowth) as readonly Measure[];
 
 /** With fewer than three samples in a quarter, even the lowest may be mostly garbage. */
@@ -51,24 +55,26 @@ function anonymousMiB(pid: number | string | undefined): number {
   }
 }
 
-async function usageOf(lab: TestLab, { number, pidFile, execRoot, dataRoot, namespace }: LabHost): Promise<Usage> {
+async function usageOf(lab: TestLab, host: LabHost): Promise<Usage> {
+  const { number, hostname, pidFile, execRoot, dataRoot, namespace } = host;
   const weftd = weftdIn(pidFile);
   const inHost = async (...words: readonly string[]) => linesOf((await lab.inHost(number, ...words)).stdout);
   const namespaces = readdirSync(`${execRoot}/netns`).map((name) => `${execRoot}/netns/${name}`);
   const mounts = linesOf(readFileSync(`/proc/${weftd}/mounts`, "utf8")).filter((line) =>
     [execRoot, dataRoot].some((root) => line.includes(`${root}/`)),
   );
-  const list = 'for ns; do nsenter --net="$ns" sh -c "nft list ruleset; ip neigh show nud permanent; bridge fdb"; done';
-  const entries = await command(["sh", "-c", list, "sh", `/run/netns/${namespace}`, ...namespaces]);
+  const tables = await readTables([`/run/netns/${namespace}`, ...namespaces]);
   const pids = linesOf((await command(["ip", "netns", "pids", namespace])).stdout);
   const programs = await command(["ps", "-o", "pid=,comm=", "-p", pids.join()]);
   const others = [...programs.stdout.matchAll(/(\d+) (?:containerd|etcd|haproxy)$/gm)].map(([, pid]) => pid);
   return {
+    hostname,
+    tables,
     "weftd memory (MiB)": Math.round(anonymousMiB(weftd)),
     "weftd descriptors": readdirSync(`/proc/${weftd}/fd`).length,
     "containerd, etcd and HAProxy memory (MiB)": Math.round(others.reduce((sum, pid) => sum + anonymousMiB(pid), 0)),
     "namespaces, mounts and links": namespaces.length + mounts.length + (await inHost("ip", "-o", "link")).length,
-    "nftables lines, neighbours and forwarding entries": linesOf(entries.stdout).length,
+    "nftables lines, neighbours and forwarding entries": totalEntries(tables),
     "data root (MiB)": Number.parseInt((await command(["du", "-smx", dataRoot])).stdout, 10),
   };
 }
@@ -77,7 +83,7 @@ export class UsageLog implements Disposable {
   readonly #lab: TestLab;
   readonly #file: string;
   readonly #start = performance.now();
-  readonly #samples = new Map<LabHost, Usage[]>();
+  readonly #rounds: (readonly Usage[])[] = [];
   readonly #memory: MemorySample[] = [];
   readonly #timer = setInterval(() => this.#sampleMemory(), memoryIntervalMs);
 
@@ -91,11 +97,13 @@ export class UsageLog implements Disposable {
 
   async sample(): Promise<void> {
     const minute = ((performance.now() - this.#start) / 60_000).toFixed(1);
+    const round: Usage[] = [];
     for (const host of this.#lab.hosts) {
       const usage = await usageOf(this.#lab, host);
-      this.#samples.set(host, [...(this.#samples.get(host) ?? []), usage]);
+      round.push(usage);
       appendFileSync(this.#file, `${[minute, host.number, ...measures.map((name) => usage[name])].join("\t")}\n`);
     }
+    this.#rounds.push(round);
   }
 
   /** Draws all samples. @returns the picture's path */
@@ -108,15 +116,8 @@ export class UsageLog implements Disposable {
 
   /** Empty if there were too few rounds. */
   growth(): readonly Growth[] {
-    if (this.#samples.values().every((samples) => samples.length < minSamples)) return [];
-    const ofHosts = measures
-      .filter((name) => name !== weftdMemory)
-      .flatMap((name) =>
-        [...this.#samples].map(([{ hostname }, samples]) =>
-          growthOf(hostname, { name, values: samples.map((usage) => usage[name]) }),
-        ),
-      );
-    return [...memoryGrowth(this.#memory), ...ofHosts];
+    if (this.#rounds.length < minSamples) return [];
+    return [...memoryGrowth(this.#memory), ...usageGrowth(this.#rounds)];
   }
 
   [Symbol.dispose](): void {
@@ -130,6 +131,25 @@ export class UsageLog implements Disposable {
       if (usedMiB > 0) this.#memory.push({ hostname, pid, usedMiB });
     }
   }
+}
+
+/** What moves with tasks is judged for all hosts together. They may only grow as much as one host, or a leak could hide. */
+export function usageGrowth(rounds: readonly (readonly Usage[])[]): readonly Growth[] {
+  const hosts = [...Map.groupBy(rounds.flat(), ({ hostname }) => hostname)];
+  const ofEach = (name: Measure) =>
+    hosts.map(([hostname, own]) => growthOf(hostname, { name, values: own.map((usage) => usage[name]) }));
+  const ofAll = (name: Measure) =>
+    growthOf("all hosts", { name, values: rounds.map((round) => round.reduce((sum, usage) => sum + usage[name], 0)) });
+  return [
+    ofAll("weftd descriptors"),
+    ofAll("namespaces, mounts and links"),
+    growthOf("the largest table of each kind", {
+      name: "nftables lines, neighbours and forwarding entries",
+      values: rounds.map((round) => entriesOfLargest(round.flatMap(({ tables }) => tables))),
+    }),
+    ...ofEach("containerd, etcd and HAProxy memory (MiB)"),
+    ...ofEach("data root (MiB)"),
+  ];
 }
 
 /** Compares each weftd with itself, because a new process needs less memory than one that has warmed up. */
