@@ -1,6 +1,7 @@
 // `./weft test faults`: several faults at once, at moments that nobody chose, while clients change things and visitors
 // request pages. After each round, everything that clients were told must be true. `./weft test soak` has the same
-// rounds without faults, so that weftd runs for a long time. It adds deployments and monitoring, and no request may fail.
+// rounds without faults, so that weftd runs for a long time. It adds deployments, backups and monitoring, and no
+// request may fail.
 
 import { randomInt } from "node:crypto";
 import { cpSync } from "node:fs";
@@ -25,6 +26,7 @@ import { LongFlows } from "./long-flows.ts";
 import { Monitoring, metricsFlag } from "./monitoring.ts";
 import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
 import { openPublicNetwork } from "./public-network.ts";
+import { ScheduledBackups } from "./scheduled-backups.ts";
 import { minSamples, UsageLog } from "./usage.ts";
 import { type Check, findViolations } from "./violations.ts";
 import { openSites, requestSites, siteNames } from "./visitors.ts";
@@ -88,8 +90,9 @@ interface Workload {
   readonly flows: LongFlows;
   readonly kept: KeptVolume;
   readonly image: LocalImage;
-  /** Only the soak has these two, because they may fail during faults. */
+  /** Only the soak has these three, because they may fail during faults. */
   readonly project: DeployedProject | undefined;
+  readonly backups: ScheduledBackups | undefined;
   readonly monitoring: Monitoring | undefined;
   readonly checks: readonly Check[];
 }
@@ -103,7 +106,7 @@ interface RoundResult {
 
 /** One round under load. */
 async function round(lab: TestLab, workload: Workload, seed: number): Promise<RoundResult> {
-  const { flows, kept, image, project, monitoring, checks } = workload;
+  const { flows, kept, image, project, backups, monitoring, checks } = workload;
   const random = seededRandom(seed);
   const isOverload = !isSoak && seed % overloadEvery === 0;
   const planned = isSoak ? [] : (isOverload ? planOverload : planFaults)(hosts, random);
@@ -139,7 +142,7 @@ async function round(lab: TestLab, workload: Workload, seed: number): Promise<Ro
   const violations = [...new Set([...broken, ...wrong, ...silent]), ...((await replaced?.()) ?? [])];
   if (!isSoak) return { violations, failures: [] };
   const changes = ledger.unanswered > unansweredBefore ? [`a change has failed: ${ledger.lastUnanswered}`] : [];
-  const others = [await deploying, await monitoring?.check()].flatMap((lines) => lines ?? []);
+  const others = [await deploying, await backups?.check(), await monitoring?.check()].flatMap((lines) => lines ?? []);
   return { violations, failures: [...failures, ...changes, ...others] };
 }
 
@@ -164,11 +167,13 @@ async function play(lab: TestLab): Promise<void> {
   const checks = [...publicNetwork, edges, kept, image, ...(project === undefined ? [] : [project])];
   if (!tell("all is well at the start", (await recover(lab, checks)).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
+  await using backups = isSoak ? await ScheduledBackups.open(lab) : undefined;
   using monitoring = isSoak ? new Monitoring(lab) : undefined;
   using usage = new UsageLog(lab, `${logs}/usage.tsv`);
+  const workload = { flows, kept, image, project, backups, monitoring, checks };
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
-    const { violations, failures } = await round(lab, { flows, kept, image, project, monitoring, checks }, seed);
+    const { violations, failures } = await round(lab, workload, seed);
     tell(`all promises hold after the round with seed ${seed}`, [...violations, ...failures]);
     if (violations.length > 0) return;
     await usage.sample();
@@ -179,6 +184,7 @@ async function play(lab: TestLab): Promise<void> {
   const growing = growth.flatMap(({ text, isFlat }) => (isFlat ? [] : text));
   if (growth.length === 0) print(`      # growth is not checked in fewer than ${minSamples} rounds`);
   else tell("memory, descriptors, kernel objects and the data root level off", growing);
+  if (backups !== undefined) tell(`the newest of ${await backups.count()} backups are intact`, await backups.verify());
   await removeAll(ledger, lab.hosts, lab.host(1));
   tell("everything can be removed", (await recover(lab, checks)).broken);
   if (isSoak) tell("weftd has logged no warning, error or repair", lab.hosts.flatMap(warningsOf));

@@ -30,7 +30,7 @@ export interface Storage extends AsyncDisposable {
 
 const s3Server = `${cacheDirectory}/tools/s3-server/bin/rclone`;
 const rclone = `${cacheDirectory}/tools/rclone/usr/bin/rclone`;
-const ports = { s3: 9000, rest: 8000, sftp: 2022 };
+const ports = { s3: 9000, rest: 8010, sftp: 2022 };
 const secret = "storage-secret-7f3a";
 
 /** sshd is only unpacked, so it gets its user and its directory in a mount namespace. */
