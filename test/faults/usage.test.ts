@@ -63,7 +63,7 @@ function usageOf({ tasks, leaked = {} }: Host, index: number): Usage {
   };
 }
 
-/** What has grown in twelve rounds, in the first half of which host1 had all twenty tasks. */
+/** Lists the growth in twelve rounds, in the first half of which host1 had all twenty tasks. */
 function grownTo(...hosts: readonly Host[]): readonly string[] {
   const rounds = Array.from({ length: 12 }, (_, at) => (at < 6 ? [{ tasks: 20 }, { tasks: 0 }] : hosts).map(usageOf));
   return usageGrowth(rounds).flatMap(({ text, isFlat }) => (isFlat ? [] : text));

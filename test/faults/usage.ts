@@ -133,7 +133,7 @@ export class UsageLog implements Disposable {
   }
 }
 
-/** What moves with tasks is judged for all hosts together. They may only grow as much as one host, or a leak could hide. */
+/** Measures that follow tasks are judged for all hosts together, with the limit of one host, so that no leak hides. */
 export function usageGrowth(rounds: readonly (readonly Usage[])[]): readonly Growth[] {
   const hosts = [...Map.groupBy(rounds.flat(), ({ hostname }) => hostname)];
   const ofEach = (name: Measure) =>
