@@ -1,10 +1,11 @@
 import { once } from "node:events";
 import { request as httpRequest, type IncomingMessage } from "node:http";
 import { request as httpsRequest } from "node:https";
-import { connect, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import type { SecureContextOptions } from "node:tls";
 import { messageOf } from "./errors.ts";
 import { formatHostPort } from "./ip.ts";
+import { openSocket } from "./open-socket.ts";
 import { socksHandshake } from "./socks.ts";
 
 interface Tunnel {
@@ -46,7 +47,7 @@ async function byConnect(proxy: URL, { target, ca }: Tunnel, signal: AbortSignal
 }
 
 async function bySocks(proxy: URL, { target }: Tunnel, signal: AbortSignal): Promise<Socket> {
-  const socket = connect({ host: hostOf(proxy), port: Number(proxy.port || socksPort), signal });
+  const socket = openSocket({ host: hostOf(proxy), port: Number(proxy.port || socksPort) }, signal);
   // The handshake, and later the request, report the error.
   socket.on("error", () => {});
   try {

@@ -1,7 +1,7 @@
-import { connect } from "node:net";
 import type { Clock } from "../base/clock.ts";
 import type { IpAddress } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
+import { openSocket } from "../base/open-socket.ts";
 import { gossipPort } from "../gossip/mod.ts";
 
 const probeEveryMs = 5000;
@@ -113,7 +113,7 @@ export class Hosts {
 /** Whether anything at that address accepts or refuses a connection. */
 function answers(address: IpAddress, port: number, signal: AbortSignal): Promise<boolean> {
   return new Promise((resolve) => {
-    const socket = connect({ host: address, port, signal });
+    const socket = openSocket({ host: address, port }, signal);
     const end = (isAlive: boolean) => {
       socket.destroy();
       resolve(isAlive);

@@ -1,6 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync, rmSync } from "node:fs";
-import { createConnection, type Socket } from "node:net";
+import type { Socket } from "node:net";
 import { writeFileAtomicSync } from "../../base/atomic-file.ts";
+import { openSocket } from "../../base/open-socket.ts";
 import { openInRoot } from "../../kernel/files/mod.ts";
 
 export interface RunningContainer {
@@ -90,7 +91,7 @@ export class InsideDirectory implements Disposable {
     const fd = openSync(this.#place(name), toFind);
     try {
       if (!fstatSync(fd).isSocket()) throw notOfKind(name, "socket");
-      return createConnection({ path: `/proc/self/fd/${fd}`, signal });
+      return openSocket({ path: `/proc/self/fd/${fd}` }, signal);
     } finally {
       closeSync(fd);
     }
