@@ -98,6 +98,7 @@ export const ownMachines: readonly string[] = [
 
 /** Files that need Chromium. */
 export const inBrowser: readonly string[] = [
+  "installed/setup-readme",
   "integration/ui/dashboard",
   "integration/ui/dashboard-of-a-swarm",
   "integration/ui/dashboard-of-edges",
@@ -118,6 +119,9 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/monitoring": ["daemon", "engine/containers", "engine/lifecycle"],
   "installed/host-loss": ["swarm-backup", "manager/volume-restores", "backup", "notify"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
+  "installed/setup-readme": ["setup", "cli", "deploy"],
+  "installed/setup-public-hosts": ["setup"],
+  "installed/setup-upgrade": ["setup"],
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],
   "installed/bundled-haproxy": ["http-routing/haproxy"],

@@ -345,7 +345,7 @@ setup_postgres() {
 
 # Installs the browser for the dashboard's tests, which needs about 350 MB.
 setup_browser() {
-  need_packages chromium fonts-dejavu-core
+  need_packages chromium fonts-dejavu-core libnss3-tools
 }
 
 # Installs programs by which people use Docker engines: Debian's docker-compose and Python library, and two npm

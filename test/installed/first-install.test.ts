@@ -1,14 +1,14 @@
-// Installs Weft on a fresh Debian 13 by the README's commands, and does what a new user does first.
+// Installs Weft on a fresh Debian 13 by the manual's commands, and does what a new user does first.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BootedHosts } from "../support/booted-host.ts";
-import { mirrorOn, publish, readmeCommands, startMirror, useMirror } from "./manual.ts";
+import { installCommands, mirrorOn, publish, startMirror, useMirror } from "./manual.ts";
 import { copyPackages, currentFolder, importToolbox } from "./weft-package.ts";
 
-test("a fresh Debian 13 runs, builds and composes after the README's commands", async (t) => {
+test("a fresh Debian 13 runs, builds and composes after the manual's commands", async (t) => {
   await using hosts = await BootedHosts.open("first");
   const [host, folder] = await Promise.all([hosts.boot("first", "trixie"), currentFolder("deb")]);
-  const [installs = "", runsHello = ""] = readmeCommands();
+  const [installs = "", runsHello = ""] = installCommands();
   copyPackages(host, folder);
   await host.prefetch("install ./dist/*.deb");
   useMirror(host, mirrorOn(host));

@@ -1,9 +1,9 @@
-// Follows the README's installation and docs/first-steps.md on two fresh hosts. Only the address and the token are replaced.
+// Follows docs/install.md and docs/first-steps.md on two fresh hosts. Only the address and the token are replaced.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { appArchive } from "../support/app-image.ts";
 import { BootedHosts } from "../support/booted-host.ts";
-import { codeBlocksOf, mirrorOn, publish, readmeCommands, startMirror, useMirror } from "./manual.ts";
+import { codeBlocksOf, installCommands, mirrorOn, publish, startMirror, useMirror } from "./manual.ts";
 import { copyPackages, currentFolder } from "./weft-package.ts";
 
 const nginxSettings =
@@ -17,14 +17,14 @@ RUN echo 'Welcome to nginx!' >/usr/share/nginx/html/index.html
 CMD ["nginx", "-e", "stderr", "-c", "/nginx.conf"]`,
 };
 
-test("a new user follows the README and First steps", async (t) => {
+test("a new user follows Install and First steps", async (t) => {
   await using hosts = await BootedHosts.open("steps");
   const [first, second] = [await hosts.boot("one", "trixie"), await hosts.boot("two", "trixie")];
   const blocks = codeBlocksOf("docs/first-steps.md").map((code) => code.replaceAll("192.0.2.11", first.address));
   const next = () => blocks.shift() ?? assert.fail("the page has no further code block");
 
   await t.test("installs Weft", async () => {
-    const [installs = "", runsHello = ""] = readmeCommands();
+    const [installs = "", runsHello = ""] = installCommands();
     for (const host of [first, second]) {
       copyPackages(host, await currentFolder("deb"));
       await host.prefetch("install ./dist/*.deb");

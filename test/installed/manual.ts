@@ -9,9 +9,9 @@ export function codeBlocksOf(page: string): readonly string[] {
   return [...blocks].map(([, code = ""]) => code.replace(/^sudo /gm, ""));
 }
 
-/** The README's commands for each host. */
-export function readmeCommands(): readonly string[] {
-  return (codeBlocksOf("README.md").find((code) => code.includes("install.sh")) ?? "").split("\n");
+/** The commands that install Weft on a host by hand. */
+export function installCommands(): readonly string[] {
+  return (codeBlocksOf("docs/install.md").find((code) => code.includes("install.sh")) ?? "").split("\n");
 }
 
 /** The address of a registry on a host, which stands in for Docker Hub. */

@@ -77,7 +77,7 @@ function debIn(folder: string): string {
   return globSync(`${folder}/weft_*_${architecture}.deb`)[0] ?? "";
 }
 
-/** Copies a folder of packages to /root/dist on a host, as the README says. */
+/** Copies a folder of packages to /root/dist on a host, as docs/install.md says. */
 export function copyPackages(host: BootedHost, folder: string): void {
   cpSync(folder, host.path("/root/dist"), { recursive: true });
 }

@@ -1,8 +1,12 @@
-// A real Chromium with the dashboard in it. It only talks to the dashboard.
+// A real Chromium for the dashboard and other pages. It only talks to their server.
 import { spawn } from "node:child_process";
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { command, succeeds } from "./lab.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -16,6 +20,23 @@ const quietly = [
   "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
   "--no-first-run",
 ];
+
+/** Loads an HTTPS page from a network namespace, where its name leads to `address`. @returns its DOM */
+export async function loadSecurePage(
+  url: string,
+  { namespace, address, rootPem }: Readonly<Record<"namespace" | "address" | "rootPem", string>>,
+): Promise<string> {
+  await using profile = await mkdtempDisposable(join(tmpdir(), "weft-browser-"));
+  const trust =
+    'mkdir -p "$0"; certutil -d "$0" -N --empty-password; echo "$1" | certutil -d "$0" -A -a -n test -t C,,';
+  await succeeds("certutil", () => command(["sh", "-ec", trust, `${profile.path}/.pki/nssdb`, rootPem]));
+  const names = `--host-resolver-rules=MAP ${new URL(url).hostname} ${address}, MAP * ~NOTFOUND`;
+  // Only root can enter the namespace, and Chromium does not start as root with its sandbox.
+  const browser = ["chromium", "--headless", "--no-sandbox", "--no-proxy-server", ...quietly, names, "--dump-dom", url];
+  return await succeeds("chromium", () =>
+    command(["nsenter", `--net=${namespace}`, "env", `HOME=${profile.path}`, ...browser], { timeoutMs: 180_000 }),
+  );
+}
 
 export function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: "/usr/bin/chromium", args: quietly });

@@ -1,0 +1,92 @@
+// Follows the README from a laptop to three bare servers. Only the options for a local ACME server are added.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { startTestAuthority } from "../../src/http-routing/orders/testing.ts";
+import { toolboxArchive } from "../../src/lab/mod.ts";
+import { namespacePath } from "../../src/lab/model.ts";
+import { BootedHosts } from "../support/booted-host.ts";
+import { loadSecurePage } from "../support/browser.ts";
+import { command } from "../support/lab.ts";
+import { codeBlocksOf } from "./manual.ts";
+import { bootLaptop, bootServer, daemonsOf, installClient, listNodes } from "./ssh-hosts.ts";
+import { architecture } from "./weft-package.ts";
+
+const [session = "", composeFile = ""] = codeBlocksOf("README.md");
+/** Each command, with a pattern for its output. A line "…" stands for any lines. */
+const [install, setup, deploy] = session
+  .replaceAll("amd64", architecture)
+  .split(/^\$ /m)
+  .slice(1)
+  .map((part) => {
+    const [line = "", ...output] = part.trimEnd().split("\n");
+    const pattern = output.map((one) => (one === "…" ? ".*" : RegExp.escape(one))).join("\n");
+    return { line, output: new RegExp(`^${pattern}$`, "s") };
+  });
+
+test("a new user follows the README", async (t) => {
+  assert.ok(install && setup && deploy);
+  await using group = await BootedHosts.open("readme");
+  const servers = [
+    await bootServer(group, { name: "a", suite: "bookworm" }),
+    await bootServer(group, { name: "b", suite: "trixie" }),
+    await bootServer(group, { name: "c", suite: "bookworm" }),
+  ] as const;
+  const laptop = await bootLaptop(group, servers);
+  const namespace = namespacePath(await laptop.router());
+  const enter = ["nsenter", `--net=${namespace}`];
+  await using stack = new AsyncDisposableStack();
+  await command([...enter, "ip", "link", "set", "lo", "up"]);
+  const { directoryUrl } = await startTestAuthority(
+    {
+      directory: laptop.path("/opt"),
+      address: "10.77.0.1",
+      ports: [14000, 15000, 8053, 8055],
+      named: servers[1].address,
+      httpPort: 80,
+      enter,
+      isListening: async (port) => (await command([...enter, "ss", "-Hltn", `sport = :${port}`])).stdout !== "",
+    },
+    stack,
+  );
+  const setupLine = `${setup.line} --ca ${directoryUrl} --ca-root /opt/pebble.crt`;
+
+  await t.test("installs the client, and sets up the servers", async () => {
+    await installClient(laptop, install.line);
+    const { output, stdout, stderr } = await laptop.run(`echo y | ${setupLine}`);
+    assert.match(stdout.trim(), setup.output, output);
+    assert.equal(stderr, "");
+    assert.equal(await laptop.ok(listNodes), "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
+    assert.equal(JSON.parse(await laptop.ok("weft underlay status --json")).isEnabled, false);
+  });
+
+  await t.test("builds and deploys a project over ssh", async () => {
+    const rootfs = laptop.copyIn(await toolboxArchive(), "/root/shop").replace("/root/shop/", "");
+    const dockerfile = `FROM scratch\nADD ${rootfs} /\nCOPY index.html /www/\nSTOPSIGNAL SIGKILL\nCMD ["httpd", "-f", "-h", "/www"]`;
+    laptop.write("/root/shop/Dockerfile", dockerfile);
+    laptop.write("/root/shop/index.html", "<h1>The shop</h1>");
+    laptop.write("/root/shop/compose.yaml", composeFile);
+    assert.match(await laptop.ok(deploy.line), deploy.output);
+    const logs = "docker inspect -f '{{json .HostConfig.LogConfig.Config}}' $(docker ps -qf name=shop_web)";
+    for (const server of servers) {
+      assert.deepEqual(JSON.parse(await server.ok(logs)), { "max-size": "10m", "max-file": "3" });
+    }
+  });
+
+  await t.test("a browser gets the page with the authority's certificate", async () => {
+    const url = "https://shop.example.com/";
+    const rootPem = await laptop.ok("curl -sf --cacert /opt/pebble.crt https://10.77.0.1:15000/roots/0 | tee root.pem");
+    for (const { address } of servers) {
+      await laptop.until(`curl -sf --cacert root.pem --resolve shop.example.com:443:${address} ${url}`, /The shop/);
+    }
+    assert.match(await loadSecurePage(url, { namespace, address: servers[2].address, rootPem }), /<h1>The shop<\/h1>/);
+  });
+
+  await t.test("a second run changes nothing, and leaves nothing behind", async () => {
+    const tasks = "docker service ps -q weft-http shop_web | sort";
+    const before = [await daemonsOf(servers), await laptop.ok(tasks)];
+    assert.match(await laptop.ok(`${setupLine} </dev/null`), /^Nothing changes\.$/m);
+    assert.deepEqual([await daemonsOf(servers), await laptop.ok(tasks)], before);
+    for (const host of [laptop, ...servers]) assert.equal(await host.ok("find /tmp /var/tmp -name 'weft-*'"), "");
+    await laptop.until("cat /proc/[0-9]*/comm | sed -n '/^ssh$/p'", "");
+  });
+});

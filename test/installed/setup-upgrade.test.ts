@@ -1,0 +1,76 @@
+// `weft setup` upgrades three managers of release 0.3.0, with a project that its `weft deploy` has deployed.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { packageVersion } from "../../src/base/installation.ts";
+import { namespacePath } from "../../src/lab/model.ts";
+import { BootedHosts } from "../support/booted-host.ts";
+import { postgresArchive } from "../support/postgres-image.ts";
+import { underLoad } from "../support/requests.ts";
+import { compose, postgresChanges, shopFiles } from "../support/shop-project.ts";
+import { bootLaptop, bootServer, daemonsOf, installClient } from "./ssh-hosts.ts";
+import { importToolbox, install, releasedPackage } from "./weft-package.ts";
+
+test("weft setup with newer packages", async (t) => {
+  await using group = await BootedHosts.open("setup-upgrade");
+  const servers = [
+    await bootServer(group, { name: "a", suite: "trixie", packages: "haproxy" }),
+    await bootServer(group, { name: "b", suite: "bookworm", packages: "haproxy" }),
+    await bootServer(group, { name: "c", suite: "bookworm", packages: "haproxy" }),
+  ] as const;
+  const [a, ...others] = servers;
+  const laptop = await bootLaptop(group, servers);
+  await installClient(laptop);
+  for (const host of servers) await install(host, await releasedPackage("ea60346b"));
+  await a.ok(`docker swarm init --advertise-addr ${a.address}`);
+  const token = await a.ok("docker swarm join-token -q manager");
+  for (const host of others) await host.ok(`docker swarm join --token ${token} ${a.address}:2377`);
+  await importToolbox(a);
+  const changes = postgresChanges.map((word) => `'${word}'`).join(" ");
+  await a.ok(`docker import ${changes} ${a.copyIn(await postgresArchive())} postgres`);
+  const addresses = servers.map(({ address }) => address);
+  const route = `labels: { com.docker.lb.hosts: "${addresses.join()}", com.docker.lb.port: "80" }`;
+  for (const [name, text] of Object.entries({ ...shopFiles, "compose.yaml": compose(route) })) {
+    for (const host of [a, laptop]) host.write(`/root/shop/${name}`, text);
+  }
+  const sql = (query: string) => `weft exec shop_db psql -Atc '${query}'`;
+  await a.ok(
+    `weft http enable; cd shop; weft deploy; ${sql("create table orders as select generate_series(1, 1000)")}`,
+  );
+  const urls = addresses.flatMap((address) => [`http://${address}:8080/`, `http://${address}/`]);
+  const pages = `curl -s ${urls.join(" ")}`;
+  await a.until("docker service ls -f name=weft-http --format '{{.Replicas}}'", "3/3");
+  await laptop.until(pages, "one".repeat(urls.length));
+  const underRequests = async (script: string) => {
+    const report = await underLoad(namespacePath(await a.router()), urls, () => laptop.ok(script), 1);
+    assert.ok(report.failed === 0 && report.answered > 0, JSON.stringify(report));
+    t.diagnostic(`${script}: ${report.answered} requests`);
+  };
+  const setup = "weft setup root@a root@b root@c --yes";
+
+  await t.test("fails no request and replaces no task", async () => {
+    const tasks = "docker stack ps shop --format '{{.ID}} {{.DesiredState}}' | sort";
+    const before = await a.ok(tasks);
+    await underRequests(setup);
+    for (const host of servers)
+      assert.match(await host.ok("docker version"), new RegExp(`Weft:\\s+Version:\\s+${packageVersion()}`));
+    assert.equal(await a.ok(tasks), before);
+  });
+
+  await t.test("the new client changes the project, which keeps its rows", async () => {
+    laptop.write("/root/shop/index.html", "two");
+    await underRequests("cd shop; weft deploy");
+    assert.equal(await laptop.ok(pages), "two".repeat(urls.length));
+    assert.equal(await laptop.ok(sql("select count(*) from orders")), "1000");
+  });
+
+  await t.test("stops at the first host whose weftd does not start, also in a second run", async () => {
+    for (const host of servers) host.write("/etc/default/weft", 'WEFTD_OPTS="--no-such-flag"\n');
+    const before = await daemonsOf(servers);
+    for (const message of [/weftd does not run.*Setup has stopped/s, /nothing was changed.*run 'weft up' there/s]) {
+      const { code, output } = await laptop.run(`${setup} --reinstall`);
+      assert.match(output, message);
+      assert.equal(code, 1);
+      assert.equal((await daemonsOf(servers)).filter((pid, at) => pid === before[at]).length, 2);
+    }
+  });
+});
