@@ -1,4 +1,5 @@
 import koffi from "koffi";
+import { type IpAddress, ipFromBytes } from "../../base/ip.ts";
 import type { KernelError } from "../kernel.ts";
 import { errno } from "./errno.ts";
 import { AF, closeFd, setSocketOption, socketName, systemError } from "./libc.ts";
@@ -42,6 +43,7 @@ export function serveDatagrams(
 /** The datagrams between one port of a client and one address of this host. */
 export interface DatagramFlow {
   readonly id: string;
+  source(): IpAddress;
   /** Sends from the address that the client has called. */
   reply(bytes: Uint8Array): void;
 }
@@ -67,7 +69,8 @@ export function serveDatagramFlows(
       // Without an interface, the reply is routed like any other packet.
       const control = isMulticast ? undefined : info?.fill(0, indexAt, indexAt + 4);
       const id = Buffer.concat(control === undefined ? [peer] : [peer, control]).toString("latin1");
-      onDatagram(bytes, { id, reply: (answer) => sendAll([{ bytes: answer, peer, control }]) });
+      const source = () => ipFromBytes(family === 4 ? peer.subarray(4, 8) : peer.subarray(8, 24));
+      onDatagram(bytes, { id, source, reply: (answer) => sendAll([{ bytes: answer, peer, control }]) });
     }
   };
   return serveBatches(fd, passOn, onError);

@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { type Cidr, familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
+import { type Cidr, familyOf, type IpAddress, type IpFamily, isLinkLocal, isLoopback } from "../../base/ip.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { InheritedState } from "../inherited-state.ts";
@@ -284,9 +284,16 @@ export class RoutingMesh implements AsyncDisposable {
     crashPoint("mesh.publish");
     if (!hasIpv6) await entry.releaseIpv6(key, signal);
     if (relays) {
-      hostPorts.startRelays(holder, sandbox.uplink.address, undefined, (client) => {
-        const published = opened.published.get(key);
-        return published && connectToProxy(client, { ...published, kernel, sandbox, catalogue: this.#deps.catalogue });
+      hostPorts.startRelays(holder, sandbox.uplink.address, undefined, {
+        connector: (client) => {
+          const published = opened.published.get(key);
+          return (
+            published && connectToProxy(client, { ...published, kernel, sandbox, catalogue: this.#deps.catalogue })
+          );
+        },
+        // Datagrams wait in the socket while the port is programmed. The relay would hide their clients from the task.
+        acceptsFlow: (source) =>
+          opened.published.get(key)?.ipv6 !== "direct" || isLoopback(source) || isLinkLocal(source),
       });
     }
     hostPorts.refuseOthers(holder);

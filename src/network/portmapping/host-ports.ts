@@ -233,7 +233,12 @@ export class HostPorts implements Disposable {
    * address's family, and everything that is sent to [::1]. The kernel translates all other packets before they come to
    * these sockets.
    */
-  startRelays(holder: string, ipv4: IpAddress | undefined, ipv6: IpAddress | undefined, connector?: Connector): void {
+  startRelays(
+    holder: string,
+    ipv4: IpAddress | undefined,
+    ipv6: IpAddress | undefined,
+    hooks?: { readonly connector: Connector; readonly acceptsFlow: (source: IpAddress) => boolean },
+  ): void {
     for (const held of this.#of(holder)) {
       const { binding, descriptor } = held;
       if (held.server !== undefined || descriptor === undefined) continue;
@@ -251,7 +256,7 @@ export class HostPorts implements Disposable {
         clients: this.#clients,
         log: this.#log,
         onFull,
-        connector,
+        ...hooks,
       });
       held.server = { kind: "relay", end };
     }

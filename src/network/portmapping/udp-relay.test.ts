@@ -29,3 +29,19 @@ test("another program can't bind a relayed port, and its datagrams reach the con
   client.send("hello", port, address);
   assert.equal(String((await once(client, "message"))[0]), "hello");
 });
+
+test("a datagram that has waited for the relay is dropped if its flow is not accepted", { skip }, async () => {
+  await using stack = new AsyncDisposableStack();
+  const kernel = stack.use(await openKernel({ log: silentLog }, new AbortController().signal));
+  const container = stack.use(createSocket("udp4").bind(0, "127.0.0.1"));
+  await once(container, "listening");
+  const { port } = container.address();
+  const descriptor = kernel.openSocket("host", { type: "udp", address: parseIp("127.0.0.9"), portHostOrder: port });
+  for (const source of ["127.0.0.2", "127.0.0.3"]) {
+    const client = stack.use(createSocket("udp4").bind(0, source));
+    await new Promise((resolve) => client.send(source, port, "127.0.0.9", resolve));
+  }
+  const acceptsFlow = (source: string) => source === "127.0.0.3";
+  stack.use(startUdpRelay({ descriptor, to: { host: "127.0.0.1", port }, log: silentLog, acceptsFlow }));
+  assert.equal(String((await once(container, "message"))[0]), "127.0.0.3");
+});

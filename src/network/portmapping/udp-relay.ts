@@ -1,4 +1,5 @@
 import { createSocket, type Socket } from "node:dgram";
+import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { type DatagramFlow, serveDatagramFlows } from "../../kernel/mod.ts";
 import type { Relay } from "./relay.ts";
@@ -23,6 +24,8 @@ export function startUdpRelay(options: {
   readonly log: Log;
   /** Called when a client is forgotten for a new one. */
   readonly onFull?: () => void;
+  /** Decides about a new flow. The datagrams of the others are dropped. */
+  readonly acceptsFlow?: (source: IpAddress) => boolean;
 }): Relay {
   const { to, log } = options;
   /** The clients, least recently active first. */
@@ -50,6 +53,7 @@ export function startUdpRelay(options: {
   };
   const forward = (message: Uint8Array, flow: DatagramFlow) => {
     const key = flow.id;
+    if (!clients.has(key) && options.acceptsFlow?.(flow.source()) === false) return;
     const client = clients.get(key) ?? enter(flow);
     clients.delete(key);
     clients.set(key, client);
