@@ -6,6 +6,7 @@ import { mkdir } from "node:fs/promises";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { Lab } from "../../../src/lab/mod.ts";
+import { weftWith } from "../../support/backup-storage.ts";
 import { weft } from "../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../support/lab.ts";
 import { tunnelsOf, untilPath } from "../../support/underlay.ts";
@@ -13,9 +14,10 @@ import { tunnelsOf, untilPath } from "../../support/underlay.ts";
 const directory = fileURLToPath(new URL("../../old-data/", import.meta.url));
 export const roots = readdirSync(directory).filter((name) => name.endsWith(".tar.xz"));
 /** The first tier opens only this one. */
-export const lastReleaseRoot = "f465482.tar.xz";
+export const lastReleaseRoot = "ea60346.tar.xz";
 const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
 const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
+const withoutBackups = [...withoutLocks, "f465482.tar.xz", "ea60346.tar.xz", "c437c22.tar.xz"];
 
 export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
@@ -72,7 +74,8 @@ export function testDataRoot(root: string): void {
             await docker("network", "inspect", "-f", "{{(index .IPAM.Config 0).Subnet}}", "cloth"),
             "10.20.0.0/24",
           );
-          assert.deepEqual(await names("secret", "ls", "--format", "{{.Name}}"), ["password"]);
+          const secrets = withoutBackups.includes(root) ? /^password$/ : /^password,weft-backups-\w+,weft-notify-ops$/;
+          assert.match((await names("secret", "ls", "--format", "{{.Name}}")).join(), secrets);
           assert.equal(await docker("config", "inspect", "-f", "{{printf `%s` .Spec.Data}}", "settings"), "colour=red");
           const token = await docker("swarm", "join-token", "-q", "worker");
           await lab.ok(2, "swarm", "join", "--token", token, `${lab.host(1).address}:2377`);
@@ -82,6 +85,15 @@ export function testDataRoot(root: string): void {
           await t.test("the tunnels, with the host's place among them", async () => {
             await untilPath(lab, [1, 2], /^direct/);
             assert.equal((await tunnelsOf(lab, 1))?.address, "198.19.0.1");
+          });
+        }
+
+        if (!withoutBackups.includes(root)) {
+          await t.test("the settings and the last results of backups, and a receiver of notifications", async () => {
+            const { stdout } = await weftWith({ variables: [] }, lab.host(1), "backups", "status");
+            assert.match(stdout, /^Repository: rest:http:\/\/127\.0\.0\.1:8000\/shop$/m);
+            assert.match(stdout, /^rows +host1 .* ago/m);
+            assert.match(await weft(lab, 1, "notify", "ls"), /^ops /m);
           });
         }
 
