@@ -15,6 +15,7 @@ import {
 } from "./deploy-project.ts";
 import { dockerApi } from "./docker-api.ts";
 import { hasTerminal, openTerminal, relay, terminalOptions } from "./terminal.ts";
+import { withTermination } from "./termination.ts";
 import { callWeft } from "./weft-api.ts";
 
 /** The time between the end of the output and the manager's report of the exit status. */
@@ -43,9 +44,7 @@ Dependencies that are not deployed yet are deployed first. weft run returns the 
   },
   example: "weft run web ./manage.py createsuperuser",
   run: async (given, interrupted) => {
-    const ended = new AbortController();
-    for (const name of ["SIGTERM", "SIGHUP"]) process.once(name, () => ended.abort(new Error("terminated")));
-    const signal = AbortSignal.any([interrupted, ended.signal]);
+    const signal = withTermination(interrupted);
     const deploy = await loadDeploy();
     const api = dockerApi(signal);
     await using resources = new AsyncDisposableStack();

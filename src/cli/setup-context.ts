@@ -39,6 +39,14 @@ export async function observeContext(
   }
 }
 
+/** After its host was reinstalled, a new swarm behind an old context would get deployments without their data. */
+export function checkUnused({ name, state }: SwarmContext): void {
+  if (state !== "exists") return;
+  throw new Error(
+    `the docker context ${name} exists, but the first host is in no swarm. If its swarm still has a manager, name that one first. For a new, empty swarm, first run: docker context rm --force ${name}`,
+  );
+}
+
 export async function createContext({ name, url }: SwarmContext): Promise<void> {
   await docker("context", "create", name, "--description", "A Weft swarm", "--docker", `host=${url}`);
   await docker("context", "use", name);

@@ -8,7 +8,8 @@ import { formatFinding } from "./doctor-report.ts";
 import { sshEndpoint } from "./endpoint.ts";
 import { settingsOf } from "./http.ts";
 import { print, printLine, table, warn } from "./output.ts";
-import { createContext, findClientProblems, observeContext, variableFor } from "./setup-context.ts";
+import { checkUnused, createContext, findClientProblems, observeContext, variableFor } from "./setup-context.ts";
+import { withTermination } from "./termination.ts";
 import { noTimeout } from "./weft-api.ts";
 
 export const setupCommand: Command = {
@@ -43,7 +44,7 @@ For an existing swarm, name one of its managers first. Users other than root nee
     yes: { short: "y", about: "do not ask before applying the plan" },
   },
   example: "weft setup root@a root@b root@c --email me@example.com",
-  run: runSetup,
+  run: (given, signal) => runSetup(given, withTermination(signal)),
 };
 
 async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<number> {
@@ -69,6 +70,7 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   }
   const swarm = await setup.observeSwarm(manager, firstHost);
   const { steps, notes, warnings } = setup.planSetup({ hosts: [...remotes.keys()], swarm }, wanted);
+  if (swarm === undefined) checkUnused(context);
 
   const rows = steps.map(setup.describeStep);
   if (context.state === "missing") rows.push(["here", `create the docker context ${context.name}, and use it`]);
@@ -77,7 +79,8 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   if (has("dry-run")) return 0;
   if (rows.length > 0 && !has("yes")) await confirm(signal);
 
-  const options = { remotes, manager, packages, clock: systemClock };
+  const onWait = (problem: string) => printLine(`waiting, because ${problem}`);
+  const options = { remotes, manager, packages, clock: systemClock, onWait };
   try {
     const onStep = (step: setup.Step) =>
       printLine(`[${steps.indexOf(step) + 1}/${steps.length}] ${setup.describeStep(step).join(": ")}`);
@@ -87,7 +90,7 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
     if (has("email")) await setup.awaitProxies(options, signal);
   } catch (cause) {
     const reason = signal.aborted ? "interrupted" : messageOf(cause);
-    throw new Error(`${reason}\nSetup has stopped. When the cause is removed, the same command continues it.`, {
+    throw new Error(`${reason}\nSetup has stopped. When the cause is removed, run the same command again.`, {
       cause,
     });
   }

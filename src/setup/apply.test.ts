@@ -37,6 +37,7 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
   for (const name of ["install.sh", "SHA256SUMS", "weft_0.10.0_amd64.deb"])
     writeFileSync(join(packages.path, name), "");
   const installed: string[] = [];
+  const awaited: string[] = [];
   const remoteOf = (target: Host): Remote => ({
     target,
     sshHost: "",
@@ -62,10 +63,17 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
   const remotes = new Map(hosts.map((host) => [host, remoteOf(host)]));
   const error = await applySteps(
     hosts.map((host) => ({ kind: "upgrade", host, from: "0.9.0" })),
-    { remotes, manager: remoteOf(bareHost("a", [])), packages: packages.path, clock, onStep: () => {} },
+    {
+      remotes,
+      manager: remoteOf(bareHost("a", [])),
+      packages: packages.path,
+      clock,
+      onStep: () => {},
+      onWait: (problem) => awaited.push(problem),
+    },
     new AbortController().signal,
   ).then(() => "", messageOf);
-  return { installed, error, waitedMs };
+  return { installed, error, waitedMs, awaited };
 }
 
 for (const [after, message] of [
@@ -76,9 +84,10 @@ for (const [after, message] of [
   [services(1), /the service web lacks tasks/],
 ] as const) {
   test(`an upgrade stops after 90 s of: ${message.source}`, async () => {
-    const { installed, error, waitedMs } = await upgrade({}, after);
+    const { installed, error, waitedMs, awaited } = await upgrade({}, after);
     assert.deepEqual(installed, ["a"]);
     assert.match(error, message);
+    assert.deepEqual(awaited, [error]);
     assert.ok(waitedMs >= 90_000 && waitedMs < 93_000);
   });
 }
@@ -89,7 +98,7 @@ test("no upgrade begins while a manager is away", async () => {
 
 test("a service that was failing before does not stop an upgrade", async () => {
   const failing = { ...services(0), ...doctor("WEFT610") };
-  assert.deepEqual(await upgrade(failing, failing), { installed: ["a", "b"], error: "", waitedMs: 0 });
+  assert.deepEqual(await upgrade(failing, failing), { installed: ["a", "b"], error: "", waitedMs: 0, awaited: [] });
 });
 
 test("a service that lacked one task must not lose another", async () => {

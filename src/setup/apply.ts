@@ -1,20 +1,16 @@
-import type { Clock } from "../base/clock.ts";
 import { assertNever, EngineError, invariant, messageOf } from "../base/errors.ts";
 import { quoteForShell } from "../base/ssh.ts";
 import { listenAddressOf } from "./addresses.ts";
-import { awaitHealthy, readServices } from "./health.ts";
+import { awaitHealthy, type HealthOptions, readServices } from "./health.ts";
 import type { Host, Remote, Step, SwarmNode } from "./model.ts";
 import { daemonJsonPath, observeDaemon } from "./observe.ts";
 import { installPackage } from "./packages.ts";
 import { checkPorts } from "./ports.ts";
 
-export interface ApplyOptions {
+export interface ApplyOptions extends Pick<HealthOptions, "manager" | "clock" | "onWait"> {
   readonly remotes: ReadonlyMap<Host, Remote>;
-  /** The first host. */
-  readonly manager: Remote;
   /** The directory with the packages. */
   readonly packages: string;
-  readonly clock: Clock;
   /** Called before each step. */
   readonly onStep: (step: Step) => void;
 }

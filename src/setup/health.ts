@@ -1,15 +1,18 @@
 // Decides whether a host is well: by its daemon, its node, the managers and `weft doctor`.
 import type { DoctorReport, Finding } from "../api/contract/mod.ts";
 import type { Clock } from "../base/clock.ts";
-import { EngineError } from "../base/errors.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { retry } from "../base/retry.ts";
 import { nodeName, type Remote, type SwarmNode } from "./model.ts";
 import { observeDaemon, proxyService } from "./observe.ts";
 
 export interface HealthOptions {
+  /** The first host. */
   readonly manager: Remote;
   readonly clock: Clock;
+  /** Called once if a problem lasts, so that the user can act on it, as by unlocking a manager. */
+  readonly onWait: (problem: string) => void;
   /** The release that the host must run. */
   readonly version?: string;
   /** How many tasks of a service must run, by its name. All of its tasks are always enough. */
@@ -22,6 +25,8 @@ interface Service {
 }
 
 const timeoutMs = 90_000;
+/** These take about 15 s, in which new managers usually get their votes. */
+const silentAttempts = 10;
 
 /**
  * The doctor has no events, so it is asked again while a node settles after a join or a restart.
@@ -32,7 +37,14 @@ export function awaitHealthy(remote: Remote, options: HealthOptions, signal: Abo
   const { clock } = options;
   const startedAt = clock.now();
   const isRetryable = () => clock.now() - startedAt < timeoutMs;
-  return retry(() => examine(remote, options), { clock, backoff: { firstMs: 250, maxMs: 2000 }, isRetryable }, signal);
+  const onRetry = (error: unknown, attempts: number) => {
+    if (attempts === silentAttempts) options.onWait(messageOf(error));
+  };
+  return retry(
+    () => examine(remote, options),
+    { clock, backoff: { firstMs: 250, maxMs: 2000 }, isRetryable, onRetry },
+    signal,
+  );
 }
 
 /** The tasks of each service, apart from jobs. */
@@ -43,9 +55,10 @@ export async function readServices(manager: Remote): Promise<ReadonlyMap<string,
 }
 
 /** @throws {EngineError} unless there are HTTP proxies, and all of them run within the timeout. */
-export async function awaitProxies({ manager, clock }: HealthOptions, signal: AbortSignal): Promise<void> {
+export async function awaitProxies(options: HealthOptions, signal: AbortSignal): Promise<void> {
+  const { manager } = options;
   const minTasks = (service: string) => (service === proxyService ? Number.POSITIVE_INFINITY : 0);
-  await awaitHealthy(manager, { manager, clock, minTasks }, signal);
+  await awaitHealthy(manager, { ...options, minTasks }, signal);
   if ((await readServices(manager)).get(proxyService)?.RunningTasks) return;
   throw new EngineError("unavailable", "no node runs an HTTP proxy: see weft http status");
 }

@@ -123,10 +123,18 @@ const refused: readonly (readonly [Partial<Host>, RegExp])[] = [
   [{ engine: { kind: "uninstalled" } }, /h4 has the data of an earlier installation/],
   [{ engine: running({}, "0.11.0") }, /h4 runs Weft 0.11.0, but the packages are 0.10.0/],
   [{ engine: running({ LocalNodeState: "locked" }) }, /h4 is locked/],
-  [{ engine: running({ LocalNodeState: "active", NodeID: "other" }) }, /h4 is in a swarm that h1 does not manage/],
+  [
+    { engine: running({ LocalNodeState: "active", NodeID: "other" }) },
+    /h4 is a worker of a swarm that h1 does not manage/,
+  ],
   [{ listeningPorts: [22, 443] }, /h4 has a program on port 443/],
   [{ daemonJson: "{," }, /h4 has an .*daemon.json that is not a JSON object/],
-  [bareHost("h4=10.0.0.2", []), /h4 has the address 10.0.0.2 of h2: .*docker node demote h2; docker node rm h2/],
+  [bareHost("h4=10.0.0.9", ["eth0 10.0.0.4/24"]), /h4 does not have the address 10.0.0.9: it has 10.0.0.4/],
+  [{ engine: running({ LocalNodeState: "active", ControlAvailable: true }) }, /name h4 first; otherwise leave it out$/],
+  [
+    bareHost("h4=10.0.0.2", ["eth0 10.0.0.2/24"]),
+    /h4 has the address 10.0.0.2 of h2: .*docker node demote h2; docker node rm h2/,
+  ],
   [bareHost("h4", ["eth0 203.0.113.4/24"]), /the swarm uses the private address 10.0.0.1/],
 ];
 for (const [change, message] of refused) {
@@ -152,4 +160,16 @@ test("every run warns of a public VXLAN port", () => {
 test("a third host warns if the named ones cannot make three managers", () => {
   const { hosts, swarm } = run(bare(3), { count: 2 });
   assert.match(planSetup({ hosts: hosts.toSpliced(1, 1), swarm }, wanted).warnings.join(), /docker node promote/);
+});
+
+test("a dead manager must be removed first, and its replacement then joins as a manager", () => {
+  const { hosts, swarm } = run(bare(4), { count: 3 });
+  assert.ok(swarm);
+  const withNodes = (nodes: readonly SwarmNode[]) => ({ hosts: hosts.toSpliced(2, 1), swarm: { ...swarm, nodes } });
+  const dead = { ...nodeOf("h3", "manager"), Status: { State: "down" } };
+  assert.throws(
+    () => run(withNodes(swarm.nodes.with(2, dead))),
+    /h3 is down: .*docker node demote h3; docker node rm h3/,
+  );
+  assert.equal(run(withNodes(swarm.nodes.slice(0, 2))).swarm?.nodes[2]?.Spec.Role, "manager");
 });

@@ -54,7 +54,9 @@ export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted)
   const unnamed = namesOf(members.filter(({ host }) => host === undefined));
   const notes = upgrades.length > 0 && unnamed !== "" ? [`Not named, and so not upgraded: ${unnamed}.`] : [];
   if (http !== undefined && swarm?.httpRouting === "with-certificates") {
-    notes.push("HTTP routing is enabled and keeps its settings. 'weft http enable' changes them.");
+    notes.push(
+      "HTTP routing is enabled already, so --email and --ca are not applied. 'weft http enable' changes them.",
+    );
   } else if (http !== undefined) {
     if (unnamed !== "") {
       throw refusal(
@@ -112,6 +114,8 @@ function membersOf(first: Host, { hosts, swarm }: Observed): readonly Member[] {
   });
   const newHosts = hosts.filter((host) => nodeOf(host, swarm) === undefined);
   if (newHosts.length === 0) return present;
+  const lost = present.find(({ role, node }) => role === "manager" && node?.Status.State === "down");
+  if (lost) throw refusal(`the manager ${lost.name} is down: start it, or ${replacementAdvice(lost)}`);
   const joining = newHosts.filter((host) => host !== first);
   const addresses = chooseAddresses(first, joining);
   if (addresses === undefined) {
@@ -134,7 +138,7 @@ function membersOf(first: Host, { hosts, swarm }: Observed): readonly Member[] {
 function replacementAdvice({ node, role }: Member): string {
   if (node === undefined) return "name each host's own, as in HOST=ADDRESS";
   const demote = role === "manager" ? shell`docker node demote ${node.ID}; ` : "";
-  return `if it replaces that node, first run: ${demote}${shell`docker node rm ${node.ID}`}`;
+  return `if that node is gone for good, first run: ${demote}${shell`docker node rm ${node.ID}`}`;
 }
 
 /** Makes three managers if it can, of new hosts first. Roles change only in a run that adds a host. */

@@ -1,4 +1,5 @@
 // Finds the hosts that setup must leave alone. Pure.
+import { isPrivate } from "../base/ip.ts";
 import { defaultPorts, type Engine, type Host, type Swarm, type SwarmNode } from "./model.ts";
 
 const engineRefusals: Readonly<Record<Exclude<Engine["kind"], "none" | "running">, string>> = {
@@ -34,6 +35,10 @@ export function refusalOf(host: Host, observed: Observed & { readonly wantsHttp:
       return `runs Weft ${engine.version}, but the packages are ${host.package.version}: name newer ones with --packages`;
     }
   } else if (engine.kind !== "none") return engineRefusals[engine.kind];
+  const { address } = host;
+  if (address !== undefined && isPrivate(address) && !host.addresses.some((one) => one.address === address)) {
+    return `does not have the address ${address}: it has ${host.addresses.map((one) => one.address).join(", ")}`;
+  }
   const getsProxy = (swarm?.httpRouting ?? "off") === "off" ? wantsHttp : nodeOf(host, swarm) === undefined;
   const taken = defaultPorts.web.find((port) => getsProxy && host.listeningPorts.includes(port));
   const portRefusal = taken && `has a program on port ${taken}, which HTTP routing needs: stop it first`;
@@ -42,14 +47,16 @@ export function refusalOf(host: Host, observed: Observed & { readonly wantsHttp:
 
 function membershipRefusalOf(host: Host, { hosts: [first], swarm }: Observed): string | undefined {
   if (host.engine.kind !== "running") return undefined;
-  const { LocalNodeState: state, NodeAddr: address, Error: error } = host.engine.swarm;
+  const { LocalNodeState: state, NodeAddr: address, ControlAvailable: isManager, Error: error } = host.engine.swarm;
   if (state === "inactive") return undefined;
   if (state === "locked") return "is locked: run 'docker swarm unlock' there";
   if (nodeOf(host, swarm) !== undefined) {
     if ((host.address ?? address) === address) return undefined;
-    return `has the address ${address} in the swarm, which setup does not change: leave out "=${host.address}"`;
+    return `has the address ${address} in the swarm, which setup does not change: leave out "=${host.address}", or see "Change a node's address" in docs/managers.md`;
   }
   if (state !== "active") return `has the swarm state "${state}"${error && ` (${error})`}: run 'weft doctor' there`;
   if (host === first) return "is a worker: name a manager of its swarm first";
-  return `is in a swarm that ${first?.name} does not manage. To work on that swarm, name one of its managers first; otherwise run 'docker swarm leave' there`;
+  if (isManager)
+    return `manages a swarm that ${first?.name} does not. To work on that swarm, name ${host.name} first; otherwise leave it out`;
+  return `is a worker of a swarm that ${first?.name} does not manage. To work on that swarm, name one of its managers first; otherwise run 'docker swarm leave' there, which ends its tasks`;
 }

@@ -30,6 +30,14 @@ export async function openSsh(target: Target, signal: AbortSignal): Promise<Ssh>
     pipeline(typeof input === "string" ? Readable.from([input]) : input, child.stdin).catch(() => {});
     return output;
   };
+  const configuration = await ssh(["-G", ...login]);
+  const [, sshHost = target.name] = /^hostname (\S+)/m.exec(configuration) ?? [];
+  if (/^remotecommand (?!none\s)/m.test(configuration)) {
+    throw new EngineError(
+      "invalid",
+      `ssh's configuration has a RemoteCommand for ${target.name}: use an alias without one`,
+    );
+  }
   // All commands share one login. OpenSSH for Windows cannot do that.
   if (process.platform !== "win32") {
     // The temporary directory of macOS is too long for a socket's path.
@@ -45,12 +53,18 @@ export async function openSsh(target: Target, signal: AbortSignal): Promise<Ssh>
     ...login,
     `${isRoot ? "" : "sudo -n -H "}sh -ec ${quoteForShell(`${prelude}; ${script}`)}`,
   ];
-  await ssh(asRoot("true")).catch((cause: unknown) => {
+  const greeting = await ssh(asRoot("true")).catch((cause: unknown) => {
     signal.throwIfAborted();
     const advice = "log in as root, or as a user who may use sudo without a password";
     throw new EngineError("forbidden", `${messageOf(cause)}; ${advice}`, { cause });
   });
-  const [, sshHost = target.name] = /^hostname (\S+)/m.exec(await ssh(["-G", ...login])) ?? [];
+  if (greeting !== "") {
+    const advice = "make its start-up files, such as ~/.bashrc, print nothing for commands over ssh";
+    throw new EngineError(
+      "invalid",
+      `${target.name}: the shell prints "${visible(greeting.trim().slice(0, 80))}": ${advice}`,
+    );
+  }
   const owned = stack.move();
   return {
     target,

@@ -42,6 +42,13 @@ test("weft setup on hosts with public addresses", async (t) => {
     await fails("weft setup me@a me@a:22 --yes", /a:22 is the same machine as a/);
     await fails(`${two} --packages /opt`, /cannot read the packages/);
     await fails(`cp dist/install.sh dist/SHA256SUMS /opt; ${two} --packages /opt`, /a needs weft_.*not in \/opt/);
+    await b.ok("cp /home/me/.bashrc .; echo echo Welcome >/home/me/.bashrc; usermod -s /bin/bash me");
+    await fails(two, /b: the shell prints "Welcome"/);
+    await b.ok("cp .bashrc /home/me");
+    await fails(
+      `docker context create old --docker host=ssh://me@a; ${two} --context old`,
+      /first host is in no swarm/,
+    );
     await b.ok("ln -s /bin/true /usr/sbin/dockerd");
     await fails(two, /b has Docker.*weft take-over/);
     await b.ok("rm /usr/sbin/dockerd");
@@ -76,7 +83,7 @@ test("weft setup on hosts with public addresses", async (t) => {
     const three = `${two} me@c`;
     await followAdvice(await fails(three, /b .* on 2377\/tcp from a, c\..*c .* on 2377\/tcp, 51820\/udp from a, b\./s));
     await c.ok("docker swarm init --advertise-addr 203.0.113.3");
-    await fails(three, /c is in a swarm that a does not manage/);
+    await fails(three, /c manages a swarm that a does not/);
     await c.ok("docker swarm leave --force");
     assert.doesNotMatch(await laptop.ok(`${three} 2>&1`), /SWMTKN/);
     assert.equal(await laptop.ok(listNodes), "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
