@@ -79,8 +79,7 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   if (has("dry-run")) return 0;
   if (rows.length > 0 && !has("yes")) await confirm(signal);
 
-  const onWait = (problem: string) => printLine(`waiting, because ${problem}`);
-  const options = { remotes, manager, packages, clock: systemClock, onWait };
+  const options = { remotes, manager, packages, clock: systemClock, report: printLine };
   try {
     const onStep = (step: setup.Step) =>
       printLine(`[${steps.indexOf(step) + 1}/${steps.length}] ${setup.describeStep(step).join(": ")}`);
@@ -95,7 +94,8 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
     });
   }
   if (has("email")) await Promise.all(remotes.values().map(checkWebPorts));
-  for (const problem of [...warnings, ...(await findClientProblems(context, signal))]) warn(problem);
+  const incomplete = await setup.findIncompleteServices(manager);
+  for (const problem of [...warnings, ...incomplete, ...(await findClientProblems(context, signal))]) warn(problem);
   printLine(`The swarm is ready. Run '${variableFor(context)}weft deploy' in a Compose project.`);
   return 0;
 }

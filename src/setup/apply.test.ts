@@ -37,12 +37,15 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
   for (const name of ["install.sh", "SHA256SUMS", "weft_0.10.0_amd64.deb"])
     writeFileSync(join(packages.path, name), "");
   const installed: string[] = [];
-  const awaited: string[] = [];
+  const reported: string[] = [];
   const remoteOf = (target: Host): Remote => ({
     target,
     sshHost: "",
     start: () => assert.fail(),
-    run: async () => String(installed.push(target.name)),
+    async run() {
+      installed.push(target.name);
+      return "Unpacking weft\r\n>>> weftd has restarted\r\n";
+    },
     call: async <Response>(path: string) =>
       getOwn<unknown>({ ...healthy, ...(installed.length === 0 ? before : after) }, path) as Response,
   });
@@ -69,11 +72,11 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
       packages: packages.path,
       clock,
       onStep: () => {},
-      onWait: (problem) => awaited.push(problem),
+      report: (line) => reported.push(line),
     },
     new AbortController().signal,
   ).then(() => "", messageOf);
-  return { installed, error, waitedMs, awaited };
+  return { installed, error, waitedMs, reported };
 }
 
 for (const [after, message] of [
@@ -81,13 +84,14 @@ for (const [after, message] of [
   [version("0.9.0"), /weftd is still 0.9.0/],
   [nodes("down", "reachable"), /its node is down/],
   [nodes("ready", "unknown"), /the manager n is not reachable/],
+  [{ "/info": { Swarm: { LocalNodeState: "inactive", NodeID: "" } } }, /its node is missing/],
   [services(1), /the service web lacks tasks/],
 ] as const) {
   test(`an upgrade stops after 90 s of: ${message.source}`, async () => {
-    const { installed, error, waitedMs, awaited } = await upgrade({}, after);
+    const { installed, error, waitedMs, reported } = await upgrade({}, after);
     assert.deepEqual(installed, ["a"]);
     assert.match(error, message);
-    assert.deepEqual(awaited, [error]);
+    assert.deepEqual(reported, ["a: weftd has restarted", `waiting, because ${error}`]);
     assert.ok(waitedMs >= 90_000 && waitedMs < 93_000);
   });
 }
@@ -98,7 +102,12 @@ test("no upgrade begins while a manager is away", async () => {
 
 test("a service that was failing before does not stop an upgrade", async () => {
   const failing = { ...services(0), ...doctor("WEFT610") };
-  assert.deepEqual(await upgrade(failing, failing), { installed: ["a", "b"], error: "", waitedMs: 0, awaited: [] });
+  assert.deepEqual(await upgrade(failing, failing), {
+    installed: ["a", "b"],
+    error: "",
+    waitedMs: 0,
+    reported: ["a: weftd has restarted", "b: weftd has restarted"],
+  });
 });
 
 test("a service that lacked one task must not lose another", async () => {

@@ -1,13 +1,14 @@
 import { assertNever, EngineError, invariant, messageOf } from "../base/errors.ts";
+import { visible } from "../base/foreign-text.ts";
 import { quoteForShell } from "../base/ssh.ts";
 import { listenAddressOf } from "./addresses.ts";
 import { awaitHealthy, type HealthOptions, readServices } from "./health.ts";
-import type { Host, Remote, Step, SwarmNode } from "./model.ts";
+import type { Host, PackageFile, Remote, Step, SwarmNode } from "./model.ts";
 import { daemonJsonPath, observeDaemon } from "./observe.ts";
 import { installPackage } from "./packages.ts";
 import { checkPorts } from "./ports.ts";
 
-export interface ApplyOptions extends Pick<HealthOptions, "manager" | "clock" | "onWait"> {
+export interface ApplyOptions extends Pick<HealthOptions, "manager" | "clock" | "report"> {
   readonly remotes: ReadonlyMap<Host, Remote>;
   /** The directory with the packages. */
   readonly packages: string;
@@ -27,12 +28,14 @@ export async function applySteps(steps: readonly Step[], options: ApplyOptions, 
 /** Keeps a second run from passing the host at which the first has stopped. */
 async function checkBeforeUpgrades(options: ApplyOptions, signal: AbortSignal): Promise<void> {
   const running = [...options.remotes].flatMap(([{ engine, package: file }, remote]) =>
-    engine.kind === "running" ? { remote, isUpgraded: engine.version === file.version } : [],
+    engine.kind === "running"
+      ? { remote, isOutside: engine.swarm.LocalNodeState === "inactive", isUpgraded: engine.version === file.version }
+      : [],
   );
   // Once a host has the packages' release, that may be why a service lacks tasks.
   const min = running.some(({ isUpgraded }) => isUpgraded) ? Number.POSITIVE_INFINITY : 0;
-  for (const { remote } of running) {
-    await awaitHealthy(remote, { ...options, minTasks: () => min }, signal).catch((cause: unknown) => {
+  for (const { remote, isOutside } of running) {
+    await awaitHealthy(remote, { ...options, isOutside, minTasks: () => min }, signal).catch((cause: unknown) => {
       const advice = "To upgrade hosts all the same, run install.sh on each.";
       throw new EngineError("unavailable", `${messageOf(cause)}\n${advice}`, { cause });
     });
@@ -49,13 +52,8 @@ async function applyStep(step: Step, options: ApplyOptions, signal: AbortSignal)
   const { host } = step;
   const remote = remoteOf(host);
   switch (step.kind) {
-    case "upgrade": {
-      const isMember = (await observeDaemon(remote)).swarm.LocalNodeState !== "inactive";
-      const before = isMember ? await readServices(manager) : undefined;
-      const minTasks = (service: string) => before?.get(service)?.RunningTasks ?? 0;
-      await installPackage(remote, packages, host.package);
-      return await awaitHealthy(remote, { ...options, minTasks, version: host.package.version }, signal);
-    }
+    case "upgrade":
+      return await upgrade(remote, { ...options, file: host.package }, signal);
     case "rotate-logs":
       return await writeDaemonJson(remote, step.daemonJson);
     case "install":
@@ -80,6 +78,24 @@ async function applyStep(step: Step, options: ApplyOptions, signal: AbortSignal)
     default:
       return assertNever(step);
   }
+}
+
+async function upgrade(
+  remote: Remote,
+  options: ApplyOptions & { readonly file: PackageFile },
+  signal: AbortSignal,
+): Promise<void> {
+  const { manager, packages, file } = options;
+  const { name } = remote.target;
+  const isOutside = (await observeDaemon(remote)).swarm.LocalNodeState === "inactive";
+  const before = isOutside ? undefined : await readServices(manager);
+  const minTasks = (service: string) => before?.get(service)?.RunningTasks ?? 0;
+  // The line lists the containers that have exited meanwhile. dnf 5 puts a prefix before it.
+  const [restart] = /weftd has restarted.*/m.exec(await installPackage(remote, packages, file)) ?? [];
+  if (restart === undefined)
+    throw new EngineError("unavailable", `${name}: weftd has not restarted: run 'weft restart' there`);
+  options.report(`${name}: ${visible(restart)}`);
+  await awaitHealthy(remote, { ...options, isOutside, minTasks, version: file.version }, signal);
 }
 
 /** The file keeps its owner and mode, since it may have a proxy's password. */

@@ -11,8 +11,9 @@ export interface HealthOptions {
   /** The first host. */
   readonly manager: Remote;
   readonly clock: Clock;
-  /** Called once if a problem lasts, so that the user can act on it, as by unlocking a manager. */
-  readonly onWait: (problem: string) => void;
+  readonly report: (line: string) => void;
+  /** Whether the host has not joined the swarm yet. */
+  readonly isOutside?: boolean;
   /** The release that the host must run. */
   readonly version?: string;
   /** How many tasks of a service must run, by its name. All of its tasks are always enough. */
@@ -38,7 +39,7 @@ export function awaitHealthy(remote: Remote, options: HealthOptions, signal: Abo
   const startedAt = clock.now();
   const isRetryable = () => clock.now() - startedAt < timeoutMs;
   const onRetry = (error: unknown, attempts: number) => {
-    if (attempts === silentAttempts) options.onWait(messageOf(error));
+    if (attempts === silentAttempts) options.report(`waiting, because ${messageOf(error)}`);
   };
   return retry(
     () => examine(remote, options),
@@ -71,7 +72,7 @@ async function examine(remote: Remote, options: HealthOptions): Promise<readonly
     .filter(({ severity, code }) => severity === "error" && !code.startsWith("WEFT6"))
     .map(({ what, code, remedy }) => `${what}  [${code}]\n    -> ${remedy}`);
   if (version !== (options.version ?? version)) problems.push(`weftd is still ${version}: run 'weft restart' there`);
-  if (problems.length === 0 && swarm.LocalNodeState !== "inactive") {
+  if (problems.length === 0 && options.isOutside !== true) {
     // A manager is asked itself, because the others may not have noticed its restart.
     const manager = swarm.ControlAvailable ? remote : options.manager;
     problems.push(...(await findSwarmProblems(swarm.NodeID, { ...options, manager })));
@@ -83,15 +84,21 @@ async function examine(remote: Remote, options: HealthOptions): Promise<readonly
 async function findSwarmProblems(nodeId: string, { manager, minTasks = () => 0 }: HealthOptions): Promise<string[]> {
   const nodes = await manager.call<readonly SwarmNode[]>("/nodes");
   const state = nodes.find(({ ID }) => ID === nodeId)?.Status.State ?? "missing";
-  const services = await readServices(manager);
   return [
     ...(state === "ready" ? [] : [`its node is ${state}: see docker node ls`]),
     ...nodes
       .filter(({ Spec, ManagerStatus }) => Spec.Role === "manager" && ManagerStatus?.Reachability !== "reachable")
       .map((node) => `the manager ${nodeName(node)} is not reachable: see docker node ls`),
-    ...services
-      .entries()
-      .filter(([name, { RunningTasks, DesiredTasks }]) => RunningTasks < Math.min(DesiredTasks, minTasks(name)))
-      .map(([name]) => `the service ${name} lacks tasks: see ${shell`docker service ps ${name}`}`),
+    ...(await findIncompleteServices(manager, minTasks)),
   ];
+}
+
+/** A line for each service that lacks tasks. */
+export async function findIncompleteServices(
+  manager: Remote,
+  minTasks: (service: string) => number = () => Number.POSITIVE_INFINITY,
+): Promise<readonly string[]> {
+  return [...(await readServices(manager))]
+    .filter(([name, { RunningTasks, DesiredTasks }]) => RunningTasks < Math.min(DesiredTasks, minTasks(name)))
+    .map(([name]) => `the service ${name} lacks tasks: see ${shell`docker service ps ${name}`}`);
 }

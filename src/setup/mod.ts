@@ -5,7 +5,7 @@
  */
 export { applySteps } from "./apply.ts";
 export { describeStep } from "./describe.ts";
-export { awaitHealthy, awaitProxies, type HealthOptions } from "./health.ts";
+export { awaitHealthy, awaitProxies, findIncompleteServices, type HealthOptions } from "./health.ts";
 export type { Remote, Step } from "./model.ts";
 export { observeHost, observeSwarm } from "./observe.ts";
 export { checkPackages } from "./packages.ts";

@@ -19,6 +19,7 @@ export const daemonJsonPath = "/etc/docker/daemon.json";
 const factsScript = `
 [ -d /run/systemd/system ] || { echo "systemd does not run, and Weft's packages need it" >&2; exit 1; }
 command -v ip >/dev/null || { echo "the ip command is missing: install iproute2" >&2; exit 1; }
+umask 077
 flock --wait 300 ${installLock} true || { echo "an earlier installation still runs: see /var/tmp/weft-setup.*/log" >&2; exit 1; }
 echo boot $(cat /proc/sys/kernel/random/boot_id)
 if systemctl --quiet is-active weftd.service; then echo engine running

@@ -34,10 +34,11 @@ export async function choosePackage(remote: Remote, directory: string): Promise<
   throw new EngineError("not-found", `${remote.target.name} needs ${needed}, which is not in ${directory}`);
 }
 
-export async function installPackage(remote: Remote, directory: string, { name }: PackageFile): Promise<void> {
+/** @returns the output of the install script. */
+export async function installPackage(remote: Remote, directory: string, { name }: PackageFile): Promise<string> {
   // The output goes to a file, because a closed connection would end the package manager halfway.
-  const script = `flock --close ${installLock} sh install.sh >log 2>&1 || { cat log >&2; exit 1; }`;
-  await runInCopy(remote, { directory, files: [name], script });
+  const script = `flock --close ${installLock} sh install.sh >log 2>&1 || { cat log >&2; exit 1; }; cat log`;
+  return await runInCopy(remote, { directory, files: [name], script });
 }
 
 /** Runs a script in a temporary directory with the install script, the checksums and these files. */

@@ -150,6 +150,7 @@ test("nodes that are not named get no certificates' keys, and running nodes no t
   assert.throws(() => planSetup(withoutRouting, wanted), /would give the certificates' keys to h2/);
   const withoutTunnels = { hosts, swarm: { ...swarm, ports: { vxlan: 4789, tunnels: undefined } } };
   assert.throws(() => planSetup(withoutTunnels, wanted), /run 'weft underlay enable' before/);
+  assert.match(planSetup({ ...withoutTunnels, hosts: hosts.slice(0, 2) }, wanted).warnings.join(), /unencrypted/);
 });
 
 test("every run warns of a public VXLAN port", () => {

@@ -87,6 +87,9 @@ function warningsOf(members: readonly Member[], { vxlan, tunnels }: SwarmPorts):
       `whoever reaches ${vxlan}/udp at the public address of ${namesOf(exposed)} can send packets to containers. Unless your firewall allows that port only for the nodes, run: weft underlay enable`,
     );
   }
+  if (tunnels === undefined && members.some(({ address }) => address !== undefined && !isPrivate(address))) {
+    warnings.push("the swarm's traffic crosses public addresses unencrypted. Run: weft underlay enable");
+  }
   if (members.length >= managerCount && members.filter(({ role }) => role === "manager").length < managerCount) {
     warnings.push(
       "the swarm has fewer than three managers. For nodes that are not behind NAT, run: docker node promote NODE",
