@@ -92,7 +92,7 @@ test("a wrong value is refused with what was given and what is expected", () => 
   };
   assert.equal(refused("--log", "some"), 'weft http enable: --log is "some": expected errors or all');
   assert.equal(refused("--http", "80000"), 'weft http enable: --http is "80000": expected a port from 1 to 65535');
-  assert.match(refused("--trust", "10.0.0.0/8,x"), /expected IP addresses or networks/);
+  assert.match(refused("--trust", "10.0.0.0/8,x"), /expected comma-separated IP addresses or networks/);
   assert.match(
     refused("--entrypoint", "a=1,internal"),
     /expected NAME=PORT or NAME=ADDRESS:PORT, such as internal=8080$/,
