@@ -74,7 +74,11 @@ export async function recoverSwarm(
   const waiting = state.keepNodes ? [] : await restoreLostVolumes(deps, { ...source, atMs: state.atMs }, signal);
   const saved = source.catalogue.records.find(({ entryId }) => entryId === state.entryId)?.images ?? [];
   const used = await imagesInUse(deps);
-  const images = saved.filter(({ id, names }) => used.ids.has(id) || names.some((name) => used.names.has(name)));
+  // The swarm may have run for a while, so a name that is taken can belong to a newer build.
+  const taken = new Set((await deps.images.list()).flatMap(({ repoTags }) => repoTags));
+  const images = saved
+    .map(({ id, names }) => ({ id, names: names.filter((name) => !taken.has(name)) }))
+    .filter(({ id, names }) => used.ids.has(id) || names.some((name) => used.names.has(name)));
   const hasImages = await loadImages(deps, { ...request, images }, signal);
   if (waiting.length > 0 || !hasImages) {
     const found =
@@ -122,20 +126,24 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
   report(`restored ${services.length} services, ${secrets} secrets and ${configs} configs`);
 }
 
-/** Loads those that this host lacks. @returns whether it has all. */
+/** Loads those that this host lacks, or has without their names. @returns whether it has all. */
 async function loadImages(
   deps: SwarmBackupDeps,
   { repository, report, images: all }: RecoverRequest & Pick<RecordsEntry, "images">,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { images } = deps;
-  const here = new Set((await images.list()).map(({ id }) => id));
+  const here = await images.list();
+  const missing = all.filter(
+    ({ id, names }) => !here.some((image) => image.id === id && names.every((name) => image.repoTags.includes(name))),
+  );
   const read = async ({ id, names }: SavedImage, archive: Readable) => {
     await images.load(archive, () => {}, signal);
+    crashPoint("recovery.image-loaded");
     for (const name of names) await images.tag(id, name);
     report(`restored image ${names[0] ?? id}`);
   };
-  const problems = await readImages(deps, { repository, images: all.filter(({ id }) => !here.has(id)), read }, signal);
+  const problems = await readImages(deps, { repository, images: missing, read }, signal);
   for (const problem of problems) report(problem);
   return problems.length === 0;
 }
