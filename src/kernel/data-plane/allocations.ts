@@ -84,6 +84,8 @@ export interface BaseChain {
   readonly policy?: "drop";
   /** The namespaces that have the chain, if they are fewer than the table's. */
   readonly where?: readonly NamespaceKind[];
+  /** When the chain exists, if the table can be without it. */
+  readonly when?: string;
   readonly purpose: string;
 }
 
@@ -113,7 +115,7 @@ export const nftTables = {
     markForged: { hook: "prerouting", priority: mangle + 5, purpose: "Marks forged sources" },
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates published ports" },
     toTunnels: { hook: "input", priority: filter - 10, purpose: "Drops containers' VXLAN packets and forged sources" },
-    input: { hook: "input", priority: afterOthers, purpose: "Forwards what the host's input rules allowed, for ports subject to them" },
+    input: { hook: "input", priority: afterOthers, when: "with `--published-ports-obey-input`", purpose: "Forwards what the host's input rules allowed" },
     forward: { hook: "forward", priority: filter - 10, purpose: "Isolates networks, and marks what it allows" },
     output: { type: "nat", hook: "output", priority: dstnat, purpose: "Translates published ports for the host's programs" },
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
