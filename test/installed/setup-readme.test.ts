@@ -49,6 +49,12 @@ test("a new user follows the README", async (t) => {
     stack,
   );
   const setupLine = `${setup.line} --ca ${directoryUrl} --ca-root /opt/pebble.crt`;
+  const url = "https://shop.example.com/";
+  const untilEachServes = async () => {
+    for (const { address } of servers) {
+      await laptop.until(`curl -sf --cacert root.pem --resolve shop.example.com:443:${address} ${url}`, /The shop/);
+    }
+  };
 
   await t.test("installs the client, and sets up the servers", async () => {
     await installClient(laptop, install.line);
@@ -74,11 +80,8 @@ test("a new user follows the README", async (t) => {
   });
 
   await t.test("a browser gets the page with the authority's certificate", async () => {
-    const url = "https://shop.example.com/";
     const rootPem = await laptop.ok("curl -sf --cacert /opt/pebble.crt https://10.77.0.1:15000/roots/0 | tee root.pem");
-    for (const { address } of servers) {
-      await laptop.until(`curl -sf --cacert root.pem --resolve shop.example.com:443:${address} ${url}`, /The shop/);
-    }
+    await untilEachServes();
     assert.match(await loadSecurePage(url, { namespace, address: servers[2].address, rootPem }), /<h1>The shop<\/h1>/);
   });
 
@@ -89,5 +92,11 @@ test("a new user follows the README", async (t) => {
     assert.deepEqual([await daemonsOf(servers), await laptop.ok(tasks)], before);
     for (const host of [laptop, ...servers]) assert.equal(await host.ok("find /tmp /var/tmp -name 'weft-*'"), "");
     await laptop.until("cat /proc/[0-9]*/comm | sed -n '/^ssh$/p'", "");
+  });
+
+  await t.test("the page is back after all servers have rebooted", async () => {
+    await Promise.all(servers.map((server) => server.reboot()));
+    await untilEachServes();
+    await laptop.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
   });
 });

@@ -3,11 +3,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { packageVersion } from "../../src/base/installation.ts";
 import { namespacePath } from "../../src/lab/model.ts";
-import { BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { postgresArchive } from "../support/postgres-image.ts";
 import { underLoad } from "../support/requests.ts";
 import { compose, postgresChanges, shopFiles } from "../support/shop-project.ts";
-import { bootLaptop, bootServer, daemonsOf, installClient } from "./ssh-hosts.ts";
+import { bootLaptop, bootServer, daemonsOf, installClient, listNodes } from "./ssh-hosts.ts";
 import { importToolbox, install, releasedPackage } from "./weft-package.ts";
 
 test("weft setup with newer packages", async (t) => {
@@ -20,7 +20,8 @@ test("weft setup with newer packages", async (t) => {
   const [a, ...others] = servers;
   const laptop = await bootLaptop(group, servers);
   await installClient(laptop);
-  for (const host of servers) await install(host, await releasedPackage("ea60346b"));
+  const released = await releasedPackage("ea60346b");
+  for (const host of servers) await install(host, released);
   await a.ok(`docker swarm init --advertise-addr ${a.address}`);
   const token = await a.ok("docker swarm join-token -q manager");
   for (const host of others) await host.ok(`docker swarm join --token ${token} ${a.address}:2377`);
@@ -46,9 +47,9 @@ test("weft setup with newer packages", async (t) => {
     t.diagnostic(`${script}: ${report.answered} requests`);
   };
   const setup = "weft setup root@a root@b root@c --yes";
+  const tasks = "docker stack ps shop --format '{{.ID}} {{.DesiredState}}' | sort";
 
   await t.test("fails no request and replaces no task", async () => {
-    const tasks = "docker stack ps shop --format '{{.ID}} {{.DesiredState}}' | sort";
     const before = await a.ok(tasks);
     await underRequests(setup);
     for (const host of servers)
@@ -61,6 +62,25 @@ test("weft setup with newer packages", async (t) => {
     await underRequests("cd shop; weft deploy");
     assert.equal(await laptop.ok(pages), "two".repeat(urls.length));
     assert.equal(await laptop.ok(sql("select count(*) from orders")), "1000");
+  });
+
+  await t.test("the hosts go back to 0.3.0 as the manual says, and keep the project", async () => {
+    const onEach = async (change: (host: BootedHost) => Promise<unknown>) => {
+      for (const host of servers) {
+        await change(host);
+        await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
+      }
+    };
+    await onEach((host) => host.ok("mkdir -p /etc/weft; echo WEFT_HAPROXY=host >>/etc/weft/environment; weft restart"));
+    await a.ok("docker service update -q --force weft-http");
+    const before = await a.ok(tasks);
+    await onEach((host) => install(host, released, "--allow-downgrades"));
+    for (const host of servers) assert.match(await host.ok("docker version"), /Weft:\s+Version:\s+0\.3\.0/);
+    assert.equal(await a.ok(tasks), before);
+    a.write("/root/shop/index.html", "three");
+    await a.ok("cd shop; weft deploy");
+    await laptop.until(pages, "three".repeat(urls.length));
+    assert.equal(await a.ok(sql("select count(*) from orders")), "1000");
   });
 
   await t.test("stops at the first host whose weftd does not start, also in a second run", async () => {
