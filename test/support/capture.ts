@@ -12,11 +12,14 @@ export async function capture(
     readonly filter: string;
     readonly count?: number;
     readonly timeoutMs?: number;
+    /** Whether each frame's bytes are printed too, as text. */
+    readonly hasPayload?: boolean;
   },
   act: () => Promise<unknown>,
 ): Promise<string> {
-  const { namespace, device, filter, count = 1, timeoutMs = 10_000 } = at;
-  const words = ["tcpdump", "-l", "-nn", "-e", "--immediate-mode", "-i", device, "-c", String(count), filter];
+  const { namespace, device, filter, count = 1, timeoutMs = 10_000, hasPayload = false } = at;
+  const format = ["-l", "-nn", "-e", ...(hasPayload ? ["-A"] : [])];
+  const words = ["tcpdump", ...format, "--immediate-mode", "-i", device, "-c", String(count), filter];
   const dump = spawn("nsenter", [`--net=/run/netns/${namespace}`, ...words], { stdio: ["ignore", "pipe", "pipe"] });
   let frames = "";
   let said = "";

@@ -145,7 +145,7 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
       await lab.ok(2, "run", "--rm", "--network", "cloth", image, "ping", "-c", "1", "-W", "10", "web");
     });
 
-    await t.test("a backup of locked managers opens with the unlock key alone", async () => {
+    await t.test("a backup of locked managers opens only with the unlock key of its time", async () => {
       const key = /SWMKEY-1-\S+/.exec(await lab.ok(2, "swarm", "update", "--autolock=true"))?.[0] ?? "";
       const sealed = join(directory, "sealed.weft");
       assert.match(await ok(lab, 2, "backup", sealed), /Only the swarm's unlock key opens it/);
@@ -154,6 +154,17 @@ test("a host is backed up while it runs, and restored on another", { timeout: 1_
       writeFileSync(keyFile, `${key}\n`);
       await fails(lab, /only the unlock key of its swarm opens it/, 2, "backup", "--list", sealed);
       assert.match(await ok(lab, 2, "backup", "--list", sealed, "--passphrase-file", keyFile), /a manager, locked,/);
+      writeFileSync(keyFile, await lab.ok(2, "swarm", "unlock-key", "--rotate", "-q"));
+      await fails(
+        lab,
+        /this key does not open the backup/,
+        2,
+        "backup",
+        "--list",
+        sealed,
+        "--passphrase-file",
+        keyFile,
+      );
       process.kill(Number(readFileSync(lab.host(2).pidFile, "utf8")), "SIGKILL");
       await startHost(lab.host(2), () => {});
       await fails(lab, /needs to be unlocked before it can be used/, 2, "backup", sealed);

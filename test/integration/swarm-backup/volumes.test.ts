@@ -10,7 +10,7 @@ import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { enableBackups, openLabStorage, weftWith, withoutS3 } from "../../support/backup-storage.ts";
 import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
-import { command, eventually, restart, withLab } from "../../support/lab.ts";
+import { command, eventually, restart, succeeds, withLab } from "../../support/lab.ts";
 import { sh } from "../../support/volume-files.ts";
 
 /** Each number goes into `wal` before `data`, so copies from one moment differ by at most the last line. */
@@ -148,6 +148,12 @@ test("kept volumes are saved from their nodes, and come back", { timeout: 1_800_
       for (const name of ["data", "wal"]) await weftOk(lab, "volume", "restore", name, "--as", `${name}-copy`);
       assert.ok(rows(1, "data-copy") > 0);
       assert.ok([0, 1].includes(rows(1, "wal-copy") - rows(1, "data-copy")));
+    });
+
+    await t.test("a newer snapshot that no node has reported as complete is not restored", async () => {
+      await succeeds("restic backup", () => restic("volume-data", derived("volume-data"), "backup", files(2, "data")));
+      await weftOk(lab, "volume", "restore", "data", "--as", "reported");
+      assert.equal(rows(1, "reported"), rows(1, "data-copy"));
     });
 
     await t.test("a dump replaces the pause, and one that is no tar of the volume makes no snapshot", async () => {

@@ -1,6 +1,7 @@
 // Tests one swarm of hosts at providers and behind real NAT routers, which move while their containers run.
 import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
+import { capture } from "../../support/capture.ts";
 import { between, found, reported } from "../../support/doctor.ts";
 import { Internet, publicAddress, publicAddress6 } from "../../support/internet.ts";
 import { eventually, restart, type TestLab, withLab } from "../../support/lab.ts";
@@ -133,6 +134,17 @@ async function behindNat(t: TestContext, { lab, internet, box, join }: World): P
       assert.equal(lost, 0);
     },
   );
+
+  await t.test("the relay cannot read the packets that it forwards", async () => {
+    const text = "private-message.";
+    const ping = () => untilAnswers(box(3), box(4).address, "-s", "600", "-p", Buffer.from(text).toString("hex"));
+    const large = { device: "any", filter: "greater 600 and less 900", count: 1000, timeoutMs: 1000, hasPayload: true };
+    const seenOn = (host: number) => capture({ ...large, namespace: lab.host(host).namespace }, ping);
+    assert.ok((await seenOn(4)).includes(text));
+    const relayed = await seenOn(1);
+    assert.match(relayed, /weft-wg +In .*weft-wg +Out /s);
+    assert.ok(!relayed.includes(text), relayed);
+  });
 
   await t.test("the doctor explains a pair that has no path", async () => {
     const rule = 'table ip cut { chain passing { type filter hook forward priority 0; iifname "weft-wg" drop; }; }';

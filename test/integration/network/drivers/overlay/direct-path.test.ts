@@ -192,6 +192,32 @@ test("an overlay with weft.direct", async (t) => {
       await lab.ok(2, "rm", "-f", "closed");
     });
 
+    await t.test("leaves UDP, ICMP, IPv6 and a second subnet in VXLAN", async () => {
+      const subnets = ["10.7.0.0/24", "10.7.1.0/24", "fd00:7::/64"];
+      const options = ["-o", "weft.direct=true", "--ipv6", ...subnets.map((each) => `--subnet=${each}`)];
+      const [from, to] = await openNetwork(lab, "mixed", ...options);
+      const serve = ["toolbox", "sh", "-c", "cd /tmp; echo ok >index.html; httpd -f"];
+      await lab.ok(2, "run", "-d", "--name=second", "--network=mixed", "--ip=10.7.1.9", ...serve);
+      const six = await lab.ok(2, "inspect", "-f", "{{.NetworkSettings.Networks.mixed.GlobalIPv6Address}}", "mixed2");
+      await untilAnswers(from, to.address);
+      await withoutVxlan(async () => void (await untilPage(from.namespace, `http://${to.address}/`, /^host2$/)));
+      const filter = `(net ${subnets[0]} and not tcp) or net ${subnets[1]} or net ${subnets[2]}`;
+      const frames = await capture(
+        { namespace: lab.lab.switchNamespace, device: "p1", filter, timeoutMs: 0 },
+        async () => {
+          await untilAnswers(from, to.address);
+          // Only a datagram that has arrived is refused.
+          const sendDatagram = `exec 3<>/dev/udp/${to.address}/9; echo >&3; read -t 60 <&3`;
+          await assertRefused(inBox(from, "bash", "-c", sendDatagram), /Connection refused/);
+          await untilPage(from.namespace, `http://[${six}]/`, /^host2$/);
+          await untilPage(from.namespace, "http://10.7.1.9/", /^ok$/);
+        },
+      );
+      assert.equal(frames.trim(), "");
+      await lab.ok(1, "rm", "-f", "mixed1");
+      await lab.ok(2, "rm", "-f", "mixed2", "second");
+    });
+
     await t.test("leaves a network without the option in VXLAN, and suggests the option", async () => {
       const [from, to] = await openNetwork(lab, "plain", "--subnet", "10.9.0.0/24");
       const wire = { namespace: lab.lab.switchNamespace, device: "p1", filter: "net 10.9.0.0/24", timeoutMs: 0 };
