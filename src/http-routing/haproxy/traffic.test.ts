@@ -160,16 +160,21 @@ describe("the traffic of routes", { skip: hasNoHaproxy }, () => {
     await send("/plain", "host: a.example", "user-agent: \xff\xfe");
     await send("no request");
     await proxy.stop();
-    const lines = proxy.log().trim().split("\n");
-    const [first = {}, ...others] = lines.map((line) => parseJsonObject(line));
+    // HAProxy's threads log after they have responded, so the lines are in no fixed order.
+    const [first = {}, ...others] = proxy
+      .log()
+      .trim()
+      .split("\n")
+      .map((line) => parseJsonObject(line))
+      .sort((one, other) => Number(one["status"]) - Number(other["status"]));
     assert.equal(Object.keys(first).join(), "client,method,host,path,status,ms,service,task,end,time,bytes,user,agent");
     const expected = { host: "a.example", path, status: 200, service: "web", user: "ann", agent: agent.slice(0, 200) };
     assert.partialDeepStrictEqual(first, expected);
     const timeMs = Date.parse(String(first["time"]));
-    assert.ok(timeMs > startedMs - 2000 && timeMs <= Date.now(), lines[0]);
-    assert.ok(Math.abs(Number(first["bytes"]) - response.length) < 100, `${lines[0]} for ${response.length} bytes`);
-    assert.partialDeepStrictEqual(others, [{ status: 401, user: "-" }, { status: 400 }]);
-    assert.match(lines[1] ?? "", /"path":"\/plain"/);
+    assert.ok(timeMs > startedMs - 2000 && timeMs <= Date.now(), proxy.log());
+    assert.ok(Math.abs(Number(first["bytes"]) - response.length) < 100, `${proxy.log()} for ${response.length} bytes`);
+    assert.partialDeepStrictEqual(others, [{ status: 400 }, { status: 401, user: "-", path: "/plain" }]);
+    assert.match(proxy.log(), /"path":"\/plain"/);
   });
 
   test("the log has the user whom a sign-in names, and none that a client claims", async () => {
