@@ -4,7 +4,7 @@ import { Wakeup } from "../../base/wakeup.ts";
 import type { Images } from "../../engine/mod.ts";
 import { isRelease, keptImagesOf } from "../../swarm/resources/release-images.ts";
 import { localImagesOf } from "../../swarm/state/local-image.ts";
-import type { ObjectStore } from "../../swarm/state/objects.ts";
+import type { ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 
 export interface ReplicateOptions {
   readonly objects: ObjectStore;
@@ -23,21 +23,38 @@ export async function replicateImages(
   signal: AbortSignal,
 ): Promise<void> {
   const wakeup = new Wakeup();
+  /** The images that the current pass has not finished. */
+  const pending = new Map<string, AbortController>();
   using _services = objects.changes.listen((changes) => {
-    if (changes.some((change) => change.kind === "service" && change.after && localImagesOf(change.after).length > 0))
-      wakeup.notify();
-    if (changes.some((change) => change.kind === "config" && isRelease(change.after))) wakeup.notify();
+    if (!changes.some(concernsImages)) return;
+    wakeup.notify();
+    // No manager serves an image that is not kept any more, and its retries would delay the others.
+    const kept = keptImagesOf(objects);
+    for (const [id, copy] of pending) {
+      if (kept.has(id)) continue;
+      pending.delete(id);
+      copy.abort();
+    }
   });
   using _removals = images.events(({ action }) => action === "delete" && wakeup.notify());
   for (;;) {
     let isComplete = true;
-    for (const id of keptImagesOf(objects)) {
-      await ensure(id, signal).catch((error: unknown) => {
+    for (const id of keptImagesOf(objects)) pending.set(id, new AbortController());
+    for (const [id, copy] of pending) {
+      await ensure(id, AbortSignal.any([signal, copy.signal])).catch((error: unknown) => {
         signal.throwIfAborted();
+        if (copy.signal.aborted) return;
         isComplete = false;
         log.warn("this manager has no copy of a service's image", { image: id, error });
       });
+      pending.delete(id);
     }
     await (isComplete ? wakeup.wait(signal) : wakeup.waitAtMost(retryMs, clock, signal));
   }
+}
+
+function concernsImages(change: ObjectChange): boolean {
+  if (change.kind === "config") return [change.before, change.after].some(isRelease);
+  if (change.kind !== "service") return false;
+  return [change.before, change.after].some((service) => service !== undefined && localImagesOf(service).length > 0);
 }
