@@ -98,16 +98,18 @@ class Supervisor {
 
   /** @param code null if the process was killed. */
   #onExit(child: ChildProcess, code: number | null): void {
+    // Only the newest process counts. An older one dies of the next reload's signal if it is just exiting.
+    const hasCrashed = code === null && child === this.#running.at(-1);
     this.#running = this.#running.filter((other) => other !== child);
     this.#reportProcesses();
     if (this.#isStopping) {
       if (this.#running.length === 0) process.exit(0);
       return;
     }
-    if (code === null) this.#writeStatus("crashed", "");
+    if (hasCrashed) this.#writeStatus("crashed", "");
     // A process that was killed may already have asked its predecessors to stop, so it is replaced even if they still
     // run. One that refused its configuration has not asked them.
-    if (code === null || this.#running.length === 0) this.#startAfter(restartMs);
+    if (hasCrashed || this.#running.length === 0) this.#startAfter(restartMs);
   }
 
   /** The description in the configuration, which weftd changes for each start; undefined until it has written one. */

@@ -21,6 +21,26 @@ test("a proxy that stops answers the requests that it has begun", { skip: hasNoH
   assert.equal(await stopped, 0);
 });
 
+test("the death of a replaced HAProxy does not restart its successor", { skip: hasNoHaproxy }, async () => {
+  await using task = await startTestTask("one", "127.0.0.2");
+  await using proxy = await startTestProxy();
+  const haproxy = proxy.open();
+  const serve = async () => {
+    await haproxy.serve(servedBy({ "a.example": [task] }), never);
+    return Number(/^Pid: (\d+)/m.exec(await haproxy.info(never))?.[1]);
+  };
+  const replaced = await serve();
+  const interrupted = assert.rejects(httpRequest(proxy.port, "a.example", "/held"), { code: "ECONNRESET" });
+  await task.held;
+  haproxy.forget();
+  const successor = await serve();
+  process.kill(replaced, "SIGKILL");
+  await interrupted;
+  await haproxy.diverted(never);
+  assert.equal(await serve(), successor);
+  assert.equal(proxy.lost(), 0);
+});
+
 test("a proxy that has no routes yet stops at once", { skip: hasNoHaproxy }, async () => {
   await using proxy = await startTestProxy();
   assert.equal(await proxy.stop(), 0);

@@ -8,7 +8,7 @@ export const firstDescriptor = 10;
  * running when weftd is upgraded, so their names and contents must stay.
  */
 export const statusSuffixes = {
-  /** An empty file that is written whenever HAProxy was killed. */
+  /** An empty file that is written whenever the newest HAProxy was killed. */
   crashed: "crashed",
   /** The number of HAProxy's processes. */
   processes: "processes",
