@@ -6,7 +6,17 @@ import { weftdIn } from "../../../../../src/base/weftd-process.ts";
 import { formSwarm } from "../../../../support/app-image.ts";
 import { capture } from "../../../../support/capture.ts";
 import { between, doctor, must, onTheWire } from "../../../../support/doctor.ts";
-import { assertRefused, inNamespace, lan, pageAt, untilPage, weftOk } from "../../../../support/edge.ts";
+import {
+  assertRefused,
+  inNamespace,
+  lan,
+  openMirror,
+  pageAt,
+  taskNamespace,
+  untilPage,
+  webService,
+  weftOk,
+} from "../../../../support/edge.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../../support/lab.ts";
 import { assertCarries, type Box, inBox, runBox, untilAnswers, untilPath } from "../../../../support/underlay.ts";
 
@@ -216,6 +226,25 @@ test("an overlay with weft.direct", async (t) => {
       assert.equal(frames.trim(), "");
       await lab.ok(1, "rm", "-f", "mixed1");
       await lab.ok(2, "rm", "-f", "mixed2", "second");
+    });
+
+    await t.test("leaves the routing mesh and egress in VXLAN", async () => {
+      const { address } = lab.host(1);
+      await using _mirror = await openMirror(lan(lab));
+      const options = ["--network=fast", "--constraint=node.hostname==host2", `--label=weft.egress=${address}`];
+      await lab.ok(1, ...webService("web", "--publish=8080:80", ...options));
+      const task = await taskNamespace(lab, 2, "web");
+      await withoutVxlan(async () => void (await untilPage(task, `http://${one.address}/`, /^host1$/)));
+      const filter = `tcp port (80 or 8000 or 8080) and not host (${address} or ${one.address})`;
+      const frames = await capture(
+        { namespace: lab.lab.switchNamespace, device: "p2", filter, timeoutMs: 0 },
+        async () => {
+          await untilPage(lan(lab), `http://${address}:8080/`, /^host2$/);
+          await untilPage(task, "http://10.30.10.1:8000/", new RegExp(`^${RegExp.escape(address)}$`));
+        },
+      );
+      assert.equal(frames.trim(), "");
+      await lab.ok(1, "service", "rm", "web");
     });
 
     await t.test("leaves a network without the option in VXLAN, and suggests the option", async () => {
