@@ -120,6 +120,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/host-loss": ["swarm-backup", "manager/volume-restores", "backup", "notify"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/setup-readme": ["setup", "cli", "deploy"],
+  "installed/setup-formats": ["setup"],
   "installed/setup-public-hosts": ["setup"],
   "installed/setup-upgrade": ["setup"],
   "installed/swarm": ["daemon"],
