@@ -2,8 +2,8 @@
 import { EngineError } from "../../src/base/errors.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
 import { restoredCopyName } from "../../src/engine/mod.ts";
-import { planRestore } from "../../src/manager/volume-restores/plan.ts";
-import { switchToRestored } from "../../src/manager/volume-restores/switch.ts";
+import { planRestore } from "../../src/manager/volumes/restores/plan.ts";
+import { switchToRestored } from "../../src/manager/volumes/restores/switch.ts";
 import type { ObjectStore } from "../../src/swarm/state/objects.ts";
 import type { RestoredVolumes } from "../../src/swarm/swarm.ts";
 import { backupOverviewOf } from "../../src/swarm/volumes/backups.ts";

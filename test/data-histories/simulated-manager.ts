@@ -13,7 +13,7 @@ import { TaskStatuses } from "../../src/manager/dispatcher/task-statuses.ts";
 import { Orchestrator } from "../../src/manager/orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../../src/manager/orchestrator/returned-tasks.ts";
 import { Scheduler } from "../../src/manager/scheduler/scheduler.ts";
-import { VolumeMover } from "../../src/manager/volume-moves/mover.ts";
+import { VolumeMover } from "../../src/manager/volumes/moves/mover.ts";
 import { VolumeTracker } from "../../src/manager/volumes/tracker.ts";
 import type { Seal, Store } from "../../src/store/mod.ts";
 import type { Channel } from "../../src/swarm/calls/channel.ts";

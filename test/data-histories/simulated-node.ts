@@ -4,7 +4,7 @@ import { EngineError } from "../../src/base/errors.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
 import { Scope } from "../../src/base/scope.ts";
 import { type EngineEvent, oldCopyName, withoutFiles } from "../../src/engine/mod.ts";
-import { FakeDisk } from "../../src/manager/volume-moves/fake-nodes.ts";
+import { FakeDisk } from "../../src/manager/volumes/moves/fake-nodes.ts";
 import { syncVolumes } from "../../src/node/agent/volume-sync.ts";
 import { Dependencies } from "../../src/node/tasks/dependencies.ts";
 import { FakeEngine } from "../../src/node/tasks/fake-engine.ts";

@@ -88,8 +88,8 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   manager: [
     "quorum",
     "control",
-    "volume-restores",
-    "volume-moves",
+    "volumes/restores",
+    "volumes/moves",
     "orchestrator",
     "allocator",
     "dispatcher",
@@ -124,12 +124,20 @@ function moduleOf(path: string): string | undefined {
   return top === "src" ? module : undefined;
 }
 
+/** A subfolder counts as its parent, unless `order` lists it. Undefined for a file at the top of its module. */
+function folderOf(path: string, order: readonly string[]): string | undefined {
+  const [folder, subfolder] = dirname(path).split("/").slice(2);
+  return order.includes(`${folder}/${subfolder}`) ? `${folder}/${subfolder}` : folder;
+}
+
 /** Says what is wrong with an import between two folders of a module; undefined if nothing is. */
 function upwards(file: string, target: string): string | undefined {
-  const [, module = "", from = "", ...inside] = file.split("/");
-  const [, , to = "", ...behind] = target.split("/");
+  const module = moduleOf(file) ?? "";
   const order = folders[module];
-  if (order === undefined || inside.length === 0 || behind.length === 0 || from === to) return undefined;
+  if (order === undefined) return undefined;
+  const from = folderOf(file, order);
+  const to = folderOf(target, order);
+  if (from === undefined || to === undefined || from === to) return undefined;
   const unplaced = [from, to].find((folder) => !order.includes(folder));
   if (unplaced !== undefined) return `${module}/${unplaced} has no place in the order of tools/checks/imports.ts`;
   return order.indexOf(to) < order.indexOf(from) ? `${module}/${from} imports ${module}/${to}` : undefined;

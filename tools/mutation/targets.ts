@@ -36,11 +36,11 @@ export const targets: readonly Target[] = [
   { folder: "swarm/volumes", sources: ["claims", "moves"], tests: ["claims", "moves"] },
   {
     folder: "manager/volumes",
-    sources: ["bindings", "copies", "identities", "rebind", "restores", "task-claims"],
+    sources: ["awaited-reports", "bindings", "copies", "identities", "rebind", "task-claims"],
     tests: ["*"],
   },
-  { folder: "manager/volume-moves", sources: ["phases"], tests: ["phases"] },
-  { folder: "manager/volume-restores", sources: ["plan", "switch"], tests: ["*"] },
+  { folder: "manager/volumes/moves", sources: ["phases"], tests: ["phases"] },
+  { folder: "manager/volumes/restores", sources: ["plan", "switch"], tests: ["*"] },
   { folder: "swarm-backup", sources: ["retention"], tests: ["retention"] },
   { folder: "deploy/rollout", sources: ["handovers", "plan", "rollback"], tests: ["handovers", "plan", "rollback"] },
 ];

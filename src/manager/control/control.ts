@@ -32,7 +32,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { allocateNetwork, poolsOf } from "../allocator/networks.ts";
 import { planNode } from "../orchestrator/enforcer.ts";
-import { removalProblemOf } from "../volume-moves/drain-status.ts";
+import { removalProblemOf } from "../volumes/moves/drain-status.ts";
 import { deleteNode } from "./certificates.ts";
 import type { Manager } from "./manager.ts";
 import { type Relock, sealAsShown } from "./manager-lock.ts";

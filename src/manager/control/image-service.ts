@@ -9,7 +9,7 @@ import { isUndecided, movesOf } from "../../swarm/volumes/moves.ts";
 import type { ReadImageRequest } from "../../wire/gen/images_pb.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { successorsOf } from "../volume-moves/group.ts";
+import { successorsOf } from "../volumes/moves/group.ts";
 
 /** A chunk may be overwritten when the next one is requested. */
 export type ImageService = (

@@ -23,9 +23,9 @@ import type {
 import type { Config, Secret, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
-import { requestMove } from "../volume-moves/phases.ts";
-import { rebindAndStart } from "../volume-restores/start-again.ts";
-import { switchToRestored } from "../volume-restores/switch.ts";
+import { requestMove } from "../volumes/moves/phases.ts";
+import { rebindAndStart } from "../volumes/restores/start-again.ts";
+import { switchToRestored } from "../volumes/restores/switch.ts";
 import { putVersion, versionedLabel } from "./data-versions.ts";
 import {
   createConfig,

@@ -13,7 +13,7 @@ import { stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
-import { awaitReportsForNew } from "../volumes/restores.ts";
+import { awaitReportsForNew } from "../volumes/awaited-reports.ts";
 import { adoptAnonymousVolumes, followTasks } from "../volumes/task-history.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";

@@ -6,7 +6,7 @@
 //      +------- the copy is removed, or `weft volume start-empty` ------+
 //
 // A volume that existed before the first task is bound at once. Once it is bound, only a user, a volume move
-// (../volume-moves/phases.ts), a restore (../volume-restores/) or a newer generation (identities.ts) changes its node.
+// (moves/phases.ts), a restore (restores/) or a newer generation (identities.ts) changes its node.
 import { create, equals } from "@bufbuild/protobuf";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";

@@ -11,10 +11,10 @@ import { keptVolumesOf } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { VolumeAssignments, VolumeReport } from "../../wire/gen/volumes_pb.ts";
 import { VolumeAssignmentStreams } from "./assignments.ts";
+import { awaitReports, markNode, stopAwaiting } from "./awaited-reports.ts";
 import { putVolumeRecord } from "./bindings.ts";
 import { putCopy, removeCopy } from "./copies.ts";
 import { settleIdentities } from "./identities.ts";
-import { awaitReports, markNode, stopAwaiting } from "./restores.ts";
 import { followTasks } from "./task-history.ts";
 
 interface VolumeTrackerOptions {

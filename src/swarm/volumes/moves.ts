@@ -1,4 +1,4 @@
-// Reads a manager's records of volume moves. manager/volume-moves/ writes them.
+// Reads a manager's records of volume moves. manager/volumes/moves/ writes them.
 import { create } from "@bufbuild/protobuf";
 import type { Task, WeftVolumeMove } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";

@@ -450,7 +450,7 @@ export const VolumeBinding_FallbackSchema: GenMessage<VolumeBinding_Fallback> = 
   messageDesc(file_volumes, 8, 1);
 
 /**
- * A move of volumes from one node to another. manager/volume-moves/phases.ts explains the phases.
+ * A move of volumes from one node to another. manager/volumes/moves/phases.ts explains the phases.
  *
  * @generated from message weft.VolumeMove
  */

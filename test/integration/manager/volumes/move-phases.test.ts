@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EngineError } from "../../../../src/base/errors.ts";
 import { nodes } from "../../../../src/manager/orchestrator/testing-volumes.ts";
-import { openMoves } from "../../../../src/manager/volume-moves/testing.ts";
+import { openMoves } from "../../../../src/manager/volumes/moves/testing.ts";
 import { NodeSpec_Availability } from "../../../../src/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../../../src/wire/gen/swarm_types_pb.ts";
 

@@ -1,15 +1,15 @@
 // Describes what a drained node still has, for users who wait until they can shut it down.
 
 import { isDeepStrictEqual } from "node:util";
-import { shell } from "../../base/foreign-text.ts";
-import { Wakeup } from "../../base/wakeup.ts";
-import type { ObjectStore, View } from "../../swarm/state/objects.ts";
-import type { DrainStatus } from "../../swarm/swarm.ts";
-import { bindingsAt, isLostNode, nodeNameOf } from "../../swarm/volumes/locations.ts";
-import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
-import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
-import { usesResources } from "../scheduler/nodes.ts";
+import { shell } from "../../../base/foreign-text.ts";
+import { Wakeup } from "../../../base/wakeup.ts";
+import type { ObjectStore, View } from "../../../swarm/state/objects.ts";
+import type { DrainStatus } from "../../../swarm/swarm.ts";
+import { bindingsAt, isLostNode, nodeNameOf } from "../../../swarm/volumes/locations.ts";
+import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "../../../swarm/volumes/moves.ts";
+import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase as Phase } from "../../../wire/gen/volumes_pb.ts";
+import { usesResources } from "../../scheduler/nodes.ts";
 import { attemptsOf, chooseTarget, keptGroupsOn } from "./drains.ts";
 import type { VolumeGroup } from "./group.ts";
 

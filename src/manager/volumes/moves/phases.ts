@@ -14,19 +14,19 @@
 // Tasks start only where their binding is. So one copy is in use at any time, and a node changes its copy only after
 // the stored phase has ruled out that this one is used.
 import { create } from "@bufbuild/protobuf";
-import { EngineError } from "../../base/errors.ts";
-import { newSwarmId } from "../../base/ids.ts";
-import type { Random } from "../../base/random.ts";
-import type { Draft, View } from "../../swarm/state/objects.ts";
-import type { VolumeRebinding } from "../../swarm/swarm.ts";
-import { claimOn } from "../../swarm/volumes/claims.ts";
-import { nodeNameOf, unavailabilityOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { isUndecided, type Move, movesOf, nodeToCleanUp, toMove } from "../../swarm/volumes/moves.ts";
-import { isCurrent } from "../../swarm/volumes/status.ts";
-import { WeftVolumeMoveSchema } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { VolumeMove_Phase as Phase, type VolumeMove, VolumeMoveSchema } from "../../wire/gen/volumes_pb.ts";
-import { bindServices, nextClaim } from "../volumes/bindings.ts";
+import { EngineError } from "../../../base/errors.ts";
+import { newSwarmId } from "../../../base/ids.ts";
+import type { Random } from "../../../base/random.ts";
+import type { Draft, View } from "../../../swarm/state/objects.ts";
+import type { VolumeRebinding } from "../../../swarm/swarm.ts";
+import { claimOn } from "../../../swarm/volumes/claims.ts";
+import { nodeNameOf, unavailabilityOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { isUndecided, type Move, movesOf, nodeToCleanUp, toMove } from "../../../swarm/volumes/moves.ts";
+import { isCurrent } from "../../../swarm/volumes/status.ts";
+import { WeftVolumeMoveSchema } from "../../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase as Phase, type VolumeMove, VolumeMoveSchema } from "../../../wire/gen/volumes_pb.ts";
+import { bindServices, nextClaim } from "../bindings.ts";
 import { groupOf, nextTask, tasksUsing, type VolumeGroup } from "./group.ts";
 import { missingDataOf, sourceProblemOf, targetProblemOf } from "./targets.ts";
 

@@ -1,13 +1,13 @@
 // Gives services the volumes that a node has restored under other names. One write decides for all of them. The rest
 // follows from the claims, also after a crash: tasks stop, and the node renames the volumes.
-import { EngineError } from "../../base/errors.ts";
-import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
-import type { RestoredVolumes } from "../../swarm/swarm.ts";
-import { claimOn } from "../../swarm/volumes/claims.ts";
-import { bindingsAt, isLostNode, nodeNameOf, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { VolumeClaim_Accepts as Accepts } from "../../wire/gen/volumes_pb.ts";
-import { bindServices, nextClaim, putVolumeRecord } from "../volumes/bindings.ts";
-import { followTasks } from "../volumes/task-history.ts";
+import { EngineError } from "../../../base/errors.ts";
+import type { Draft, ObjectStore, View } from "../../../swarm/state/objects.ts";
+import type { RestoredVolumes } from "../../../swarm/swarm.ts";
+import { claimOn } from "../../../swarm/volumes/claims.ts";
+import { bindingsAt, isLostNode, nodeNameOf, servicesOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { VolumeClaim_Accepts as Accepts } from "../../../wire/gen/volumes_pb.ts";
+import { bindServices, nextClaim, putVolumeRecord } from "../bindings.ts";
+import { followTasks } from "../task-history.ts";
 import { checkReplaceable, replacedBindingsOf } from "./plan.ts";
 import { startAgain } from "./start-again.ts";
 

@@ -1,17 +1,17 @@
 // Which nodes can give and take a group of volumes. The nodes themselves check rsync and free space.
 
-import { shell } from "../../base/foreign-text.ts";
-import { hasCapability } from "../../swarm/capabilities.ts";
-import type { View } from "../../swarm/state/objects.ts";
-import { dataProblemOf } from "../../swarm/volumes/claims.ts";
-import { hasCopyOn, unavailabilityOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
-import { isKeptOn, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
-import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import { constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
-import { Filters } from "../scheduler/filters.ts";
-import { NodeLoad, usesResources } from "../scheduler/nodes.ts";
-import { Placement } from "../scheduler/place.ts";
+import { shell } from "../../../base/foreign-text.ts";
+import { hasCapability } from "../../../swarm/capabilities.ts";
+import type { View } from "../../../swarm/state/objects.ts";
+import { dataProblemOf } from "../../../swarm/volumes/claims.ts";
+import { hasCopyOn, unavailabilityOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
+import { isKeptOn, movesOf, nodeToCleanUp } from "../../../swarm/volumes/moves.ts";
+import type { Node, Task } from "../../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
+import { constraintsOf, meetsConstraints } from "../../scheduler/constraints.ts";
+import { Filters } from "../../scheduler/filters.ts";
+import { NodeLoad, usesResources } from "../../scheduler/nodes.ts";
+import { Placement } from "../../scheduler/place.ts";
 import type { VolumeGroup } from "./group.ts";
 
 const lacksMoves = "runs dockerd or a release of Weft that cannot move volumes";

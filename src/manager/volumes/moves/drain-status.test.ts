@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bound, putNode, putRecord, withRecords } from "../../swarm/volumes/testing.ts";
-import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
-import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
+import { bound, putNode, putRecord, withRecords } from "../../../swarm/volumes/testing.ts";
+import { NodeSpec_Availability } from "../../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
 import { drainStatusOf } from "./drain-status.ts";
 
 test(

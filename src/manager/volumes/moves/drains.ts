@@ -1,14 +1,14 @@
 // Moves kept volumes away from drained nodes, one group of each node at a time.
 import { create } from "@bufbuild/protobuf";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { newSwarmId } from "../../base/ids.ts";
-import type { Random } from "../../base/random.ts";
-import { type Draft, specIndexOf, type View } from "../../swarm/state/objects.ts";
-import { hasCopyOn, nodeNameOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { hasFailed, isKeptOn, isUndecided, type Move, movesOf } from "../../swarm/volumes/moves.ts";
-import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
-import { VolumeMove_Phase as Phase, VolumeMove_DrainSchema } from "../../wire/gen/volumes_pb.ts";
-import { endOfDelayMs } from "../orchestrator/slots.ts";
+import { newSwarmId } from "../../../base/ids.ts";
+import type { Random } from "../../../base/random.ts";
+import { type Draft, specIndexOf, type View } from "../../../swarm/state/objects.ts";
+import { hasCopyOn, nodeNameOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { hasFailed, isKeptOn, isUndecided, type Move, movesOf } from "../../../swarm/volumes/moves.ts";
+import type { Node } from "../../../wire/gen/swarm_objects_pb.ts";
+import { VolumeMove_Phase as Phase, VolumeMove_DrainSchema } from "../../../wire/gen/volumes_pb.ts";
+import { endOfDelayMs } from "../../orchestrator/slots.ts";
 import { groupOf, type VolumeGroup } from "./group.ts";
 import { addMove } from "./phases.ts";
 import { preferredTarget, sourceProblemOf, targetProblemOf } from "./targets.ts";

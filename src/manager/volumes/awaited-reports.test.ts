@@ -11,7 +11,7 @@ import {
   putTask,
   withRecords,
 } from "../../swarm/volumes/testing.ts";
-import { awaitReports, awaitReportsForNew, markNode, stopAwaiting } from "./restores.ts";
+import { awaitReports, awaitReportsForNew, markNode, stopAwaiting } from "./awaited-reports.ts";
 
 test(
   "after a restore, the last report binds kept services without an identity to the copy that has one",

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Draft } from "../../swarm/state/objects.ts";
-import type { RestoreRequest } from "../../swarm/swarm.ts";
+import type { Draft } from "../../../swarm/state/objects.ts";
+import type { RestoreRequest } from "../../../swarm/swarm.ts";
 import {
   bound,
   copy,
@@ -12,10 +12,10 @@ import {
   putService,
   putTask,
   withRecords,
-} from "../../swarm/volumes/testing.ts";
-import { NodeSpec_Availability as Availability } from "../../wire/gen/swarm_specs_pb.ts";
-import { NodeStatus_State as State } from "../../wire/gen/swarm_types_pb.ts";
-import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
+} from "../../../swarm/volumes/testing.ts";
+import { NodeSpec_Availability as Availability } from "../../../wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State as State } from "../../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase as Phase } from "../../../wire/gen/volumes_pb.ts";
 import { planRestore } from "./plan.ts";
 
 /** Such as `n1 > n2: data for db, not b`. */

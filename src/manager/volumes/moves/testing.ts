@@ -1,14 +1,14 @@
 // The real mover, orchestrator and scheduler, with tasks that write to the fake disks of their nodes.
 import assert from "node:assert/strict";
-import { EngineError } from "../../base/errors.ts";
-import { newSwarmId } from "../../base/ids.ts";
-import { silentLog } from "../../base/log.ts";
-import { seededRandom } from "../../base/random.ts";
-import { stateOf } from "../../swarm/state/tasks.ts";
-import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
-import { volumeStatusesOf } from "../../swarm/volumes/status.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { nodes, openSwarm } from "../orchestrator/testing-volumes.ts";
+import { EngineError } from "../../../base/errors.ts";
+import { newSwarmId } from "../../../base/ids.ts";
+import { silentLog } from "../../../base/log.ts";
+import { seededRandom } from "../../../base/random.ts";
+import { stateOf } from "../../../swarm/state/tasks.ts";
+import { volumeUsesOf } from "../../../swarm/volumes/locations.ts";
+import { volumeStatusesOf } from "../../../swarm/volumes/status.ts";
+import { TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { nodes, openSwarm } from "../../orchestrator/testing-volumes.ts";
 import { FakeDisk } from "./fake-nodes.ts";
 import { VolumeMover } from "./mover.ts";
 import { requestMove } from "./phases.ts";

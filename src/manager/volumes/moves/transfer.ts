@@ -1,15 +1,15 @@
 // The leader's calls to the two nodes of a move.
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { EngineError } from "../../base/errors.ts";
-import { visible } from "../../base/foreign-text.ts";
-import { countSpentBytes } from "../../base/spent-buffers.ts";
-import type { RsyncPass } from "../../engine/mod.ts";
-import { type Channel, type NodeClient, nodeClient } from "../../swarm/calls/channel.ts";
-import { hostPathsOf } from "../../swarm/volumes/mounts.ts";
-import type { Move } from "../../swarm/volumes/moves.ts";
-import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
-import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { EngineError } from "../../../base/errors.ts";
+import { visible } from "../../../base/foreign-text.ts";
+import { countSpentBytes } from "../../../base/spent-buffers.ts";
+import type { RsyncPass } from "../../../engine/mod.ts";
+import { type Channel, type NodeClient, nodeClient } from "../../../swarm/calls/channel.ts";
+import { hostPathsOf } from "../../../swarm/volumes/mounts.ts";
+import type { Move } from "../../../swarm/volumes/moves.ts";
+import { VolumeCalls } from "../../../wire/gen/node_volumes_pb.ts";
+import type { Task } from "../../../wire/gen/swarm_objects_pb.ts";
 
 /** For steps whose time grows with the number of files. A node that is lost ends them earlier. */
 export const slowStep = { timeoutMs: 6 * 3600_000 };

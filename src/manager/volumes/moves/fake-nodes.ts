@@ -1,8 +1,8 @@
 // Nodes whose volumes are lists of numbers in memory.
 import assert from "node:assert/strict";
-import { EngineError } from "../../base/errors.ts";
-import { type Channel, type NodeHandlers, provide } from "../../swarm/calls/channel.ts";
-import { type RsyncData, VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
+import { EngineError } from "../../../base/errors.ts";
+import { type Channel, type NodeHandlers, provide } from "../../../swarm/calls/channel.ts";
+import { type RsyncData, VolumeCalls } from "../../../wire/gen/node_volumes_pb.ts";
 
 /** The volumes of a node. `delete` sets one aside. */
 interface Files {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { seededRandom } from "../../base/random.ts";
-import type { Draft } from "../../swarm/state/objects.ts";
-import { movesOf } from "../../swarm/volumes/moves.ts";
+import { seededRandom } from "../../../base/random.ts";
+import type { Draft } from "../../../swarm/state/objects.ts";
+import { movesOf } from "../../../swarm/volumes/moves.ts";
 import {
   bound,
   copy,
@@ -15,9 +15,9 @@ import {
   putService,
   putTask,
   withRecords,
-} from "../../swarm/volumes/testing.ts";
-import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { VolumeMove_Phase as Phase, VolumeMove_DrainSchema } from "../../wire/gen/volumes_pb.ts";
+} from "../../../swarm/volumes/testing.ts";
+import { NodeStatus_State, TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase as Phase, VolumeMove_DrainSchema } from "../../../wire/gen/volumes_pb.ts";
 import { abortMove, addMove, finishMove, noteCleanUpError, requestMove, stopTasks, switchBindings } from "./phases.ts";
 
 const onN1 = { copies: [copy("n1", "a:1")], bindings: [bound("db", "n1", "a:1")] };

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { NodeStatus_State, RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { restartPolicy } from "../orchestrator/testing-specs.ts";
-import { openSwarm } from "../orchestrator/testing-volumes.ts";
+import { NodeStatus_State, RestartPolicy_RestartCondition, TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { restartPolicy } from "../../orchestrator/testing-specs.ts";
+import { openSwarm } from "../../orchestrator/testing-volumes.ts";
 import { rebindAndStart } from "./start-again.ts";
 
 for (const [fate, expected] of [

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { messageOf } from "../../base/errors.ts";
-import { backupSettingsOf } from "../../swarm/resources/backups.ts";
-import type { Draft } from "../../swarm/state/objects.ts";
-import { oneOffLabel } from "../../swarm/state/one-off.ts";
-import { dataProblemOf } from "../../swarm/volumes/claims.ts";
-import { volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { isCurrent } from "../../swarm/volumes/status.ts";
+import { messageOf } from "../../../base/errors.ts";
+import { backupSettingsOf } from "../../../swarm/resources/backups.ts";
+import type { Draft } from "../../../swarm/state/objects.ts";
+import { oneOffLabel } from "../../../swarm/state/one-off.ts";
+import { dataProblemOf } from "../../../swarm/volumes/claims.ts";
+import { volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { isCurrent } from "../../../swarm/volumes/status.ts";
 import {
   bound,
   copy,
@@ -20,13 +20,13 @@ import {
   putService,
   putTask,
   withRecords,
-} from "../../swarm/volumes/testing.ts";
-import { NodeStatus_State, RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { VolumeMove_Phase as Phase, VolumeCopySchema } from "../../wire/gen/volumes_pb.ts";
-import { restartPolicy } from "../orchestrator/testing-specs.ts";
-import { openSwarm } from "../orchestrator/testing-volumes.ts";
-import { bindToCopy } from "../volumes/identities.ts";
-import { rebindVolume } from "../volumes/rebind.ts";
+} from "../../../swarm/volumes/testing.ts";
+import { NodeStatus_State, RestartPolicy_RestartCondition, TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { VolumeMove_Phase as Phase, VolumeCopySchema } from "../../../wire/gen/volumes_pb.ts";
+import { restartPolicy } from "../../orchestrator/testing-specs.ts";
+import { openSwarm } from "../../orchestrator/testing-volumes.ts";
+import { bindToCopy } from "../identities.ts";
+import { rebindVolume } from "../rebind.ts";
 import { holdBackups } from "./hold-backups.ts";
 import { switchToRestored, untilRestored } from "./switch.ts";
 

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { EngineError } from "../../base/errors.ts";
-import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
+import { EngineError } from "../../../base/errors.ts";
+import { NodeSpec_Availability } from "../../../wire/gen/swarm_specs_pb.ts";
 import {
   NodeDescriptionSchema,
   NodeStatus_State,
   RestartPolicy_RestartCondition,
   RestartPolicySchema,
-} from "../../wire/gen/swarm_types_pb.ts";
-import { withReplicas } from "../orchestrator/testing-specs.ts";
+} from "../../../wire/gen/swarm_types_pb.ts";
+import { withReplicas } from "../../orchestrator/testing-specs.ts";
 import { drainStatusOf, removalProblemOf } from "./drain-status.ts";
 import { abortMove } from "./phases.ts";
 import { openMoves } from "./testing.ts";

@@ -1,12 +1,12 @@
 // Which volumes of a node move together.
-import type { View } from "../../swarm/state/objects.ts";
-import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../swarm/volumes/locations.ts";
-import { boundVolumesOf, slotCountOf } from "../../swarm/volumes/mounts.ts";
-import type { Move } from "../../swarm/volumes/moves.ts";
-import { isCurrent } from "../../swarm/volumes/status.ts";
-import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { newTask } from "../orchestrator/new-task.ts";
+import type { View } from "../../../swarm/state/objects.ts";
+import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
+import { boundVolumesOf, slotCountOf } from "../../../swarm/volumes/mounts.ts";
+import type { Move } from "../../../swarm/volumes/moves.ts";
+import { isCurrent } from "../../../swarm/volumes/status.ts";
+import type { Service, Task } from "../../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { newTask } from "../../orchestrator/new-task.ts";
 
 export interface VolumeGroup {
   readonly nodeId: string;

@@ -1,9 +1,9 @@
 // Decides which volumes a restore from a backup replaces, and on which node.
-import { EngineError } from "../../base/errors.ts";
-import { shell } from "../../base/foreign-text.ts";
-import { hasCapability } from "../../swarm/capabilities.ts";
-import type { View } from "../../swarm/state/objects.ts";
-import type { RestorePlan, RestoreRequest } from "../../swarm/swarm.ts";
+import { EngineError } from "../../../base/errors.ts";
+import { shell } from "../../../base/foreign-text.ts";
+import { hasCapability } from "../../../swarm/capabilities.ts";
+import type { View } from "../../../swarm/state/objects.ts";
+import type { RestorePlan, RestoreRequest } from "../../../swarm/swarm.ts";
 import {
   bindingsAt,
   copyOn,
@@ -14,13 +14,13 @@ import {
   unavailabilityOf,
   volumeRecordOf,
   volumeUsesOf,
-} from "../../swarm/volumes/locations.ts";
-import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import type { VolumeBinding } from "../../wire/gen/volumes_pb.ts";
-import { groupOf, type VolumeGroup } from "../volume-moves/group.ts";
-import { preferredTarget, targetProblemOf } from "../volume-moves/targets.ts";
-import { checkNotMoving } from "../volumes/rebind.ts";
+} from "../../../swarm/volumes/locations.ts";
+import type { Task } from "../../../wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
+import type { VolumeBinding } from "../../../wire/gen/volumes_pb.ts";
+import { groupOf, type VolumeGroup } from "../moves/group.ts";
+import { preferredTarget, targetProblemOf } from "../moves/targets.ts";
+import { checkNotMoving } from "../rebind.ts";
 
 /** @throws {EngineError} if the services could not start with the restored volumes. */
 export function planRestore(view: View, request: RestoreRequest): RestorePlan {

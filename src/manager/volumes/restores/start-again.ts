@@ -1,16 +1,16 @@
 // A service that a user gives other data starts with it, whatever its restart policy.
 import { createHash } from "node:crypto";
-import { type Draft, madeIn } from "../../swarm/state/objects.ts";
-import { isOneOff } from "../../swarm/state/one-off.ts";
-import type { VolumeRebinding } from "../../swarm/swarm.ts";
-import { bindingsAt, servicesOf, volumeRecordOf } from "../../swarm/volumes/locations.ts";
-import { boundVolumesOf, keepsVolumes } from "../../swarm/volumes/mounts.ts";
-import { isCurrent } from "../../swarm/volumes/status.ts";
-import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { hasEndedWithHost, hasFailed } from "../orchestrator/restarts.ts";
-import { nextTask } from "../volume-moves/group.ts";
-import { rebindVolume } from "../volumes/rebind.ts";
+import { type Draft, madeIn } from "../../../swarm/state/objects.ts";
+import { isOneOff } from "../../../swarm/state/one-off.ts";
+import type { VolumeRebinding } from "../../../swarm/swarm.ts";
+import { bindingsAt, servicesOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { boundVolumesOf, keepsVolumes } from "../../../swarm/volumes/mounts.ts";
+import { isCurrent } from "../../../swarm/volumes/status.ts";
+import type { Service, Task } from "../../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../../wire/gen/swarm_types_pb.ts";
+import { hasEndedWithHost, hasFailed } from "../../orchestrator/restarts.ts";
+import { nextTask } from "../moves/group.ts";
+import { rebindVolume } from "../rebind.ts";
 
 interface Start {
   /** The volume's. */
