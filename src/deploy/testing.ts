@@ -1,8 +1,8 @@
 import type { LocalPath } from "./compose/local-paths.ts";
 import { parseProject } from "./compose/parse.ts";
-import type { Task } from "./rollout/docker-api.ts";
-import { knownVolumesOf, type SwarmState } from "./rollout/observe.ts";
-import { specFor } from "./rollout/plan.ts";
+import type { Task } from "./observe/docker-api.ts";
+import { knownVolumesOf, type SwarmState } from "./observe/observe.ts";
+import { specFor } from "./plan/plan.ts";
 import type { Stack } from "./stack/model.ts";
 import { translateProject } from "./stack/translate.ts";
 

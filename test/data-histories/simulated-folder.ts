@@ -8,7 +8,7 @@ import {
   overwriteLabel,
   parentOf,
 } from "../../src/base/content-manifest.ts";
-import { digestOf, planFolder } from "../../src/deploy/rollout/folder-plan.ts";
+import { digestOf, planFolder } from "../../src/deploy/folders/folder-plan.ts";
 import { type ContentStep, carryOver, type Disk, planContent } from "../../src/engine/files/content-plan.ts";
 import { type ContentImage, emptyContentState, planContentUpdate } from "../../src/engine/files/content-update.ts";
 import type { ContentRequest } from "../../src/engine/files/model.ts";

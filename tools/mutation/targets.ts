@@ -42,5 +42,6 @@ export const targets: readonly Target[] = [
   { folder: "manager/volumes/moves", sources: ["phases"], tests: ["phases"] },
   { folder: "manager/volumes/restores", sources: ["plan", "switch"], tests: ["*"] },
   { folder: "swarm-backup", sources: ["retention"], tests: ["retention"] },
-  { folder: "deploy/rollout", sources: ["handovers", "plan", "rollback"], tests: ["handovers", "plan", "rollback"] },
+  { folder: "deploy/plan", sources: ["handovers", "plan"], tests: ["handovers", "plan"] },
+  { folder: "deploy/rollout", sources: ["rollback"], tests: ["rollback"] },
 ];

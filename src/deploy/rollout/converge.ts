@@ -1,10 +1,11 @@
 // Starts each service's change when its dependencies are ready, and waits until all services are.
+
+import type { DockerApi, Service } from "../observe/docker-api.ts";
+import { findService, observeStack } from "../observe/observe.ts";
+import { mayMove, type Progress, progressOf } from "../observe/progress.ts";
+import { watchChanges } from "../observe/watch.ts";
 import { isJob } from "../stack/model.ts";
-import type { DockerApi, Service } from "./docker-api.ts";
 import { nextSteps, type PlannedStep, type Problem } from "./next-steps.ts";
-import { findService, observeStack } from "./observe.ts";
-import { mayMove, type Progress, progressOf } from "./progress.ts";
-import { watchChanges } from "./watch.ts";
 
 export interface Step extends PlannedStep {
   /** Undefined if the service does not change. It returns why the change could not be made, if so. */

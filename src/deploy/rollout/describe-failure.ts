@@ -1,9 +1,9 @@
 import type { FlowsReport } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
-import { slotOf } from "./containers.ts";
-import { type DockerApi, orRefusal } from "./docker-api.ts";
+import { slotOf } from "../observe/containers.ts";
+import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
+import { lastLogLines } from "../observe/task-log.ts";
 import type { Problem } from "./next-steps.ts";
-import { lastLogLines } from "./task-log.ts";
 
 const maxLines = 10;
 

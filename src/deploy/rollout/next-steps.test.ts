@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Progress } from "../observe/progress.ts";
 import { nextSteps, type PlannedStep } from "./next-steps.ts";
-import type { Progress } from "./progress.ts";
 
 const step = (name: string, more = {}) => ({
   name,

@@ -1,6 +1,6 @@
 // Decides from the services' progress which changes begin now, and whether the deployment has failed. Pure.
-import type { Task } from "./docker-api.ts";
-import type { Progress } from "./progress.ts";
+import type { Task } from "../observe/docker-api.ts";
+import type { Progress } from "../observe/progress.ts";
 
 export interface PlannedStep {
   /** The service's name in the swarm. */

@@ -1,10 +1,10 @@
 import { EngineError } from "../../base/errors.ts";
+import { orRefusal, type Service } from "../observe/docker-api.ts";
+import { findService, observeStack, type StackState } from "../observe/observe.ts";
+import { watchChanges } from "../observe/watch.ts";
+import { findFormerWriter } from "../plan/handovers.ts";
 import type { ServiceSpec } from "../stack/model.ts";
 import type { ConvergeOptions } from "./converge.ts";
-import { orRefusal, type Service } from "./docker-api.ts";
-import { findFormerWriter } from "./handovers.ts";
-import { findService, observeStack, type StackState } from "./observe.ts";
-import { watchChanges } from "./watch.ts";
 
 /** The orchestrator also writes the service, so its version may be outdated before the request arrives. */
 const maxAttempts = 3;

@@ -1,22 +1,22 @@
 // Applies a plan: first networks, secrets and configs, then the services in the order of their dependencies.
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
+import { compareCopies, noFiles } from "../folders/folder-copies.ts";
+import { replacingImages, withOverwrite } from "../folders/folder-users.ts";
+import type { Containers } from "../observe/containers.ts";
+import type { DockerApi } from "../observe/docker-api.ts";
+import { findService, observeSwarm } from "../observe/observe.ts";
+import { planHandovers, prerequisitesOf } from "../plan/handovers.ts";
+import { rollbackSpec } from "../plan/image-volumes.ts";
+import { withConstraints } from "../plan/placement.ts";
+import { type Change, type Deployment, specFor } from "../plan/plan.ts";
+import { filesOf, releasesIn } from "../releases/releases.ts";
 import { generatedLabel, isJob, type ServiceSpec, stackLabel, swarmName } from "../stack/model.ts";
 import { withDynamicRange } from "../stack/networks.ts";
 import { awaitRoutes, type RouteSources } from "./await-routes.ts";
-import type { Containers } from "./containers.ts";
 import { type ConvergeOptions, converge, type Step } from "./converge.ts";
 import { describeFailure } from "./describe-failure.ts";
-import type { DockerApi } from "./docker-api.ts";
-import { compareCopies, noFiles } from "./folder-copies.ts";
-import { replacingImages, withOverwrite } from "./folder-users.ts";
-import { planHandovers, prerequisitesOf } from "./handovers.ts";
-import { rollbackSpec } from "./image-volumes.ts";
-import { findService, observeSwarm } from "./observe.ts";
-import { withConstraints } from "./placement.ts";
-import { type Change, type Deployment, specFor } from "./plan.ts";
 import { putService } from "./put-service.ts";
-import { filesOf, releasesIn } from "./releases.ts";
 import { type Applied, failedByRoutes, planRollback, type Undo } from "./rollback.ts";
 
 export interface RollOutOptions extends Deployment, Omit<ConvergeOptions, "stack"> {

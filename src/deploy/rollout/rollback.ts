@@ -1,7 +1,8 @@
 // Decides what a failed deployment undoes. Pure.
+
+import { hasSameTasks } from "../observe/differences.ts";
+import type { Handover } from "../plan/handovers.ts";
 import { holdsData, isJob, mountsOf, type ServiceSpec } from "../stack/model.ts";
-import { hasSameTasks } from "./differences.ts";
-import type { Handover } from "./handovers.ts";
 
 /** A change of one service. A spec is undefined where the service does not exist. */
 export interface Applied {

@@ -1,4 +1,4 @@
-// A stack in the shapes of Docker's API. Objects name each other by name; `rollout/` puts in the ids.
+// A stack in the shapes of Docker's API. Objects name each other by name; `plan/` puts in the ids.
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { contentLabel } from "../../base/content-manifest.ts";

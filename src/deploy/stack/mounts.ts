@@ -129,7 +129,7 @@ function translateLocalPath(
           "volumes",
           `${relative} is sent to the volume ${name}, which ties the task to its node; add :ro if no container writes to it`,
         );
-      // `rollout/` puts in the image.
+      // `folders/` puts in the image.
       const labels = { [contentLabel]: "", [contentUserLabel]: service };
       const volume = { nocopy: true, subpath: posix.join(contentName, path.subpath) };
       return {

@@ -1,10 +1,10 @@
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
+import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
+import type { SwarmState } from "../observe/observe.ts";
 import type { ServiceSpec, StackService } from "../stack/model.ts";
-import { type DockerApi, orRefusal } from "./docker-api.ts";
 import { addressLabelPattern, planHandovers, prerequisitesOf } from "./handovers.ts";
-import type { SwarmState } from "./observe.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 
 type Plan = Deployment & { readonly swarm: SwarmState; readonly changes: readonly Change[] };

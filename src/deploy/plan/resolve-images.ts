@@ -1,10 +1,10 @@
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
+import type { Containers } from "../observe/containers.ts";
+import { type DockerApi, orRefusal, type Service } from "../observe/docker-api.ts";
+import { findService } from "../observe/observe.ts";
 import { imageLabel, isJob, localImageLabel, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
-import type { Containers } from "./containers.ts";
-import { type DockerApi, orRefusal, type Service } from "./docker-api.ts";
-import { findService } from "./observe.ts";
 
 /** The exact image of each service, by the service's name in the compose file. */
 export type Images = ReadonlyMap<string, ResolvedImage>;

@@ -1,8 +1,8 @@
 // Stores releases as configs of their stack. The caller holds the stack's lock.
 
+import { type DockerApi, type StoredFile, withFilters } from "../observe/docker-api.ts";
+import type { Change } from "../plan/plan.ts";
 import { stackLabel } from "../stack/model.ts";
-import { type DockerApi, type StoredFile, withFilters } from "./docker-api.ts";
-import type { Change } from "./plan.ts";
 import {
   deployedLabel,
   encodeRelease,

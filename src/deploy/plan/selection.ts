@@ -2,11 +2,11 @@
 // aliases and node depend on the others. Pure.
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
+import type { Service } from "../observe/docker-api.ts";
+import { findService } from "../observe/observe.ts";
 import { contentImageOf, isJob, mountAt, mountsOf, type Stack, type StackService } from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
-import type { Service } from "./docker-api.ts";
 import { planHandovers } from "./handovers.ts";
-import { findService } from "./observe.ts";
 
 /** @throws {EngineError} `not-found` for a name that the project lacks. */
 export function findServices(

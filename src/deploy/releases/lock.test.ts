@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { test } from "node:test";
 import { EngineError } from "../../base/errors.ts";
-import type { DockerApi } from "./docker-api.ts";
+import type { DockerApi } from "../observe/docker-api.ts";
 import { lockStack } from "./lock.ts";
 
 test("an expired lock is taken over, and its former holder neither changes nor unlocks anything", async () => {

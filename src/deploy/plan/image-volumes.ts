@@ -1,6 +1,8 @@
 // Keeps the volumes that have no name in the file. As with compose, such a path gets the volume that was there before. Pure.
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
+import { type Containers, slotOf } from "../observe/containers.ts";
+import { findService, type SwarmState } from "../observe/observe.ts";
 import {
   cleanPath,
   generatedLabel,
@@ -16,8 +18,6 @@ import {
   withMounts,
 } from "../stack/model.ts";
 import { anonymousVolumeName } from "../stack/mounts.ts";
-import { type Containers, slotOf } from "./containers.ts";
-import { findService, type SwarmState } from "./observe.ts";
 import type { Images } from "./resolve-images.ts";
 
 export interface Observed {

@@ -2,6 +2,10 @@
 // the service that its label names. Pure.
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
+import { findService, type SwarmState } from "../observe/observe.ts";
+import { isImageVolume } from "../plan/image-volumes.ts";
+import { withConstraints } from "../plan/placement.ts";
+import { findServices, selectServices } from "../plan/selection.ts";
 import {
   holdsData,
   type Mount,
@@ -16,10 +20,6 @@ import {
   volumesLabel,
 } from "../stack/model.ts";
 import { anonymousVolumeName } from "../stack/mounts.ts";
-import { isImageVolume } from "./image-volumes.ts";
-import { findService, type SwarmState } from "./observe.ts";
-import { withConstraints } from "./placement.ts";
-import { findServices, selectServices } from "./selection.ts";
 
 export interface OneOffCommand {
   /** Tells this run from others. */

@@ -1,5 +1,8 @@
 // Compares a stack with the swarm. Pure.
 import type { Finding } from "../compose/model.ts";
+import { differences, hasSameTasks } from "../observe/differences.ts";
+import { findService, type SwarmState } from "../observe/observe.ts";
+import { progressOf } from "../observe/progress.ts";
 import {
   type FileKind,
   isJob,
@@ -11,9 +14,6 @@ import {
   swarmName,
   type TaskTemplate,
 } from "../stack/model.ts";
-import { differences, hasSameTasks } from "./differences.ts";
-import { findService, type SwarmState } from "./observe.ts";
-import { progressOf } from "./progress.ts";
 import type { Images } from "./resolve-images.ts";
 
 export interface Change {

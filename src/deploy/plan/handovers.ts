@@ -1,5 +1,7 @@
 // Finds the volumes, host paths, ports and addresses that pass from one service to another. Pure.
 import type { Finding } from "../compose/model.ts";
+import type { Service, Task } from "../observe/docker-api.ts";
+import { findService, type StackState } from "../observe/observe.ts";
 import {
   cleanPath,
   holdsData,
@@ -9,8 +11,6 @@ import {
   swarmName,
   type TaskTemplate,
 } from "../stack/model.ts";
-import type { Service, Task } from "./docker-api.ts";
-import { findService, type StackState } from "./observe.ts";
 
 export const addressLabelPattern = /^weft\.(?:slot-)?ip\./;
 

@@ -1,7 +1,7 @@
 // Keeps an audit going that `weft policy audit` has begun. Pure.
 import { getOwn } from "../../base/records.ts";
+import { findService, type SwarmState } from "../observe/observe.ts";
 import type { Labels, ServiceSpec, Stack } from "../stack/model.ts";
-import { findService, type SwarmState } from "./observe.ts";
 
 const modeLabel = "weft.policy";
 

@@ -2,9 +2,9 @@
 import { Readable } from "node:stream";
 import type { ContentComparison, ContentListing } from "../../base/content-manifest.ts";
 import { EngineError } from "../../base/errors.ts";
+import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
+import { hostnameOf, type SwarmState } from "../observe/observe.ts";
 import { mountsOf } from "../stack/model.ts";
-import { type DockerApi, orRefusal } from "./docker-api.ts";
-import { hostnameOf, type SwarmState } from "./observe.ts";
 
 export const noFiles: ContentListing = { entries: [], overwrite: [], mounted: [], ownUid: 0 };
 

@@ -1,8 +1,8 @@
 // Finds the services that write to a folder's volume, and the files that they expect there. Pure.
 import { type ContentComparison, overwriteLabel } from "../../base/content-manifest.ts";
+import { findService, type StackState, type SwarmState } from "../observe/observe.ts";
 import { contentImageOf, mountsOf, type ServiceSpec, type StackService, type TaskTemplate } from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
-import { findService, type StackState, type SwarmState } from "./observe.ts";
 
 /**
  * The services whose tasks may still write to the volume when another task starts on it. A single task is not among them,

@@ -1,8 +1,8 @@
 import type { RouteOpening } from "../../api/contract/mod.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { shell, visible } from "../../base/foreign-text.ts";
-import type { DockerApi } from "./docker-api.ts";
-import type { SwarmState } from "./observe.ts";
+import type { DockerApi } from "../observe/docker-api.ts";
+import type { SwarmState } from "../observe/observe.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 
 /**

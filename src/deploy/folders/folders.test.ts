@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ContentComparison } from "../../base/content-manifest.ts";
+import type { DockerApi } from "../observe/docker-api.ts";
+import { observeStack } from "../observe/observe.ts";
+import { releaseContentOf } from "../releases/releases.ts";
+import { describeChangedFolders } from "../rollout/roll-out.ts";
 import { mountsOf, withContentImage, withMounts } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
-import type { DockerApi } from "./docker-api.ts";
 import { withOverwrite } from "./folder-users.ts";
 import { checkFoldersArrived, checkFormerVolumes } from "./folders.ts";
-import { observeStack } from "./observe.ts";
-import { releaseContentOf } from "./releases.ts";
-import { describeChangedFolders } from "./roll-out.ts";
 
 const project = { services: { db: { image: "a", volumes: [{ type: "bind", source: "./data", target: "/d" }] } } };
 const stack = stackOf(project, { "/project/data": { kind: "large", isDirectory: true } });

@@ -2,6 +2,8 @@
 // what a later service will need. Pure.
 import { shell } from "../../base/foreign-text.ts";
 import type { Finding } from "../compose/model.ts";
+import type { Service, Task } from "../observe/docker-api.ts";
+import { findService, hostnameOf, type SwarmState } from "../observe/observe.ts";
 import {
   cleanPath,
   holdsData,
@@ -12,8 +14,6 @@ import {
   type Stack,
   type StackService,
 } from "../stack/model.ts";
-import type { Service, Task } from "./docker-api.ts";
-import { findService, hostnameOf, type SwarmState } from "./observe.ts";
 
 const pinPrefix = "node.id==";
 

@@ -1,4 +1,6 @@
 // Finds the data that a plan takes away from a path. Pure.
+
+import { findService } from "../observe/observe.ts";
 import {
   cleanPath,
   contentImageOf,
@@ -21,7 +23,6 @@ import {
   unadoptablePaths,
   withAdoptedVolumes,
 } from "./image-volumes.ts";
-import { findService } from "./observe.ts";
 import type { Change } from "./plan.ts";
 
 export interface Unmount {

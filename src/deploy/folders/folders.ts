@@ -5,6 +5,8 @@ import { EngineError, hasCode } from "../../base/errors.ts";
 import { type LocalEntry, packContent, readLocalContent } from "../compose/local-content.ts";
 import { readLocalPath } from "../compose/local-paths.ts";
 import type { Finding, Project } from "../compose/model.ts";
+import { type DockerApi, orRefusal, withFilters } from "../observe/docker-api.ts";
+import { findService, knownVolumesOf, observeSwarm, type SwarmState } from "../observe/observe.ts";
 import {
   cleanPath,
   contentImageOf,
@@ -17,11 +19,9 @@ import {
   withMounts,
 } from "../stack/model.ts";
 import { translateProject } from "../stack/translate.ts";
-import { type DockerApi, orRefusal, withFilters } from "./docker-api.ts";
 import { compareCopies, nodesUsing, noFiles } from "./folder-copies.ts";
 import { digestOf, type FolderPlan, pathsIn, planFolder } from "./folder-plan.ts";
 import { concurrentWriters, expectedImages, formerVolumes, hasArrived } from "./folder-users.ts";
-import { findService, knownVolumesOf, observeSwarm, type SwarmState } from "./observe.ts";
 
 interface FolderOptions {
   readonly swarm: SwarmState;

@@ -1,7 +1,7 @@
 // The old and new values of a plan's updates. Plans end up in the logs of CI, so a value is hidden unless it is plainly
 // harmless. Pure.
-import { differences } from "./differences.ts";
-import { findService, type SwarmState } from "./observe.ts";
+import { differences } from "../observe/differences.ts";
+import { findService, type SwarmState } from "../observe/observe.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 
 export interface ChangedValue {

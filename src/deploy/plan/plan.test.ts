@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { SwarmState } from "../observe/observe.ts";
 import type { Stack } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
 import { withAudit } from "./audit.ts";
-import type { SwarmState } from "./observe.ts";
 import { checkStack, planChanges, specFor } from "./plan.ts";
 
 const image = "app";

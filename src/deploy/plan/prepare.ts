@@ -1,12 +1,12 @@
 // Gathers what the planners need, and runs them. It changes nothing.
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
+import { observeContainers } from "../observe/containers.ts";
+import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
+import { observeSwarm } from "../observe/observe.ts";
 import type { Stack } from "../stack/model.ts";
 import { withAudit } from "./audit.ts";
-import { observeContainers } from "./containers.ts";
-import { type DockerApi, orRefusal } from "./docker-api.ts";
 import { withImageVolumes } from "./image-volumes.ts";
-import { observeSwarm } from "./observe.ts";
 import { withPlacement } from "./placement.ts";
 import { planChanges } from "./plan.ts";
 import { checkImagesExist, type Images, resolveImages } from "./resolve-images.ts";

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { volumeImagesOf } from "../folders/folder-users.ts";
+import type { StoredFile } from "../observe/docker-api.ts";
+import { withPlacement } from "../plan/placement.ts";
+import { planChanges, specFor } from "../plan/plan.ts";
+import { selectServices } from "../plan/selection.ts";
+import { planUnmounts } from "../plan/unmounts.ts";
 import { mountsOf, type Stack, withContentImage, withMounts } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
-import type { StoredFile } from "./docker-api.ts";
-import { volumeImagesOf } from "./folder-users.ts";
-import { withPlacement } from "./placement.ts";
-import { planChanges, specFor } from "./plan.ts";
 import {
   chooseRelease,
   deployedLabel,
@@ -16,8 +18,6 @@ import {
   stackOfRelease,
   withRollbackObjection,
 } from "./releases.ts";
-import { selectServices } from "./selection.ts";
-import { planUnmounts } from "./unmounts.ts";
 
 const platform = { Architecture: "amd64", OS: "linux" };
 const project = (version: string, more = {}) =>

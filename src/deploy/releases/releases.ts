@@ -5,6 +5,11 @@ import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
+import { volumeImagesOf } from "../folders/folder-users.ts";
+import type { StoredFile } from "../observe/docker-api.ts";
+import { findService, type SwarmState } from "../observe/observe.ts";
+import type { Images, ResolvedImage } from "../plan/resolve-images.ts";
+import type { Unmount } from "../plan/unmounts.ts";
 import {
   contentImageOf,
   type FileKind,
@@ -15,11 +20,6 @@ import {
   withContentImage,
   withMounts,
 } from "../stack/model.ts";
-import type { StoredFile } from "./docker-api.ts";
-import { volumeImagesOf } from "./folder-users.ts";
-import { findService, type SwarmState } from "./observe.ts";
-import type { Images, ResolvedImage } from "./resolve-images.ts";
-import type { Unmount } from "./unmounts.ts";
 
 const keptReleases = 5;
 const numberLabel = "weft.release";

@@ -1,15 +1,15 @@
 // Starts what a one-off container depends on, creates its service, and follows its task.
 import { EngineError } from "../../base/errors.ts";
+import { type DockerApi, orRefusal, type Service, type Task, withFilters } from "../observe/docker-api.ts";
+import { observeSwarm } from "../observe/observe.ts";
+import { watchChanges } from "../observe/watch.ts";
+import { specFor } from "../plan/plan.ts";
+import type { PreparedDeployment } from "../plan/prepare.ts";
+import { selectServices } from "../plan/selection.ts";
+import { type ConvergeOptions, converge } from "../rollout/converge.ts";
+import { rollOut } from "../rollout/roll-out.ts";
 import type { Stack } from "../stack/model.ts";
-import { type ConvergeOptions, converge } from "./converge.ts";
-import { type DockerApi, orRefusal, type Service, type Task, withFilters } from "./docker-api.ts";
-import { observeSwarm } from "./observe.ts";
 import { type OneOffCommand, planOneOff } from "./one-off.ts";
-import { specFor } from "./plan.ts";
-import type { PreparedDeployment } from "./prepare.ts";
-import { rollOut } from "./roll-out.ts";
-import { selectServices } from "./selection.ts";
-import { watchChanges } from "./watch.ts";
 
 /** The leader removes a one-off service that has not been updated for 30 seconds. */
 const renewalMs = 5000;

@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { type DockerApi, orRefusal, type StoredFile, withFilters } from "./docker-api.ts";
-import { watchChanges } from "./watch.ts";
+import { type DockerApi, orRefusal, type StoredFile, withFilters } from "../observe/docker-api.ts";
+import { watchChanges } from "../observe/watch.ts";
 
 const holderLabel = "weft.deploy.holder";
 const renewalMs = 5000;
