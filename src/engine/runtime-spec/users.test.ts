@@ -121,3 +121,14 @@ test("files of a running container are found inside its root, whatever its proce
     await once(swapper, "exit");
   }
 });
+
+test("resolveUser() takes a number for an id, although the image has a user or group of that name", () => {
+  const passwd = "1000:x:0:0::/:/bin/sh\n4294967296:x:0:0::/:/bin/sh\n";
+  const group = "1000:x:0:\n77:x:6:\n4294967296:x:0:\n";
+  const image = { passwd, group };
+  assert.equal(resolveUser("1000", [], image).uid, 1000);
+  assert.deepEqual(resolveUser("1000:1000", ["77"], image), { uid: 1000, gid: 1000, additionalGids: [1000, 77] });
+  for (const user of ["4294967296", "1:4294967296", "-1"]) {
+    assert.throws(() => resolveUser(user, [], image), /uids and gids must be in range/, user);
+  }
+});

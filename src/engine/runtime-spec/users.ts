@@ -59,28 +59,25 @@ function findAccount(
     const root = passwd.find((entry) => entry.uid === 0);
     return { uid: 0, gid: root?.gid ?? 0, name: root?.name };
   }
-  const byName = passwd.find((entry) => entry.name === text);
-  if (byName !== undefined) return byName;
-  const uid = parseId(text);
-  if (uid === undefined) {
-    refuseHuge(text);
-    throw new EngineError("invalid", `unable to find user ${text}: no matching entries in passwd file`);
-  }
-  const byUid = passwd.find((entry) => entry.uid === uid);
-  return { uid, gid: byUid?.gid ?? 0, name: byUid?.name };
+  const uid = requestedId(text);
+  if (uid !== undefined) return passwd.find((entry) => entry.uid === uid) ?? { uid, gid: 0, name: undefined };
+  const named = passwd.find((entry) => entry.name === text);
+  if (named !== undefined) return named;
+  throw new EngineError("invalid", `unable to find user ${text}: no matching entries in passwd file`);
 }
 
 function findGroup(text: string, groups: readonly GroupEntry[]): number {
-  const found = groups.find((entry) => entry.name === text)?.gid ?? parseId(text);
-  if (found === undefined) {
-    refuseHuge(text);
-    throw new EngineError("invalid", `unable to find group ${text}: no matching entries in group file`);
-  }
-  return found;
+  const gid = requestedId(text) ?? groups.find((entry) => entry.name === text)?.gid;
+  if (gid !== undefined) return gid;
+  throw new EngineError("invalid", `unable to find group ${text}: no matching entries in group file`);
 }
 
-function refuseHuge(text: string): void {
-  if (/^\d+$/.test(text)) throw new EngineError("invalid", `uids and gids must be in range 0-${highestId}`);
+/** A number is never a name, because an image could give that name to root. @returns undefined for a name. */
+function requestedId(text: string): number | undefined {
+  if (!/^[+-]?\d+$/.test(text)) return undefined;
+  const id = Number(text);
+  if (id >= 0 && id <= highestId) return id;
+  throw new EngineError("invalid", `uids and gids must be in range 0-${highestId}`);
 }
 
 function parseId(text: string): number | undefined {
