@@ -1,6 +1,7 @@
 import { once } from "node:events";
 import { type ClientRequest, Agent as HttpAgent, request as httpRequest, type RequestOptions } from "node:http";
 import { type AgentOptions, Agent as HttpsAgent, request as httpsRequest } from "node:https";
+import { isIP, type LookupFunction } from "node:net";
 import type { Duplex } from "node:stream";
 import { type ConnectionOptions, connect as connectTls } from "node:tls";
 import type { Clock } from "./clock.ts";
@@ -15,6 +16,8 @@ export const connectTimeoutMs = 30_000;
 export class HttpAgents implements Disposable {
   /** The key is the URL's scheme and the proxy. */
   readonly #agents = new Map<string, HttpAgent>();
+  /** The key is a host name. */
+  readonly #pinned = new Map<string, LookupFunction>();
   readonly #environment: ProxyEnvironment;
   readonly #options: AgentOptions;
   readonly #clock: Clock;
@@ -25,14 +28,25 @@ export class HttpAgents implements Disposable {
     this.#clock = clock;
   }
 
+  /** Lets requests for a host go only to these addresses. They use no proxy, which would look the name up again. */
+  pin(host: string, addresses: readonly string[]): void {
+    const found = addresses.map((address) => ({ address, family: isIP(address) }));
+    this.#pinned.set(host, (_host, _options, done) => process.nextTick(done, null, found));
+  }
+
   /** Begins a request. A proxy that cannot be used is an error of the request, never a reason to connect directly. */
   request(url: string, options: RequestOptions): ClientRequest {
     const isTls = /^https:/i.test(url);
-    const proxy = proxyFor(url, this.#environment);
+    const lookup = this.#pinned.get(new URL(url).hostname);
+    const proxy = lookup === undefined ? proxyFor(url, this.#environment) : undefined;
     const key = `${isTls} ${proxy}`;
     const agent = this.#agents.get(key) ?? this.#newAgent(isTls, proxy);
     this.#agents.set(key, agent);
-    return (isTls ? httpsRequest : httpRequest)(url, { ...options, agent });
+    return (isTls ? httpsRequest : httpRequest)(url, {
+      ...options,
+      agent,
+      ...(lookup && { lookup, autoSelectFamily: true }),
+    });
   }
 
   [Symbol.dispose](): void {

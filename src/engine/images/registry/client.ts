@@ -120,7 +120,7 @@ async function openAt(
   signal: AbortSignal,
 ): Promise<Repository> {
   const tls = readRegistryTls(options.certsDir, authorityOf(endpoint));
-  const transport = new HttpTransport({ ...options, tls, verifyTls: endpoint.verifyTls });
+  const transport = new HttpTransport({ ...options, ...endpoint, tls });
   try {
     const authorizer = new Authorizer({ transport, auth: what.auth, scopes: what.scopes });
     const { trustedOrigin } = await ping(transport, endpoint, authorizer, signal);

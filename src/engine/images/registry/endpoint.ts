@@ -10,6 +10,8 @@ export interface Endpoint {
   readonly baseUrl: string;
   /** False if any certificate is accepted. */
   readonly verifyTls: boolean;
+  /** The only addresses to connect to, if the host is insecure because of them and not because of its name. */
+  readonly addresses?: readonly string[];
 }
 
 export interface RegistryTls {
@@ -41,12 +43,16 @@ export async function* endpointsFor(
     yield { baseUrl: `https://${hubHost}`, verifyTls: true };
     return;
   }
-  if (!isInsecure(domain, [hostOf(domain)], insecureRegistries)) {
-    yield { baseUrl: `https://${domain}`, verifyTls: true };
-    if (!isInsecure(domain, await addressesOf(domain, lookUp), insecureRegistries)) return;
+  if (isInsecureName(domain, insecureRegistries)) {
+    yield { baseUrl: `https://${domain}`, verifyTls: false };
+    yield { baseUrl: `http://${domain}`, verifyTls: false };
+    return;
   }
-  yield { baseUrl: `https://${domain}`, verifyTls: false };
-  yield { baseUrl: `http://${domain}`, verifyTls: false };
+  yield { baseUrl: `https://${domain}`, verifyTls: true };
+  const addresses = await insecureAddressesOf(domain, insecureRegistries, lookUp);
+  if (addresses.length === 0) return;
+  yield { baseUrl: `https://${domain}`, verifyTls: false, addresses };
+  yield { baseUrl: `http://${domain}`, verifyTls: false, addresses };
 }
 
 /** The mirrors of Docker Hub, which are only for reading and tried first. Other registries have none. */
@@ -57,34 +63,43 @@ export async function mirrorsFor(
   lookUp: LookUp = lookUpAddresses,
 ): Promise<readonly Endpoint[]> {
   if (domain !== "docker.io") return [];
-  return await Promise.all(
-    mirrors.map(async (mirror) => {
-      const { origin, pathname, protocol, host } = new URL(mirror);
-      const baseUrl = `${origin}${pathname}`.replace(/\/+$/, "");
-      if (protocol !== "https:") return { baseUrl, verifyTls: false };
-      // The addresses are only needed if the list has networks.
-      const isNetworkNamed = insecureRegistries.some((entry) => entry.includes("/"));
-      const addresses = isNetworkNamed ? await addressesOf(host, lookUp) : [hostOf(host)];
-      return { baseUrl, verifyTls: !isInsecure(host, addresses, insecureRegistries) };
-    }),
-  );
+  // The addresses are only needed if the list has networks.
+  const isNetworkNamed = insecureRegistries.some((entry) => entry.includes("/"));
+  const endpoints = mirrors.map(async (mirror): Promise<readonly Endpoint[]> => {
+    const { origin, pathname, protocol, host } = new URL(mirror);
+    const baseUrl = `${origin}${pathname}`.replace(/\/+$/, "");
+    if (protocol !== "https:" || isInsecureName(host, insecureRegistries)) return [{ baseUrl, verifyTls: false }];
+    const verified = { baseUrl, verifyTls: true };
+    const addresses = isNetworkNamed ? await insecureAddressesOf(host, insecureRegistries, lookUp) : [];
+    return addresses.length === 0 ? [verified] : [verified, { baseUrl, verifyTls: false, addresses }];
+  });
+  return (await Promise.all(endpoints)).flat();
 }
 
 function hostOf(domain: string): string {
   return domain.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1");
 }
 
-async function addressesOf(domain: string, lookUp: LookUp): Promise<readonly string[]> {
+async function insecureAddressesOf(
+  domain: string,
+  insecureRegistries: readonly string[],
+  lookUp: LookUp,
+): Promise<readonly string[]> {
   const host = hostOf(domain);
-  return isIP(host) === 0 ? await lookUp(host) : [host];
+  const addresses = isIP(host) === 0 ? await lookUp(host) : [host];
+  return addresses.filter((address) => isInsecureAddress(address, insecureRegistries));
 }
 
-function isInsecure(domain: string, addresses: readonly string[], insecureRegistries: readonly string[]): boolean {
-  if (hostOf(domain) === "localhost" || addresses.some(isLoopback)) return true;
+function isInsecureName(domain: string, insecureRegistries: readonly string[]): boolean {
+  const host = hostOf(domain);
+  return host === "localhost" || insecureRegistries.includes(domain) || isInsecureAddress(host, insecureRegistries);
+}
+
+function isInsecureAddress(address: string, insecureRegistries: readonly string[]): boolean {
+  if (isLoopback(address)) return true;
   return insecureRegistries.some((entry) => {
-    const [network, prefix] = entry.split("/");
-    if (prefix === undefined || network === undefined) return entry === domain;
-    return addresses.some(inNetwork(network, Number(prefix)));
+    const [network = "", prefix] = entry.split("/");
+    return prefix !== undefined && inNetwork(network, Number(prefix))(address);
   });
 }
 

@@ -48,7 +48,7 @@ describe("mirrorsFor()", () => {
       { baseUrl: "http://10.0.0.1:5000/hub", verifyTls: false },
       { baseUrl: "https://10.0.0.2", verifyTls: false },
     ]);
-    const [named] = await mirrorsFor("docker.io", mirrors, ["192.0.2.0/24"], lookUp);
+    const [, named] = await mirrorsFor("docker.io", mirrors, ["192.0.2.0/24"], lookUp);
     assert.equal(named?.verifyTls, false, "its address is in an insecure network");
     assert.equal(authorityOf({ baseUrl: "https://host:443/x", verifyTls: true }), "host:443");
   });

@@ -56,7 +56,7 @@ async function logInAt(
   signal: AbortSignal,
 ): Promise<Login> {
   const tls = readRegistryTls(options.certsDir, authorityOf(endpoint));
-  using transport = new HttpTransport({ ...options, tls, verifyTls: endpoint.verifyTls });
+  using transport = new HttpTransport({ ...options, ...endpoint, tls });
   const authorizer = new Authorizer({ transport, auth, scopes: [], offline: true });
   const url = `${endpoint.baseUrl}/v2/`;
   const requested = await ping(transport, endpoint, authorizer, signal);

@@ -83,7 +83,7 @@ export async function searchRegistry(
   let failure: unknown;
   for await (const endpoint of searchEndpoints(place.domain, options)) {
     const tls = readRegistryTls(options.certsDir, authorityOf(endpoint));
-    using transport = new HttpTransport({ ...options, tls, verifyTls: endpoint.verifyTls });
+    using transport = new HttpTransport({ ...options, ...endpoint, tls });
     try {
       return await searchAt({ endpoint, transport, auth }, place, limit, signal);
     } catch (error) {

@@ -6,7 +6,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { connectTimeoutMs, HttpAgents } from "../../../base/http-agents.ts";
 import { BodyTooLargeError, readBody, TimeoutError } from "../../../base/http-client.ts";
 import type { ProxyEnvironment } from "../../../base/proxy-variables.ts";
-import type { RegistryTls } from "./endpoint.ts";
+import type { Endpoint, RegistryTls } from "./endpoint.ts";
 import { TransportError } from "./errors.ts";
 
 export interface HttpResponse {
@@ -51,14 +51,16 @@ export class HttpTransport implements Disposable {
   #openResponses = 0;
   #closed = false;
 
-  constructor(options: {
-    readonly tls: RegistryTls;
-    readonly verifyTls: boolean;
-    readonly userAgent: string;
-    readonly proxyEnv: ProxyEnvironment;
-    readonly clock: Clock;
-  }) {
-    const { tls } = options;
+  constructor(
+    options: Partial<Endpoint> & {
+      readonly tls: RegistryTls;
+      readonly verifyTls: boolean;
+      readonly userAgent: string;
+      readonly proxyEnv: ProxyEnvironment;
+      readonly clock: Clock;
+    },
+  ) {
+    const { tls, baseUrl = "", addresses } = options;
     const agent = {
       keepAlive: true,
       keepAliveMsecs: keepAliveMs,
@@ -71,6 +73,7 @@ export class HttpTransport implements Disposable {
       ...tls.pairs[0],
     };
     this.#agents = new HttpAgents(options.proxyEnv, agent, options.clock);
+    if (addresses !== undefined) this.#agents.pin(new URL(baseUrl).hostname, addresses);
     this.#userAgent = options.userAgent;
     this.#clock = options.clock;
   }
