@@ -28,6 +28,7 @@ export class FakeSwarm implements Swarm {
     },
     connect: () => Promise.reject(new EngineError("unsupported", "no manager listens in memory")),
   };
+  readonly leaderJobs: Swarm["leaderJobs"] = { add: () => new AsyncDisposableStack(), failures: () => ({}) };
   node: Node | undefined;
   workers: Node[] = [];
   /** Every node provides these. */

@@ -6,6 +6,7 @@ import { preloadAccess } from "../http-routing/mod.ts";
 import { KeyRing, type Seal } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
 import type { HostOptions } from "../swarm/host-options.ts";
+import { LeaderJobs } from "../swarm/leader-jobs.ts";
 import type { Member } from "../swarm/membership.ts";
 import { decodeKeyBundle } from "../swarm/state/key-bundle.ts";
 import { routingObjectsIn, routingState } from "../swarm/state/route-openings.ts";
@@ -27,8 +28,7 @@ import {
 /** The manager on this node: its stored data, and its work while it is open. */
 export class LocalManager {
   readonly changes = new Hub<SwarmChange>();
-  /** Reports that the manager has begun to run. `changes` has no events for the records that it starts with. */
-  readonly opened = new Hub<void>();
+  readonly jobs: LeaderJobs;
   readonly #options: HostOptions;
   readonly #handlers: () => LeaderHandlers;
   /** The stored data, which a locked manager cannot read. */
@@ -36,13 +36,14 @@ export class LocalManager {
   #managing: RunningManager | undefined;
   /** Passes on changes of the swarm while the manager runs. */
   #changeListener: Disposable | undefined;
-  #preloading: AbortController | undefined;
+  #released: AbortController | undefined;
 
   /** @param handlers the functions that other managers may call while this one leads. */
   constructor(options: HostOptions, store: ManagerStore | "locked" | undefined, handlers: () => LeaderHandlers) {
     this.#options = options;
     this.#store = store;
     this.#handlers = handlers;
+    this.jobs = new LeaderJobs(options);
   }
 
   /** The manager's data; undefined if there is none, or while the manager is locked. */
@@ -116,10 +117,13 @@ export class LocalManager {
         });
       }
     });
-    this.#preloading = new AbortController();
+    this.#released = new AbortController();
+    const released = this.#released.signal;
     // After an error, the first change of a service reads the rest and reports it.
-    preloadAccess(routingState(routingObjectsIn(own.objects)), this.#preloading.signal).catch(() => {});
-    this.opened.emit();
+    preloadAccess(routingState(routingObjectsIn(own.objects)), released).catch(() => {});
+    this.#managing.manager.followTerms((term) =>
+      this.jobs.begin({ ...term, signal: AbortSignal.any([term.signal, released]) }),
+    );
     return this.#managing.manager;
   }
 
@@ -129,7 +133,7 @@ export class LocalManager {
     this.#managing = undefined;
     this.#changeListener?.[Symbol.dispose]();
     this.#changeListener = undefined;
-    this.#preloading?.abort();
+    this.#released?.abort();
     return managing;
   }
 }

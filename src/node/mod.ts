@@ -28,8 +28,6 @@ export interface OpenSwarm extends Swarm {
   gossip(): Gossip | undefined;
   /** Reports that a new gossip is open, or the old one is closed. */
   readonly gossipChanges: Pick<Hub<void>, "listen">;
-  /** Reports that `control()` has become available: after a start, a promotion or an unlock. */
-  readonly managerOpened: Pick<Hub<void>, "listen">;
   /** Continues the membership from before a restart. `options.networks()` must work from now on. Returns soon. */
   resume(signal: AbortSignal): Promise<void>;
   /** Gets the image of a task that is about to move here. @throws {EngineError} if the task could not start. */

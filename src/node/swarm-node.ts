@@ -162,8 +162,8 @@ export class SwarmNode implements Swarm {
     });
   }
 
-  get managerOpened(): Pick<Hub<void>, "listen"> {
-    return this.#own.opened;
+  get leaderJobs(): Swarm["leaderJobs"] {
+    return this.#own.jobs;
   }
 
   gossip(): Gossip | undefined {

@@ -8,15 +8,15 @@ import { Scope } from "../base/scope.ts";
 import { Secret } from "../base/secret.ts";
 import { virtualTime } from "../base/testing-clock.ts";
 import { type Secret as SecretObject, SecretSchema } from "../wire/gen/swarm_objects_pb.ts";
-import { type LeaderOptions, runWhileLeading } from "./leader.ts";
+import { type LeaderOptions, sendProblems } from "./leader.ts";
 import type { Format } from "./model.ts";
-import { createReceiver, type SecretStore } from "./receivers.ts";
+import { createReceiver, listReceivers, type SecretStore } from "./receivers.ts";
 import { survey } from "./testing.ts";
 
 /** A manager in virtual time. The receiver `hung` never responds, and neither do the nodes. */
 function setUp(t: TestContext) {
   const { clock, timers, advanceInTurns } = virtualTime();
-  const world = { isLeader: true, isWritable: true, found: ["a"], writes: 0, changed: () => {} };
+  const world = { isWritable: true, found: ["a"], writes: 0, changed: () => {} };
   const secrets = new Map<string, SecretObject>();
   const store: SecretStore = {
     secrets: async () => [...secrets.values()],
@@ -38,8 +38,8 @@ function setUp(t: TestContext) {
   const sent: string[] = [];
   const hang = (signal: AbortSignal) => withSignal(new Promise<never>(() => {}), signal);
   const options: LeaderOptions = {
-    store: () => store,
-    isLeader: async () => world.isLeader,
+    store,
+    receivers: () => listReceivers(store),
     onChange: (listener) => {
       world.changed = listener;
       return { [Symbol.dispose]: () => {} };
@@ -53,12 +53,16 @@ function setUp(t: TestContext) {
     clock,
     log: silentLog,
   };
-  const scope = new Scope({ clock, log: silentLog });
-  t.after(() => scope[Symbol.asyncDispose]());
-  scope.run("notify", (signal) => runWhileLeading(options, signal));
+  const lead = () => {
+    const scope = new Scope({ clock, log: silentLog });
+    t.after(() => scope[Symbol.asyncDispose]());
+    scope.run("notify", (signal) => sendProblems(options, signal));
+    return () => scope[Symbol.asyncDispose]();
+  };
+  const resign = lead();
   const add = (name: string, format: Format = "webhook") =>
     createReceiver(store, { name, format, url: new Secret("") });
-  return { world, store, sent, timers, add, pass: (seconds: number) => advanceInTurns(seconds * 1000) };
+  return { lead, resign, world, store, sent, timers, add, pass: (seconds: number) => advanceInTurns(seconds * 1000) };
 }
 
 test("without receivers there is no timer, also after the last one was removed", async (t) => {
@@ -80,21 +84,25 @@ test("a receiver or nodes that hang hold up nothing", async (t) => {
 });
 
 test("only the leader sends a heartbeat, each minute and without a write", async (t) => {
-  const { world, sent, add, pass } = setUp(t);
+  const { resign, world, sent, add, pass } = setUp(t);
   await add("beat", "heartbeat");
   await pass(150);
-  world.isLeader = false;
+  await resign();
   await pass(300);
   assert.deepEqual([sent, world.writes], [["1 beat +0 -0", "61 beat +0 -0", "121 beat +0 -0"], 0]);
 });
 
 test("a record that cannot be written is written later, and the next term continues from it", async (t) => {
-  const { world, sent, add, pass } = setUp(t);
+  const { lead, resign, world, sent, add, pass } = setUp(t);
   world.isWritable = false;
   await add("ops");
-  for (const change of [{}, { isWritable: true }, { isLeader: false }, { isLeader: true }, { found: [] }]) {
-    Object.assign(world, change);
-    await pass(100);
-  }
+  await pass(100);
+  world.isWritable = true;
+  await pass(100);
+  await resign();
+  lead();
+  await pass(100);
+  world.found = [];
+  await pass(100);
   assert.deepEqual([sent.map((line) => line.replace(/^\d+ /, "")), world.writes], [["ops +1 -0", "ops +0 -1"], 2]);
 });

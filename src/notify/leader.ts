@@ -1,20 +1,18 @@
 import type { Clock } from "../base/clock.ts";
-import { EngineError, messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { Scope } from "../base/scope.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { Doctor, Survey } from "../doctor/mod.ts";
 import type { DeliveryFailure } from "./deliver.ts";
 import type { Message } from "./model.ts";
-import { listReceivers, type Receiver, readRecord, type SecretStore, writeRecord } from "./receivers.ts";
+import { type Receiver, readRecord, type SecretStore, writeRecord } from "./receivers.ts";
 import { Sender } from "./sender.ts";
 
 export interface LeaderOptions {
-  /** Undefined unless this node is a manager. */
-  readonly store: () => SecretStore | undefined;
-  /** Whether this manager leads, and has the swarm's current records. */
-  readonly isLeader: (signal: AbortSignal) => Promise<boolean>;
-  /** Calls the listener when this node has become a manager, or a secret has changed. */
+  readonly store: SecretStore;
+  /** @throws {EngineError} if this manager's records are out of date. */
+  readonly receivers: (signal: AbortSignal) => Promise<readonly Receiver[]>;
+  /** Calls the listener when a secret has changed. */
   readonly onChange: (listener: () => void) => Disposable;
   readonly doctor: Pick<Doctor, "surveyRecords" | "surveyNodes">;
   readonly send: (receiver: Receiver, message: Message, signal: AbortSignal) => Promise<DeliveryFailure | undefined>;
@@ -24,41 +22,26 @@ export interface LeaderOptions {
 
 const recordsIntervalMs = 10_000;
 const nodesIntervalMs = 60_000;
-/** How often a manager with receivers checks whether it has become the leader. */
-const followerIntervalMs = 5000;
 /** Changes within this time cause one search for receivers. */
 const settleMs = 1000;
 
-/** Sends notifications whenever this node leads a swarm with receivers. Without receivers it has no timer. */
-export async function runWhileLeading(options: LeaderOptions, signal: AbortSignal): Promise<void> {
-  const { clock } = options;
+/** The leader's job that sends notifications. Without receivers it has no timer. */
+export async function sendProblems(options: LeaderOptions, signal: AbortSignal): Promise<void> {
   const changed = new Wakeup();
   using _listening = options.onChange(() => changed.notify());
   for (;;) {
-    const store = options.store();
-    if (store === undefined || (await listReceivers(store)).length === 0) {
-      await changed.wait(signal);
-      await clock.sleep(settleMs, signal);
-      continue;
-    }
-    try {
-      await lead(options, signal);
-    } catch (error) {
-      // This node has stopped being a manager, or a receiver was removed at this moment.
-      if (!(error instanceof EngineError)) throw error;
-      options.log.warn("cannot check for problems to send; retrying", { error: messageOf(error) });
-    }
-    await clock.sleep(followerIntervalMs, signal);
+    if ((await options.receivers(signal)).length > 0) await surveyAndSend(options, signal);
+    await changed.wait(signal);
+    await options.clock.sleep(settleMs, signal);
   }
 }
 
-/** Returns when this node does not lead, or the swarm has no receivers. */
-async function lead(options: LeaderOptions, signal: AbortSignal): Promise<void> {
+/** Returns when the swarm has no receivers. */
+async function surveyAndSend(options: LeaderOptions, signal: AbortSignal): Promise<void> {
   const { doctor, clock, log } = options;
-  if (!(await options.isLeader(signal))) return;
   await using senders = new Senders(options);
   await using scope = new Scope({ clock, log });
-  await senders.update();
+  await senders.update(signal);
   // Nodes may be slow to respond, which must not delay the message that one is down.
   scope.keep("notify-nodes", async (until) => {
     for (;;) {
@@ -69,7 +52,7 @@ async function lead(options: LeaderOptions, signal: AbortSignal): Promise<void> 
   do {
     senders.observe(await doctor.surveyRecords(signal));
     await clock.sleep(recordsIntervalMs, signal);
-  } while ((await options.isLeader(signal)) && (await senders.update()) > 0);
+  } while ((await senders.update(signal)) > 0);
 }
 
 /** A running sender for each receiver. */
@@ -86,13 +69,10 @@ class Senders implements AsyncDisposable {
   }
 
   /** Follows the receivers in the swarm's records, and returns their number. */
-  async update(): Promise<number> {
-    const store = this.#options.store();
-    const receivers = store === undefined ? [] : await listReceivers(store);
+  async update(signal: AbortSignal): Promise<number> {
+    const receivers = await this.#options.receivers(signal);
     for (const id of this.#running.keys()) if (!receivers.some((one) => one.id === id)) await this.#stop(id);
-    for (const receiver of receivers) {
-      if (store !== undefined && !this.#running.has(receiver.id)) await this.#start(store, receiver);
-    }
+    for (const receiver of receivers) if (!this.#running.has(receiver.id)) await this.#start(receiver, signal);
     return receivers.length;
   }
 
@@ -100,20 +80,19 @@ class Senders implements AsyncDisposable {
     await Promise.all([...this.#running.keys()].map((id) => this.#stop(id)));
   }
 
-  async #start(store: SecretStore, receiver: Receiver): Promise<void> {
-    const { clock, send, isLeader } = this.#options;
+  async #start(receiver: Receiver, term: AbortSignal): Promise<void> {
+    const { clock, send, store, receivers } = this.#options;
     const log = this.#options.log.child({ receiver: receiver.name });
     const sender = new Sender({
       isHeartbeat: receiver.format === "heartbeat",
       record: await readRecord(store, receiver),
-      maySend: async (signal) =>
-        (await isLeader(signal)) && (await listReceivers(store)).some(({ id }) => id === receiver.id),
+      maySend: async (signal) => (await receivers(signal)).some(({ id }) => id === receiver.id),
       send: (message, signal) => send(receiver, message, signal),
       save: (record) => writeRecord(store, receiver, record),
       clock,
       log,
     });
-    const scope = new Scope({ clock, log });
+    const scope = new Scope({ clock, log, parent: term });
     scope.keep("notify-receiver", (signal) => sender.run(signal));
     this.#running.set(receiver.id, { sender, scope });
   }

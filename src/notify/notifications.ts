@@ -2,13 +2,11 @@ import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { ProxyEnvironment } from "../base/proxy-variables.ts";
-import { Scope } from "../base/scope.ts";
 import type { Secret } from "../base/secret.ts";
-import type { OpenSwarm } from "../node/mod.ts";
-import { hasCapability } from "../swarm/mod.ts";
+import { hasCapability, type Swarm } from "../swarm/mod.ts";
 import { deliver } from "./deliver.ts";
 import { type Envelope, payloadOf } from "./formats.ts";
-import { type LeaderOptions, runWhileLeading } from "./leader.ts";
+import { type LeaderOptions, sendProblems } from "./leader.ts";
 import { type Format, isReceiverName, parseTarget } from "./model.ts";
 import { createReceiver, listReceivers, type Receiver, readRecord, readUrl } from "./receivers.ts";
 
@@ -37,7 +35,7 @@ interface ReceiverStatus {
 }
 
 export interface NotificationsOptions {
-  readonly swarm: Pick<OpenSwarm, "managerOpened" | "info" | "control" | "nodes" | "changes" | "checkRecords">;
+  readonly swarm: Pick<Swarm, "leaderJobs" | "info" | "control" | "nodes" | "changes" | "checkRecords">;
   readonly doctor: LeaderOptions["doctor"];
   readonly hostname: string;
   readonly environment: () => ProxyEnvironment;
@@ -63,26 +61,17 @@ export function openNotifications(options: NotificationsOptions): Notifications 
     await swarm.checkRecords(signal);
     return await listReceivers(swarm.control());
   };
-  const scope = new Scope({ clock, log });
-  const leading: LeaderOptions = {
-    store: () => (swarm.info().controlAvailable ? swarm.control() : undefined),
-    isLeader: (signal) => isLeader(swarm, signal),
-    onChange: (listener) => {
-      const listening = new DisposableStack();
-      listening.use(swarm.managerOpened.listen(listener));
-      listening.use(
-        swarm.changes(({ kind }) => {
-          if (kind === "secret") listener();
-        }),
-      );
-      return listening;
-    },
+  const leading: Omit<LeaderOptions, "store"> = {
+    receivers,
+    onChange: (listener) => swarm.changes(({ kind }) => kind === "secret" && listener()),
     send: (receiver, message, signal) => send(receiver, { ...message, isTest: false }, signal),
     doctor,
     clock,
     log,
   };
-  scope.keep("notify", (signal) => runWhileLeading(leading, signal));
+  const job = swarm.leaderJobs.add("notifications", (signal) =>
+    sendProblems({ ...leading, store: swarm.control() }, signal),
+  );
   return {
     add: async (request, signal) => {
       const known = await receivers(signal);
@@ -123,21 +112,8 @@ export function openNotifications(options: NotificationsOptions): Notifications 
           ({ id, description }) =>
             `nothing is sent while manager ${description?.hostname || id} leads: upgrade Weft there`,
         ),
-    [Symbol.asyncDispose]: () => scope[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => job[Symbol.asyncDispose](),
   };
-}
-
-async function isLeader(swarm: NotificationsOptions["swarm"], signal: AbortSignal): Promise<boolean> {
-  const { controlAvailable, isLeaderless, nodeId } = swarm.info();
-  if (!controlAvailable || isLeaderless) return false;
-  try {
-    if (!(await swarm.nodes()).some(({ id, managerStatus }) => id === nodeId && managerStatus?.leader)) return false;
-    await swarm.checkRecords(signal);
-    return true;
-  } catch (error) {
-    if (error instanceof EngineError) return false;
-    throw error;
-  }
 }
 
 /** The errors do not quote a name, because a user may have given the URL in its place. */

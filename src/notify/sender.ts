@@ -11,7 +11,7 @@ import type { DeliveryRecord, Message } from "./model.ts";
 export interface SenderOptions {
   readonly isHeartbeat: boolean;
   readonly record: DeliveryRecord;
-  /** False once this node has stopped leading, or the receiver was removed. */
+  /** False once the receiver was removed. */
   readonly maySend: (signal: AbortSignal) => Promise<boolean>;
   readonly send: (message: Message, signal: AbortSignal) => Promise<DeliveryFailure | undefined>;
   readonly save: (record: DeliveryRecord) => Promise<void>;

@@ -23,8 +23,7 @@ async function backUp(t: TestContext, change: { readonly nodeId?: string; readon
   };
   const listen = () => new DisposableStack();
   const swarm = {
-    info: () => ({ controlAvailable: true }),
-    findNode: async () => ({ managerStatus: { leader: true } }),
+    info: () => ({}),
     control: () => control,
     changes: listen,
     resources: { list: () => [{ value: { mode: "on" } }], changes: { listen } },
@@ -38,8 +37,10 @@ async function backUp(t: TestContext, change: { readonly nodeId?: string; readon
   const deps = { swarm, clock: systemClock, log: silentLog, dataRoot: "/nonexistent" };
   const scheduler = new Scheduler(deps as unknown as SwarmBackupDeps);
   const stop = new AbortController();
+  const running = scheduler.run(stop.signal);
   const requested = scheduler.runNow(["data"], t.signal).finally(() => stop.abort());
-  await assert.rejects(scheduler.run(stop.signal), { name: "AbortError" });
+  await assert.rejects(running, { name: "AbortError" });
+  await assert.rejects(scheduler.runNow(["data"], t.signal), /cannot run any more/);
   return {
     errors: (await requested).map(({ error }) => error),
     nodes,

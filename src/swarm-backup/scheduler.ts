@@ -35,6 +35,7 @@ export class Scheduler {
   readonly #running = new Map<Job, { readonly secret: string; readonly stop: AbortController }>();
   /** The callers that wait for the next job of an item, by its key. */
   readonly #requested = new Map<string, Waiter>();
+  #isRunning = false;
 
   constructor(deps: SwarmBackupDeps) {
     this.#deps = deps;
@@ -43,6 +44,7 @@ export class Scheduler {
 
   /** Resolves with each item's problems when a job that began after this call has ended for it. */
   async runNow(keys: readonly string[], signal: AbortSignal): Promise<readonly Problems[]> {
+    if (!this.#isRunning) throw cannotRun();
     const ended = keys.map((key) => this.#request(key));
     this.#wakeup.notify();
     return await withSignal(Promise.all(ended), signal);
@@ -57,6 +59,12 @@ export class Scheduler {
     using _settings = swarm.resources.changes.listen(
       (kinds) => kinds.has(backupSettingsKind.name) && this.#wakeup.notify(),
     );
+    this.#isRunning = true;
+    using stopping = new DisposableStack();
+    stopping.defer(() => {
+      this.#isRunning = false;
+      this.#reject([...this.#requested.keys()]);
+    });
     await using scope = new Scope({ clock, log, parent: signal });
     for (;;) {
       isActive = isEnabled();
@@ -70,15 +78,12 @@ export class Scheduler {
 
   /** @returns the time until the next round. */
   async #round(scope: Scope): Promise<number> {
-    const overview = await this.#overviewWhileLeading();
+    const overview = await this.#overview();
     for (const { secret, stop } of this.#running.values()) {
-      if (secret !== overview?.settings.secret)
-        stop.abort(new EngineError("conflict", "the settings or the leader have changed"));
+      if (secret !== overview?.settings.secret) stop.abort(new EngineError("conflict", "the settings have changed"));
     }
     const possible = new Set(overview ? jobsOf(overview).flatMap(({ items }) => items.map(({ key }) => key)) : []);
-    const impossible = new EngineError("unavailable", "the backup cannot run any more: see weft backups status");
-    for (const [, waiter] of this.#takeWaiters([...this.#requested.keys()].filter((key) => !possible.has(key))))
-      waiter.reject(impossible);
+    this.#reject([...this.#requested.keys()].filter((key) => !possible.has(key)));
     if (overview === undefined) return maxSleepMs;
     const nowMs = this.#deps.clock.wall().getTime();
     const state = { nowMs, running: [...this.#running.keys()], requested: new Set(this.#requested.keys()) };
@@ -87,21 +92,12 @@ export class Scheduler {
     return Math.min(nextAtMs - nowMs, maxSleepMs);
   }
 
-  /** Undefined unless this manager is to make backups. */
-  async #overviewWhileLeading(): Promise<BackupOverview | undefined> {
-    const { swarm } = this.#deps;
-    const { controlAvailable, isLeaderless, nodeId } = swarm.info();
-    if (!controlAvailable || isLeaderless) return undefined;
-    try {
-      if ((await swarm.findNode(nodeId)).managerStatus?.leader !== true) return undefined;
-      // Records from the repository say that backups are on, until the recovery has changed that.
-      if ((await readRecovery(this.#deps))?.phase === "records") return undefined;
-      const overview = await swarm.control().backups();
-      return overview?.settings.mode === "on" ? overview : undefined;
-    } catch (error) {
-      if (error instanceof EngineError) return undefined;
-      throw error;
-    }
+  /** Undefined unless backups are to be made. */
+  async #overview(): Promise<BackupOverview | undefined> {
+    // Records from the repository say that backups are on, until the recovery has changed that.
+    if ((await readRecovery(this.#deps))?.phase === "records") return undefined;
+    const overview = await this.#deps.swarm.control().backups();
+    return overview?.settings.mode === "on" ? overview : undefined;
   }
 
   async #runJob(job: Job, settings: BackupSettings, closed: AbortSignal): Promise<void> {
@@ -120,7 +116,7 @@ export class Scheduler {
       await this.#store(job, settings, outcome);
       for (const waiter of waiters.values()) waiter.resolve(problemsOf(outcome));
     } catch (error) {
-      for (const waiter of waiters.values()) waiter.reject(error);
+      for (const waiter of waiters.values()) waiter.reject(closed.aborted ? cannotRun() : error);
       if (!signal.aborted) log.warn("cannot store the result of a backup job", { error });
       // Without a stored result the job is still due.
       await clock.sleep(maxSleepMs, signal).catch(() => {});
@@ -175,11 +171,19 @@ export class Scheduler {
     return waiter.promise;
   }
 
+  #reject(keys: readonly string[]): void {
+    for (const waiter of this.#takeWaiters(keys).values()) waiter.reject(cannotRun());
+  }
+
   #takeWaiters(keys: readonly string[]): ReadonlyMap<string, Waiter> {
     const waiters = new Map([...this.#requested].filter(([key]) => keys.includes(key)));
     for (const key of keys) this.#requested.delete(key);
     return waiters;
   }
+}
+
+function cannotRun(): EngineError {
+  return new EngineError("unavailable", "the backup cannot run any more: see weft backups status");
 }
 
 function problemsOf(outcome: Outcome): Problems {

@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { systemClock } from "../base/clock.ts";
 import { silentLog } from "../base/log.ts";
 import { seededRandom } from "../base/random.ts";
+import { LeaderJobs } from "../swarm/leader-jobs.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { openSwarmBackups, type SwarmBackups } from "./swarm-backups.ts";
 
@@ -26,12 +27,14 @@ test("a backup into a nearly full repository succeeds with a warning, which is s
     resources: none,
     putResource: (_kind: string, _name: string, json: string) => stored.push(json),
   };
+  const leaderJobs = new LeaderJobs({ clock: systemClock, log: silentLog });
+  leaderJobs.begin({ signal, failures: new Map() });
   await using backups: SwarmBackups = openSwarmBackups({
     swarm: {
       control: () => control,
       info: () => ({ controlAvailable: true }),
       nodes: () => [leader],
-      findNode: () => leader,
+      leaderJobs,
       nodeClient: () => backups.handlers,
       changes: listen,
       resources: { list: none, changes: { listen } },

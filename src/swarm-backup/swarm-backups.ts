@@ -1,5 +1,4 @@
 import { EngineError, hasCode } from "../base/errors.ts";
-import { Scope } from "../base/scope.ts";
 import type { BackupOverview, NodeHandlers } from "../swarm/mod.ts";
 import { BackupCalls, type RunJobsResponse } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
@@ -43,9 +42,8 @@ export interface SwarmBackups extends AsyncDisposable {
 }
 
 export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
-  const scope = new Scope(deps);
   const scheduler = new Scheduler(deps);
-  scope.keep("backups", (signal) => scheduler.run(signal));
+  const job = deps.swarm.leaderJobs.add("backups", (signal) => scheduler.run(signal));
   const openSource = async (signal: AbortSignal, report?: Report) => {
     const repository = await readRepository(deps, (await readOverview(deps)).settings);
     return { repository, catalogue: await fetchCatalogue(deps, repository, signal, report) };
@@ -92,7 +90,7 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
         isRecovering = false;
       }
     },
-    [Symbol.asyncDispose]: () => scope[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: () => job[Symbol.asyncDispose](),
   };
 }
 

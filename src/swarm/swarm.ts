@@ -6,6 +6,7 @@ import type { HostTunnels } from "../underlay/mod.ts";
 import type { Cluster, Config, Node, Secret as SecretObject, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 import type { NodeClient } from "./calls/channel.ts";
+import type { LeaderJobs } from "./leader-jobs.ts";
 import type { Resource, ResourceKind } from "./resources/kind.ts";
 import type { NodeResources } from "./resources/table.ts";
 import type { BackupOverview, BackupStatus } from "./volumes/backups.ts";
@@ -19,6 +20,7 @@ export interface Swarm extends AsyncDisposable {
   /** This node's copy of the swarm's resources. Workers have it too. */
   readonly resources: NodeResources;
   readonly nodeSockets: NodeSockets;
+  readonly leaderJobs: Pick<LeaderJobs, "add" | "failures">;
   info(): SwarmInfo;
   /** When this node's certificate and the swarm's root certificate end; undefined while it has no part in a swarm. */
   certificatesEnd(): { readonly node: Date; readonly root: Date } | undefined;

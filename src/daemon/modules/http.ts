@@ -1,4 +1,3 @@
-import { Scope } from "../../base/scope.ts";
 import type { HostContainers } from "../../engine/mod.ts";
 import {
   HttpProxy,
@@ -33,11 +32,9 @@ export function openHttpRouting(
   const proxies = stack.use(
     new HttpProxy({ containers, networks: network.node, policy: network.policy, routes, clock, log: log("http") }),
   );
-  const orders = stack.use(new Scope({ clock, log: log("http") }));
   const ordering = ordersSwarm({
     control: () => swarm.control(),
     nodes: () => swarm.nodes(),
-    ownNodeId: () => swarm.info().nodeId,
     networkOf: async () => {
       const known = new Map((await network.networks.list()).map(({ id, spec }) => [id, spec]));
       return (id) => known.get(id);
@@ -54,8 +51,10 @@ export function openHttpRouting(
     );
   const renewalWindows: OrdersOptions["renewalWindows"] = (account, ids, signal) =>
     readRenewalWindows(account, { ids, environment: environment() }, signal);
-  orders.keep("http-certificates", (until) =>
-    runOrders({ swarm: ordering, order, renewalWindows, resolve: resolveAddresses, clock, log: log("http") }, until),
+  stack.use(
+    swarm.leaderJobs.add("certificates", (until) =>
+      runOrders({ swarm: ordering, order, renewalWindows, resolve: resolveAddresses, clock, log: log("http") }, until),
+    ),
   );
   return { proxies, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }

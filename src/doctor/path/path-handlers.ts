@@ -80,6 +80,12 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     return describeHost(this.#options, term);
   }
 
+  async listFailingJobs() {
+    const errors = this.#options.swarm.leaderJobs.failures();
+    if (errors === undefined) throw new EngineError("unavailable", "the leader is changing");
+    return { errors };
+  }
+
   async listFindings(_request: unknown, signal: AbortSignal) {
     return { findings: (await this.#options.findings(signal)).slice(0, maxFindingsOfHost) };
   }

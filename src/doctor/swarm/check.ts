@@ -14,7 +14,7 @@ export interface SwarmCheck {
 }
 
 export interface SwarmSources {
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "control" | "nodeClient">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "control" | "nodeClient" | "leaderJobs">;
   readonly networks: Pick<Networks, "list" | "localIdsOfPredefined">;
   readonly clock: Clock;
 }

@@ -2,6 +2,7 @@ import { messageOf } from "../../base/errors.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
+import { leaderJobsCheck } from "./leader-jobs.ts";
 import { nodesCheck } from "./nodes.ts";
 import { serviceVolumesCheck } from "./service-volumes.ts";
 import { workloadCheck } from "./workloads.ts";
@@ -9,6 +10,7 @@ import { workloadCheck } from "./workloads.ts";
 /** The checks of the swarm, for the doctor, the dashboard, the metrics and notifications. Earlier ones explain later ones. */
 export const swarmChecks: readonly SwarmCheck[] = [
   nodesCheck,
+  leaderJobsCheck,
   serviceVolumesCheck,
   httpRoutesCheck,
   workloadCheck,

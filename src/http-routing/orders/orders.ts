@@ -1,6 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import { type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
@@ -24,7 +25,7 @@ export interface StoredCertificate {
 
 /** The interface that orders need from the swarm. All state is in the swarm's own objects, so that the next leader can continue. */
 export interface OrdersSwarm {
-  /** The account, if this node leads the swarm and certificates are wanted. */
+  /** The account, if certificates are wanted. */
   account(): Promise<(AcmeAccount & { readonly isPublic: boolean; readonly isTrial: boolean }) | undefined>;
   services(): Promise<readonly RoutedService[]>;
   /** The nodes that an authority may ask. */
@@ -62,34 +63,23 @@ const settleMs = 2000;
 const timeoutMs = 60_000;
 const maxWaitMs = 3_600_000;
 
-/** Orders and renews certificates for the names of routes, one after another. Only the leader does. */
+/** Orders and renews certificates for the names of routes, one after another. It is a job of the leader. */
 export async function runOrders(options: OrdersOptions, signal: AbortSignal): Promise<void> {
-  const { swarm, clock, log } = options;
+  const { swarm, clock } = options;
   const closedSince = new Map<string, number>();
   const renewals = new RenewalTimes(clock);
   let nextLookupMs = 0;
-  let changed = Promise.withResolvers<void>();
-  using _listening = swarm.onChange(() => changed.resolve());
+  const changed = new Wakeup();
+  using _listening = swarm.onChange(() => changed.notify());
   for (;;) {
-    let waitMs = maxWaitMs;
-    try {
-      waitMs = await orderNext(options, { closedSince, renewals }, signal);
-      const paused = await longPauses(swarm);
-      if (paused.length > 0 && clock.now() >= nextLookupMs) {
-        nextLookupMs = clock.now() + dnsCheckMs;
-        await lookUp(paused, options);
-      }
-      if (paused.length > 0) waitMs = Math.min(waitMs, nextLookupMs - clock.now());
-    } catch (error) {
-      signal.throwIfAborted();
-      log.warn("cannot check the certificates; retrying", { error: messageOf(error) });
-      waitMs = settleMs;
+    let waitMs = await orderNext(options, { closedSince, renewals }, signal);
+    const paused = await longPauses(swarm);
+    if (paused.length > 0 && clock.now() >= nextLookupMs) {
+      nextLookupMs = clock.now() + dnsCheckMs;
+      await lookUp(paused, options);
     }
-    const over = new AbortController();
-    const timer = clock.sleep(Math.min(Math.max(waitMs, 0), maxWaitMs), AbortSignal.any([signal, over.signal]));
-    await Promise.race([timer, changed.promise]).finally(() => over.abort());
-    await timer.catch(() => signal.throwIfAborted());
-    changed = Promise.withResolvers<void>();
+    if (paused.length > 0) waitMs = Math.min(waitMs, nextLookupMs - clock.now());
+    await changed.waitAtMost(Math.min(Math.max(waitMs, 0), maxWaitMs), clock, signal);
     await clock.sleep(settleMs, signal);
   }
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import { Secret as SecretValue } from "../../base/secret.ts";
-import { NodeSchema, type Secret, SecretSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Secret, SecretSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type AuthorityChoice, accountSecret, authorities } from "./account.ts";
 import { type OrdersControl, ordersSwarm } from "./swarm.ts";
 
@@ -35,8 +35,7 @@ function swarmWith(choice: AuthorityChoice) {
   };
   return ordersSwarm({
     control: () => control,
-    nodes: async () => [create(NodeSchema, { id: "self", managerStatus: { leader: true } })],
-    ownNodeId: () => "self",
+    nodes: async () => [],
     networkOf: async () => () => undefined,
     onChange: () => ({ [Symbol.dispose]: () => {} }),
     nowMs: () => 0,

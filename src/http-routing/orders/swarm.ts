@@ -38,7 +38,6 @@ export interface OrdersSwarmDeps {
   /** @throws {EngineError} if this node is no manager. */
   readonly control: () => OrdersControl;
   readonly nodes: () => Promise<readonly Node[]>;
-  readonly ownNodeId: () => string;
   readonly networkOf: () => Promise<(id: string) => NetworkFacts | undefined>;
   readonly onChange: OrdersSwarm["onChange"];
   readonly nowMs: () => number;
@@ -46,7 +45,7 @@ export interface OrdersSwarmDeps {
 
 /** Keeps the account, the certificates and the failures as secrets of the swarm. */
 export function ordersSwarm(deps: OrdersSwarmDeps): OrdersSwarm {
-  const { control, nodes, ownNodeId, networkOf, onChange, nowMs } = deps;
+  const { control, nodes, networkOf, onChange, nowMs } = deps;
   const findAccount = async () => {
     try {
       return await control().findSecret(accountSecretName);
@@ -63,7 +62,6 @@ export function ordersSwarm(deps: OrdersSwarmDeps): OrdersSwarm {
   };
   return {
     account: async () => {
-      if (!(await isLeader(nodes, ownNodeId()))) return undefined;
       const secret = await findAccount();
       const choice = secret && choiceOf(secret);
       if (secret === undefined || choice === undefined) return undefined;
@@ -141,14 +139,4 @@ function proxiesOf(services: readonly Service[]): readonly ProxySettings[] {
   return services.flatMap(({ spec }) =>
     spec?.task !== undefined && isProxyTask({ spec: spec.task }) ? settingsOfProxy({ spec: spec.task }) : [],
   );
-}
-
-async function isLeader(nodes: OrdersSwarmDeps["nodes"], ownNodeId: string): Promise<boolean> {
-  try {
-    return (await nodes()).some(({ id, managerStatus }) => id === ownNodeId && managerStatus?.leader === true);
-  } catch (error) {
-    // This node is no manager, or it is locked.
-    if (error instanceof EngineError) return false;
-    throw error;
-  }
 }

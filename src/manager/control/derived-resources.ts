@@ -32,9 +32,9 @@ export class DerivedResources implements Disposable {
   readonly #loop: ReconcileLoop;
   #hasNodeEntries = false;
 
-  constructor({ objects, clock, log }: DerivedResourcesOptions) {
+  constructor({ objects, ...options }: DerivedResourcesOptions) {
     this.#objects = objects;
-    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { name: "derived resources", clock, log }));
+    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { ...options, name: "derived resources" }));
   }
 
   start(): void {

@@ -8,13 +8,14 @@ import {
   type Interceptor,
   type Transport,
 } from "@connectrpc/connect";
-import { KeyedMutex } from "../../base/async.ts";
+import { Hub, KeyedMutex } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { type Random, shuffled } from "../../base/random.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import { dialManager, namingOurselves, trustOf } from "../../swarm/connection.ts";
 import { hostOf } from "../../swarm/host-of.ts";
+import type { JobTerm } from "../../swarm/leader-jobs.ts";
 import type { ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -86,7 +87,9 @@ export class Manager implements AsyncDisposable {
   readonly #listening = new DisposableStack();
   readonly #demotions: Demotions;
   #leader: LeaderTerm | undefined;
-  /** Aborts when `#reign` is over. */
+  readonly #termBegun = new Hub<JobTerm>();
+  #jobTerm: JobTerm | undefined;
+  /** Aborts when the term of `#leader` is over. */
   #over = new AbortController();
 
   private constructor(options: ManagerOptions) {
@@ -136,6 +139,12 @@ export class Manager implements AsyncDisposable {
 
   get isLeading(): boolean {
     return this.#lead.here !== undefined;
+  }
+
+  /** Calls the listener with this manager's latest term, and with each that begins. */
+  followTerms(listener: (term: JobTerm) => void): void {
+    if (this.#jobTerm !== undefined) listener(this.#jobTerm);
+    this.#listening.use(this.#termBegun.listen(listener));
   }
 
   /** Leads to the manager that makes changes; see `Lead.find`. */
@@ -264,8 +273,10 @@ export class Manager implements AsyncDisposable {
 
   async #begin(): Promise<void> {
     const { signal } = this.#over;
+    const failures = new Map<string, string>();
     const term = new Term({
       ...this.#options,
+      failures,
       credentials: () => this.#credentials,
       managers: () => this.#managers(),
       checkNewManager: this.#options.checkNewManager ?? refuseManagers,
@@ -276,6 +287,8 @@ export class Manager implements AsyncDisposable {
       await term.start();
       signal.throwIfAborted();
       this.#lead.set({ kind: "here", local: term });
+      this.#jobTerm = { signal, failures };
+      this.#termBegun.emit(this.#jobTerm);
     } catch (error) {
       term[Symbol.dispose]();
       if (this.#server === undefined) throw error;

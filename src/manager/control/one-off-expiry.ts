@@ -15,7 +15,8 @@ interface OneOffExpiryOptions {
 }
 
 /** Removes a one-off service whose client has stopped updating it. Under a new leader each lease begins again. */
-export function expireOneOffs({ objects, clock, log }: OneOffExpiryOptions): Disposable {
+export function expireOneOffs(options: OneOffExpiryOptions): Disposable {
+  const { objects, clock, log } = options;
   const stack = new DisposableStack();
   const timers = new Map<string, Disposable>();
   const expired = new Set<string>();
@@ -25,7 +26,7 @@ export function expireOneOffs({ objects, clock, log }: OneOffExpiryOptions): Dis
       expired.delete(id);
     }
   };
-  const loop = stack.use(new ReconcileLoop(round, { name: "one-off services", clock, log }));
+  const loop = stack.use(new ReconcileLoop(round, { ...options, name: "one-off services" }));
   const renew = (id: string, service: Service | undefined) => {
     timers.get(id)?.[Symbol.dispose]();
     timers.delete(id);

@@ -5,6 +5,7 @@ import type { Random } from "../../base/random.ts";
 import { ExternalCas } from "../../swarm/ca/external-cas.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import { probeHost } from "../../swarm/host-probe.ts";
+import type { JobTerm } from "../../swarm/leader-jobs.ts";
 import { isLockedWithTasks } from "../../swarm/locked-manager.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import type { ClusterSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -34,7 +35,7 @@ import { RootRotation } from "./root-rotation.ts";
 import type { LeaderDependencies } from "./services.ts";
 import { UnderlayRegistry } from "./underlay.ts";
 
-interface TermOptions {
+interface TermOptions extends Pick<JobTerm, "failures"> {
   readonly objects: ObjectStore;
   readonly nodeId: string;
   readonly credentials: () => NodeCredentials;

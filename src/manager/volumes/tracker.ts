@@ -42,12 +42,12 @@ export class VolumeTracker implements Disposable {
   readonly #dirtyServices = new Set<string>();
   readonly #removedNodes = new Set<string>();
 
-  constructor({ objects, clock, random, log }: VolumeTrackerOptions) {
+  constructor({ objects, random, ...options }: VolumeTrackerOptions) {
     this.#objects = objects;
-    this.#log = log;
+    this.#log = options.log;
     this.#random = random;
     this.#assignments = new VolumeAssignmentStreams(objects);
-    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { name: "volumes", clock, log }));
+    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { ...options, name: "volumes" }));
   }
 
   start(): void {

@@ -1,7 +1,16 @@
 import type { Clock } from "../../base/clock.ts";
+import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 
 const retryMs = 1000;
+
+interface LoopOptions {
+  readonly name: string;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Has the error of the last round, by the loop's name. The options of a leader's term include it. */
+  readonly failures?: Map<string, string>;
+}
 
 /**
  * A loop that runs one round after any number of triggers. Those that come during a round wait for the next. A failed
@@ -9,16 +18,13 @@ const retryMs = 1000;
  */
 export class ReconcileLoop implements Disposable {
   readonly #round: () => Promise<void>;
-  readonly #options: { readonly name: string; readonly clock: Clock; readonly log: Log };
+  readonly #options: LoopOptions;
   #isRunning = false;
   #isTriggered = false;
   #isClosed = false;
   #retry: Disposable | undefined;
 
-  constructor(
-    round: () => Promise<void>,
-    options: { readonly name: string; readonly clock: Clock; readonly log: Log },
-  ) {
+  constructor(round: () => Promise<void>, options: LoopOptions) {
     this.#round = round;
     this.#options = options;
   }
@@ -36,15 +42,17 @@ export class ReconcileLoop implements Disposable {
   }
 
   async #run(): Promise<void> {
-    const { name, clock, log } = this.#options;
+    const { name, clock, log, failures } = this.#options;
     // This waits for one tick, so that changes of one burst are handled together.
     await Promise.resolve();
     while (this.#isTriggered && !this.#isClosed) {
       this.#isTriggered = false;
       try {
         await this.#round();
+        failures?.delete(name);
       } catch (error) {
         if (this.#isClosed) break;
+        failures?.set(name, messageOf(error));
         log.error("a reconciliation round failed", { loop: name, error });
         this.#retry?.[Symbol.dispose]();
         this.#retry = clock.after(retryMs, () => this.trigger());

@@ -28,10 +28,10 @@ export class VolumeMover implements Disposable {
   #timer: Disposable | undefined;
 
   constructor(options: MoverOptions) {
-    const { objects, clock, log } = options;
+    const { objects } = options;
     const nodes = { to: (id: string) => options.nodes.to(id), nameOf: (id: string) => nodeNameOf(objects, id) };
     this.#context = { ...options, nodes, changed: new Condition() };
-    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { name: "volume moves", clock, log }));
+    this.#loop = this.#stack.use(new ReconcileLoop(() => this.#round(), { ...options, name: "volume moves" }));
   }
 
   start(): void {
