@@ -3217,6 +3217,11 @@ components:
         remedy:
           type: string
           description: A command or setting that fixes it.
+        commands:
+          description: The commands that `remedy` names. They may be alternatives.
+          type: array
+          items:
+            $ref: "#/components/schemas/RemedyCommand"
         node:
           type: string
           description: The host where the cause is.
@@ -3230,6 +3235,17 @@ components:
         - evidence
         - remedy
         - node
+    RemedyCommand:
+      type: object
+      properties:
+        line:
+          type: string
+          description: A line for a shell. Replace words in capitals, such as NODE.
+        node:
+          description: Set if it only works on this node.
+          type: string
+      required:
+        - line
     Check:
       type: object
       properties:

@@ -45,10 +45,19 @@ export interface Finding {
   readonly evidence: readonly string[];
   /** A command or setting that cures it. */
   readonly remedy: string;
+  /** The commands that `remedy` names, in its order. */
+  readonly commands?: readonly RemedyCommand[];
   /** The host where the cause is. */
   readonly node: string;
   /** The name of the network that suffers, if it is a single one. */
   readonly network?: string;
+}
+
+export interface RemedyCommand {
+  /** A line for a shell. The user replaces words in capitals, such as NODE. */
+  readonly line: string;
+  /** Set if it only works on this node. */
+  readonly node?: string;
 }
 
 export interface Check {

@@ -1,12 +1,13 @@
 // The items of docs/production.md that weftd can check. Nothing is wrong yet with them, so `weft doctor` lists them only
 // on request.
-import { shell } from "../base/foreign-text.ts";
+
 import { sizeOf, tryParseCidr } from "../base/ip.ts";
 import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
 import { type BackupSettings, hasUnprotectedVolumes, isIngress, isLive, serviceVolumeWarnings } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "./host/check.ts";
 import type { Check, DoctorReport } from "./model.ts";
+import { advise, run } from "./remedy.ts";
 import type { SwarmObjects } from "./swarm/workloads.ts";
 
 export interface ProductionFacts {
@@ -79,7 +80,7 @@ function checkManagers({ nodes }: SwarmObjects): Result {
   const problem = cause("WEFT902", "warning", {
     what: "if a manager fails, the swarm may be unable to replace tasks or accept changes",
     evidence: [detail],
-    remedy: "run three managers: docker node promote NODE",
+    remedy: advise`run three managers: ${run`docker node promote NODE`}`,
   });
   return { detail, problem: count < 3 ? problem : undefined };
 }
@@ -99,8 +100,7 @@ function checkIngress({ nodes, services, tasks }: SwarmObjects): Result {
   const problem = cause("WEFT903", "warning", {
     what: "the ingress network may run out of addresses, and tasks with published ports would then wait",
     evidence: [detail],
-    remedy:
-      "unpublish all ports, remove ingress, and create a larger one: docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress",
+    remedy: advise`unpublish all ports, remove ingress, and create a larger one: ${run`docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`}`,
   });
   return { detail, problem: used > size * maxIngressShare ? problem : undefined };
 }
@@ -122,7 +122,7 @@ function checkVolumes({ services }: SwarmObjects): Result {
   const problem = cause("WEFT904", "warning", {
     what: "some services would start with an empty volume if their node failed",
     evidence: [`without the label weft.volumes: ${listed(names)}`, "weft backups does not save their volumes"],
-    remedy: `${shell`docker service update --label-add weft.volumes=keep ${names[0] ?? ""}`}; for a cache, use weft.volumes=ignore`,
+    remedy: advise`${run`docker service update --label-add weft.volumes=keep ${names[0] ?? ""}`}; for a cache, use weft.volumes=ignore`,
   });
   return { detail: `${names.length} services may lose their data`, problem: names.length > 0 ? problem : undefined };
 }
@@ -132,7 +132,10 @@ function checkBackups({ services, backupMode = "off" }: SwarmFacts): Result {
   const problem = cause("WEFT906", "warning", {
     what: "the swarm makes no backups, so the volumes of a lost host are gone",
     evidence: [`backups are ${backupMode}`],
-    remedy: backupMode === "held" ? "weft backups status says how to resume them" : "weft backups enable REPOSITORY",
+    remedy:
+      backupMode === "held"
+        ? advise`${run`weft backups status`} says how to resume them`
+        : run`weft backups enable REPOSITORY`,
   });
   if (backupMode !== "on") return { detail: `they are ${backupMode}`, problem };
   const exception = unsaved.length === 0 ? "" : `, but not for the volumes of ${listed(unsaved)}, which are not kept`;

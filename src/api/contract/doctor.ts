@@ -1,6 +1,11 @@
 import * as z from "zod";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
+const remedyCommand = namedObject("RemedyCommand", {
+  line: z.string().describe("A line for a shell. Replace words in capitals, such as NODE."),
+  node: z.string().optional().describe("Set if it only works on this node."),
+});
+
 const finding = namedObject("Finding", {
   code: z.string().describe("A code such as `WEFT101`, which stays the same in all releases."),
   severity: z
@@ -9,6 +14,7 @@ const finding = namedObject("Finding", {
   what: z.string().describe("One sentence with the names of hosts and containers."),
   evidence: z.array(z.string()).describe("The evidence, one fact per line."),
   remedy: z.string().describe("A command or setting that fixes it."),
+  commands: z.array(remedyCommand).optional().describe("The commands that `remedy` names. They may be alternatives."),
   node: z.string().describe("The host where the cause is."),
   network: z.string().optional().describe("The affected network, if there is only one."),
 });

@@ -1,5 +1,6 @@
 import type { CauseCode } from "../causes.ts";
 import type { Finding } from "../model.ts";
+import { remedyFields, type WithRemedy } from "../remedy.ts";
 import type { HostReadings, Samples } from "./readings.ts";
 
 export interface HostCheck {
@@ -15,6 +16,10 @@ export interface HostCheck {
 /** A finding without the host's name. */
 export type Cause = Omit<Finding, "node">;
 
-export function cause(code: CauseCode, severity: Finding["severity"], rest: Omit<Cause, "code" | "severity">): Cause {
-  return { code, severity, ...rest };
+export function cause(
+  code: CauseCode,
+  severity: Finding["severity"],
+  rest: WithRemedy<Omit<Cause, "code" | "severity">>,
+): Cause {
+  return { code, severity, ...rest, ...remedyFields(rest.remedy) };
 }

@@ -1,6 +1,7 @@
 import { shell } from "../../base/foreign-text.ts";
 import { getOwn } from "../../base/records.ts";
 import type { CauseCode } from "../causes.ts";
+import { advise, commandLine, type Remedy, run } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
 import { containersCheck } from "./containers.ts";
 import { edgeChecks } from "./edge.ts";
@@ -40,8 +41,7 @@ export const hostChecks: readonly HostCheck[] = [
         cause("WEFT302", "error", {
           what: "this host does not forward packets, so containers reach nothing outside and published ports do not answer",
           evidence: ["net.ipv4.ip_forward is 0", `networks with containers here: ${names}`],
-          remedy:
-            "sysctl -w net.ipv4.ip_forward=1, and remove what sets it to 0 from /etc/sysctl.conf and /etc/sysctl.d",
+          remedy: advise`${run`sysctl -w net.ipv4.ip_forward=1`}, and remove what sets it to 0 from /etc/sysctl.conf and /etc/sysctl.d`,
         }),
       ];
     },
@@ -58,8 +58,8 @@ export const hostChecks: readonly HostCheck[] = [
             evidence: [`${name} drops packets that match no rule, and has no rule for Weft's packets`],
             remedy:
               opening === undefined
-                ? "look in weftd's log for why it cannot add its rule, then restart weftd; weft firewall shows all chains"
-                : `${opening}; and add that rule to the file that defines this chain, such as /etc/nftables.conf`,
+                ? advise`look in weftd's log for why it cannot add its rule, then restart weftd; ${run`weft firewall`} shows all chains`
+                : advise`${commandLine(opening)}; and add that rule to the file that defines this chain, such as /etc/nftables.conf`,
           }),
         ),
   },
@@ -78,7 +78,7 @@ export const hostChecks: readonly HostCheck[] = [
             `${dropped} packets dropped just now`,
             `strict check (rp_filter 1) on ${now.strictLinks.join(", ")}`,
           ],
-          remedy: `sysctl -w net.ipv4.conf.all.rp_filter=2 ${settings}`,
+          remedy: commandLine(`sysctl -w net.ipv4.conf.all.rp_filter=2 ${settings}`),
         }),
       ];
     },
@@ -114,20 +114,20 @@ export const hostChecks: readonly HostCheck[] = [
             `net.netfilter.nf_conntrack_tcp_timeout_established is ${forgetsAfterS}`,
             `the kernel sends the first TCP keepalive after ${keepaliveS} s`,
           ],
-          remedy: `sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=432000, or docker run --sysctl net.ipv4.tcp_keepalive_time=${Math.floor(forgetsAfterS / 2)} for applications that use keepalive`,
+          remedy: advise`${run`sysctl -w net.netfilter.nf_conntrack_tcp_timeout_established=432000`}, or docker run --sysctl net.ipv4.tcp_keepalive_time=${Math.floor(forgetsAfterS / 2)} for applications that use keepalive`,
         }),
       ];
     },
   },
   table("connections", "WEFT306", fullestTracking, {
     what: "new connections fail at random when the kernel's connection tracking table is full",
-    remedy: ({ limit }) => `sysctl -w net.netfilter.nf_conntrack_max=${limit * 2}`,
+    remedy: ({ limit }) => run`sysctl -w net.netfilter.nf_conntrack_max=${limit * 2}`,
   }),
   fullTablesCheck,
   table("neighbours", "WEFT308", ({ neighbours }) => neighbours, {
     what: "containers lose connectivity at random when the kernel's neighbour (ARP) table is full",
     remedy: ({ limit, of = "ipv4" }) =>
-      `sysctl -w net.${of}.neigh.default.gc_thresh3=${limit * 4} net.${of}.neigh.default.gc_thresh2=${limit * 2}`,
+      run`sysctl -w net.${of}.neigh.default.gc_thresh3=${limit * 4} net.${of}.neigh.default.gc_thresh2=${limit * 2}`,
   }),
   table(
     "disk",
@@ -135,7 +135,8 @@ export const hostChecks: readonly HostCheck[] = [
     ({ disk }) => disk,
     {
       what: "when the data root's disk is full, changes are refused and containers' output is lost",
-      remedy: () => "docker system df shows what takes the space; docker system prune removes unused data",
+      remedy: () =>
+        advise`${run`docker system df`} shows what takes the space; ${run`docker system prune`} removes unused data`,
     },
     nearlyFullDisk,
   ),
@@ -167,7 +168,7 @@ export const hostChecks: readonly HostCheck[] = [
         cause("WEFT313", "warning", {
           what: "this host drops packets because its CPUs cannot keep up",
           evidence: [`${dropped} packets dropped just now (/proc/net/softnet_stat)`],
-          remedy: "sysctl -w net.core.netdev_max_backlog=10000; spread the load over more CPUs or hosts",
+          remedy: advise`${run`sysctl -w net.core.netdev_max_backlog=10000`}; spread the load over more CPUs or hosts`,
         }),
       ];
     },
@@ -224,7 +225,7 @@ function table(
   name: string,
   code: CauseCode,
   of: (readings: HostReadings) => Fill | undefined,
-  texts: { readonly what: string; readonly remedy: (fill: Fill) => string },
+  texts: { readonly what: string; readonly remedy: (fill: Fill) => Remedy },
   from = nearlyFull,
 ): HostCheck {
   const percent = ({ used, limit }: Fill) => Math.floor((100 * used) / limit);

@@ -1,5 +1,6 @@
 import type { ContainerRecord } from "../../engine/mod.ts";
 import { type ContainerFacts, findWorkloadProblems } from "../../problems/mod.ts";
+import { commandLine } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
 
 /** Reports what the dashboard shows about the containers that are no tasks. */
@@ -8,7 +9,8 @@ export const containersCheck: HostCheck = {
   seen: ({ containers }) => `${containers.length} that are not service tasks`,
   find: ([, { containers }]) =>
     findWorkloadProblems({ containers, nodes: [], services: [], history: new Map(), current: new Map() }, 0).map(
-      ({ code, severity, what, evidence, command }) => cause(code, severity, { what, evidence, remedy: command }),
+      ({ code, severity, what, evidence, command }) =>
+        cause(code, severity, { what, evidence, remedy: commandLine(command) }),
     ),
 };
 

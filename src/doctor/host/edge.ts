@@ -1,6 +1,6 @@
-import { shell } from "../../base/foreign-text.ts";
 import type { AddressStatus } from "../../edge/mod.ts";
 import type { BlockedEgress } from "../../network/mod.ts";
+import { advise, run } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 
 /** The checks of floating addresses, egress gateways, multicast and affinity. Pure. */
@@ -52,7 +52,7 @@ export const edgeChecks: readonly HostCheck[] = [
           cause("WEFT806", "warning", {
             what: `clients on this node use all tasks of services with weft.affinity=label:${key}, also distant ones`,
             evidence: [`this node has no label ${key}`],
-            remedy: shell`on a manager: docker node update --label-add ${key}=VALUE ${node}`,
+            remedy: advise`on a manager: ${run`docker node update --label-add ${key}=VALUE ${node}`}`,
           }),
         ),
   },
@@ -75,11 +75,11 @@ function egressCause({ service, egress }: BlockedEgress): Cause {
     gateway === undefined
       ? [
           `no node has announced a gateway for ${egress || "an invalid weft.egress"}`,
-          "give the address to an interface of a Weft node or to 'weft address add', and run 'weft doctor' on that node",
+          advise`give the address to an interface of a Weft node or to 'weft address add', and run ${run`weft doctor`} on that node`,
         ]
       : [
           `no healthy task of service ${gateway} shares a network with it`,
-          shell`see docker service ps ${gateway}, and put both services on one overlay`,
+          advise`see ${run`docker service ps ${gateway}`}, and put both services on one overlay`,
         ];
   return cause("WEFT803", "error", {
     what: `tasks of service ${service} on this host have no outbound connectivity`,

@@ -1,5 +1,6 @@
 import { moduleRemedy } from "../../kernel/mod.ts";
 import type { EncryptedNetwork, EncryptionReport } from "../../network/mod.ts";
+import { advise, remedyFields, run } from "../remedy.ts";
 import type { Cause } from "./check.ts";
 
 /** Finds problems with encrypted networks on this host. `before` is the state a moment ago. Pure. */
@@ -43,7 +44,7 @@ export function findEncryptionProblems(now: EncryptionReport, before: Encryption
         severity: "error",
         what: `${name}: no traffic to or from ${vtep}: ${reason ?? "not encrypted"}`,
         evidence: [],
-        remedy: `run weft doctor encryption on ${vtep}, if it runs Weft`,
+        ...remedyFields(advise`run ${run`weft doctor encryption`} on ${vtep}, if it runs Weft`),
         network: name,
       });
     }

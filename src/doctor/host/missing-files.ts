@@ -1,5 +1,6 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
+import { advise, commandLine } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 
 /** Names the volumes, containers and images whose directories are gone. */
@@ -27,7 +28,7 @@ function ofVolumes({ volumes }: MissingFiles): readonly Cause[] {
         const usedBy = users.length === 0 ? "" : ` (used by ${users.join(", ")})`;
         return `volume ${name}${usedBy}: ${directory} is missing`;
       }),
-      remedy: `${putBack}, or restore them from a backup; to continue with empty volumes instead, run: mkdir -p ${directories}`,
+      remedy: advise`${putBack}, or restore them from a backup; to continue with empty volumes instead, run: ${commandLine(`mkdir -p ${directories}`)}`,
     }),
   ];
 }
@@ -39,7 +40,7 @@ function ofContainers({ containers }: MissingFiles): readonly Cause[] {
     cause("WEFT318", "error", {
       what: `files of ${counted(containers, "container")} are gone`,
       evidence: containers.map(({ name, directory }) => `container ${name}: ${directory} is missing`),
-      remedy: `${putBack}; otherwise remove the containers, which keeps their volumes, and create them again: docker rm -f ${names}`,
+      remedy: advise`${putBack}; otherwise remove the containers, which keeps their volumes, and create them again: ${commandLine(`docker rm -f ${names}`)}`,
     }),
   ];
 }
@@ -52,7 +53,7 @@ function ofImages({ images }: MissingFiles): readonly Cause[] {
       what: `layers of ${counted(images, "image")} are gone`,
       evidence: images.map(({ name, directory }) => `image ${name}: ${directory} is missing`),
       // A pull skips the layers that are recorded, and they stay recorded while any image or container has them.
-      remedy: `${putBack}; otherwise remove all these images, after their containers, and only then pull or build them again: docker rmi -f ${ids}`,
+      remedy: advise`${putBack}; otherwise remove all these images, after their containers, and only then pull or build them again: ${commandLine(`docker rmi -f ${ids}`)}`,
     }),
   ];
 }

@@ -1,6 +1,6 @@
-import { shell } from "../../base/foreign-text.ts";
 import { contains, formatCidr, overlaps } from "../../base/ip.ts";
 import type { Claim } from "../../network/mod.ts";
+import { advise, run } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { HostReadings, ReadNetwork } from "./readings.ts";
 
@@ -78,7 +78,7 @@ export const networkChecks: readonly HostCheck[] = [
             cause("WEFT210", "error", {
               what: `network "${name}" cannot have containers on this host: another program's tunnel ${link} has the same VNI`,
               evidence: [`both use VNI ${vni} on UDP ${port}, which is possible only once on a host`],
-              remedy: `remove it (${shell`ip link del ${link}`}) or give it another VNI or port; or create the network again to get another VNI`,
+              remedy: advise`remove it (${run`ip link del ${link}`}) or give it another VNI or port; or create the network again to get another VNI`,
               network: name,
             }),
           ),

@@ -1,5 +1,5 @@
-import { shell } from "../../base/foreign-text.ts";
 import type { PeerStatus } from "../../edge/mod.ts";
+import { advise, run } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 
 /** Checks the gateways of laptops and phones. Pure. */
@@ -24,7 +24,7 @@ function brokenGateways({ name, gateways }: PeerStatus): readonly Cause[] {
     cause("WEFT711", hasNone ? "error" : "warning", {
       what: `peer ${name} cannot use ${broken.map(({ hostname }) => hostname).join(" and ")} as a gateway`,
       evidence: broken.map(({ hostname, error }) => `${hostname}: ${error}`),
-      remedy: shell`fix the errors above; weftd retries automatically. If a node is gone permanently, run weft peer rm ${name} and add the peer again`,
+      remedy: advise`fix the errors above; weftd retries automatically. If a node is gone permanently, run ${run`weft peer rm ${name}`} and add the peer again`,
     }),
   ];
 }

@@ -1,5 +1,6 @@
 import { basename } from "node:path";
 import { findProgram, mayExecute, replacedProgram } from "../../base/programs.ts";
+import { advise, run } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
 import type { ProgramReadings } from "./readings.ts";
 
@@ -14,7 +15,7 @@ export const programCheck: HostCheck = {
         evidence: [],
         remedy:
           name === "crun"
-            ? "install crun again: the containers that it has started cannot be stopped without it; if there are none, run weft restart"
+            ? advise`install crun again: the containers that it has started cannot be stopped without it; if there are none, run ${run`weft restart`}`
             : `install the package that has ${name} again`,
       }),
     ),
@@ -22,7 +23,7 @@ export const programCheck: HostCheck = {
       cause("WEFT330", "warning", {
         what: `${basename(path)} was upgraded, but the old version still runs`,
         evidence: [`process ${pid} was started before ${path} was replaced`],
-        remedy: "weft restart; containers keep running",
+        remedy: advise`${run`weft restart`}; containers keep running`,
       }),
     ),
   ],

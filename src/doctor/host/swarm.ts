@@ -1,5 +1,6 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { IpAddress } from "../../base/ip.ts";
+import { advise, run } from "../remedy.ts";
 import { type Cause, cause } from "./check.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
 import { isBefore } from "./releases.ts";
@@ -12,7 +13,7 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       cause("WEFT412", "error", {
         what: "this manager is locked: it gives no keys to any node, itself included, until it is unlocked",
         evidence: error === "" ? [] : [error],
-        remedy: "run docker swarm unlock, and enter the unlock key",
+        remedy: advise`run ${run`docker swarm unlock`}, and enter the unlock key`,
       }),
     ];
   }
@@ -22,8 +23,7 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       cause("WEFT402", "error", {
         what: `this node cannot take part in its swarm: ${error}`,
         evidence: [],
-        remedy:
-          "see docs/troubleshooting.md for the message; docker swarm leave --force and joining again always helps",
+        remedy: advise`see docs/troubleshooting.md for the message; ${run`docker swarm leave --force`} and joining again always helps`,
       }),
     ];
   }
@@ -78,8 +78,7 @@ function leaderless({ nodes, silent }: SwarmReadings): Cause {
       `more than half of the ${managers.length} managers must reach each other`,
       ...(away.length === 0 ? [] : [`not reached: ${away.join(", ")}`]),
     ],
-    remedy:
-      "start the other managers, and allow TCP 2377 between all of them; if their hosts are lost permanently: docker swarm init --force-new-cluster (docs/managers.md)",
+    remedy: advise`start the other managers, and allow TCP 2377 between all of them; if their hosts are lost permanently: ${run`docker swarm init --force-new-cluster`} (docs/managers.md)`,
   });
 }
 
@@ -124,7 +123,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
           cause("WEFT408", "warning", {
             what: "weftd does not get enough CPU time, so DNS, tasks and commands are slow on this node",
             evidence: [`late ${late.times} times in the last minute, by up to ${(late.worstMs / 1000).toFixed(1)} s`],
-            remedy: `give this host fewer tasks or more CPUs, or weftd a higher priority: renice -n -10 -p ${process.pid}`,
+            remedy: advise`give this host fewer tasks or more CPUs, or weftd a higher priority: ${run`renice -n -10 -p ${process.pid}`}`,
           }),
         ]),
   ];
@@ -153,7 +152,7 @@ export function findOldEncryption({ swarm, networks }: Pick<HostReadings, "swarm
       cause("WEFT506", "error", {
         what: `dockerd ${engine} on node ${name} cannot encrypt on UDP ${dataPort}, so it is cut off from ${sealed.join(", ")}`,
         evidence: [`the swarm's tunnels use UDP ${dataPort}; dockerd before 24.0.3 encrypts only on ${usualPort}`],
-        remedy: `update Docker on ${name}; until then keep services of encrypted networks off it: ${shell`docker service update --constraint-add node.id!=${id} SERVICE`}`,
+        remedy: advise`update Docker on ${name}; until then keep services of encrypted networks off it: ${run`docker service update --constraint-add node.id!=${id} SERVICE`}`,
       }),
     );
 }

@@ -1,4 +1,5 @@
 import type { IpAddress } from "../../base/ip.ts";
+import { advise, run } from "../remedy.ts";
 import { groupPairs } from "./blocked-paths.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { HostReadings, TriedTunnels } from "./readings.ts";
@@ -50,8 +51,7 @@ function misrouted(now: HostReadings): Cause {
   return cause("WEFT418", "error", {
     what: `overlay traffic from ${swarm.dataPath} is dropped here, because it would take the default route of another interface`,
     evidence: blockedHosts.length === 0 ? [] : [`no reply from ${named(blockedHosts, now)}`],
-    remedy:
-      "if a VPN has lost its routes, restart it; if the default route is correct, add a route to the other nodes' subnet: ip route add SUBNET via GATEWAY",
+    remedy: advise`if a VPN has lost its routes, restart it; if the default route is correct, add a route to the other nodes' subnet: ${run`ip route add SUBNET via GATEWAY`}`,
   });
 }
 
@@ -98,7 +98,7 @@ function blockedElsewhere(now: HostReadings): readonly Cause[] {
       remedy:
         underlay === undefined
           ? `allow UDP ${swarm.dataPort} between ${host} and ${others.join(", ")}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`
-          : `run weft doctor on ${named([host], now)}, which checks its WireGuard tunnels`,
+          : advise`run ${run`weft doctor`} on ${named([host], now)}, which checks its WireGuard tunnels`,
     }),
   );
 }

@@ -1,5 +1,6 @@
 import { routingTables } from "../../kernel/mod.ts";
 import type { HostTunnels, PeerReport } from "../../underlay/mod.ts";
+import { advise, onNode, run } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
 
@@ -63,7 +64,10 @@ export function withoutPath(host: string, port: number, { name, tried, relays, l
       hasRelays ? `no answer through ${relays.join(", ")}` : `${host} reaches no relay`,
     ],
     remedy: hasRelays
-      ? `run weft doctor on ${name}: it must reach one of these relays on UDP ${port}. A relay's own firewall must let packets from weft-wg be forwarded to weft-wg`
+      ? onNode(
+          name,
+          advise`run ${run`weft doctor`} on ${name}: it must reach one of these relays on UDP ${port}. A relay's own firewall must let packets from weft-wg be forwarded to weft-wg`,
+        )
       : `allow UDP ${port} from ${host} to a manager, or make a host that both reach a relay: docker node update --label-add weft.relay=true NODE`,
   });
 }
@@ -72,6 +76,6 @@ function overTcp(port: number, { name, tried }: PeerReport): Cause {
   return cause("WEFT703", "warning", {
     what: `the tunnel to ${name} runs over TCP, which is slow and stops while weftd restarts`,
     evidence: tried.length === 0 ? [] : [`no answer from ${tried.join(", ")} by UDP`],
-    remedy: `allow UDP ${port} to the manager, in cloud firewalls and security groups too; if only another UDP port is open: weft underlay enable --fallback-port PORT`,
+    remedy: advise`allow UDP ${port} to the manager, in cloud firewalls and security groups too; if only another UDP port is open: ${run`weft underlay enable --fallback-port PORT`}`,
   });
 }

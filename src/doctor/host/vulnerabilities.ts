@@ -1,5 +1,6 @@
 import { upgradeCommand } from "../../base/host-packages.ts";
 import { getOwn } from "../../base/records.ts";
+import { advise, commandLine } from "../remedy.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { Runtime } from "./readings.ts";
 import { isBefore } from "./releases.ts";
@@ -72,7 +73,7 @@ export function findVulnerabilities(runtime: Runtime): readonly Cause[] {
         ...found.map(({ names, lets, fixedIn }) => `${names[0]} lets ${lets}; fixed in ${fixedIn.join(", ")}`),
         ...(source === "" ? [] : [`installed: ${source}`]),
       ],
-      remedy: `${upgradeCommand([packageOf(runtime)])}${restart}`,
+      remedy: advise`${commandLine(upgradeCommand([packageOf(runtime)]))}${restart}`,
     }),
   ];
 }

@@ -1,5 +1,6 @@
 import { isLoopback, isUnspecified } from "../../base/ip.ts";
 import { smallProbeBytes } from "../probes.ts";
+import { advise, run } from "../remedy.ts";
 import { hasValidChecksums } from "./check-tunnel.ts";
 import type { Reach } from "./responses.ts";
 import { bad, named, ok, type Path, type Step, untested } from "./step.ts";
@@ -95,7 +96,7 @@ export function balances({ from, shared, trip }: Path): Step {
   return bad(name, "WEFT201", {
     what: `the virtual IP ${virtualIp} of service ${service.name} is unreachable from ${named(from)}, though the task itself answers`,
     evidence: [`port ${failed.port}: ${failed.outcome}`],
-    remedy: `restart weftd on ${from.node}; containers keep running. If it happens again, report it with weft bugreport`,
+    remedy: advise`restart weftd on ${from.node}; containers keep running. If it happens again, report it with ${run`weft bugreport`}`,
     node: from.node,
     network: shared.to.networkName,
   });

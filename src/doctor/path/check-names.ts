@@ -1,4 +1,4 @@
-import { shell } from "../../base/foreign-text.ts";
+import { advise, run } from "../remedy.ts";
 import { hasRoute } from "./check-tunnel.ts";
 import { bad, named, ok, type Path, type Step, untested } from "./step.ts";
 
@@ -22,14 +22,14 @@ export function findsName({ from, to, shared, trip }: Path): Step {
       ...common,
       what: `${from.node} does not know the name ${wanted}`,
       evidence: [`${to.node} has it at ${shared.to.address}`, "nodes exchange names by gossip on port 7946"],
-      remedy: `allow TCP and UDP 7946 between ${from.node} and ${to.node}, both ways; weft doctor on a manager lists nodes that gossip does not reach`,
+      remedy: advise`allow TCP and UDP 7946 between ${from.node} and ${to.node}, both ways; ${run`weft doctor`} on a manager lists nodes that gossip does not reach`,
     });
   }
   return bad(name, "WEFT102", {
     ...common,
     what: `on ${from.node} the name ${wanted} resolves to ${resolved.join(", ")}, not to ${shared.to.address}`,
     evidence: [`${to.node} has it at ${shared.to.address}`],
-    remedy: `another container has the same name or alias: ${shell`docker network inspect ${shared.to.networkName}`} on each node`,
+    remedy: advise`another container has the same name or alias: ${run`docker network inspect ${shared.to.networkName}`} on each node`,
   });
 }
 
@@ -71,7 +71,7 @@ export function knowsAll(path: Path): Step {
       `of ${whose} containers ${a.node} knows ${fewer}, ${b.node} ${more}`,
       "nodes exchange this by gossip on port 7946",
     ],
-    remedy: `allow TCP and UDP 7946 between all nodes; weft doctor on ${a.node} and on ${b.node} lists nodes that gossip does not reach`,
+    remedy: advise`allow TCP and UDP 7946 between all nodes; ${run`weft doctor`} on ${a.node} and on ${b.node} lists nodes that gossip does not reach`,
     node: a.node,
     network: shared.to.networkName,
   });

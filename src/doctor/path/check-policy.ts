@@ -1,3 +1,4 @@
+import { commandLine, joinRemedies } from "../remedy.ts";
 import { bad, named, ok, type Path, type PortVerdict, type Step, untested } from "./step.ts";
 
 /** Without a named port, one allowed port is enough: rules are there to close the others. */
@@ -15,7 +16,7 @@ export function isAllowedByPolicy({ from, to, verdicts = [] }: Path): Step {
   return bad(name, "WEFT216", {
     what: `network policy refuses connections from ${named(from)} to port ${portsOf(refused)} of ${named(to)}`,
     evidence: steps.map(({ reason }) => reason),
-    remedy: steps.flatMap(({ remedy }) => remedy?.command ?? []).join("; "),
+    remedy: joinRemedies(steps.flatMap(({ remedy }) => (remedy ? commandLine(remedy.command) : []))),
     node: steps[0]?.side === "to" ? from.node : to.node,
   });
 }

@@ -1,7 +1,7 @@
-import { shell } from "../../base/foreign-text.ts";
 import { withoutPath } from "../host/underlay.ts";
 import type { Finding } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
+import { advise, onNode, run } from "../remedy.ts";
 import type { Reach } from "./responses.ts";
 import { bad, type End, ok, type Path, type Step, untested } from "./step.ts";
 
@@ -13,8 +13,8 @@ export function hasTunnel({ from, to }: Path): Step {
   const peer = from.underlay?.peers.find(({ address }) => address === to.dataPath);
   if (from.underlay === undefined || peer === undefined) return untested(name);
   if (peer.path !== "none") return ok(name, `${peer.path} ${peer.via}`.trim());
-  const { code, what, evidence, remedy } = withoutPath(from.node, from.underlay.port, peer);
-  return bad(name, code, { what, evidence, remedy, node: from.node });
+  const { code, what, evidence, remedy, commands = [] } = withoutPath(from.node, from.underlay.port, peer);
+  return bad(name, code, { what, evidence, remedy: { text: remedy, commands }, node: from.node });
 }
 
 export function hasRoute({ from, to, shared, trip }: Path): Step {
@@ -68,7 +68,7 @@ export function isEncrypted({ from, to, shared, trip }: Path): Step {
   return bad(name, "WEFT504", {
     what: `no traffic from ${from.node} to ${to.node} on encrypted network "${shared.to.networkName}": ${encryptionProblem}`,
     evidence: [],
-    remedy: "run weft doctor encryption on both hosts",
+    remedy: advise`run ${run`weft doctor encryption`} on both hosts`,
     node: from.node,
     network: shared.to.networkName,
   });
@@ -128,7 +128,10 @@ export function hasValidChecksums(path: Path): Step {
   return bad(name, "WEFT206", {
     what: `packets from ${a.node} arrive damaged at ${b.node}, which drops them`,
     evidence: [`${refused.damaged} packets with a wrong checksum within a second (InCsumErrors)`],
-    remedy: `on ${a.node}, for the network card towards ${b.node}: ethtool -K eth0 tx-checksum-ip-generic off; on VMware, newer virtual hardware also solves it`,
+    remedy: onNode(
+      a.node,
+      advise`on ${a.node}, for the network card towards ${b.node}: ${run`ethtool -K eth0 tx-checksum-ip-generic off`}; on VMware, newer virtual hardware also solves it`,
+    ),
     node: a.node,
     network: shared.to.networkName,
   });
@@ -161,7 +164,7 @@ export function keepsAddress(path: Path): Step {
   return bad(name, "WEFT211", {
     ...common,
     what: `${a.node} is seen as ${source}, but advertises ${a.dataPath}: there is NAT between it and ${b.node}`,
-    remedy: `let ${a.node} join again with --advertise-addr ${source}, if other nodes reach that address. Otherwise, and for encrypted networks, connect the hosts by tunnels: weft underlay enable`,
+    remedy: advise`let ${a.node} join again with --advertise-addr ${source ?? "ADDRESS"}, if other nodes reach that address. Otherwise, and for encrypted networks, connect the hosts by tunnels: ${run`weft underlay enable`}`,
   });
 }
 
@@ -195,7 +198,7 @@ export function carries(path: Path): Step {
       ...common,
       what: `${b.node} cannot decrypt packets from ${a.node}: it has another key or none`,
       evidence: [...evidence, `${loss.refused.undecrypted} of them matched no key on ${b.node} (/proc/net/xfrm_stat)`],
-      remedy: `restart weftd on ${b.node}, which requests the keys again; containers keep running. weft doctor encryption on both hosts compares their keys`,
+      remedy: advise`restart weftd on ${b.node}, which requests the keys again; containers keep running. ${run`weft doctor encryption`} on both hosts compares their keys`,
       node: b.node,
     });
   }
@@ -226,13 +229,16 @@ function lostInside({ shared }: Path, { a, b }: Loss): Verdict {
         ...common,
         what: `${what}: the host's firewall sees them and drops them`,
         evidence: [...evidence, "net.bridge.bridge-nf-call-iptables is 1, so its rules apply within a bridge too"],
-        remedy: `on ${a.node}: sysctl -w net.bridge.bridge-nf-call-iptables=0, unless something there needs it; or let the rule accept packets that stay on one bridge (nft list ruleset)`,
+        remedy: onNode(
+          a.node,
+          advise`on ${a.node}: ${run`sysctl -w net.bridge.bridge-nf-call-iptables=0`}, unless something there needs it; or let the rule accept packets that stay on one bridge (nft list ruleset)`,
+        ),
       },
     ];
   }
   const remedy = shared?.from.isClosed
-    ? `the network forbids it (enable_icc=false): connect both to another network, ${shell`docker network connect NETWORK ${b.container.name}`}`
-    : "check weft firewall, and firewall rules inside the containers";
+    ? advise`the network forbids it (enable_icc=false): connect both to another network, ${run`docker network connect NETWORK ${b.container.name}`}`
+    : advise`check ${run`weft firewall`}, and firewall rules inside the containers`;
   return ["WEFT215", { ...common, what, evidence, remedy }];
 }
 
@@ -261,7 +267,7 @@ function lostBetween({ shared, isOtherPortOpen }: Path, { a, b }: Loss, common: 
         ...common,
         evidence: [...evidence, "this is a VMware machine, and VMware NSX uses this port for its own tunnels"],
         what: `VXLAN packets leave ${a.node} but never arrive at ${b.node}: the hypervisor reserves UDP ${port}`,
-        remedy: "use another port; this needs a new swarm: docker swarm init --data-path-port 7789",
+        remedy: advise`use another port; this needs a new swarm: ${run`docker swarm init --data-path-port 7789`}`,
       },
     ];
   }
@@ -307,7 +313,7 @@ export function clocksAgree({ from, to }: Path): Step {
   const step = bad(name, "WEFT401", {
     what: `the clocks of ${behind.node} and ${ahead.node} differ by ${seconds} s`,
     evidence: [`${ahead.node} is ahead`, "certificates outside their validity period are refused"],
-    remedy: "run an NTP client on both hosts: timedatectl set-ntp true",
+    remedy: advise`run an NTP client on both hosts: ${run`timedatectl set-ntp true`}`,
     node: behind.node,
   });
   return { ...step, finding: step.finding && { ...step.finding, severity: "warning" } };

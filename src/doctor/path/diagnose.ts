@@ -1,5 +1,5 @@
-import { shell } from "../../base/foreign-text.ts";
 import type { Check, Finding } from "../model.ts";
+import { advise, run } from "../remedy.ts";
 import { balances, hasSourcePorts, listens } from "./check-application.ts";
 import { findsName, knowsAll, queriesDirectly } from "./check-names.ts";
 import { isAllowedByPolicy } from "./check-policy.ts";
@@ -75,7 +75,7 @@ function runs(end: End): Step {
     return bad(name, "WEFT603", {
       what: `${named(end)} is not running`,
       evidence: [],
-      remedy: `${shell`docker start ${end.container.name}`}; docker logs shows why it exited; for a service: docker service ps --no-trunc`,
+      remedy: advise`${run`docker start ${end.container.name}`}; docker logs shows why it exited; for a service: docker service ps --no-trunc`,
       node: end.node,
     });
   }
@@ -83,7 +83,7 @@ function runs(end: End): Step {
     return bad(name, "WEFT603", {
       what: `${named(end)} is ${health === "starting" ? "not healthy yet" : "unhealthy"}, so it gets no traffic for its service's name`,
       evidence: [],
-      remedy: `docker inspect --format '{{json .State.Health}}' ${id.slice(0, 12)} shows what its health check says`,
+      remedy: advise`${run`docker inspect --format '{{json .State.Health}}' ${id.slice(0, 12)}`} shows what its health check says`,
       node: end.node,
     });
   }
@@ -100,7 +100,7 @@ function sharesNetwork({ from, to, shared }: Path): Step {
   return bad(name, "WEFT604", {
     what: `${named(from)} and ${named(to)} share no network`,
     evidence: [`networks of ${from.container.name}: ${networksOf(from)}`, `of ${to.container.name}: ${networksOf(to)}`],
-    remedy: `${shell`docker network connect ${first} ${to.container.name}`}; for a service: ${shell`docker service update --network-add ${first} SERVICE`}`,
+    remedy: advise`${run`docker network connect ${first} ${to.container.name}`}; for a service: ${run`docker service update --network-add ${first} SERVICE`}`,
     node: to.node,
   });
 }
@@ -114,7 +114,7 @@ function hasInterface(path: Path, which: "from" | "to"): Step {
   return bad(name, "WEFT212", {
     what: `the interface of ${named(end)} on network "${endpoint.networkName}" is down or has lost its address`,
     evidence: [`its address should be ${endpoint.address}`],
-    remedy: `${shell`docker restart ${end.container.name}`}; something in the container or on ${end.node} changed its interface`,
+    remedy: advise`${run`docker restart ${end.container.name}`}; something in the container or on ${end.node} changed its interface`,
     node: end.node,
     network: endpoint.networkName,
   });

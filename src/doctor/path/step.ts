@@ -1,6 +1,7 @@
 import type { CheckReport } from "../../policy/mod.ts";
 import type { CauseCode } from "../causes.ts";
 import type { Finding } from "../model.ts";
+import { remedyFields, type WithRemedy } from "../remedy.ts";
 import type { DescribedContainer, HostDescription, Reach, Received } from "./responses.ts";
 
 /** A container with its host. Both hosts were asked at the same time. */
@@ -42,7 +43,7 @@ export interface Step {
 
 export const ok = (name: string, seen: string): Step => ({ name, seen, finding: undefined });
 export const untested = (name: string): Step => ({ name, seen: undefined, finding: undefined });
-export const bad = (name: string, code: CauseCode, rest: Omit<Finding, "code" | "severity">): Step => {
-  return { name, seen: undefined, finding: { code, severity: "error", ...rest } };
+export const bad = (name: string, code: CauseCode, rest: WithRemedy<Omit<Finding, "code" | "severity">>): Step => {
+  return { name, seen: undefined, finding: { code, severity: "error", ...rest, ...remedyFields(rest.remedy) } };
 };
 export const named = ({ container, node }: End) => `${container.name} (${node})`;

@@ -1,9 +1,9 @@
-import { shell } from "../../base/foreign-text.ts";
 import { backupProblemOf } from "../../problems/mod.ts";
 import type { BackupItem, BackupOverview, BackupVolume } from "../../swarm/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "../host/check.ts";
+import { advise, type Remedy, run } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the backups that are overdue, failing or held. */
@@ -43,17 +43,17 @@ export function findBackupProblems({ backups, nodes }: Facts, nowMs: number): Sw
 
 function volumeProblemOf(volume: BackupVolume, nowMs: number): Cause | undefined {
   const { name, node, isBlocked } = volume;
-  const run = shell`weft backups run ${name}`;
-  return problemOf(volume, { title: `volume ${name} on ${node}`, run, isBlocked }, nowMs);
+  const retry = run`weft backups run ${name}`;
+  return problemOf(volume, { title: `volume ${name} on ${node}`, retry, isBlocked }, nowMs);
 }
 
 function recordsProblemOf(records: BackupItem, nowMs: number): Cause | undefined {
-  return problemOf(records, { title: "the swarm's records and images", run: "weft backups run" }, nowMs);
+  return problemOf(records, { title: "the swarm's records and images", retry: run`weft backups run` }, nowMs);
 }
 
 function problemOf(
   { status }: BackupItem,
-  { title, run, isBlocked = false }: { readonly title: string; readonly run: string; readonly isBlocked?: boolean },
+  { title, retry, isBlocked = false }: { readonly title: string; readonly retry: Remedy; readonly isBlocked?: boolean },
   nowMs: number,
 ): Cause | undefined {
   const problem = backupProblemOf(status, nowMs);
@@ -61,8 +61,8 @@ function problemOf(
   const last = status.savedAt === null ? "it has no good backup" : `its last good backup is from ${status.savedAt}`;
   const details =
     status.error === ""
-      ? { evidence: [last], remedy: `to wait for the backup and see its result, run: ${run}` }
-      : { evidence: [status.error, last], remedy: `remove the cause, then run: ${run}` };
+      ? { evidence: [last], remedy: advise`to wait for the backup and see its result, run: ${retry}` }
+      : { evidence: [status.error, last], remedy: advise`remove the cause, then run: ${retry}` };
   if (problem === "overdue")
     return cause("WEFT640", "error", { what: `the backup of ${title} is overdue`, ...details });
   const what = isBlocked ? `${title} cannot be backed up` : `the last backup of ${title} has failed`;
@@ -74,8 +74,7 @@ function pruneProblemOf({ status: { error } }: BackupItem): Cause | undefined {
   return cause("WEFT642", "warning", {
     what: "expired snapshots could not be removed, so the repository of backups grows",
     evidence: [error],
-    remedy:
-      "remove the cause, then run: weft backups prune; if the storage forbids deleting: weft backups enable --keep 0",
+    remedy: advise`remove the cause, then run: ${run`weft backups prune`}; if the storage forbids deleting: ${run`weft backups enable --keep 0`}`,
   });
 }
 
@@ -83,7 +82,6 @@ function held(): Cause {
   return cause("WEFT643", "warning", {
     what: "no backups are made, because this swarm was restored or another one has used the repository",
     evidence: [],
-    remedy:
-      "first restore the volumes of which weft backups ls has newer data; then, to take the repository over, run: weft backups enable",
+    remedy: advise`first restore the volumes of which ${run`weft backups ls`} has newer data; then, to take the repository over, run: ${run`weft backups enable`}`,
   });
 }

@@ -7,6 +7,7 @@ import {
   readRoutingObjects,
 } from "../../swarm/mod.ts";
 import { type Cause, cause } from "../host/check.ts";
+import { advise, commandLine, run } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the HTTP routes that fail, and those that an upgrade has left as they were, although they should change. */
@@ -42,7 +43,7 @@ function faultOf({ route, service, fault, faultCode }: RouteReport): Cause | und
   if (["", "no-task", "excluded"].includes(faultCode)) return undefined;
   const found = { what: `HTTP route ${route} of ${service} is not served`, evidence: [fault] };
   if (faultCode === "shadowed") {
-    const remedy = "find the other route with weft http status, and remove one or change their priorities";
+    const remedy = advise`find the other route with ${run`weft http status`}, and remove one or change their priorities`;
     return cause("WEFT633", "warning", { ...found, remedy });
   }
   return faultCode === "invalid-labels" || faultCode === "unknown-entry-point"
@@ -63,7 +64,10 @@ function problemOf({ command, notes, routes }: PendingChange): Cause {
   const lines = routes.map(
     ({ route, service, effect, reason }) => `${route} (${service}) ${effect}${reason === "" ? "" : `: ${reason}`}`,
   );
-  const rest = { evidence: [...lines, ...notes], remedy: `when all nodes are upgraded, run: ${command}` };
+  const rest = {
+    evidence: [...lines, ...notes],
+    remedy: advise`when all nodes are upgraded, run: ${commandLine(command)}`,
+  };
   if (routes.length > 0 && routes.every(({ effect }) => effect === "opens")) {
     return cause("WEFT631", "warning", {
       what: `${routes.length} HTTP routes are closed that could be served`,

@@ -1,6 +1,6 @@
-import { shell } from "../../base/foreign-text.ts";
 import type { VolumeStatus } from "../../swarm/mod.ts";
 import { type Cause, cause } from "../host/check.ts";
+import { advise, joinRemedies, onNode, run } from "../remedy.ts";
 import { about, type SwarmCause, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the tasks that run without their data, or wait for it, the moves that have failed, and superseded copies. */
@@ -20,15 +20,15 @@ export function findVolumeProblems(volumes: readonly VolumeStatus[]): SwarmResul
 }
 
 function problemOf({ name, service, node, taskNode, state, reason, backup }: VolumeStatus): Cause | undefined {
-  const useCopyOn = (host: string) => shell`weft volume use ${name} ${host}`;
+  const useCopyOn = (host: string) => run`weft volume use ${name} ${host}`;
   if (state === "displaced") {
     return cause("WEFT620", "warning", {
       what: `service ${service} runs on ${taskNode} without its data in volume ${name}, which is on ${node}`,
       evidence: [`the task ${reason}`, `its next task returns to ${node} if it can, without what is written meanwhile`],
-      remedy: [
-        `when ${node} can take the task, run: ${shell`docker service update --force ${service}`}`,
-        `to stay with the new copy instead, run: ${useCopyOn(taskNode ?? "")}`,
-      ].join("; "),
+      remedy: joinRemedies([
+        advise`when ${node ?? "its node"} can take the task, run: ${run`docker service update --force ${service}`}`,
+        advise`to stay with the new copy instead, run: ${useCopyOn(taskNode ?? "")}`,
+      ]),
     });
   }
   if (state !== "waiting") return undefined;
@@ -36,13 +36,13 @@ function problemOf({ name, service, node, taskNode, state, reason, backup }: Vol
   return cause("WEFT621", "error", {
     what: `a task of service ${service} waits for its volume ${name}, which was last on node ${node}`,
     evidence: [reason, ...(savedAt === null ? [] : [`its last good backup is from ${savedAt}`])],
-    remedy: [
+    remedy: joinRemedies([
       `make ${node} available again, with the volume`,
       // The repository may have snapshots that the records do not know, as after a recovery.
-      ...(backup === null ? [] : [`or restore it from the swarm's backups: ${shell`weft volume restore ${name}`}`]),
-      ...(savedAt === null ? [`or restore the volume on any node and run: ${useCopyOn("NODE")}`] : []),
-      `or go on without the data: ${shell`weft volume start-empty ${name}`}`,
-    ].join("; "),
+      ...(backup === null ? [] : [advise`or restore it from the swarm's backups: ${run`weft volume restore ${name}`}`]),
+      ...(savedAt === null ? [advise`or restore the volume on any node and run: ${useCopyOn("NODE")}`] : []),
+      advise`or go on without the data: ${run`weft volume start-empty ${name}`}`,
+    ]),
   });
 }
 
@@ -51,7 +51,7 @@ function moveProblemOf({ name, service, move }: VolumeStatus): Cause | undefined
   return cause("WEFT622", "warning", {
     what: `volume ${name} of service ${service} is still on the drained node ${move.from}`,
     evidence: [move.error],
-    remedy: `remove the cause, then drain the node again or run: ${shell`weft volume move ${name} ${move.to ?? "NODE"}`}`,
+    remedy: advise`remove the cause, then drain the node again or run: ${run`weft volume move ${name} ${move.to ?? "NODE"}`}`,
   });
 }
 
@@ -66,10 +66,10 @@ function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonl
             ? `it is not set aside, and a task may still write to it if ${node} is cut off`
             : "it is set aside",
         ],
-        remedy: [
-          `take what you need from it, then run on ${node}: ${shell`docker volume rm ${kept}`}`,
-          `or switch back to it: ${shell`weft volume use ${name} ${node}`}`,
-        ].join("; "),
+        remedy: joinRemedies([
+          advise`take what you need from it, then run on ${node}: ${onNode(node, run`docker volume rm ${kept}`)}`,
+          advise`or switch back to it: ${run`weft volume use ${name} ${node}`}`,
+        ]),
       }),
     ),
   );

@@ -15,6 +15,7 @@ import {
   UpdateStatus_UpdateStateSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { cause } from "../host/check.ts";
+import { commandLine } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult, type SwarmSources } from "./check.ts";
 
 /** Reports what the dashboard shows about services, jobs and managers. */
@@ -49,7 +50,7 @@ export function findServiceProblems(objects: SwarmObjects, nowMs: number): Swarm
       // A service whose tasks crash alternates between WEFT610 and WEFT611, which is one problem.
       about(
         `${object.id} ${code === "WEFT611" ? "WEFT610" : code}`,
-        cause(code, severity, { what, evidence, remedy: command }),
+        cause(code, severity, { what, evidence, remedy: commandLine(command) }),
       ),
     ),
     undecided: nodes.filter(({ state }) => state === "down").map(({ id }) => `${id} WEFT420`),
