@@ -3,8 +3,9 @@
  * files uses these. Names and paths are text as in base/file-names.ts.
  */
 import * as fs from "node:fs";
-import { mayBeCut, pathOfName, textOfName } from "../../base/file-names.ts";
-import { changeDirectory } from "../../kernel/files/mod.ts";
+import { EngineError } from "../../base/errors.ts";
+import { pathOfName, textOfName } from "../../base/file-names.ts";
+import { changeDirectory, readNames } from "../../kernel/files/mod.ts";
 
 type Owner = readonly [uid: number, gid: number];
 type Times = readonly [accessedSeconds: number, modifiedSeconds: number];
@@ -24,11 +25,7 @@ export function existsSync(path: string): boolean {
   return fs.existsSync(pathOfName(path));
 }
 
-export function readdirSync(path: string): readonly string[] {
-  const names = fs.readdirSync(pathOfName(path));
-  if (!names.some(mayBeCut)) return names;
-  return fs.readdirSync(pathOfName(path), "buffer").map(textOfName);
-}
+export const readdirSync = readNames;
 
 export function readlinkSync(path: string): string {
   return textOfName(fs.readlinkSync(pathOfName(path), "buffer"));
@@ -41,6 +38,15 @@ export function realpathSync(path: string): string {
 
 export function openSync(path: string, flags: number, mode?: number): number {
   return fs.openSync(pathOfName(path), flags, mode);
+}
+
+/**
+ * Opens a regular file for reading. The helper's mounts refuse a device that a container puts there after the check, and
+ * such a FIFO does not block.
+ */
+export function openRegularFile(path: string): number {
+  if (!lstatSync(path).isFile()) throw new EngineError("invalid", `${JSON.stringify(path)} is not a regular file`);
+  return openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
 }
 
 export function mkdirSync(path: string, options: { readonly mode: number; readonly recursive?: boolean }): void {

@@ -7,11 +7,11 @@ import { getSystemErrorMessage } from "node:util";
 import { EngineError, type ErrorCode, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { dieWithParent, mountAt, mountFlags } from "../../kernel/files/mod.ts";
-import { readAccountsIn, readTextFile } from "../runtime-spec/rootfs.ts";
+import { readAccountsIn, readSmallFile } from "../runtime-spec/rootfs.ts";
 import { resolveUser } from "../runtime-spec/users.ts";
 import { findChanges } from "./changes.ts";
 import { compareContent, needsImage, updateContent } from "./content.ts";
-import { enterDirectory, lstatSync, realpathSync } from "./disk.ts";
+import { enterDirectory, lstatSync, openRegularFile, realpathSync } from "./disk.ts";
 import { fillFrom } from "./fill.ts";
 import type { FileChange, FilesReply, FilesRequest, FilesTask, MountCall } from "./model.ts";
 import { pack, packContents } from "./pack.ts";
@@ -139,8 +139,8 @@ function extract(task: Extract<FilesTask, { kind: "extract" }>): void {
 
 /** The ids of a user, looked up in the container's passwd and group files. */
 function ownerFor(user: string): { readonly uid: number; readonly gid: number } {
-  const [passwd, group] = [readTextFile(["/"], "/etc/passwd"), readTextFile(["/"], "/etc/group")];
-  return resolveUser(user, [], { passwd, group });
+  const read = (path: string) => readSmallFile(() => openRegularFile(realpathSync(path)));
+  return resolveUser(user, [], { passwd: read("/etc/passwd"), group: read("/etc/group") });
 }
 
 function refuseReadonly(place: string, guards: Extract<FilesTask, { kind: "extract" }>["guards"]): void {

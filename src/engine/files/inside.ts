@@ -2,7 +2,7 @@ import { closeSync, constants, fstatSync, openSync, readdirSync, readFileSync, r
 import type { Socket } from "node:net";
 import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import { openSocket } from "../../base/open-socket.ts";
-import { openInRoot } from "../../kernel/files/mod.ts";
+import { ConfinedPath } from "../../kernel/files/mod.ts";
 
 export interface RunningContainer {
   readonly id: string;
@@ -53,7 +53,7 @@ export class InsideDirectory implements Disposable {
    * @throws with `code` ENOENT and so on.
    */
   constructor(root: number, path: string) {
-    this.#fd = openInRoot(root, path);
+    this.#fd = new ConfinedPath(`/proc/self/fd/${root}`, path).find("in-root");
   }
 
   /** A path to the directory that is valid until it is closed. */
@@ -68,9 +68,8 @@ export class InsideDirectory implements Disposable {
 
   /** @throws with `code` ELOOP for a link, EINVAL for anything else that is not a file. */
   read(name: string): Buffer {
-    const fd = openSync(this.#place(name), constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    const fd = new ConfinedPath(this.path, name).open();
     try {
-      if (!fstatSync(fd).isFile()) throw notOfKind(name, "file");
       return readFileSync(fd);
     } finally {
       closeSync(fd);

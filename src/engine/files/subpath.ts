@@ -1,18 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import {
-  closeSync,
-  constants,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  rmdirSync,
-  rmSync,
-  writeFileSync,
-} from "node:fs";
+import { closeSync, fstatSync, mkdirSync, readdirSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError } from "../../base/errors.ts";
-import { mountAt, mountFlags, openBeneath, unmountAt } from "../../kernel/files/mod.ts";
+import { ConfinedPath, mountAt, mountFlags, unmountAt } from "../../kernel/files/mod.ts";
 
 /**
  * Opens a part of a volume, with all links resolved inside the volume, and mounts it below the exec root. The runtime
@@ -21,10 +11,9 @@ import { mountAt, mountFlags, openBeneath, unmountAt } from "../../kernel/files/
 
 /** @throws {EngineError} in Docker's words. */
 export function mountSubpath(volumePath: string, subpath: string, place: string): void {
-  const base = openSync(volumePath, constants.O_RDONLY | constants.O_DIRECTORY);
   let fd: number;
   try {
-    fd = openBeneath(base, subpath);
+    fd = new ConfinedPath(volumePath, subpath).find("beneath");
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const shown = join(volumePath, subpath);
@@ -33,8 +22,6 @@ export function mountSubpath(volumePath: string, subpath: string, place: string)
         ? `path ${JSON.stringify(shown)} escapes the volume`
         : `cannot access path ${JSON.stringify(shown)}: ${code === "ENOENT" ? "no such file or directory" : code}`;
     throw new EngineError("invalid", text, { cause: error });
-  } finally {
-    closeSync(base);
   }
   try {
     if (fstatSync(fd).isDirectory()) mkdirSync(place, { recursive: true, mode: 0o700 });

@@ -1,10 +1,10 @@
-import { closeSync, constants, createReadStream, fstatSync, openSync } from "node:fs";
+import { closeSync, createReadStream, fstatSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { createGunzip } from "node:zlib";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { textOfName } from "../../base/file-names.ts";
-import { openInRoot } from "../../kernel/files/mod.ts";
+import { ConfinedPath } from "../../kernel/files/mod.ts";
 
 /**
  * Docker unpacks a layer and keeps a record of everything in its archive besides the files (tar-split): lines of JSON,
@@ -51,29 +51,20 @@ export async function splitArchiveBytes(record: string): Promise<number> {
  * @throws {EngineError} `internal` if a file is not as it was unpacked.
  */
 export async function* joinArchive(record: string, directory: string): AsyncGenerator<Uint8Array> {
-  const root = openSync(directory, constants.O_RDONLY | constants.O_DIRECTORY);
-  try {
-    for await (const entry of entriesOf(record)) {
-      if (entry.type === 2) yield Buffer.from(entry.payload ?? "", "base64");
-      else if (entry.size > 0) {
-        const { name_raw: raw } = entry;
-        yield* contentOf(root, raw === undefined ? entry.name : textOfName(Buffer.from(raw, "base64")), entry.size);
-      }
+  for await (const entry of entriesOf(record)) {
+    if (entry.type === 2) yield Buffer.from(entry.payload ?? "", "base64");
+    else if (entry.size > 0) {
+      const name = entry.name_raw === undefined ? entry.name : textOfName(Buffer.from(entry.name_raw, "base64"));
+      yield* contentOf(new ConfinedPath(directory, name), entry.size);
     }
-  } finally {
-    closeSync(root);
   }
 }
 
-async function* contentOf(root: number, name: string, sizeBytes: number): AsyncGenerator<Uint8Array> {
-  const found = openInRoot(root, name);
-  try {
-    const stat = fstatSync(found);
-    if (!stat.isFile() || stat.size !== sizeBytes) {
-      throw new EngineError("internal", `the file ${name} of a layer has changed since it was unpacked`);
-    }
-    yield* createReadStream(`/proc/self/fd/${found}`, { highWaterMark: 1 << 20 }) as AsyncIterable<Uint8Array>;
-  } finally {
-    closeSync(found);
+async function* contentOf(file: ConfinedPath, sizeBytes: number): AsyncGenerator<Uint8Array> {
+  const fd = file.open("in-root");
+  if (fstatSync(fd).size !== sizeBytes) {
+    closeSync(fd);
+    throw new EngineError("internal", `the file ${file.relative} of a layer has changed since it was unpacked`);
   }
+  yield* createReadStream("", { fd, highWaterMark: 1 << 20 }) as AsyncIterable<Uint8Array>;
 }

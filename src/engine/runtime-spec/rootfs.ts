@@ -1,6 +1,6 @@
-import { closeSync, constants, fstatSync, lstatSync, openSync, readlinkSync, readSync, writeFileSync } from "node:fs";
+import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { openInRoot } from "../../kernel/files/mod.ts";
+import { ConfinedPath, readAndClose } from "../../kernel/files/mod.ts";
 
 /**
  * The file system of a stopped container, as its layer directories, top first. It is read without mounting, and links
@@ -47,7 +47,7 @@ export function markRootfs(mounts: readonly SnapshotMount[]): void {
  * Resolves a path inside the root file system. Symbolic links are resolved against its root, so `/etc -> /` in a
  * hostile image leads nowhere else. Undefined if it does not exist.
  */
-export function locate(layers: RootfsLayers, path: string): string | undefined {
+export function locate(layers: RootfsLayers, path: string): ConfinedPath | undefined {
   let pending = path.split("/").filter(isStep);
   let resolved: string[] = [];
   for (let links = 0; pending.length > 0; ) {
@@ -68,17 +68,13 @@ export function locate(layers: RootfsLayers, path: string): string | undefined {
     if (found.link.startsWith("/")) resolved = [];
     pending = [...found.link.split("/").filter(isStep), ...pending];
   }
-  return resolved.length === 0 ? layers[0] : find(layers, resolved)?.path;
+  return find(layers, resolved)?.path;
 }
 
 /** The content of a small regular file; empty if it is missing, too large or something else. */
 export function readTextFile(layers: RootfsLayers, path: string): string {
   const place = locate(layers, path);
-  if (place === undefined) return "";
-  return usingFd(
-    () => openSync(place, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK),
-    readSmallFile,
-  );
+  return place === undefined ? "" : readSmallFile(() => place.open());
 }
 
 /**
@@ -87,17 +83,7 @@ export function readTextFile(layers: RootfsLayers, path: string): string {
  * are not opened.
  */
 export function readTextFileIn(root: string, path: string): string {
-  return usingFd(
-    () => openSync(root, constants.O_RDONLY | constants.O_DIRECTORY),
-    (directory) =>
-      usingFd(
-        () => openInRoot(directory, path),
-        (found) =>
-          fstatSync(found).isFile()
-            ? usingFd(() => openSync(`/proc/self/fd/${found}`, constants.O_RDONLY), readSmallFile)
-            : "",
-      ),
-  );
+  return readSmallFile(() => new ConfinedPath(root, path).open("in-root"));
 }
 
 export interface Accounts {
@@ -111,26 +97,13 @@ export function readAccountsIn(root: number): Accounts {
   return { passwd: fileOf("/etc/passwd"), group: fileOf("/etc/group") };
 }
 
-/** Opens a file, reads it and closes it. Returns an empty text if it cannot be opened. */
-function usingFd(open: () => number, read: (fd: number) => string): string {
-  let fd: number;
+/** Opens a file, reads it and closes it. Returns an empty text if it is too large or cannot be read. */
+export function readSmallFile(open: () => number): string {
   try {
-    fd = open();
+    return readAndClose(open(), maximumFileBytes).toString("utf8");
   } catch {
     return "";
   }
-  try {
-    return read(fd);
-  } finally {
-    closeSync(fd);
-  }
-}
-
-function readSmallFile(fd: number): string {
-  const stat = fstatSync(fd);
-  if (!stat.isFile() || stat.size > maximumFileBytes) return "";
-  const buffer = Buffer.alloc(stat.size);
-  return buffer.toString("utf8", 0, readSync(fd, buffer, 0, buffer.length, 0));
 }
 
 const isStep = (part: string) => part !== "" && part !== ".";
@@ -139,7 +112,7 @@ const isStep = (part: string) => part !== "" && part !== ".";
 function find(
   layers: RootfsLayers,
   parts: readonly string[],
-): { readonly path: string; readonly link: string | undefined } | undefined {
+): { readonly path: ConfinedPath; readonly link: string | undefined } | undefined {
   for (const layer of layers) {
     const state = entryIn(layer, parts);
     if (state === "absent") continue;
@@ -152,16 +125,16 @@ function find(
 function entryIn(
   layer: string,
   parts: readonly string[],
-): "absent" | "hidden" | { readonly path: string; readonly link: string | undefined } {
-  let path = layer;
+): "absent" | "hidden" | { readonly path: ConfinedPath; readonly link: string | undefined } {
+  let path = new ConfinedPath(layer);
   for (const [index, name] of parts.entries()) {
-    path = join(path, name);
-    const stat = lstatSync(path, { throwIfNoEntry: false });
+    path = path.join(name);
+    const stat = path.lstat();
     if (stat === undefined) return "absent";
     // Overlay marks a deleted file with a character device 0:0.
     if (stat.isCharacterDevice() && stat.rdev === 0) return "hidden";
     const isLast = index === parts.length - 1;
-    if (isLast) return { path, link: stat.isSymbolicLink() ? readlinkSync(path) : undefined };
+    if (isLast) return { path, link: stat.isSymbolicLink() ? path.readLink() : undefined };
     if (!stat.isDirectory()) return "hidden";
   }
   return { path, link: undefined };

@@ -1,5 +1,6 @@
 import koffi from "koffi";
 import { bytesOfName, textOfName } from "../../base/file-names.ts";
+import { errno } from "./errno.ts";
 
 /**
  * File system calls that Node does not have. They act on the calling thread. A process that leaves its mount
@@ -180,29 +181,32 @@ export function exchangePaths(one: string, other: string): void {
 const openat2 = 437;
 const O_PATH_CLOEXEC = 0o10000000n | 0o2000000n;
 const RESOLVE_NO_MAGICLINKS = 2n;
+const RESOLVE_NO_SYMLINKS = 4n;
 const RESOLVE_BENEATH = 8n;
 const RESOLVE_IN_ROOT = 16n;
 /** How often to retry while somebody keeps moving parts of the path. */
 const attempts = 32;
 
-/**
- * Opens `path` below `directory` (O_PATH). Links are followed if they stay below it.
- * @throws with `code` EXDEV for a path that leads out, ENOENT and so on.
- */
-export function openBeneath(directory: number, path: string): number {
-  return openAt(directory, path, RESOLVE_BENEATH);
+/** Which symbolic links are followed: none, those that stay below the directory, or all as if it were the root. */
+export type LinkPolicy = "none" | "beneath" | "in-root";
+
+function encodeOpenHow(resolve: bigint): Uint8Array {
+  return new Uint8Array(new BigUint64Array([O_PATH_CLOEXEC, 0n, RESOLVE_NO_MAGICLINKS | resolve]).buffer);
 }
 
-/**
- * Opens `path` (O_PATH) as if `directory` were the root. Safe even if the files change at the same time.
- * @throws with `code` ENOENT and so on, ELOOP for the kernel's own links below /proc.
- */
-export function openInRoot(directory: number, path: string): number {
-  return openAt(directory, path, RESOLVE_IN_ROOT);
-}
+const openHow: Readonly<Record<LinkPolicy, Uint8Array>> = {
+  none: encodeOpenHow(RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS),
+  beneath: encodeOpenHow(RESOLVE_BENEATH),
+  "in-root": encodeOpenHow(RESOLVE_IN_ROOT),
+};
 
-function openAt(directory: number, path: string, resolve: bigint): number {
-  const how = new Uint8Array(new BigUint64Array([O_PATH_CLOEXEC, 0n, RESOLVE_NO_MAGICLINKS | resolve]).buffer);
+/**
+ * Opens `path` below `directory` (O_PATH). Safe even if the files change at the same time.
+ * @throws with `code` EXDEV for a path that leads out, ELOOP for a link that is not followed, ENOENT and so on.
+ */
+export function openBelow(directory: number, path: string, links: LinkPolicy): number {
+  if (path.includes("\0")) throw failure(`open ${JSON.stringify(path)}`, errno.EINVAL);
+  const how = openHow[links];
   for (let attempt = 1; ; attempt++) {
     const fd = call("syscall", openat2, directory, named(path), how, how.length);
     if (fd >= 0) return fd;

@@ -1,4 +1,4 @@
-/** Mounts, roots and extended attributes, for work on containers' files. This module knows nothing about containers. */
+/** Confined paths, mounts, roots and extended attributes, for work on containers' files. This module knows nothing about containers. */
 export {
   changeDirectory,
   chrootHere,
@@ -10,11 +10,11 @@ export {
   makeNode,
   mountAt,
   mountFlags,
-  openBeneath,
-  openInRoot,
   ownMountNamespace,
   setXattr,
   unmountAt,
 } from "../ffi/filesystem.ts";
 export { allocateFile, resizePipe, syncFileSystem, syncFileSystemNow } from "../ffi/libc.ts";
+export { ConfinedPath, readAndClose, readNames } from "./confined-path.ts";
+export { withDirectoryCache } from "./directory-cache.ts";
 export { isOpaque, markOpaque, overlayOptions, wholeCopyOptions } from "./overlay.ts";

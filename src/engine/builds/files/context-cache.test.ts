@@ -1,5 +1,15 @@
 import assert from "node:assert/strict";
-import { existsSync, linkSync, lstatSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  existsSync,
+  linkSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
@@ -100,4 +110,44 @@ test("a file with a time in whole seconds is requested again, as another directo
     files.finish();
   }
   assert.deepEqual([read("exact"), read("whole")], ["1", "2"]);
+});
+
+const described = (kind: Described["kind"], target = "") => ({ kind, mode: 0o755, modifiedNs: "0", size: 0, target });
+const invalidPath = { message: /^invalid path in the build's files/ };
+
+test("a link that replaces a directory of the same transfer leads nowhere", () => {
+  mkdirSync(join(place, "outside/b"), { recursive: true });
+  const link = described("symlink", join(place, "outside"));
+  assert.throws(() => send({ "a/b": {}, a: link, "a/b/f": { content: "sent" } }), invalidPath);
+  assert.ok(!existsSync(join(place, "outside/b/f")));
+});
+
+test("a file whose name gets another meaning before its content comes is refused", () => {
+  mkdirSync(join(place, "outside"));
+  writeFileSync(join(place, "outside/f"), "mine");
+  for (const [name, target] of Object.entries({ a: "outside", "a/f": "outside/f" })) {
+    send({ "a/f": { content: "sent" } });
+    const files = new ContextCache(join(place, "kept"));
+    using writer = files.write("a/f", described("file"));
+    files.add(name, described("symlink", join(place, target)));
+    writer.write(Buffer.from("sent"));
+    assert.throws(() => writer.end(), invalidPath);
+  }
+});
+
+test("the kernel refuses a link that the index does not know", () => {
+  mkdirSync(join(place, "outside"));
+  send({ a: {} });
+  rmSync(at("a"), { recursive: true });
+  symlinkSync(join(place, "outside"), at("a"));
+  assert.throws(() => send({ a: {}, "a/f": { content: "sent" } }), { code: "ELOOP" });
+  assert.ok(!existsSync(join(place, "outside/f")));
+});
+
+test("a client's names never meet those of temporary files", () => {
+  writeFileSync(join(place, "outside"), "mine");
+  const link = described("symlink", join(place, "outside"));
+  send({ "new-0": link, index: link, file: { content: "sent" } });
+  assert.equal(read("file"), "sent");
+  assert.equal(readFileSync(join(place, "outside"), "utf8"), "mine");
 });

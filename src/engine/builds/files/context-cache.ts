@@ -1,18 +1,7 @@
-import { closeSync, constants, fchmodSync, ftruncateSync, futimesSync } from "node:fs";
+import { closeSync, constants, fchmodSync, ftruncateSync, futimesSync, mkdirSync, openSync, rmSync } from "node:fs";
 import { dirname, normalize } from "node:path/posix";
 import { EngineError } from "../../../base/errors.ts";
-import {
-  chmodSync,
-  copyFileSync,
-  linkSync,
-  lutimesSync,
-  mkdirSync,
-  openSync,
-  renameSync,
-  rmSync,
-  symlinkSync,
-  utimesSync,
-} from "../../files/disk.ts";
+import { ConfinedPath } from "../../../kernel/files/mod.ts";
 import { writeAll } from "../../files/unpack.ts";
 import { checkFreeSpace } from "../../free-space.ts";
 import {
@@ -36,6 +25,7 @@ const directory = { kind: "directory", mode: 0o755, size: 0, target: "", digests
  */
 export class ContextCache {
   readonly #place: string;
+  readonly #files: ConfinedPath;
   readonly #before: ReadonlyMap<string, CachedFile>;
   readonly #now = new Map<string, CachedFile>([[".", { ...directory, modifiedNs: "0" }]]);
   /** The directories that have nothing from before. */
@@ -47,6 +37,7 @@ export class ContextCache {
   constructor(place: string) {
     const before = readIndex(`${place}/index`);
     this.#place = place;
+    this.#files = new ConfinedPath(`${place}/files`);
     this.#before = before ?? new Map();
     if (before !== undefined) return;
     this.#isChanged = true;
@@ -64,23 +55,28 @@ export class ContextCache {
     if (name === ".") return false;
     const old = this.#find(name, file);
     const target = file.kind === "link" ? nameOf(file.target) : name;
-    if (old !== undefined && isSame(old, file) && isCertain(file) && (target === name || this.#isOld(target))) {
+    if (
+      old !== undefined &&
+      isSame(old, file) &&
+      isCertain(file) &&
+      (target === name || this.#isStillLinked(old, target))
+    ) {
       this.#now.set(name, old);
       return false;
     }
     if (file.kind === "file") return true;
     this.#change();
-    const place = this.#pathOf(name);
+    const place = this.#files.join(name);
     if (file.kind !== "directory" || old?.kind !== "directory") {
-      rmSync(place, { recursive: true, force: true });
+      this.#remove(place);
       this.#fresh.add(name);
-      if (file.kind === "directory") mkdirSync(place, { mode: 0o700 });
-      else if (file.kind === "symlink") symlinkSync(file.target, place);
-      else if (this.#now.get(target)?.kind === "file") linkSync(this.#pathOf(target), place);
+      if (file.kind === "directory") place.makeDirectory(0o700);
+      else if (file.kind === "symlink") place.makeSymlink(file.target);
+      else if (this.#now.get(target)?.kind === "file") this.#files.join(target).linkTo(place);
       else throw invalid(file.target);
     }
-    if (file.kind === "directory") chmodSync(place, file.mode);
-    if (file.kind === "symlink") lutimesSync(place, secondsOf(file), secondsOf(file));
+    if (file.kind === "directory") place.setMode(file.mode);
+    if (file.kind === "symlink") place.setTimes(secondsOf(file), secondsOf(file));
     this.#now.set(name, { ...file, digests: this.#now.get(target)?.digests ?? [] });
     return false;
   }
@@ -88,19 +84,27 @@ export class ContextCache {
   /** Writes a file. What it has in common with the one before is only compared. */
   write(path: string, file: Described): FileWriter {
     const name = nameOf(path);
+    if (name === ".") throw invalid(path);
     const old = this.#find(name, file);
-    const place = this.#pathOf(name);
-    const fresh = `${this.#place}/new-${this.#writers++}`;
+    const place = this.#files.join(name);
+    const freshName = `new-${this.#writers++}`;
+    const fresh = `${this.#place}/${freshName}`;
+    // Other entries may come before the content does. The digests would then describe another file than the one on disk.
+    const checkUnchanged = () => {
+      if (this.#find(name, file) !== old) throw invalid(path);
+    };
     const all = old?.kind === "file" ? Number.POSITIVE_INFINITY : 0;
     const begin = (sameBytes: number) => {
+      checkUnchanged();
       this.#change();
       if (file.size > partBytes) checkFreeSpace(this.#place, file.size);
-      if (sameBytes > 0) copyFileSync(place, fresh, constants.COPYFILE_FICLONE);
+      if (sameBytes > 0) place.copyTo(new ConfinedPath(this.#place, freshName));
       const fd = openSync(fresh, constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT, 0o600);
       if (sameBytes < all) ftruncateSync(fd, sameBytes);
       return fd;
     };
     const end = (digests: readonly string[], fd: number | undefined) => {
+      checkUnchanged();
       if (fd === undefined && old !== undefined && isSame(old, file)) {
         this.#now.set(name, old);
         return;
@@ -108,8 +112,8 @@ export class ContextCache {
       const written = fd ?? begin(all);
       fchmodSync(written, file.mode);
       futimesSync(written, secondsOf(file), secondsOf(file));
-      if (old?.kind === "directory") rmSync(place, { recursive: true, force: true });
-      renameSync(fresh, place);
+      if (old?.kind === "directory") this.#remove(place);
+      place.replaceWith(fresh);
       this.#now.set(name, { ...file, digests });
       return written;
     };
@@ -120,15 +124,15 @@ export class ContextCache {
   finish(): void {
     for (const name of this.#before.keys()) {
       const parent = dirname(name);
-      // The rest of a directory that has gone went with it. A link may be in its place, and lead out.
+      // The rest of a directory that has gone went with it.
       if (this.#now.has(name) || this.#now.get(parent)?.kind !== "directory" || this.#fresh.has(parent)) continue;
       this.#change();
-      rmSync(this.#pathOf(name), { recursive: true, force: true });
+      this.#files.join(name).remove();
     }
     if (!this.#isChanged) return;
     // Other changes have changed the times of directories.
     for (const [name, file] of this.#now) {
-      if (file.kind === "directory" && name !== ".") utimesSync(this.#pathOf(name), secondsOf(file), secondsOf(file));
+      if (file.kind === "directory" && name !== ".") this.#files.join(name).setTimes(secondsOf(file), secondsOf(file));
     }
     writeIndex(`${this.#place}/index`, this.#now);
   }
@@ -146,12 +150,21 @@ export class ContextCache {
     return this.#now.get(name) ?? (this.#fresh.has(parent) ? undefined : this.#before.get(name));
   }
 
-  #isOld(name: string): boolean {
-    return this.#now.has(name) && this.#now.get(name) === this.#before.get(name);
+  #isStillLinked(link: CachedFile, target: string): boolean {
+    const file = this.#now.get(target);
+    return file?.kind === "file" && file === this.#before.get(target) && file.digests.join() === link.digests.join();
   }
 
-  #pathOf(name: string): string {
-    return `${this.#place}/files/${name}`;
+  #remove(path: ConfinedPath): void {
+    this.#forget(path);
+    path.remove();
+  }
+
+  #forget(path: ConfinedPath): void {
+    if (this.#now.get(path.relative)?.kind === "directory") {
+      for (const name of path.readDirectory()) this.#forget(path.join(name));
+    }
+    this.#now.delete(path.relative);
   }
 }
 

@@ -1,5 +1,6 @@
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { dirname } from "node:path/posix";
+import { withDirectoryCache } from "../../../kernel/files/mod.ts";
 import { packContents } from "../../files/pack.ts";
 import { writeAll } from "../../files/unpack.ts";
 import { ContextCache } from "./context-cache.ts";
@@ -66,6 +67,10 @@ export interface CopyTask {
  * @throws {NothingSelected} if an instruction names files that are not there.
  */
 export function perform(task: FilesTask, send: (bytes: Uint8Array) => void = () => {}): string {
+  return withDirectoryCache(() => dispatch(task, send));
+}
+
+function dispatch(task: FilesTask, send: (bytes: Uint8Array) => void): string {
   switch (task.kind) {
     case "receive": {
       const files = new ContextCache(task.place);

@@ -127,7 +127,8 @@ export class FilesThreads implements AsyncDisposable {
 
   #start(): Worker | undefined {
     if (this.#all.size - this.#receiving >= this.#maxThreads) return undefined;
-    const worker = new Worker(programPath("build-files"));
+    // Node would warn whenever the thread closes a descriptor that a native call has opened.
+    const worker = new Worker(programPath("build-files"), { trackUnmanagedFds: false });
     this.#all.add(worker);
     // Whoever waits for the thread gets the error. Without this listener, that of an idle one would end weftd.
     worker.on("error", () => this.#forget(worker));
