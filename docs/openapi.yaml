@@ -194,6 +194,12 @@ paths:
           schema:
             description: The passphrase or unlock key, in base64.
             type: string
+        - in: header
+          name: Weft-Backup-Second-Key
+          required: false
+          schema:
+            description: A key to try if the first one is wrong, in base64.
+            type: string
       requestBody:
         required: true
         content:
@@ -237,6 +243,12 @@ paths:
           schema:
             description: The passphrase or unlock key, in base64.
             type: string
+        - in: header
+          name: Weft-Backup-Second-Key
+          required: false
+          schema:
+            description: A key to try if the first one is wrong, in base64.
+            type: string
       requestBody:
         required: true
         content:
@@ -272,6 +284,12 @@ paths:
           required: false
           schema:
             description: The passphrase or unlock key, in base64.
+            type: string
+        - in: header
+          name: Weft-Backup-Second-Key
+          required: false
+          schema:
+            description: A key to try if the first one is wrong, in base64.
             type: string
       requestBody:
         required: true

@@ -104,7 +104,7 @@ const withCredentials: ReadonlySet<string> = new Set(["/auth", "/weft/registries
 
 /** The headers with credentials, and two that Go does not count among a request's headers. */
 const hiddenHeaders: ReadonlySet<string> = new Set([
-  ...["authorization", "x-registry-auth", "x-registry-config", "weft-backup-key"],
+  ...["authorization", "x-registry-auth", "x-registry-config", "weft-backup-key", "weft-backup-second-key"],
   ...["host", "transfer-encoding"],
 ]);
 

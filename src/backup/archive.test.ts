@@ -75,9 +75,15 @@ test("a sealed backup opens with its key alone, and only whole", async () => {
   const plain = Buffer.alloc((2 << 20) + 5, "cloth");
   const file = await whole(sealed(chunked(plain, 70_000), key));
   assert.ok(!file.includes("cloth"));
-  const open = (bytes: Uint8Array, text?: string) =>
-    whole(unsealed(chunked(bytes, 65_536), text === undefined ? undefined : new Secret(text)));
+  const open = (bytes: Uint8Array, ...texts: readonly string[]) =>
+    whole(
+      unsealed(
+        chunked(bytes, 65_536),
+        texts.map((text) => new Secret(text)),
+      ),
+    );
   assert.ok((await open(file, "warp and weft")).equals(plain));
+  assert.ok((await open(file, "warp", "warp and weft")).equals(plain));
   await assert.rejects(open(file), /only its passphrase opens it/);
   await assert.rejects(open(file, "warp"), /this key does not open the backup/);
   const frame = 4 + (1 << 20) + 29;

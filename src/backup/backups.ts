@@ -53,14 +53,14 @@ export interface RestoreReport {
 
 export interface HostRestore {
   readonly file: AsyncIterable<Uint8Array>;
-  readonly key: Secret<string> | undefined;
+  readonly keys: readonly Secret<string>[];
   /** Files for `<data root>/weft`, by name, that appear together with the restored state. */
   readonly notes?: ReadonlyMap<string, string>;
 }
 
 export interface VolumeRestore {
   readonly file: AsyncIterable<Uint8Array>;
-  readonly key: Secret<string> | undefined;
+  readonly keys: readonly Secret<string>[];
   /** The volume's name in the backup. */
   readonly name: string;
   /** Its name on this host. */
@@ -98,7 +98,7 @@ export interface Backups {
    * Reads a backup file to its end.
    * @throws {EngineError} if it is damaged, truncated or encrypted with another key.
    */
-  read(file: AsyncIterable<Uint8Array>, key: Secret<string> | undefined): Promise<BackupContents>;
+  read(file: AsyncIterable<Uint8Array>, keys: readonly Secret<string>[]): Promise<BackupContents>;
   /** The reasons why this host cannot restore a backup; empty if it can. */
   occupants(): Promise<readonly string[]>;
   /**

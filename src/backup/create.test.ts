@@ -42,7 +42,7 @@ test("a volume that was removed meanwhile is left out, and the rest is there", a
     const backups = openBackups(deps as unknown as BackupDeps);
     const { chunks } = await backups.take({ volumes: "all", images: false }, never);
     volumes = volumes.filter(({ name }) => name !== "gone");
-    const contents = await backups.read(chunks, undefined);
+    const contents = await backups.read(chunks, []);
     assert.deepEqual(
       contents.volumes.map(({ name }) => name),
       ["first", "last"],

@@ -52,8 +52,8 @@ export function openBackups(deps: BackupDeps): Backups {
       if (contents instanceof EngineError) throw contents;
       return contents;
     },
-    read: (file, key) =>
-      readBackup(file, key, async (_name, chunks) => {
+    read: (file, keys) =>
+      readBackup(file, keys, async (_name, chunks) => {
         for await (const _ of chunks); // the content must be read to be verified
       }),
     occupants: () => existingObjectsOf(deps),

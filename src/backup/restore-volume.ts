@@ -11,13 +11,13 @@ import { unpackDirectory } from "./volume-files.ts";
 /** Creates one volume from a backup. It appears only after the whole file was read and verified. */
 export async function restoreVolume(
   deps: BackupDeps,
-  { file, key, name, target }: VolumeRestore,
+  { file, keys, name, target }: VolumeRestore,
   signal: AbortSignal,
 ): Promise<VolumeRestoreReport> {
   await using staged = await deps.volumes.stage(target);
   const path = temporaryStore(deps.dataRoot, newHexId(deps.random).slice(0, 12));
   try {
-    const contents = await readBackup(file, key, async (entry, chunks) => {
+    const contents = await readBackup(file, keys, async (entry, chunks) => {
       if (entry === `volumes/${name}`) await unpackDirectory(staged.directory, chunks, signal);
       else if (entry === "weft/weft.db") await writeFile(path, chunks, { mode: 0o600, signal });
       else for await (const _ of chunks) signal.throwIfAborted();

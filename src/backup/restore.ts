@@ -25,10 +25,10 @@ const restoredNote = "weft/restored";
 /** Reads a backup file to the end. */
 export async function readBackup(
   file: AsyncIterable<Uint8Array>,
-  key: Secret<string> | undefined,
+  keys: readonly Secret<string>[],
   take: Take,
 ): Promise<BackupContents> {
-  const source = Readable.from(unsealed(file, key), { objectMode: false });
+  const source = Readable.from(unsealed(file, keys), { objectMode: false });
   const plain = createZstdDecompress();
   // With this, the reader gets the error itself, and not only the end of the stream.
   source.once("error", (error) => plain.destroy(error));
@@ -77,7 +77,7 @@ export async function existingObjectsOf(deps: BackupDeps): Promise<readonly stri
 /** Writes everything to its place, or beside it for the next start of weftd. After a failure only images remain. */
 export async function restoreBackup(
   deps: BackupDeps,
-  { file, key, notes }: HostRestore,
+  { file, keys, notes }: HostRestore,
   signal: AbortSignal,
 ): Promise<RestoreReport> {
   const occupants = await existingObjectsOf(deps);
@@ -93,7 +93,7 @@ export async function restoreBackup(
   await rm(staging, { recursive: true, force: true });
   try {
     await mkdir(join(staging, "weft"), { recursive: true, mode: 0o700 });
-    const contents = await readBackup(file, key, (name, chunks) => stage(deps, name, chunks, signal));
+    const contents = await readBackup(file, keys, (name, chunks) => stage(deps, name, chunks, signal));
     const warnings = await restoreImages(deps, contents, staging, signal);
     for (const { id, parent } of contents.containers) {
       made.push(id);

@@ -46,7 +46,7 @@ export async function* sealed(source: AsyncIterable<Uint8Array>, key: BackupKey)
  */
 export async function* unsealed(
   source: AsyncIterable<Uint8Array>,
-  key: Secret<string> | undefined,
+  keys: readonly Secret<string>[],
 ): AsyncGenerator<Uint8Array> {
   const reader = new Reader(source);
   const head = await reader.peek(magic.length);
@@ -56,24 +56,25 @@ export async function* unsealed(
   }
   const opener = await reader.line();
   const what = opener === "unlock-key" ? "the unlock key of its swarm" : "its passphrase";
-  if (key === undefined) throw new EngineError("unauthenticated", `the backup is encrypted: only ${what} opens it`);
+  if (keys.length === 0) throw new EngineError("unauthenticated", `the backup is encrypted: only ${what} opens it`);
   const salt = await reader.take(saltBytes);
-  const seal = await sealOf(key, salt);
+  let seals = await Promise.all(keys.map((key) => sealOf(key, salt)));
   for (let at = 0; ; at++) {
     const length = (await reader.take(4)).readUInt32BE();
     if (length > maxSealedBytes) throw damaged();
     const frame = await reader.take(length);
     const isLast = await reader.isAtEnd();
-    const plain = opened(seal, frame, placeOf(at, isLast));
-    if (plain !== undefined) {
-      yield plain;
-      if (isLast) return;
-      continue;
-    }
-    if (at === 0 && opened(seal, frame, placeOf(0, !isLast)) === undefined) {
+    // The first frame shows which key is the right one.
+    if (at === 0)
+      seals = seals.filter((one) => opened(one, frame, placeOf(0, isLast)) ?? opened(one, frame, placeOf(0, !isLast)));
+    const [seal] = seals;
+    if (seal === undefined) {
       throw new EngineError("unauthenticated", `this key does not open the backup; only ${what} does`);
     }
-    throw damaged();
+    const plain = opened(seal, frame, placeOf(at, isLast));
+    if (plain === undefined) throw damaged();
+    yield plain;
+    if (isLast) return;
   }
 }
 

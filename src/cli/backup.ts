@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { open, readdir, readFile, rm, stat } from "node:fs/promises";
+import { open, readdir, rm, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { addAbortSignal } from "node:stream";
 import { pipeline } from "node:stream/promises";
@@ -14,6 +14,7 @@ import type { Command, ParsedArguments } from "./command.ts";
 import { restartOf } from "./daemon.ts";
 import type { OptionValue } from "./option-values.ts";
 import { print } from "./output.ts";
+import { readPassword } from "./secret-file.ts";
 import { callWeft, noTimeout, openWeft } from "./weft-api.ts";
 
 const passphrase = {
@@ -102,14 +103,14 @@ async function backup(
   { words: [file = "", ...names], has, value }: ParsedArguments,
   signal: AbortSignal,
 ): Promise<void> {
-  const key = await keyOf(value("passphrase-file"));
+  const key = await readPassword(value("passphrase-file"), "passphrase");
   const maxPauseMs = parseGoDuration(value("max-pause") ?? "");
   const body = {
     volumes: has("volumes") ? (names.length > 0 ? names : ("all" as const)) : [],
     ...(has("consistent") && { consistent: { maxPauseMs } }),
     ...(has("skip-old-copies") && { skipOldCopies: true }),
     images: has("images"),
-    ...(key === undefined ? {} : { passphrase: key }),
+    ...(key === undefined ? {} : { passphrase: key.text }),
   };
   let id = "";
   async function* download(until: AbortSignal): AsyncIterable<Uint8Array> {
@@ -222,9 +223,12 @@ function nextSteps({ swarm }: BackupContents): string {
 }
 
 async function uploadOf({ words: [file = ""], value }: ParsedArguments) {
-  const key = await keyOf(value("passphrase-file"));
+  const key = await readPassword(value("passphrase-file"), "passphrase");
   const upload = file === "-" ? process.stdin : await opened(file);
-  const headers = key === undefined ? {} : { "weft-backup-key": Buffer.from(key).toString("base64") };
+  const headers = {
+    ...(key && { "weft-backup-key": Buffer.from(key.text).toString("base64") }),
+    ...(key?.raw && { "weft-backup-second-key": Buffer.from(key.raw).toString("base64") }),
+  };
   return { upload, headers, timeoutMs: noTimeout };
 }
 
@@ -234,15 +238,4 @@ async function opened(file: string): Promise<NodeJS.ReadableStream> {
   } catch (error) {
     throw new Error(`cannot read the backup ${file}: ${messageOf(error)}`, { cause: error });
   }
-}
-
-/** The first line of a file. @throws {Error} if it is empty. */
-export async function keyOf(path: string | undefined, what = "passphrase"): Promise<string | undefined> {
-  if (path === undefined) return undefined;
-  const text = await readFile(path, "utf8").catch((error: unknown) => {
-    throw new Error(`cannot read the ${what}: ${messageOf(error)}`, { cause: error });
-  });
-  const [line = ""] = text.split(/\r?\n/);
-  if (line === "") throw new Error(`the first line of ${path} is empty: expected a ${what}`);
-  return line;
 }

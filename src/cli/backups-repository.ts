@@ -1,9 +1,8 @@
 // Collects the credentials of a repository from where restic's users keep them.
 import { spawnSync } from "node:child_process";
-import { readFile } from "node:fs/promises";
 import { messageOf } from "../base/errors.ts";
-import { keyOf } from "./backup.ts";
 import type { ParsedArguments } from "./command.ts";
+import { readPassword, readSecret } from "./secret-file.ts";
 
 export const repositoryOptions = {
   "password-file": { value: "PATH", about: "a file whose first line is the repository's password" },
@@ -15,19 +14,40 @@ export const repositoryHelp = `REPOSITORY is s3:https://HOST/BUCKET/PATH, sftp:U
 S3 takes AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_DEFAULT_REGION from the environment. A REST server takes
 RESTIC_REST_USERNAME and RESTIC_REST_PASSWORD.`;
 
+export type RepositoryBody = Awaited<ReturnType<typeof repositoryOf>> & { readonly password?: string };
+
+/** Calls `use` with the repository and its password, and again with the raw password if restic rejects the first. */
+export async function withRepository<T>(
+  location: string,
+  given: Pick<ParsedArguments, "value">,
+  use: (repository: RepositoryBody) => Promise<T>,
+): Promise<T> {
+  const password = await readPassword(given.value("password-file"), "password");
+  const repository = await repositoryOf(location, given);
+  if (password === undefined) return await use(repository);
+  const { text, raw } = password;
+  if (text.includes("\0")) throw new Error("the password has NUL characters: save its file as UTF-8");
+  try {
+    return await use({ ...repository, password: text });
+  } catch (error) {
+    // These are restic's words. Managers of 0.4.0 report the failure of a recovery without a code.
+    if (raw === undefined || raw.includes("\0") || !/wrong password/.test(messageOf(error))) throw error;
+    return await use({ ...repository, password: raw });
+  }
+}
+
+/** The location with the credentials of its storage. */
 export async function repositoryOf(
   location: string,
   { value }: Pick<ParsedArguments, "value">,
   environment = process.env,
 ) {
-  const password = await keyOf(value("password-file"), "password");
-  const common = { location, ...(password !== undefined && { password }) };
   if (location.startsWith("s3:")) {
     const variable = (name: string) => environment[`AWS_${name}`] ?? "";
     if (variable("SESSION_TOKEN") !== "")
       throw new Error("AWS_SESSION_TOKEN is set, but backups need keys that do not expire");
     return {
-      ...common,
+      location,
       s3KeyId: variable("ACCESS_KEY_ID"),
       s3Secret: variable("SECRET_ACCESS_KEY"),
       s3Region: variable("DEFAULT_REGION"),
@@ -35,17 +55,15 @@ export async function repositoryOf(
   }
   const keyPath = value("ssh-key");
   if (location.startsWith("sftp:") && keyPath !== undefined) {
-    const sshKey = await readFile(keyPath, "utf8").catch((cause: unknown) => {
-      throw new Error(`cannot read the key: ${messageOf(cause)}`, { cause });
-    });
-    return { ...common, sshKey: sshKey.replaceAll("\r", ""), knownHosts: knownHostOf(location, value("known-hosts")) };
+    const sshKey = await readSecret(keyPath, "key");
+    return { location, sshKey, knownHosts: knownHostOf(location, value("known-hosts")) };
   }
   const url = location.startsWith("rest:") ? URL.parse(location.slice("rest:".length)) : null;
   const user = environment["RESTIC_REST_USERNAME"];
-  if (url === null || url.username !== "" || !user) return common;
+  if (url === null || url.username !== "" || !user) return { location };
   url.username = encodeURIComponent(user);
   url.password = encodeURIComponent(environment["RESTIC_REST_PASSWORD"] ?? "");
-  return { ...common, location: `rest:${url}` };
+  return { location: `rest:${url}` };
 }
 
 /** The server's lines of a known_hosts file, whose names may be hashed. */

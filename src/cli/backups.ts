@@ -5,7 +5,7 @@ import { parseGoDuration } from "../base/go-values.ts";
 import { ageOf } from "../base/human-duration.ts";
 import { humanSize } from "../base/human-size.ts";
 import { restartTimeoutMs } from "./backup.ts";
-import { repositoryHelp, repositoryOf, repositoryOptions } from "./backups-repository.ts";
+import { type RepositoryBody, repositoryHelp, repositoryOptions, withRepository } from "./backups-repository.ts";
 import { areBackupsWell, formatBackups, formatSettings, resumeAdvice } from "./backups-status.ts";
 import type { Command, Option, ParsedArguments } from "./command.ts";
 import { restartOf } from "./daemon.ts";
@@ -162,11 +162,17 @@ export const volumeRestoreCommand: Command = {
 };
 
 async function enable(given: ParsedArguments, signal: AbortSignal): Promise<number> {
-  const {
-    words: [location],
-    value,
-  } = given;
-  let repository = location === undefined ? undefined : await repositoryOf(location, given);
+  const [location] = given.words;
+  if (location === undefined) return await enableAt(undefined, given, signal);
+  return await withRepository(location, given, (repository) => enableAt(repository, given, signal));
+}
+
+async function enableAt(
+  wanted: RepositoryBody | undefined,
+  { value }: ParsedArguments,
+  signal: AbortSignal,
+): Promise<number> {
+  let repository = wanted;
   if (repository !== undefined && repository.password === undefined) {
     const { content } = await callWeft(
       "POST /weft/backups/probe",
@@ -219,12 +225,14 @@ async function list({ words, has }: ParsedArguments, signal: AbortSignal): Promi
 }
 
 async function recover(given: ParsedArguments, signal: AbortSignal): Promise<number> {
-  const {
-    words: [location = ""],
-    value,
-    has,
-  } = given;
-  const repository = await repositoryOf(location, given);
+  return await withRepository(given.words[0] ?? "", given, (repository) => recoverFrom(repository, given, signal));
+}
+
+async function recoverFrom(
+  repository: RepositoryBody,
+  { value, has }: ParsedArguments,
+  signal: AbortSignal,
+): Promise<number> {
   const body = {
     repository,
     advertiseAddress: value("advertise-addr") ?? "",

@@ -1,9 +1,9 @@
-import { readFile } from "node:fs/promises";
-import { EngineError, messageOf } from "../base/errors.ts";
+import { EngineError } from "../base/errors.ts";
 import { type Daemon, openDashboard, readPage } from "../ui/mod.ts";
 import type { Command } from "./command.ts";
 import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
 import { printLine } from "./output.ts";
+import { readSecret } from "./secret-file.ts";
 
 /** The port for the dashboard: "weft" on a telephone's keys. */
 const usualPort = 9338;
@@ -73,9 +73,8 @@ export function parseListen(text: string | undefined): { host: string; port: num
 
 async function readTls(certFile: string | undefined, keyFile: string | undefined) {
   if (certFile === undefined || keyFile === undefined) return undefined;
-  const read = (path: string) =>
-    readFile(path).catch((cause: unknown) => {
-      throw new EngineError("invalid", `weft dashboard: cannot read ${path}: ${messageOf(cause)}`, { cause });
-    });
-  return { cert: await read(certFile), key: await read(keyFile) };
+  return {
+    cert: Buffer.from(await readSecret(certFile, "certificate")),
+    key: Buffer.from(await readSecret(keyFile, "key")),
+  };
 }

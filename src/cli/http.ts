@@ -5,6 +5,7 @@ import { getOwn } from "../base/records.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
 import { print, table } from "./output.ts";
+import { readSecret } from "./secret-file.ts";
 import { readTraefikFiles } from "./traefik-files.ts";
 import { callWeft, noTimeout } from "./weft-api.ts";
 
@@ -220,7 +221,7 @@ function dnsProviderOf({ value }: Pick<ParsedArguments, "value">) {
 }
 
 async function readBinding(file: string) {
-  const [keyId = "", macKey = "", ...more] = (await readFile(file, "utf8")).trim().split(/\s+/);
+  const [keyId = "", macKey = "", ...more] = (await readSecret(file, "file of --eab")).trim().split(/\s+/);
   if (macKey !== "" && more.length === 0) return { keyId, macKey };
   throw new Error(`${file} must contain two words for --eab: the key id and the HMAC key`);
 }

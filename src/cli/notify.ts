@@ -1,7 +1,7 @@
-import { text } from "node:stream/consumers";
 import type { NotificationReceiver } from "../api/mod.ts";
 import type { Command } from "./command.ts";
 import { print, printLine, table, warn } from "./output.ts";
+import { readSecret } from "./secret-file.ts";
 import { callWeft } from "./weft-api.ts";
 
 const receiverName = { name: "NAME", about: "the receiver's name, as in 'weft notify ls'" };
@@ -29,7 +29,7 @@ export const notifyCommands: readonly Command[] = [
     example: "weft notify add --name ops - < url.txt",
     run: async ({ words: [word = ""], value }, signal) => {
       if (word === "-" && process.stdin.isTTY) process.stderr.write("Paste the URL, then press Enter and Ctrl-D.\n");
-      const url = (word === "-" ? await text(process.stdin) : word).trim();
+      const url = (word === "-" ? await readSecret(process.stdin, "URL") : word).trim();
       const body = { url, name: value("name"), format: value("format") };
       const { receiver, warnings } = await callWeft("POST /weft/notifications", { body }, signal);
       for (const warning of warnings) warn(warning);

@@ -1,6 +1,7 @@
 import type { RegistryLogin } from "../api/mod.ts";
 import type { Command } from "./command.ts";
 import { print, table } from "./output.ts";
+import { readSecret } from "./secret-file.ts";
 import { callWeft } from "./weft-api.ts";
 
 const server = { name: "SERVER[/PATH]", about: "the registry, or a path in it such as registry.example.com/team" };
@@ -21,8 +22,8 @@ export const registryCommands: readonly Command[] = [
     example: "weft registry login -u deploy --password-stdin registry.example.com < password",
     run: async ({ words: [name = ""], value }, signal) => {
       const username = value("username") ?? "";
-      const input = Buffer.concat(await Array.fromAsync(process.stdin)).toString();
-      const password = input.replace(/\r?\n$/, "");
+      const input = await readSecret(process.stdin, "password");
+      const password = input.replace(/\n$/, "");
       await callWeft("POST /weft/registries", { body: { server: name, username, password } }, signal);
       process.stdout.write(`Login Succeeded. All services use it to pull from ${name}.\n`);
       return 0;

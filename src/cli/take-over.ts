@@ -1,7 +1,7 @@
 import { Secret } from "../base/secret.ts";
-import { keyOf } from "./backup.ts";
 import type { Command } from "./command.ts";
 import { print, printLine } from "./output.ts";
+import { readPassword } from "./secret-file.ts";
 
 export const takeOverCommand: Command = {
   name: "take-over",
@@ -12,6 +12,7 @@ export const takeOverCommand: Command = {
     check: { about: "only report what can and cannot be migrated, and why", overrides: ["back", "finish"] },
     json: { about: "print JSON", requires: ["check"] },
     leave: { about: "continue even if something cannot be migrated" },
+    "accept-exposure": { about: "continue even if a protection is lost, such as the rules in DOCKER-USER" },
     "unlock-key-file": { value: "PATH", about: "a file containing the unlock key of a locked swarm" },
     back: { about: "roll back to Docker, keeping the latest files in containers and volumes", excludes: ["finish"] },
     finish: { about: "make Weft independent of Docker's directories; you cannot roll back afterwards" },
@@ -19,17 +20,21 @@ export const takeOverCommand: Command = {
   example: "weft take-over --check",
   run: async (given, signal) => {
     // This module is large, and other commands do not need it.
-    const room = await import("../take-over/mod.ts");
-    const key = await keyOf(given.value("unlock-key-file"), "unlock key");
-    const options = { leave: given.has("leave"), unlockKey: key === undefined ? undefined : new Secret(key) };
+    const migration = await import("../take-over/mod.ts");
+    const key = await readPassword(given.value("unlock-key-file"), "unlock key");
+    const options = {
+      leave: given.has("leave"),
+      acceptsExposure: given.has("accept-exposure"),
+      unlockKey: key && new Secret(key.text),
+    };
     if (given.has("check")) {
-      const report = await room.checkTakeOver(options, signal);
-      print(room.formatReport(report), report, given.has("json"));
+      const report = await migration.checkTakeOver(options, signal);
+      print(migration.formatReport(report), report, given.has("json"));
       return report.isPossible ? 0 : 1;
     }
-    if (given.has("finish")) await room.finish(printLine, signal);
-    else if (given.has("back")) await room.goBack(options, printLine, signal);
-    else await room.takeOver(options, printLine, signal);
+    if (given.has("finish")) await migration.finish(printLine, signal);
+    else if (given.has("back")) await migration.goBack(options, printLine, signal);
+    else await migration.takeOver(options, printLine, signal);
     return 0;
   },
 };

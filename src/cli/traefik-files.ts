@@ -1,5 +1,6 @@
 import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
+import { decodeText } from "../base/decode-text.ts";
 import { messageOf } from "../base/errors.ts";
 
 const maxBytes = 1024 * 1024;
@@ -14,7 +15,7 @@ export async function readTraefikFiles(paths: readonly string[]): Promise<{ name
       bytes += found.size;
       if (!found.isFile()) throw new Error(`${name} is not a regular file`);
       if (bytes > maxBytes) throw new Error("the files are larger than 1 MiB");
-      files.push({ name, text: textOf(await readFile(name)) });
+      files.push({ name, text: decodeText(await readFile(name)) });
     }
     if (files.length === 0) throw new Error("it needs the name of a file or directory");
   } catch (error) {
@@ -28,10 +29,4 @@ async function namesIn(path: string): Promise<readonly string[]> {
   const names = (await readdir(path, { recursive: true })).filter((name) => /\.(toml|ya?ml)$/i.test(name));
   if (names.length === 0) throw new Error(`${path} has no .yml, .yaml or .toml file`);
   return names.sort().map((name) => join(path, name));
-}
-
-/** Traefik also reads UTF-16 with a byte order mark. */
-function textOf(data: Buffer): string {
-  const mark = data.toString("hex", 0, 2);
-  return new TextDecoder(mark === "fffe" ? "utf-16le" : mark === "feff" ? "utf-16be" : "utf-8").decode(data);
 }

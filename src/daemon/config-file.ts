@@ -1,4 +1,5 @@
 import { readFile } from "node:fs/promises";
+import { encodingOf } from "../base/decode-text.ts";
 import { messageOf } from "../base/errors.ts";
 import { parseForeignJson } from "../base/json.ts";
 import { findJsonSyntaxError } from "../base/json-syntax.ts";
@@ -37,9 +38,7 @@ export async function readConfigFile(
  * @throws {SyntaxError} for anything else, so that no character is misread.
  */
 export function textOf(path: string, bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const encoding =
-    first === 0xff && second === 0xfe ? "utf-16le" : first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
+  const encoding = encodingOf(bytes);
   let text: string;
   try {
     text = new TextDecoder(encoding, { fatal: true }).decode(bytes);

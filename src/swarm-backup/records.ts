@@ -135,10 +135,10 @@ export async function openRecords(
     entry,
   }: { readonly repository: Repository; readonly entry: Pick<RecordsEntry, "entryId" | "isLocked"> },
   signal: AbortSignal,
-): Promise<{ readonly file: AsyncIterable<Uint8Array>; readonly key: Secret<string> | undefined }> {
+): Promise<{ readonly file: AsyncIterable<Uint8Array>; readonly keys: readonly Secret<string>[] }> {
   const dump = (path: string) => restic.dump(repository.ofSwarm(), { id: entry.entryId, path }, signal);
   const key = entry.isLocked
     ? Buffer.concat(await Array.fromAsync(dump(recordsPaths.unlockKey))).toString()
     : undefined;
-  return { file: dump(`/data/${recordsPaths.fileName}`), key: key === undefined ? undefined : new Secret(key) };
+  return { file: dump(`/data/${recordsPaths.fileName}`), keys: key === undefined ? [] : [new Secret(key)] };
 }

@@ -117,9 +117,9 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
   await loadImages(deps, { ...request, images: entry.images }, signal);
   const { nodeId, entryId, isLocked } = entry;
   const state: Recovery = { phase: "records", nodeId, entryId, isLocked, atMs, keepNodes };
-  const { file, key } = await openRecords(deps, { repository, entry }, signal);
+  const { file, keys } = await openRecords(deps, { repository, entry }, signal);
   const { contents } = await backups.restore(
-    { file, key, notes: new Map([[fileName, JSON.stringify(state)]]) },
+    { file, keys, notes: new Map([[fileName, JSON.stringify(state)]]) },
     signal,
   );
   const { services, secrets, configs } = contents.swarm;
@@ -171,7 +171,9 @@ async function takeOverSwarm(
   const { swarm } = deps;
   const { repository, state, advertiseAddress, report } = request;
   if (swarm.info().state === "locked") {
-    const { key } = await openRecords(deps, { repository, entry: state }, signal);
+    const {
+      keys: [key],
+    } = await openRecords(deps, { repository, entry: state }, signal);
     await swarm.unlock(key ?? new Secret(""), signal).catch((error: unknown) => {
       // One of several managers is unlocked, and then finds no leader.
       if (swarm.info().state === "locked") throw error;

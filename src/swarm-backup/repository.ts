@@ -88,8 +88,12 @@ function splitPassword(location: string): { readonly rest: string; readonly pass
   return { rest: before === undefined ? location : `${before}${after}`, password };
 }
 
-function problemOf({ location, s3KeyId, s3Secret, sshKey, knownHosts }: RepositoryFields): string | undefined {
+function problemOf(fields: RepositoryFields): string | undefined {
+  const { location, s3KeyId, s3Secret, sshKey, knownHosts } = fields;
   if (/[\s\p{Cc}]/u.test(location)) return "it contains white space or a control character";
+  // Node's error for such a variable would quote it.
+  if (Object.values(fields).some((text) => text.includes("\0")))
+    return "its password or key has NUL characters: save it as UTF-8";
   if (/^s3:(https?:\/\/)?[\w[][^/@]*\/[^/]/.test(location)) {
     // Without keys, restic would ask the host's metadata service, and nodes would differ in what they may do.
     return s3KeyId !== "" && s3Secret !== "" ? undefined : "S3 needs AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY";

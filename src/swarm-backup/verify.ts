@@ -71,8 +71,8 @@ async function verifyRecords(
 ): Promise<number> {
   const entry = catalogue.records.at(-1);
   if (entry === undefined) throw new EngineError("not-found", "they have no snapshot: see weft backups status");
-  const { file, key } = await openRecords(deps, { repository, entry }, signal);
-  await deps.backups.read(file, key);
+  const { file, keys } = await openRecords(deps, { repository, entry }, signal);
+  await deps.backups.read(file, keys);
   // restic checks each piece against its hash.
   const read = (_image: unknown, archive: AsyncIterable<Uint8Array>) =>
     pipeline(archive, new Writable({ write: (_chunk, _encoding, next) => next() }));

@@ -77,6 +77,7 @@ const volumeRestoreReport = namedObject("VolumeRestoreReport", {
 
 const keyHeader = z.object({
   "Weft-Backup-Key": z.string().optional().describe("The passphrase or unlock key, in base64."),
+  "Weft-Backup-Second-Key": z.string().optional().describe("A key to try if the first one is wrong, in base64."),
 });
 
 export const backupOperations = {

@@ -12,7 +12,7 @@ import { jsonRoute, streamRoute } from "./contract-route.ts";
 export const weftBackupRoutes: readonly Route[] = [
   streamRoute("POST /weft/backup", { handle: take }),
   jsonRoute("GET /weft/backup/{id}", ({ params }, { backups }) => backups.contents(params["id"] ?? "")),
-  jsonRoute("POST /weft/backup/read", async (call, { backups }) => await backups.read(call.body, keyOf(call))),
+  jsonRoute("POST /weft/backup/read", async (call, { backups }) => await backups.read(call.body, keysOf(call))),
   jsonRoute("GET /weft/restore", async (_call, { backups }) => ({ occupants: await backups.occupants() })),
   jsonRoute("POST /weft/restore", restore),
   jsonRoute("POST /weft/restore/volume", restoreVolume),
@@ -35,7 +35,7 @@ async function take(call: Call, { backups }: ApiModules): Promise<Reply> {
 }
 
 async function restore(call: Call, { backups }: ApiModules) {
-  const report = await backups.restore({ file: call.body, key: keyOf(call) }, call.gone);
+  const report = await backups.restore({ file: call.body, keys: keysOf(call) }, call.gone);
   restartAfterResponse(call, backups);
   return report;
 }
@@ -50,11 +50,12 @@ export function restartAfterResponse(call: Call, backups: ApiModules["backups"])
 async function restoreVolume(call: Call, { backups }: ApiModules) {
   const name = call.query.text("name");
   const target = call.query.text("as") || name;
-  return await backups.restoreVolume({ file: call.body, key: keyOf(call), name, target }, call.gone);
+  return await backups.restoreVolume({ file: call.body, keys: keysOf(call), name, target }, call.gone);
 }
 
-/** The passphrase from the header. It is in base64, because it may contain any characters. */
-function keyOf({ headers }: Call): Secret<string> | undefined {
-  const given = headers["weft-backup-key"];
-  return typeof given === "string" ? new Secret(Buffer.from(given, "base64").toString("utf8")) : undefined;
+/** The passphrases from the headers. They are in base64, because they may contain any characters. */
+function keysOf({ headers }: Call): readonly Secret<string>[] {
+  return [headers["weft-backup-key"], headers["weft-backup-second-key"]]
+    .filter((given) => typeof given === "string")
+    .map((given) => new Secret(Buffer.from(given, "base64").toString("utf8")));
 }
