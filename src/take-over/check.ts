@@ -6,13 +6,13 @@ import { promisify } from "node:util";
 import * as z from "zod";
 import { messageOf } from "../base/errors.ts";
 import { launcher } from "../base/installation.ts";
-import { findProgram } from "../base/programs.ts";
 import type { ContainerRecord } from "../engine/mod.ts";
-import { hostPaths, requirePrograms, run } from "../host/mod.ts";
+import { hostPaths, requirePrograms } from "../host/mod.ts";
 import { findPlugin, pluginDirectories, predefinedNames } from "../network/mod.ts";
 import { text, texts } from "../wire/json/go-fields.ts";
 import { parts } from "./all-parts.ts";
 import { checkInstallation } from "./check-installation.ts";
+import { checkProtection } from "./check-protection.ts";
 import { inherit } from "./dockerd.ts";
 import { readManagedPlugins } from "./formats/docker-files.ts";
 import { type Facts, hasOwnState, remappedUsers } from "./host.ts";
@@ -38,7 +38,7 @@ export async function checkHost(facts: Facts, signal: AbortSignal): Promise<read
     ...imageFindings(facts),
     ...things(facts),
     ...(await checkInstallation(facts)),
-    ...(await userRules()),
+    ...(await checkProtection(facts.dockerd)),
   ];
   const others = await Promise.all(parts.map((part) => part.check(docker, signal)));
   return [...own, ...others.flat()];
@@ -185,17 +185,4 @@ function things({ converted, ran }: Facts): readonly Finding[] {
           ),
         ]),
   ];
-}
-
-/** Finds rules that the administrator has put into Docker's chain. */
-async function userRules(): Promise<readonly Finding[]> {
-  for (const program of ["iptables", "ip6tables"]) {
-    if (findProgram(program) === undefined) continue;
-    const listed = await run([program, "-w", "-S", "DOCKER-USER"]).catch(() => "");
-    const own = listed.split("\n").filter((line) => line.startsWith("-A") && line !== "-A DOCKER-USER -j RETURN");
-    if (own.length === 0) continue;
-    const text = "the rules in the chain DOCKER-USER will have no effect: put them into the table inet user-weft";
-    return [{ kind: "differs", about: "firewall", text }];
-  }
-  return [];
 }

@@ -23,9 +23,10 @@ export interface Finding {
    * - `comes`: it is there afterwards
    * - `differs`: it comes with a difference, or nobody will miss it
    * - `stays`: it does not come, and the administrator must agree (`--leave`)
+   * - `exposes`: a protection is lost, and the administrator must agree (`--accept-exposure`)
    * - `stops`: the host cannot be taken over until somebody changes this
    */
-  readonly kind: "comes" | "differs" | "stays" | "stops";
+  readonly kind: "comes" | "differs" | "stays" | "exposes" | "stops";
   /** The kind of things that this is about, such as `images`. */
   readonly about: string;
   /** A sentence for the administrator: what was found, and what to do. */

@@ -19,6 +19,7 @@ export async function checkTakeOver(
 
 const titles: readonly (readonly [Finding["kind"], string])[] = [
   ["stops", "Blocks the migration"],
+  ["exposes", "Will lose its protection (needs --accept-exposure)"],
   ["stays", "Will not be migrated (needs --leave)"],
   ["differs", "Will be different"],
   ["comes", "Will be migrated"],

@@ -20,6 +20,7 @@ import { relocate } from "./image-store.ts";
 import { isInterrupted, type Journal, type Move, readJournal, writeJournal } from "./journal.ts";
 import { endLeftovers, removeLeftovers, removeNamespaces } from "./leftovers.ts";
 import { containerdRoot, Links } from "./links.ts";
+import type { Finding } from "./parts.ts";
 import { dockerService, startWeftd } from "./service.ts";
 import { moveSnapshots } from "./snapshots.ts";
 import { convertAll, markContainer, writeState } from "./state.ts";
@@ -29,6 +30,8 @@ const { dataRoot } = hostPaths;
 export interface TakeOverOptions {
   /** Whether to go on without what cannot come. */
   readonly leave: boolean;
+  /** Whether to go on although a protection is lost. */
+  readonly acceptsExposure: boolean;
   /** The key of a locked swarm, if dockerd does not run and cannot tell it. */
   readonly unlockKey: Secret<string> | undefined;
 }
@@ -36,10 +39,10 @@ export interface TakeOverOptions {
 /**
  * Takes this host over from Docker. Everything that takes long is done while dockerd runs. If this is interrupted, it
  * can be started again, at any point.
- * @throws {EngineError} before anything has changed if something cannot come and `leave` is false.
+ * @throws {EngineError} before anything has changed if there is a finding that the options do not accept.
  */
 export async function takeOver(
-  { leave, unlockKey }: TakeOverOptions,
+  { leave, acceptsExposure, unlockKey }: TakeOverOptions,
   print: Print,
   signal: AbortSignal,
 ): Promise<void> {
@@ -53,11 +56,10 @@ export async function takeOver(
   }
   const facts = await gatherFacts(unlockKey, signal);
   const findings = await checkHost(facts, signal);
-  const stops = findings.filter(({ kind }) => kind === "stops" || (kind === "stays" && !leave));
-  if (stops.length > 0) {
-    const help = stops.every(({ kind }) => kind === "stays") ? "; with --leave the rest is taken over without it" : "";
-    throw new EngineError("conflict", `cannot take over this host: ${stops.map(({ text }) => text).join("; ")}${help}`);
-  }
+  // The run that stopped Docker had the consent, and the containers are down until this one ends.
+  const isContinued = isInterrupted(earlier) && facts.dockerd.pid === undefined;
+  requireConsent(findings, { leave, acceptsExposure: acceptsExposure || isContinued });
+  for (const { kind, text } of findings) if (kind === "exposes") print(`Warning: ${text}`);
   const { dockerd, converted } = facts;
   const root = stablePathOf(facts.docker.root);
   const service = dockerService(dockerd);
@@ -107,6 +109,23 @@ export async function takeOver(
   print(
     `Weft is up ${since(stopping)} after Docker was asked to stop, and starts the containers that were running (${ran.length})`,
   );
+}
+
+function requireConsent(
+  findings: readonly Finding[],
+  { leave, acceptsExposure }: Omit<TakeOverOptions, "unlockKey">,
+): void {
+  const blockers = findings.filter(
+    ({ kind }) => kind === "stops" || (kind === "stays" && !leave) || (kind === "exposes" && !acceptsExposure),
+  );
+  if (blockers.length === 0) return;
+  const kinds = new Set(blockers.map(({ kind }) => kind));
+  const texts = blockers.map(({ text }) => text);
+  if (!kinds.has("stops")) {
+    if (kinds.has("stays")) texts.push("with --leave the rest is taken over without it");
+    if (kinds.has("exposes")) texts.push("if the protection is replaced or not needed, add --accept-exposure");
+  }
+  throw new EngineError("conflict", `cannot take over this host: ${texts.join("; ")}`);
 }
 
 /** Adds to an error what to do next. */

@@ -1,0 +1,44 @@
+// A port that the administrator has closed in Docker's chain stays closed for a client on another host.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { toolboxArchive } from "../../../src/lab/mod.ts";
+import { eventually } from "../../support/lab.ts";
+import { dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
+
+const addClient = `ip netns add client
+  ip link add outside type veth peer name eth0 netns client
+  ip address add 198.51.100.1/24 dev outside; ip link set outside up
+  ip -n client address add 198.51.100.2/24 dev eth0; ip -n client link set eth0 up`;
+const userTable = `table inet user-weft {
+  chain forward {
+    type filter hook forward priority filter - 20;
+    meta l4proto tcp ct original proto-dst 8080 drop
+  }
+}`;
+
+test("weft take-over does not open what DOCKER-USER has closed", async () => {
+  await using host = await WholeHost.open(dockerTools);
+  await host.ok(startDockerd);
+  await host.ok(`${addClient}
+    docker import ${await toolboxArchive()} toolbox
+    docker run -d --stop-signal KILL -p 8080:80 -p 8081:80 toolbox httpd -f
+    iptables -I DOCKER-USER -p tcp -m conntrack --ctorigdstport 8080 -j DROP`);
+  const isOpen = async (port: number) =>
+    (await host.run(`nsenter --net=/run/netns/client curl -s -m 2 http://198.51.100.1:${port}/`)).code === 0;
+  const checkPorts = async () => {
+    await eventually("the other port answers", () => isOpen(8081));
+    assert.equal(await isOpen(8080), false);
+  };
+  await checkPorts();
+
+  assert.match(await host.ok("weft take-over --check"), /needs --accept-exposure\):\n {2}firewall: .*DOCKER-USER/);
+  const refused = await host.run("weft take-over --leave");
+  assert.equal(refused.code, 1);
+  assert.match(refused.stderr, /DOCKER-USER .*inet user-weft.*--accept-exposure/);
+  await checkPorts();
+
+  await host.ok(`echo '${userTable}' | nft -f -`);
+  assert.match(await host.ok("weft take-over --accept-exposure"), /^Warning: the rules in the chain DOCKER-USER/m);
+  await host.ok("docker version -f '{{.Server.Platform.Name}}' | grep -q Weft");
+  await checkPorts();
+});
