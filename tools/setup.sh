@@ -219,6 +219,22 @@ setup_first_tests() {
   setup_any_haproxy
   unpack_packages bookworm docker-20 docker.io
   unpack_packages here etcd etcd-server
+  setup_shop
+}
+
+# Gets what the scenario in test/shop uses: the base images of examples/shop, Compose, and storage for backups.
+setup_shop() {
+  need_packages restic
+  unpack_packages here rclone rclone
+  unpack_packages sid buildx docker-buildx docker-compose
+  setup_postgres
+  unpack_packages bookworm shop +nginx +redis-tools +python3.11 +python3.11-minimal +python3-psycopg2 \
+    python3-gunicorn python3-pkg-resources python3-redis python3-async-timeout python3-packaging \
+    python3-alembic python3-sqlalchemy python3-mako python3-markupsafe python3-typing-extensions
+  set -- "$home/tools/shop-images" "$home/.weft/tools/shop"
+  ! cmp -s "$1" "$2/made-by" || return 0
+  say "making the base images of examples/shop in .weft/tools/shop"
+  "$1" "$2" && cp "$1" "$2/made-by" || fail "could not make the base images of examples/shop"
 }
 
 # Installs what the tests on booted hosts use: they make Debian systems and the package, and pull from a registry.
@@ -277,7 +293,6 @@ setup_test_peers() {
   unpack_packages bookworm etcd-3.4 etcd-server
   unpack_packages trixie etcd-3.5 etcd-server
   unpack_packages sid docker-28 docker.io docker-cli
-  unpack_packages sid buildx docker-buildx docker-compose
   # Debian 11 is the last release with Consul, and with a dockerd that can use it.
   unpack_packages bullseye consul consul
   unpack_packages bullseye docker-20-consul docker.io/bullseye
