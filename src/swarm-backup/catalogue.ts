@@ -23,6 +23,10 @@ export const savedVolume = z.object({
   bytes: z.number().min(0),
   services: z.array(z.string()),
   labels: z.record(z.string(), z.string()),
+  /** The snapshots of a stack that fit each other have the same. */
+  round: z.string().optional(),
+  /** The stack's last successful release when the round began. */
+  release: z.number().optional(),
 });
 const savedRecords = z.object({
   swarmId: z.string(),

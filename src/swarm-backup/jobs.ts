@@ -86,7 +86,7 @@ export class Jobs {
     throw new EngineError("conflict", "another swarm has taken the repository over");
   }
 
-  #saveVolumes(target: Target, { nodeId, items }: Extract<Job, { kind: "volumes" }>, signal: AbortSignal) {
+  #saveVolumes(target: Target, { nodeId, items, round }: Extract<Job, { kind: "volumes" }>, signal: AbortSignal) {
     const { swarm, restic, clock } = this.#deps;
     const { repository } = target;
     const repositories = items.map(({ name }) => repository.ofVolume(name));
@@ -119,7 +119,7 @@ export class Jobs {
       const timeMs = Math.min(startMs + Math.ceil(Math.max(copiedAfterMs, 0)), clock.wall().getTime());
       const saved = items.map((volume) => {
         const { id, bytes, labels } = snapshots.find(({ name }) => name === volume.name) ?? {};
-        return checkSaved(volume, { snapshotId: id, bytes, labels, timeMs });
+        return checkSaved(volume, { snapshotId: id, bytes, labels, timeMs, round });
       });
       const source = { fileName: "volumes.json", input: Readable.from([Buffer.from(JSON.stringify(saved))]) };
       await this.#addEntry(target, { source, tags: volumeTags(saved) }, signal);
@@ -211,8 +211,8 @@ export class Jobs {
 }
 
 /** A node's response is checked like any other data that it sends. */
-function checkSaved({ name, identity, services, node }: BackupVolume, response: object): SavedVolume {
-  const { data } = savedVolume.safeParse({ name, identity, services, ...response });
+function checkSaved({ name, identity, services, release, node }: BackupVolume, response: object): SavedVolume {
+  const { data } = savedVolume.safeParse({ name, identity, services, release, ...response });
   if (data === undefined) {
     throw new EngineError("conflict", `node ${node} has saved no snapshot of volume "${name}": run weft doctor there`);
   }

@@ -1,4 +1,5 @@
 // A node's side of backups: it copies volumes into their repositories, and snapshots into new volumes.
+
 import { dirname } from "node:path";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { type ConsistentCopy, reserveFreeSpace, type Volume } from "../engine/mod.ts";
@@ -6,6 +7,7 @@ import type { NodeHandlers } from "../swarm/mod.ts";
 import type { BackupCalls, RestoreSnapshotRequest, SaveVolumesRequest } from "../wire/gen/node_backups_pb.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { dumpVolume } from "./dump.ts";
+import { findIdentical } from "./identical-volumes.ts";
 import { Repository } from "./repository.ts";
 import { openScratch } from "./scratch.ts";
 
@@ -14,7 +16,7 @@ export function nodeHandlers(deps: SwarmBackupDeps): Omit<NodeHandlers<typeof Ba
   return {
     async *saveVolumes(request, signal) {
       const startMs = clock.now();
-      const found = await findIdentical(deps, request);
+      const found = findIdentical(await deps.volumes.list(), request.volumes);
       const snapshots = [];
       let copiedAfterMs: number | undefined;
       for await (const { name, directory } of copiesOf(deps, { ...request, volumes: found }, signal)) {
@@ -24,7 +26,7 @@ export function nodeHandlers(deps: SwarmBackupDeps): Omit<NodeHandlers<typeof Ba
         snapshots.push({ name, ...snapshot, labels: found.find((one) => one.name === name)?.labels });
       }
       // A move or a restore may have given the name to another volume.
-      await findIdentical(deps, request);
+      findIdentical(await deps.volumes.list(), request.volumes);
       yield { snapshots, copiedAfterMs };
     },
 
@@ -63,17 +65,6 @@ async function restoreSnapshot(
   );
   signal.throwIfAborted();
   if (name !== "") await staged.commit(labels);
-}
-
-/** @throws {EngineError} `conflict` unless each volume is the one that the managers mean. */
-async function findIdentical({ volumes }: SwarmBackupDeps, request: SaveVolumesRequest): Promise<readonly Volume[]> {
-  const all = await volumes.list();
-  return request.volumes.map(({ name, identity }) => {
-    const found = all.find((volume) => volume.name === name);
-    if (identity && found?.identity?.id === identity.id && found.identity.generation === identity.generation)
-      return found;
-    throw new EngineError("conflict", `volume "${name}" on this node is not the one that has the service's data`);
-  });
 }
 
 async function* copiesOf(

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BackupOverview, BackupResult, BackupVolume } from "../swarm/mod.ts";
-import { type Job, jobsOf, planJobs } from "./schedule.ts";
+import { type Job, jobsOf, planJobs, waitsFor } from "./schedule.ts";
 
 const minuteMs = 60_000;
 const startMs = Date.UTC(2026, 0, 1);
@@ -17,6 +17,9 @@ function volume(name: string, changes: Partial<BackupVolume> = {}): BackupVolume
     identity: { id: "a", generation: 1 },
     services: [name],
     writers: [name],
+    stack: undefined,
+    release: undefined,
+    order: 1,
     maxPauseMs: undefined,
     dump: undefined,
     hasData: true,
@@ -173,4 +176,52 @@ test("the first prune is a day after the settings have changed, unless it is req
   const starts = (minute: number, requested: readonly string[]) =>
     planJobs(overview, { nowMs: minute * minuteMs, running: [], requested: new Set(requested) }).start.map(keysOf);
   assert.deepEqual([starts(1439, []), starts(1440, []), starts(0, ["prune"])], [[], ["prune"], ["prune"]]);
+});
+
+const db = volume("db", { stack: "shop", order: 0 });
+const uploads = volume("uploads", { stack: "shop", order: 2, nodeId: "n2" });
+
+test("after a move a stack's volumes stay in one round, except those with another interval", () => {
+  const others = [
+    uploads,
+    volume("blog", { stack: "blog" }),
+    volume("logs", { stack: "shop", nodeId: "n3", intervalMs: 90 * minuteMs }),
+  ];
+  const leader = new Leader(overviewOf([db, ...others]));
+  leader.runUntil(20);
+  leader.overview = overviewOf([{ ...db, revision: "2" }, ...others]);
+  leader.runUntil(100);
+  const starts = ["db", "uploads", "blog", "logs"].map((name) => leader.startsOf(name).join());
+  assert.deepEqual(starts, ["0,20,80", "0,20,80", "0,60", "0,90"]);
+});
+
+test("in a round files wait for the databases, and a node saves one volume at a time", () => {
+  const databases = [
+    db,
+    volume("queue", { stack: "shop", order: 0 }),
+    volume("far", { stack: "shop", order: 0, nodeId: "n3" }),
+  ];
+  const { start } = planJobs(overviewOf([uploads, ...databases, volume("blog")]), {
+    nowMs: startMs,
+    running: [],
+    requested: new Set(),
+  });
+  const waits = start.map(
+    (job, at) =>
+      `${keysOf(job)}:${start
+        .slice(0, at)
+        .filter((one) => waitsFor(job, one))
+        .map(keysOf)}`,
+  );
+  assert.deepEqual(waits, ["db:", "queue:db", "far:", "uploads:db,queue,far", "blog:"]);
+});
+
+test("a round waits for the last one, but for no longer than an interval", () => {
+  const leader = new Leader(overviewOf([db, uploads]));
+  leader.runUntil(1);
+  leader.running = leader.running.map((one) => (keysOf(one.job) === "uploads" ? { ...one, endMinute: 100 } : one));
+  leader.requested.add("db");
+  leader.runUntil(110);
+  assert.deepEqual(leader.startsOf("db"), [0, 61, 100]);
+  assert.deepEqual(leader.startsOf("uploads"), [0, 100]);
 });

@@ -4,7 +4,13 @@ import { backoffMs } from "../base/retry.ts";
 import type { BackupItem, BackupOverview, BackupVolume } from "../swarm/mod.ts";
 
 export type Job =
-  | { readonly kind: "volumes"; readonly nodeId: string; readonly items: readonly BackupVolume[] }
+  | {
+      readonly kind: "volumes";
+      readonly nodeId: string;
+      readonly items: readonly BackupVolume[];
+      /** Set when the job starts. The jobs of a stack that start together have the same. */
+      readonly round?: string;
+    }
   | { readonly kind: "records" | "prune"; readonly items: readonly BackupItem[] };
 
 /** One large upload must not hold up the other volumes of its node. Each job needs space for its copy. */
@@ -38,19 +44,50 @@ export function planJobs(
   // New settings or storage get a day in which a mistake removes nothing.
   const earliestOf = (item: BackupItem) => (item === overview.prune ? overview.settings.sinceMs + dayMs : 0);
   const dueOf = (item: BackupItem) => (requested.has(item.key) ? 0 : Math.max(dueAtOf(item, nowMs), earliestOf(item)));
-  const waiting = jobsOf(overview)
-    .filter(({ items }) => !items.some(({ key }) => busy.has(key)))
-    .map((job) => ({ job, dueAtMs: Math.min(...job.items.map(dueOf)) }))
+  const isIdle = ({ items }: Job) => !items.some(({ key }) => busy.has(key));
+  const waiting = roundsOf(jobsOf(overview))
+    .map((all) => {
+      const jobs = all.filter(isIdle);
+      const items = jobs.flatMap((job) => job.items);
+      // A round waits for the end of the last one, but one slow upload does not make the other volumes overdue.
+      const times = items.map((item) => Math.max(dueOf(item), jobs.length < all.length ? intervalEndOf(item) : 0));
+      return { jobs, dueAtMs: Math.min(...times) };
+    })
     .sort((a, b) => a.dueAtMs - b.dueAtMs);
   const start: Job[] = [];
-  for (const { job } of waiting.filter(({ dueAtMs }) => dueAtMs <= nowMs)) {
-    if (fitsBeside(job, [...running, ...start])) start.push(job);
+  for (const { jobs } of waiting.filter(({ dueAtMs }) => dueAtMs <= nowMs)) {
+    const round = `${nowMs}-${jobs[0]?.items[0]?.key}`;
+    const fits = jobs.every((job) => fitsBeside(job, [...running, ...start]));
+    if (fits) start.push(...jobs.map((job) => (job.kind === "volumes" ? { ...job, round } : job)));
   }
   const later = waiting.find(({ dueAtMs }) => dueAtMs > nowMs);
   return { start, nextAtMs: later?.dueAtMs ?? Number.POSITIVE_INFINITY };
 }
 
-/** Whether a move or a restore has replaced a copy that the job was to save. */
+/** Whether a job waits for one that `planJobs` has listed before it. */
+export function waitsFor(job: Job, earlier: Job): boolean {
+  if (job.kind !== "volumes" || earlier.kind !== "volumes" || job.round !== earlier.round) return false;
+  return earlier.nodeId === job.nodeId || orderOf(earlier) < orderOf(job);
+}
+
+/** A round has the jobs of a stack that have the same interval. */
+function roundsOf(jobs: readonly Job[]): readonly (readonly Job[])[] {
+  const rounds = Map.groupBy(jobs, (job) => {
+    const stack = job.kind === "volumes" ? job.items[0]?.stack : undefined;
+    return stack === undefined ? job : `${stack} ${Math.min(...job.items.flatMap((item) => item.intervalMs ?? []))}`;
+  });
+  return [...rounds.values()].map((round) => round.sort((a, b) => orderOf(a) - orderOf(b)));
+}
+
+function orderOf(job: Job): number {
+  return job.kind === "volumes" ? Math.min(...job.items.map(({ order }) => order)) : 0;
+}
+
+function intervalEndOf({ intervalMs = 0, result }: BackupItem): number {
+  return result === undefined ? 0 : result.attemptedAtMs + intervalMs;
+}
+
+/** Whether a move, a restore or a release has changed what the job was to save. */
 export function isOutdated(job: Job, { volumes }: BackupOverview): boolean {
   const isCurrent = ({ key, nodeId, revision }: BackupVolume) =>
     volumes.some((now) => now.key === key && now.nodeId === nodeId && now.revision === revision);
@@ -60,7 +97,11 @@ export function isOutdated(job: Job, { volumes }: BackupOverview): boolean {
 function fitsBeside(job: Job, others: readonly Job[]): boolean {
   // A prune must not remove an image that the records which are being saved rely on.
   if (job.kind !== "volumes") return others.every(({ kind }) => kind === "volumes");
-  return others.filter((other) => other.kind === "volumes" && other.nodeId === job.nodeId).length < maxJobsPerNode;
+  // On one node, the jobs of a round run one after another.
+  const rounds = others.flatMap((other) =>
+    other.kind === "volumes" && other.nodeId === job.nodeId ? other.round : [],
+  );
+  return new Set(rounds).size < maxJobsPerNode;
 }
 
 function dueAtOf({ intervalMs, revision, result }: BackupItem, nowMs: number): number {

@@ -14,11 +14,11 @@ import {
 import type { SwarmBackupDeps } from "./deps.ts";
 import { type JobOutcome, Jobs } from "./jobs.ts";
 import { readRecovery } from "./recover.ts";
-import { isOutdated, type Job, jobsOf, planJobs } from "./schedule.ts";
+import { isOutdated, type Job, jobsOf, planJobs, waitsFor } from "./schedule.ts";
 
 /** Not every change that makes a job due is reported, such as a volume's new identity. */
 const maxSleepMs = 60_000;
-/** Tasks change in bursts, and a round reads all kept volumes. */
+/** Tasks change in bursts, and planning reads all kept volumes. */
 const minSleepMs = 500;
 const maxErrorLength = 1000;
 
@@ -68,7 +68,7 @@ export class Scheduler {
     await using scope = new Scope({ clock, log, parent: signal });
     for (;;) {
       isActive = isEnabled();
-      const sleepMs = await this.#round(scope);
+      const sleepMs = await this.#startDueJobs(scope);
       if (!isActive) await this.#wakeup.wait(signal);
       else if (await this.#wakeup.waitAtMost(sleepMs, clock, signal)) {
         if (this.#requested.size === 0) await clock.sleep(minSleepMs, signal);
@@ -76,8 +76,8 @@ export class Scheduler {
     }
   }
 
-  /** @returns the time until the next round. */
-  async #round(scope: Scope): Promise<number> {
+  /** @returns the time until the next call. */
+  async #startDueJobs(scope: Scope): Promise<number> {
     const overview = await this.#overview();
     for (const { secret, stop } of this.#running.values()) {
       if (secret !== overview?.settings.secret) stop.abort(new EngineError("conflict", "the settings have changed"));
@@ -88,7 +88,13 @@ export class Scheduler {
     const nowMs = this.#deps.clock.wall().getTime();
     const state = { nowMs, running: [...this.#running.keys()], requested: new Set(this.#requested.keys()) };
     const { start, nextAtMs } = planJobs(overview, state);
-    for (const job of start) scope.run("backup", (until) => this.#runJob(job, overview.settings, until));
+    const ends = new Map<Job, Promise<void>>();
+    for (const job of start) {
+      const turn = Promise.all([...ends].flatMap(([earlier, ended]) => (waitsFor(job, earlier) ? ended : [])));
+      const { promise, resolve } = Promise.withResolvers<void>();
+      ends.set(job, promise);
+      scope.run("backup", (until) => this.#runJob(job, { settings: overview.settings, turn }, until).finally(resolve));
+    }
     return Math.min(nextAtMs - nowMs, maxSleepMs);
   }
 
@@ -100,13 +106,18 @@ export class Scheduler {
     return overview?.settings.mode === "on" ? overview : undefined;
   }
 
-  async #runJob(job: Job, settings: BackupSettings, closed: AbortSignal): Promise<void> {
+  async #runJob(
+    job: Job,
+    { settings, turn }: { readonly settings: BackupSettings; readonly turn: Promise<unknown> },
+    closed: AbortSignal,
+  ): Promise<void> {
     const { clock, log } = this.#deps;
     const stop = new AbortController();
     const signal = AbortSignal.any([closed, stop.signal]);
     this.#running.set(job, { secret: settings.secret, stop });
     const waiters = this.#takeWaiters(job.items.map(({ key }) => key));
     try {
+      await withSignal(turn, signal);
       const outcome = await this.#attempt(job, settings, signal);
       if (outcome === undefined) {
         // Without a stored result the job is still due, and its callers wait for the next one.

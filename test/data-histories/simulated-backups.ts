@@ -1,13 +1,19 @@
-// The decisions of src/swarm-backup/jobs.ts and restore-volumes.ts, with a repository in memory.
+// The leader's real jobs, the nodes' real handlers and the decisions of restore-volumes.ts, with a repository in memory.
+
 import { EngineError } from "../../src/base/errors.ts";
 import { newSwarmId } from "../../src/base/ids.ts";
+import { Secret } from "../../src/base/secret.ts";
 import { restoredCopyName } from "../../src/engine/mod.ts";
 import { planRestore } from "../../src/manager/volumes/restores/plan.ts";
 import { switchToRestored } from "../../src/manager/volumes/restores/switch.ts";
+import type { FakeVolume } from "../../src/node/tasks/fake-volumes.ts";
 import type { ObjectStore } from "../../src/swarm/state/objects.ts";
 import type { RestoredVolumes } from "../../src/swarm/swarm.ts";
 import { backupOverviewOf } from "../../src/swarm/volumes/backups.ts";
-import { chooseSnapshot, readCatalogue, volumeTags } from "../../src/swarm-backup/catalogue.ts";
+import { chooseSnapshot, readCatalogue } from "../../src/swarm-backup/catalogue.ts";
+import type { SwarmBackupDeps } from "../../src/swarm-backup/deps.ts";
+import { Jobs } from "../../src/swarm-backup/jobs.ts";
+import { nodeHandlers } from "../../src/swarm-backup/node-handlers.ts";
 import { jobsOf } from "../../src/swarm-backup/schedule.ts";
 import type { Snapshot } from "../../src/swarm-backup/snapshot-list.ts";
 import type { Copy, Snapshots } from "./history.ts";
@@ -23,7 +29,8 @@ interface Swarm extends Environment {
 export class SimulatedBackups implements Snapshots {
   readonly #swarm: Swarm;
   readonly #entries: Snapshot[] = [];
-  readonly #rows = new Map<string, readonly number[]>();
+  /** By the id of the snapshot. */
+  readonly #copies = new Map<string, Copy>();
   /** The command ends with the manager that runs it. */
   #command: { readonly objects: ObjectStore; readonly restored: RestoredVolumes } | undefined;
 
@@ -33,17 +40,50 @@ export class SimulatedBackups implements Snapshots {
 
   async save(): Promise<Copy | undefined> {
     const overview = backupOverviewOf(this.#swarm.objects());
-    const [item] = (overview ? jobsOf(overview) : []).flatMap((job) => (job.kind === "volumes" ? job.items : []));
-    const [host, node] = this.#connected(item?.nodeId) ?? [];
-    if (item?.identity === undefined || host === undefined) return undefined;
-    const { name, identity, services } = item;
-    const volume = node?.volumes.records.get(name);
-    if (volume?.identity?.id !== identity.id || volume.identity.generation !== identity.generation) return undefined;
-    const [id, timeMs] = [String(this.#entries.length).padStart(64, "0"), this.#swarm.clock.wall().getTime()];
-    const saved = { name, identity, services: [...services], snapshotId: id, timeMs, bytes: 0, labels: {} };
-    this.#entries.push({ id, timeMs, tags: volumeTags([saved]) });
-    this.#rows.set(id, [...volume.rows]);
-    return { host, name, rows: [...volume.rows] };
+    const job = overview && jobsOf(overview).find(({ kind }) => kind === "volumes");
+    if (overview === undefined || job === undefined) return undefined;
+    const jobs = new Jobs(this.#leaderDeps(overview.settings.secret));
+    const outcome = await unlessRefused(() => jobs.run(job, overview.settings, new AbortController().signal));
+    return outcome && this.#copies.get(readCatalogue(this.#entries).volumes.at(-1)?.snapshotId ?? "");
+  }
+
+  #leaderDeps(secret: string): SwarmBackupDeps {
+    const { clock } = this.#swarm;
+    const control = {
+      secrets: async () => [{ spec: { annotations: { name: secret } } }],
+      secretData: async () => new Secret(Buffer.from(JSON.stringify({ location: "rest:http://127.0.0.1/shop" }))),
+    };
+    const restic = {
+      ensure: async () => true,
+      snapshots: async () => this.#entries,
+      backup: async (_: unknown, { tags }: Pick<Snapshot, "tags">) =>
+        this.#entries.push({ id: String(this.#entries.length), timeMs: clock.wall().getTime(), tags }),
+    };
+    const swarm = { control: () => control, nodeClient: (_: unknown, id: string) => nodeHandlers(this.#nodeDeps(id)) };
+    return { clock, restic, swarm } as unknown as SwarmBackupDeps;
+  }
+
+  /** The directory of a consistent copy is also the id of its snapshot. */
+  #nodeDeps(nodeId: string): SwarmBackupDeps {
+    const [host, node] = this.#connected(nodeId) ?? [];
+    if (host === undefined || node === undefined) throw new EngineError("unavailable", "the node is not connected");
+    const copy = ({ name, rows }: FakeVolume) => {
+      const directory = String(this.#copies.size).padStart(64, "0");
+      this.#copies.set(directory, { host, name, rows: [...rows] });
+      return { name, directory };
+    };
+    return {
+      clock: this.#swarm.clock,
+      volumes: node.volumes,
+      containers: { list: () => [] },
+      copies: { of: ({ volumes }: { volumes: readonly FakeVolume[] }) => volumes.map(copy) },
+      restic: {
+        backup: async (_: unknown, { source }: { source: { directory: string } }) => ({
+          id: source.directory,
+          bytes: 0,
+        }),
+      },
+    } as unknown as SwarmBackupDeps;
   }
 
   async download({ skipped, to }: Parameters<Snapshots["download"]>[0]): Promise<Copy | undefined> {
@@ -56,7 +96,7 @@ export class SimulatedBackups implements Snapshots {
     if (plan === undefined || volume === undefined || host === undefined || node === undefined) return undefined;
     const atMs = skipped === 0 ? undefined : (this.#entries.at(-skipped)?.timeMs ?? 0) - 1;
     const entry = chooseSnapshot(readCatalogue(this.#entries), { ...volume, atMs });
-    const rows = this.#rows.get(entry?.snapshotId ?? "");
+    const rows = this.#copies.get(entry?.snapshotId ?? "")?.rows;
     const isUsed = volume.services.length > 0;
     const name = isUsed ? restoredCopyName(volumeName, newSwarmId(this.#swarm.random)) : volumeName;
     if (rows === undefined || node.volumes.records.has(name)) return undefined;

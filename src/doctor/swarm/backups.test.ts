@@ -31,9 +31,10 @@ function examine({ mode = "on", volume, records = good, prune = good, node = REA
   });
   const place = { name: "data", nodeId: "n2", node: "host2", identity: undefined, hasData: true, isBlocked: false };
   const users = { services: ["db"], writers: ["db"], maxPauseMs: undefined, dump: undefined };
+  const round = { stack: undefined, release: undefined, order: 1 };
   const backups = {
     settings: { mode, sinceMs: 0, secret: "", repositoryId: "", intervalMs: 1, keepDays: 1 },
-    volumes: [{ ...item("k1", good), ...place, ...users, ...volume }],
+    volumes: [{ ...item("k1", good), ...place, ...users, ...round, ...volume }],
     records: item("records", records),
     prune: item("prune", prune),
   };

@@ -8,9 +8,11 @@ import { backupOverviewOf, backupVolumesOf } from "./backups.ts";
 import {
   bound,
   copy,
+  inShop,
   putBackupSettings,
   putNode,
   putRecord,
+  putRelease,
   putResource,
   putService,
   putTask,
@@ -163,5 +165,36 @@ test(
     assert.equal(volumeIn(draft).key, before.key);
     assert.notEqual(volumeIn(draft).revision, before.revision);
     assert.notEqual(backupOverviewOf(draft)?.records.revision, revision);
+  }),
+);
+
+test(
+  "a stack's volume is due again when a release has succeeded",
+  withBackups((draft) => {
+    putService(draft, "db", { labels: inShop });
+    putRelease(draft, 1);
+    const { revision } = volumeIn(draft);
+    putRelease(draft, 2, { isDeployed: false });
+    assert.partialDeepStrictEqual(volumeIn(draft), { stack: "shop", release: 1, revision });
+    putRelease(draft, 2);
+    assert.equal(volumeIn(draft).release, 2);
+    assert.notEqual(volumeIn(draft).revision, revision);
+  }),
+);
+
+test(
+  "databases are saved first, and volumes with several writers last",
+  withBackups((draft) => {
+    const orderWith = (service: Parameters<typeof putService>[2]) => {
+      putService(draft, "db", service);
+      return volumeIn(draft).order;
+    };
+    const services = [
+      { image: "mariadb:11" },
+      { labels: { "weft.backup.dump": "tar" } },
+      { image: "wiki:postgres" },
+      { replicas: 2n },
+    ];
+    assert.deepEqual(services.map(orderWith), [0, 0, 1, 2]);
   }),
 );

@@ -1,4 +1,5 @@
 // Which volumes are backed up, and how recent their backups are. The schedule and all reports read this.
+
 import { createHash } from "node:crypto";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { VolumeIdentity } from "../../engine/mod.ts";
@@ -14,10 +15,12 @@ import {
 } from "../resources/backups.ts";
 import type { View } from "../state/objects.ts";
 import { isOneOff } from "../state/one-off.ts";
+import { releasesByStack, stackOf } from "../state/releases.ts";
 import { backupLabelsOf, writtenVolumesOf } from "./backup-labels.ts";
 import { claimOn, dataProblemOf, hasIdentityOf } from "./claims.ts";
 import { bindingsAt, copyOn, describeLocation, hostnameIn, volumeRecordOf } from "./locations.ts";
 import { boundVolumesOf, keepsVolumes, keptVolumesOf } from "./mounts.ts";
+import { saveOrderOf } from "./save-order.ts";
 
 /** Something that the leader does at an interval. */
 export interface BackupItem {
@@ -48,6 +51,11 @@ export interface BackupVolume extends BackupItem {
   readonly services: readonly string[];
   /** Those of them that can write. Volumes with a common writer are saved at one moment. */
   readonly writers: readonly string[];
+  readonly stack: string | undefined;
+  /** The number of the stack's last successful release. */
+  readonly release: number | undefined;
+  /** In a stack's round, volumes with a lower number are saved first. */
+  readonly order: number;
   readonly maxPauseMs: number | undefined;
   readonly dump: { readonly serviceId: string; readonly command: string } | undefined;
   /** Whether its node has reported the copy with this identity. */
@@ -88,23 +96,25 @@ export function backupVolumesOf(view: View): readonly BackupVolume[] {
   if (settings === undefined) return [];
   const keepers = view.list("service").filter(({ spec }) => keepsVolumes(spec) && !isOneOff(spec?.annotations));
   const byName = new Map(keepers.map((service) => [nameOf(service), service]));
+  const releases = releasesByStack(view.list("config"));
   return view.list("volume").flatMap((volume) => {
     const record = volumeRecordOf(view, volume.id);
     return [...new Set(record.bindings.flatMap(({ location }) => location?.nodeId ?? []))].flatMap((nodeId) => {
       const services = bindingsAt(record, nodeId).flatMap(({ service }) => byName.get(service) ?? []);
-      return services.length === 0 ? [] : backupVolumeOf(view, { settings, volume, nodeId, services });
+      return services.length === 0 ? [] : backupVolumeOf(view, { settings, releases, volume, nodeId, services });
     });
   });
 }
 
 interface KeptCopy {
   readonly settings: BackupSettings;
+  readonly releases: ReturnType<typeof releasesByStack>;
   readonly volume: WeftVolume;
   readonly nodeId: string;
   readonly services: readonly Service[];
 }
 
-function backupVolumeOf(view: View, { settings, volume, nodeId, services }: KeptCopy): BackupVolume {
+function backupVolumeOf(view: View, { settings, releases, volume, nodeId, services }: KeptCopy): BackupVolume {
   const [name, record] = [volume.id, volumeRecordOf(view, volume.id)];
   const claim = claimOn({ name, record }, nodeId);
   const { identity } = claim;
@@ -114,10 +124,12 @@ function backupVolumeOf(view: View, { settings, volume, nodeId, services }: Kept
   const writers = services.filter((service) => writesTo(view, service, name));
   const dumping = wanting.find(({ dump, service }) => dump !== undefined && writers.includes(service));
   const changes = [volume.meta?.createdAt, ...services.map(({ meta }) => meta?.updatedAt)];
+  const [stack] = [...writers, ...services].flatMap((service) => stackOf(service) ?? []);
+  const release = releases.get(stack)?.deployed;
   const item = itemOf(view, {
     key: resultNameOf(name, identity?.id ?? nodeId),
     intervalMs: intervals.length === 0 ? undefined : Math.min(...intervals),
-    revision: `${identity?.generation} ${settings.epoch}`,
+    revision: `${identity?.generation} ${settings.epoch}${release ? ` ${release.id}` : ""}`,
     sinceMs: Math.max(settings.sinceMs, ...changes.flatMap((time) => (time === undefined ? [] : timestampMs(time)))),
   });
   const blocker = item.status.overdueAt === null ? undefined : blockerOf(view, name, nodeId);
@@ -130,6 +142,9 @@ function backupVolumeOf(view: View, { settings, volume, nodeId, services }: Kept
     identity: identity && { id: identity.id, generation: identity.generation },
     services: services.map(nameOf),
     writers: writers.map(nameOf),
+    stack,
+    release: release?.number,
+    order: saveOrderOf(writers),
     maxPauseMs: pauses.length === 0 ? undefined : Math.min(...pauses),
     dump: dumping?.dump === undefined ? undefined : { serviceId: dumping.service.id, command: dumping.dump },
     hasData: view.get("node", nodeId) !== undefined && hasIdentityOf(claim, copyOn(record, nodeId)),

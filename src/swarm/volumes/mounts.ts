@@ -114,7 +114,7 @@ export function localMountsOf(spec: ServiceSpec | undefined, task: TaskSpec | un
   });
 }
 
-function containerOf(task: TaskSpec | undefined) {
+export function containerOf(task: TaskSpec | undefined) {
   return task?.runtime.case === "container" ? task.runtime.value : undefined;
 }
 

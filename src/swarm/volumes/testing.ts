@@ -4,6 +4,7 @@ import { systemClock } from "../../base/clock.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import {
   ClusterSchema,
+  ConfigSchema,
   NodeSchema,
   ServiceSchema,
   type Task,
@@ -63,19 +64,32 @@ export function putService(
   {
     isKept = true,
     volumes = ["data"],
+    hostPaths = [] as string[],
+    image = "",
     readonly = false,
     replicas = 1n,
     labels = {},
     constraints = [] as string[],
   } = {},
 ): void {
-  const mounts = volumes.map((source) => ({ type: Mount_Type.VOLUME, source, readonly }));
+  const mounts = [
+    ...volumes.map((source) => ({ type: Mount_Type.VOLUME, source, target: `/${source}`, readonly })),
+    ...hostPaths.map((source) => ({ type: Mount_Type.BIND, source, target: source, readonly })),
+  ];
   const spec = {
     annotations: { name, labels: isKept ? { "weft.volumes": "keep", ...labels } : labels },
-    task: { runtime: { case: "container", value: { mounts } }, placement: { constraints } },
+    task: { runtime: { case: "container", value: { image, mounts } }, placement: { constraints } },
     mode: { case: "replicated", value: { replicas } },
   } as const;
   draft.put("service", create(ServiceSchema, { id: name, spec }));
+}
+
+export const inShop = { "com.docker.stack.namespace": "shop" };
+
+export function putRelease(draft: Draft, number: number, { isDeployed = true } = {}): void {
+  const labels = { ...inShop, "weft.release": String(number), "weft.release.deployed": String(isDeployed) };
+  const id = `release-${number}`;
+  draft.put("config", create(ConfigSchema, { id, spec: { annotations: { name: id, labels } } }));
 }
 
 /** A task without a node is pending. Its id is the service's name, unless another is given. */

@@ -1,0 +1,34 @@
+// Reads the labels of the configs in which `weft deploy` stores a stack's releases.
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { getOwn } from "../../base/records.ts";
+import type { Config, Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { stackLabel } from "../service-labels.ts";
+
+export interface StackRelease {
+  /** The last one whose rollout has succeeded. Numbers begin again after `docker stack rm`, and ids do not. */
+  readonly deployed: { readonly id: string; readonly number: number } | undefined;
+  /** When a rollout has last begun or succeeded. */
+  readonly changedAtMs: number;
+}
+
+export function stackOf({ spec }: Service | Config): string | undefined {
+  return getOwn(spec?.annotations?.labels, stackLabel);
+}
+
+/** The keys are the names of the stacks that `weft deploy` has deployed. */
+export function releasesByStack(configs: readonly Config[]): ReadonlyMap<string | undefined, StackRelease> {
+  const releases = new Map<string, StackRelease>();
+  for (const config of configs) {
+    const { id, spec, meta } = config;
+    const stack = stackOf(config);
+    const number = Number(getOwn(spec?.annotations?.labels, "weft.release"));
+    if (stack === undefined || !Number.isSafeInteger(number)) continue;
+    const { deployed, changedAtMs = 0 } = releases.get(stack) ?? {};
+    const isDeployed = getOwn(spec?.annotations?.labels, "weft.release.deployed") === "true";
+    releases.set(stack, {
+      deployed: isDeployed && number > (deployed?.number ?? 0) ? { id, number } : deployed,
+      changedAtMs: Math.max(changedAtMs, meta?.updatedAt ? timestampMs(meta.updatedAt) : 0),
+    });
+  }
+  return releases;
+}
