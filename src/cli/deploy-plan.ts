@@ -50,10 +50,7 @@ export function httpStatus(signal: AbortSignal, awaited: readonly string[] = [])
 export async function checkPlan(api: DockerApi, deployment: PreparedDeployment, given: ParsedArguments) {
   const deploy = await loadDeploy();
   const { stack, swarm, unmounts, shouldPrune } = deployment;
-  const confirmed = partsOf(given.value("unmount") ?? "");
-  const unasked = unmounts.filter(
-    ({ service, path, objection }) => objection && !confirmed.includes(`${service}:${path}`),
-  );
+  const unasked = deploy.unconfirmedUnmounts(unmounts, partsOf(given.value("unmount") ?? ""));
   refuse(stack.name, [
     ...stack.refusals,
     ...deploy.checkHandovers(stack, { services: swarm.services, shouldPrune }),

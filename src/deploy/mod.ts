@@ -19,6 +19,7 @@ export { type PreparedDeployment, type PrepareOptions, prepareDeployment } from 
 export { servicesToBuild } from "./plan/resolve-images.ts";
 export { checkRouteOpenings, formatRouteOpenings } from "./plan/route-openings.ts";
 export { findServices, selectServices } from "./plan/selection.ts";
+export { unconfirmedUnmounts } from "./plan/unconfirmed.ts";
 export type { Unmount } from "./plan/unmounts.ts";
 export { lockStack } from "./releases/lock.ts";
 export { beginRelease, listReleases } from "./releases/record-release.ts";
