@@ -101,19 +101,27 @@ describe("Dispatcher", () => {
     dispatcher[Symbol.dispose]();
   });
 
-  it("gives known nodes a longer grace after its own start", async () => {
-    const { dispatcher, stateOf, advance, settle, session } = await setUp();
-    await dispatcher.start();
-    assert.equal(stateOf("n1")?.state, NodeStatus_State.UNKNOWN);
-    await session("n2");
-    advance(29_000);
-    await settle();
-    assert.equal(stateOf("n1")?.state, NodeStatus_State.UNKNOWN);
-    advance(2000);
-    await settle();
-    assert.equal(stateOf("n1")?.state, NodeStatus_State.DOWN);
-    dispatcher[Symbol.dispose]();
-  });
+  for (const { connected, absent, seconds } of [
+    { connected: ["m", "n2"], absent: ["n1"], seconds: 30 },
+    { connected: ["m"], absent: ["n1"], seconds: 120 },
+    { connected: ["m"], absent: ["n1", "n2"], seconds: 120 },
+  ]) {
+    it(`waits ${seconds} s after its own start for ${absent} if ${connected} have connected`, async () => {
+      const { dispatcher, stateOf, advance, settle, session } = await setUp({ nodes: [...connected, ...absent] });
+      using _ = dispatcher;
+      await dispatcher.start();
+      const sessions = await Promise.all(connected.map((id) => session(id)));
+      for (let passed = 1; passed < seconds; passed++) {
+        advance(1000);
+        for (const { message } of sessions) dispatcher.heartbeat(message.node?.id ?? "", message.sessionId);
+      }
+      await settle();
+      for (const id of absent) assert.equal(stateOf(id)?.state, NodeStatus_State.UNKNOWN);
+      advance(2000);
+      await settle();
+      for (const id of absent) assert.equal(stateOf(id)?.state, NodeStatus_State.DOWN);
+    });
+  }
 
   it("refuses unknown nodes, wrong sessions and too many registrations", async () => {
     const { dispatcher, session, advance } = await setUp();

@@ -1,3 +1,4 @@
+import { formerManagers } from "../../swarm/state/former-managers.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -157,10 +158,12 @@ export class Dispatcher implements Disposable {
     const expected = await this.#lost.start();
     if (this.#closed.signal.aborted) return;
     const watch = unknownWatch(this.#options.objects.cluster());
+    const former = formerManagers(this.#options.objects);
     for (const { id, status } of expected) {
       if (this.#sessions.has(id)) continue;
-      this.#detector.watch(id, status?.addr ?? "", watch);
-      this.#detector.closed(id);
+      this.#detector.watch(id, status?.addr ?? "", watch, "expected");
+      // Whoever has forced a new cluster has declared the other managers lost.
+      if (former.some(({ nodeId }) => nodeId === id)) this.#detector.closed(id);
     }
     this.#refreshUnreachable();
   }

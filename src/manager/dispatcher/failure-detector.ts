@@ -41,8 +41,8 @@ export class FailureDetector implements Disposable {
     return this.#lagMs;
   }
 
-  watch(nodeId: string, address: string, watch: Watch): void {
-    this.#act(nodeId, () => this.#liveness.watch(nodeId, address, watch));
+  watch(nodeId: string, address: string, watch: Watch, connection?: "expected"): void {
+    this.#act(nodeId, () => this.#liveness.watch(nodeId, address, watch, connection));
     if (this.#intervalMs === 0 || (this.#liveness.isHasty && this.#intervalMs > hastyTickMs)) this.#tickLater();
   }
 

@@ -92,7 +92,7 @@ export function unknownWatch(cluster: Cluster): Watch {
       unreachableMs: graceMs,
       graceMs,
       slowGraceMs: slowPeriods * periodMs,
-      cutOffGraceMs: graceMs,
+      cutOffGraceMs: cutOffPeriods * periodMs,
     },
   };
 }

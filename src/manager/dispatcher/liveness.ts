@@ -11,7 +11,8 @@ import type { ProbeResult } from "../../swarm/host-probe.ts";
  *
  * If most hosts are silent at once, we are probably cut off ourselves, and their tasks still run. They keep their
  * traffic for `graceMs`, are unknown from then on, and lost only after `cutOffGraceMs`. When enough of them are back,
- * the others have `graceMs` to follow.
+ * the others have `graceMs` to follow. The same holds while no majority has connected to a new leader, as after a power
+ * cut.
  *
  * Silence only counts while we were listening, not while our own machine was busy or suspended.
  */
@@ -42,8 +43,11 @@ interface Watched {
   existedMs: number;
   /** The listening time at the last sign that the node's host runs. */
   seenMs: number;
-  /** Whether the node has no connection, and did not lose it by silence. Its tasks keep their traffic. */
-  isClosed: boolean;
+  /**
+   * `closed`: it has ended, and not by silence. `expected`: the node has not connected to this leader yet. In both cases
+   * its tasks keep their traffic.
+   */
+  connection: "open" | "closed" | "expected";
   isUnreachable: boolean;
   /** The listening time when the node was last silent together with most others. */
   cutOffMs?: number;
@@ -76,11 +80,11 @@ export class Liveness {
     this.#lastTick = now;
   }
 
-  /** Called when a session begins or continues in a new stream. */
-  watch(nodeId: string, address: string, watch: Watch): void {
+  /** Called when a session begins or continues in a new stream, and for each node when a leader starts. */
+  watch(nodeId: string, address: string, watch: Watch, connection: "open" | "expected" = "open"): void {
     const at = this.#listenedMs;
     const times = { lastHeartbeatMs: at, existedMs: at, seenMs: at };
-    this.#nodes.set(nodeId, { watch, address, ...times, isClosed: false, isUnreachable: false });
+    this.#nodes.set(nodeId, { watch, address, ...times, connection, isUnreachable: false });
   }
 
   heartbeat(nodeId: string, watch: Watch): void {
@@ -102,7 +106,7 @@ export class Liveness {
   closed(nodeId: string): void {
     const node = this.#nodes.get(nodeId);
     if (node === undefined || this.#isSilent(node)) return;
-    node.isClosed = true;
+    node.connection = "closed";
   }
 
   /** Called when a node's process is about to restart. The node has this long to return, as long as its host runs. */
@@ -128,12 +132,14 @@ export class Liveness {
     this.#listenedMs += Math.min(now - this.#lastTick, graceFactor * intervalMs);
     this.#lastTick = now;
     const isMass = this.#isMass();
+    const lacksMajority = this.#lacksMajority();
     const lost: string[] = [];
     const unknown: string[] = [];
     const probe: { readonly nodeId: string; readonly address: string }[] = [];
     let isChanged = false;
     for (const [nodeId, node] of this.#nodes) {
-      if (isMass && !node.isClosed && this.#isSilent(node)) node.cutOffMs = this.#listenedMs;
+      const isSilentWithMost = isMass && node.connection === "open" && this.#isSilent(node);
+      if (isSilentWithMost || (lacksMajority && node.connection === "expected")) node.cutOffMs = this.#listenedMs;
       const isLate = isOverdue(node, this.#listenedMs);
       if (isLate && !mayBeCutOff(node, this.#listenedMs)) {
         lost.push(nodeId);
@@ -144,13 +150,18 @@ export class Liveness {
       const { policy } = node.watch;
       const goneMs = this.#listenedMs - node.seenMs;
       if (goneMs >= policy.probeMs) probe.push({ nodeId, address: node.address });
-      if (node.isClosed) continue;
+      if (node.connection !== "open") continue;
       const isUnreachable = (isLate || !isMass) && goneMs >= policy.unreachableMs;
       if (isUnreachable !== node.isUnreachable) isChanged = true;
       node.isUnreachable = isUnreachable;
     }
     for (const nodeId of lost) this.#nodes.delete(nodeId);
     return { lost, unknown, probe, isChanged: isChanged || lost.length > 0 };
+  }
+
+  #lacksMajority(): boolean {
+    const expected = [...this.#nodes.values()].filter(({ connection }) => connection === "expected");
+    return 2 * expected.length >= this.#nodes.size;
   }
 
   #isSilent(node: Watched): boolean {
@@ -164,8 +175,8 @@ export class Liveness {
   #isMass(): boolean {
     let all = 0;
     let silent = 0;
-    for (const { watch, seenMs, isClosed } of this.#nodes.values()) {
-      if (watch.kind !== "host" || isClosed) continue;
+    for (const { watch, seenMs, connection } of this.#nodes.values()) {
+      if (watch.kind !== "host" || connection !== "open") continue;
       all++;
       if (this.#listenedMs - seenMs >= watch.policy.probeMs) silent++;
     }
