@@ -266,6 +266,8 @@ export type ContainerState =
       readonly pid: number;
       readonly startedAt: string;
       readonly paused?: true;
+      /** The kernel has killed one of its processes for lack of memory. */
+      readonly oomKilled?: true;
       /** The end of the previous run. */
       readonly finishedAt?: string;
       readonly pendingStop?: PendingStop;

@@ -181,6 +181,7 @@ const state = z.discriminatedUnion("kind", [
     pid: number,
     startedAt: string,
     paused: mark,
+    oomKilled: mark,
     finishedAt: string.optional(),
     pendingStop: schemaOf<model.PendingStop>({
       kind: stringAs(),

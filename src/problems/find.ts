@@ -1,5 +1,6 @@
 import { shell } from "../base/foreign-text.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts, WorkloadProblem } from "./model.ts";
+import { hasOutsideCause } from "./task-messages.ts";
 import { countTasks, type PlacedTask, type TasksByService } from "./tasks.ts";
 
 interface Workloads extends TasksByService {
@@ -40,7 +41,8 @@ function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number):
   const { id, name } = service;
   const { running, wanted } = countTasks(service, tasks);
   const failures = (tasks.history.get(id) ?? []).filter(
-    ({ task, condition }) => condition === "failed" && nowMs - task.sinceMs < recentMinutes * 60_000,
+    ({ task, condition }) =>
+      condition === "failed" && !hasOutsideCause(task.message) && nowMs - task.sinceMs < recentMinutes * 60_000,
   );
   const [latest] = failures;
   const missing = (tasks.current.get(id) ?? []).filter(({ condition }) => condition !== "running");

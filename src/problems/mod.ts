@@ -5,4 +5,5 @@
 export { backupProblemOf } from "./backups.ts";
 export { findWorkloadProblems } from "./find.ts";
 export * from "./model.ts";
+export { endedWithHost, hasOutsideCause, stoppedByUser } from "./task-messages.ts";
 export { type Condition, countTasks, groupTasks, type PlacedTask, type TasksByService } from "./tasks.ts";

@@ -52,6 +52,7 @@ export interface TaskFacts {
   readonly desired: string;
   readonly sinceMs: number;
   readonly createdMs: number;
+  readonly message?: string;
   /** The reason why the task has failed or waits. */
   readonly error: string;
 }

@@ -179,6 +179,7 @@ export function taskView(task: DockerTask): TaskView {
     node: task.NodeID ?? "",
     state: status?.State ?? "new",
     desired: task.DesiredState ?? "",
+    message: task.Status?.Message ?? "",
     sinceMs: msOf(status?.Timestamp),
     createdMs: msOf(task.CreatedAt),
     error: status?.Err ?? "",

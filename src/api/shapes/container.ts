@@ -127,7 +127,7 @@ function stateOf(state: ContainerState): Readonly<Record<string, unknown>> {
     Running: state.kind === "running" || isRestarting(state),
     Paused: state.kind === "running" && state.paused === true,
     Restarting: isRestarting(state),
-    OOMKilled: state.kind === "exited" && state.oomKilled,
+    OOMKilled: "oomKilled" in state && state.oomKilled === true,
     Dead: state.kind === "dead",
     Pid: state.kind === "running" ? state.pid : 0,
     ExitCode: isOver ? state.exitCode : (failure?.exitCode ?? 0),

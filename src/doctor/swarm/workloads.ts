@@ -97,6 +97,7 @@ function taskFacts({ serviceId, slot, nodeId, status, desiredState, meta }: Task
     desired: nameOf(TaskStateSchema, desiredState),
     sinceMs: msOf(status?.timestamp),
     createdMs: msOf(meta?.createdAt),
+    message: status?.message ?? "",
     error: status?.err ?? "",
   };
 }

@@ -56,7 +56,7 @@ export class ContainerCleanup {
           startedAt: startedAtOf(state),
           finishedAt,
           // Read only now, because the kernel may report this after the exit.
-          oomKilled: run.oomKilled,
+          oomKilled: run.oomKilled || (state.kind === "running" && state.oomKilled === true),
           error: "",
           ...(restarts ? { willRestart: true } : {}),
           ...(run.afterExit === "restart" ? { restartRequested: true } : {}),

@@ -269,7 +269,13 @@ export class Lifecycle {
   markOom(containerId: string): void {
     const container = this.#context.directory.get(containerId);
     if (container?.run === undefined) return;
-    container.run.oomKilled = true;
+    if (!container.run.oomKilled) {
+      container.run.oomKilled = true;
+      // `update` logs and retries a write that fails.
+      void this.#context.records.update(container, ({ state }) =>
+        state.kind === "running" || state.kind === "exited" ? { state: { ...state, oomKilled: true } } : {},
+      );
+    }
     // Reported at once, because the container's first process may survive the one that was killed.
     this.#context.emit(container, "oom");
   }

@@ -1,4 +1,3 @@
-import { formerManagers } from "../../swarm/state/former-managers.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -8,6 +7,7 @@ import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
+import { formerManagers } from "../../swarm/state/former-managers.ts";
 import type { Draft, ObjectChange } from "../../swarm/state/objects.ts";
 import { nodeNameOf } from "../../swarm/volumes/locations.ts";
 import {

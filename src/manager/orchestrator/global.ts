@@ -5,7 +5,7 @@ import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Constraint, constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planPlacements } from "./placements.ts";
-import { hasFailed, mayRestart, planStarts } from "./restarts.ts";
+import { hasEndedUnasked, mayRestart, planStarts } from "./restarts.ts";
 import { planShutdowns } from "./shutdowns.ts";
 import { hasEnded, isDown, isOfThisRun, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
@@ -91,7 +91,7 @@ function isFit(node: Node, constraints: readonly Constraint[]): boolean {
 /** Whether a task runs or will run on the node, or the last one ended for good. */
 function isHeld(view: ServiceView, slot: Slot): boolean {
   const last = slot.tasks.at(-1);
-  return slot.live.length > 0 || (last !== undefined && hasFailed(last) && !mayRestart(view, slot, last));
+  return slot.live.length > 0 || (last !== undefined && hasEndedUnasked(last) && !mayRestart(view, slot, last));
 }
 
 function leave(view: ServiceView, slot: Slot): readonly Step[] {

@@ -1,8 +1,9 @@
 import type { Clock } from "../../base/clock.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
+import { isOwnFailure } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { Memory } from "./model.ts";
-import { hasEndedWithHost, hasFailed, healthyMs, quickKey } from "./restarts.ts";
+import { hasEndedUnasked, healthyMs, quickKey } from "./restarts.ts";
 import { hasEnded, isRunning } from "./slots.ts";
 
 interface SlotHistory {
@@ -79,9 +80,9 @@ export class RestartHistory implements Memory {
     const nowMs = this.#clock.wall().getTime();
     if (isRunning(after) && !isRunning(before) && this.#lives.has(after.id)) this.#lives.set(after.id, nowMs);
     const slot = this.#slots.get(quickKey(after));
-    if (slot === undefined || hasEnded(before) || !hasFailed(after)) return;
+    if (slot === undefined || hasEnded(before) || !hasEndedUnasked(after)) return;
     const sinceMs = this.runningSinceMs(after.id);
-    if (hasEndedWithHost(after)) slot.quickEnds = 0;
+    if (!isOwnFailure(after)) slot.quickEnds = 0;
     else if (typeof sinceMs === "number" && nowMs - sinceMs >= healthyMs) slot.quickEnds = 1;
     else if (slot.quickEnds !== undefined) slot.quickEnds += 1;
   }

@@ -1,7 +1,8 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { backoffMs } from "../../base/retry.ts";
+import { endedWithHost } from "../../problems/mod.ts";
 import { serviceDefaults } from "../../swarm/defaults.ts";
-import { endedWithHost, stateOf } from "../../swarm/state/tasks.ts";
+import { isOwnFailure, stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { isDirty } from "./dirty.ts";
@@ -37,16 +38,15 @@ export function mayRestart(view: ServiceView, slot: Slot, task: Task): boolean {
   if (policy.condition === RestartPolicy_RestartCondition.ON_FAILURE && stateOf(task) === TaskState.COMPLETE) {
     return false;
   }
-  if (policy.maxAttempts === 0n) return true;
+  if (policy.maxAttempts === 0n || !hasEndedItself(task)) return true;
   const windowMs = policy.window === undefined ? 0 : durationMs(policy.window);
   // Counts back from the task's end, so that used up attempts stay used up.
-  const endedMs = hasEnded(task) ? stateSinceMs(task) : view.nowMs;
+  const endedMs = stateSinceMs(task);
   // A task that seems to be younger than the end was made before the clock was set back.
   const counts = (other: Task) =>
     windowMs === 0 || (createdMs(other) >= endedMs - windowMs && createdMs(other) <= endedMs);
-  // All tasks of this version except the oldest one are restarts. The history keeps one task more than the allowed
-  // attempts.
-  const restarts = slot.tasks.filter((other) => isSameVersion(other, task)).slice(1);
+  // The history keeps one task more than the allowed attempts.
+  const restarts = slot.tasks.filter((other) => isSameVersion(other, task) && hasEndedItself(other)).slice(1);
   return BigInt(restarts.filter(counts).length) < policy.maxAttempts;
 }
 
@@ -114,7 +114,7 @@ function wasMoved(view: ServiceView, task: Task): boolean {
 
 /**
  * The requested delay before the next task runs. If none was chosen, the delay doubles each time a task of the slot
- * ends early. There is none after a reboot, or if the task never ran and something has changed that may let one start.
+ * fails early. There is none after a reboot, or if the task never ran and something has changed that may let one start.
  */
 export function restartDelayMs(view: ServiceView, slot: Slot, ended: Task): number {
   const delay = ended.spec?.restart?.delay;
@@ -142,19 +142,24 @@ export function quickKey(task: Task): string {
 function estimateQuickEnds(slot: Slot, ended: Task): number {
   const same = slot.tasks.filter((task) => isSameVersion(task, ended) && (!isWanted(task) || hasEnded(task)));
   return same.reduce((before, task) => {
-    if (!hasFailed(task) || hasEndedWithHost(task)) return 0;
+    if (!isOwnFailure(task)) return 0;
     const ranMs = stateSinceMs(task) - createdMs(task) - grownDelayMs(before);
     return ranMs >= healthyMs && stateOf(task) !== TaskState.REJECTED ? 1 : before + 1;
   }, 0);
 }
 
-/** Whether the task ended by itself, not because it was asked to. */
-export function hasFailed(task: Task): boolean {
+/** compat: such an end uses up an attempt and fails an update, also with exit code 0 or after `docker kill`. */
+export function hasEndedItself(task: Task): boolean {
+  return hasEndedUnasked(task) && !hasEndedWithHost(task);
+}
+
+/** Whether the task has ended although no manager has stopped it. */
+export function hasEndedUnasked(task: Task): boolean {
   const state = stateOf(task);
   return state === TaskState.FAILED || state === TaskState.REJECTED || state === TaskState.COMPLETE;
 }
 
 /** Whether a reboot has ended the task, which says nothing about its program. */
-export function hasEndedWithHost(task: Task): boolean {
+function hasEndedWithHost(task: Task): boolean {
   return task.status?.message === endedWithHost;
 }

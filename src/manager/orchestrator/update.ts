@@ -16,7 +16,7 @@ import {
 } from "../../wire/gen/swarm_types_pb.ts";
 import { isDirty } from "./dirty.ts";
 import { earlier, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
-import { hasFailed } from "./restarts.ts";
+import { hasEndedItself } from "./restarts.ts";
 import { replacement } from "./shutdowns.ts";
 import {
   createdMs,
@@ -122,7 +122,7 @@ function progressOf(view: ServiceView, slot: Slot, pace: Pace): Progress | undef
   }
   const sinceMs = view.memory.runningSinceMs(first.id);
   const doneMs = typeof sinceMs === "number" ? sinceMs : stateSinceMs(first);
-  return { doneMs, failed: hasFailed(first) && endedEarly(view, first, pace) ? first : undefined };
+  return { doneMs, failed: hasEndedItself(first) && endedEarly(view, first, pace) ? first : undefined };
 }
 
 function endedEarly(view: ServiceView, task: Task, { monitorMs }: Pace): boolean {

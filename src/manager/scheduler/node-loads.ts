@@ -1,7 +1,6 @@
 import type { View } from "../../swarm/state/objects.ts";
-import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
+import { isOwnFailure, stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { NodeLoad, usesResources } from "./nodes.ts";
 import { groupOf } from "./place.ts";
 
@@ -55,8 +54,7 @@ export class NodeLoads {
     if (after.status?.message === unblockedMessage && before.status?.message !== unblockedMessage) {
       this.#loads.get(after.nodeId)?.forgive(groupOf(after));
     }
-    const state = stateOf(after);
-    if (state === stateOf(before) || (state !== TaskState.FAILED && state !== TaskState.REJECTED)) return;
+    if (stateOf(after) === stateOf(before) || !isOwnFailure(after)) return;
     this.#loads.get(after.nodeId)?.failed(groupOf(after), after.slot, this.#nowMs());
   }
 }

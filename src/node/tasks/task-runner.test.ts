@@ -293,6 +293,23 @@ test("with a probe it runs when it is healthy, and takes traffic from then on", 
   stop.abort();
 });
 
+test("a kill for lack of memory shows also if the first process ends with 0", async () => {
+  const { fake, until, stop } = world(testTask());
+  await until(TaskState.RUNNING);
+  fake.exit("c1", 0, true);
+  assert.match((await until(TaskState.COMPLETE)).err, /out of memory/);
+  stop.abort();
+});
+
+test("a task that was killed after its grace period has that exit code", async () => {
+  const { fake, runner, until, stop } = world(testTask());
+  await until(TaskState.RUNNING);
+  fake.stopCode = 137;
+  runner.update({ ...runner.task, desiredState: TaskState.SHUTDOWN });
+  assert.partialDeepStrictEqual((await until(TaskState.SHUTDOWN)).runtimeStatus.value, { exitCode: 137, pid: 0 });
+  stop.abort();
+});
+
 test("one that ends well because it was unhealthy has failed all the same", async () => {
   const { fake, until, stop } = world(testTask(probe), (fake) => {
     fake.stopCode = 0;

@@ -6,8 +6,9 @@ import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { type ContainerRecord, isProbed, lostExit, volumeWarnings } from "../../engine/mod.ts";
+import { endedWithHost, stoppedByUser } from "../../problems/mod.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
-import { endedWithHost, unblockedMessage } from "../../swarm/state/tasks.ts";
+import { unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   RestartPolicy_RestartCondition,
@@ -31,15 +32,15 @@ const retryMs = 1000;
 /** The end of a run, as it is reported. */
 class TaskExit extends Error {
   readonly exitCode: number;
+  /** The status message, if the program has not caused its end. */
+  readonly statusMessage: string | undefined;
 
-  constructor(exitCode: number, cause: string) {
+  constructor(exitCode: number, cause: string, statusMessage?: string) {
     super(`task: non-zero exit (${exitCode})${cause === "" ? "" : `: ${cause}`}`);
     this.exitCode = exitCode;
+    this.statusMessage = statusMessage;
   }
 }
-
-/** The end of a run that a reboot has caused, and not the task. */
-class HostExit extends TaskExit {}
 
 /** The reason to stop a task that its manager still wants. */
 class HostShutdown extends Error {}
@@ -262,7 +263,7 @@ export class TaskRunner {
     using _listener = health.listener;
     const before = containers.find(containerId);
     if (before.state.kind === "exited" && before.state.exitCode === lostExit.exitCode) {
-      throw new HostExit(lostExit.exitCode, before.state.error);
+      throw new TaskExit(lostExit.exitCode, before.state.error, endedWithHost);
     }
     if (before.state.kind !== "created") this.#keepNetworks(signal);
     else {
@@ -333,21 +334,26 @@ export class TaskRunner {
   async #finish(container: ContainerRecord | undefined, exitCode: number): Promise<void> {
     const state = container?.state;
     const runtime = { ...statusOfContainer(container), exitCode };
+    const isOom = state?.kind === "exited" && state.oomKilled;
     if (exitCode !== 0) {
-      const isOom = state?.kind === "exited" && state.oomKilled;
       if (this.#isUnhealthy) throw new TaskExit(exitCode, "dockerexec: unhealthy container");
+      if (container === undefined || container.stoppedByUser) throw new TaskExit(exitCode, "", stoppedByUser);
       const cause = state?.kind === "exited" ? state.error : "";
       throw new TaskExit(exitCode, isOom ? "out of memory" : cause);
     }
     if (this.#isUnhealthy) throw new Error("task: unhealthy container");
-    await this.#advance(TaskState.COMPLETE, "finished", runtime);
+    await this.#advance(TaskState.COMPLETE, "finished", {
+      ...runtime,
+      err: isOom ? "one of its processes was killed: out of memory" : "",
+    });
   }
 
   async #fail(error: unknown): Promise<void> {
     const hasStarted = this.#status.state >= TaskState.STARTING;
-    const message = error instanceof HostExit ? endedWithHost : this.#status.message;
+    const exit = error instanceof TaskExit ? error : undefined;
+    const message = exit?.statusMessage ?? this.#status.message;
     this.#context.log.info("a task failed", { task: this.#task.id, error: messageOf(error) });
-    const runtime = error instanceof TaskExit ? { exitCode: error.exitCode } : {};
+    const runtime = exit && { exitCode: exit.exitCode, pid: 0 };
     await this.#advance(hasStarted ? TaskState.FAILED : TaskState.REJECTED, message, {
       ...runtime,
       err: messageOf(error),
@@ -359,10 +365,13 @@ export class TaskRunner {
     if (this.isOver) return;
     await this.#endContainer(signal);
     crashPoint("task.stopped");
-    if (!(this.#halted.signal.reason instanceof HostShutdown)) await this.#advance(TaskState.SHUTDOWN, "shutdown");
+    const state = findContainer((await this.#context.engine()).containers, this.#task.id)?.state;
+    const runtime = state?.kind === "exited" ? { exitCode: state.exitCode, pid: 0 } : {};
+    if (!(this.#halted.signal.reason instanceof HostShutdown))
+      await this.#advance(TaskState.SHUTDOWN, "shutdown", runtime);
     else if (this.#status.state >= TaskState.STARTING) {
       // Even with exit code 0 its work is not complete. A task that has not started goes on after the boot.
-      await this.#advance(TaskState.FAILED, endedWithHost, { err: "the host was shut down" });
+      await this.#advance(TaskState.FAILED, endedWithHost, { ...runtime, err: "the host was shut down" });
     }
   }
 

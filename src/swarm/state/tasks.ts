@@ -1,3 +1,4 @@
+import { hasOutsideCause } from "../../problems/mod.ts";
 import type { Network, Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 
@@ -12,8 +13,11 @@ export function stateOf(task: Task): TaskState {
  */
 export const unblockedMessage = "what prevented the start is gone";
 
-/** The message of a node about a task that it found ended after a reboot. This text must stay for the same reason. */
-export const endedWithHost = "ended with its host";
+/** Whether the task has failed by itself. Only that delays its successor, or counts against its node. */
+export function isOwnFailure(task: Task): boolean {
+  if (stateOf(task) !== TaskState.FAILED && stateOf(task) !== TaskState.REJECTED) return false;
+  return !hasOutsideCause(task.status?.message);
+}
 
 /** compat: the beginning of the error of a task whose program could not be started. */
 export const startFailure = "starting container failed";

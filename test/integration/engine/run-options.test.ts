@@ -118,6 +118,15 @@ test("how containers run", async (t) => {
       await lab.ok(1, "rm", "measured");
     });
 
+    await t.test("out of memory: a container that outlives the killed process shows it", async () => {
+      const script = "(x=$(head -c 50000000 /dev/zero | tr '\\0' x)); sleep 1000";
+      const limits = ["-m", "20m", "--memory-swap", "20m"];
+      await lab.ok(1, "run", "-d", "--name", "parent", ...limits, "toolbox", "sh", "-c", script);
+      await eventually("the kill is recorded", async () => (await state(lab, "parent", "OOMKilled")) === "true");
+      assert.equal(await state(lab, "parent", "Running"), "true");
+      await lab.ok(1, "rm", "-f", "parent");
+    });
+
     await t.test("out of memory: state and event", async () => {
       const eat = "x=$(head -c 50000000 /dev/zero | tr '\\0' x); echo done";
       const since = String(Math.floor(Date.now() / 1000) - 1);

@@ -8,7 +8,7 @@ import { boundVolumesOf, keepsVolumes } from "../../../swarm/volumes/mounts.ts";
 import { isCurrent } from "../../../swarm/volumes/status.ts";
 import type { Service, Task } from "../../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../../wire/gen/swarm_types_pb.ts";
-import { hasEndedWithHost, hasFailed } from "../../orchestrator/restarts.ts";
+import { hasEndedItself } from "../../orchestrator/restarts.ts";
 import { nextTask } from "../moves/group.ts";
 import { rebindVolume } from "../rebind.ts";
 
@@ -17,7 +17,7 @@ interface Start {
   readonly name: string;
   readonly newId: string;
   /** Whether a slot with this last task is left to the restart policy. */
-  readonly isFinished?: (last: Task) => boolean;
+  readonly hasEndedItself?: (last: Task) => boolean;
 }
 
 /** A program that has ended by itself, such as a migration, is not repeated. @throws {EngineError} */
@@ -27,19 +27,18 @@ export function rebindAndStart(draft: Draft, request: VolumeRebinding, newId: st
   const bindings = bindingsAt(volumeRecordOf(draft, name), nodeId).filter(
     ({ service }) => request.service === "" || request.service === service,
   );
-  const isFinished = (last: Task) => hasFailed(last) && !hasEndedWithHost(last);
   for (const service of servicesOf(draft, bindings).values()) {
-    if (keepsVolumes(service.spec)) startAgain(draft, service, { name, newId, isFinished });
+    if (keepsVolumes(service.spec)) startAgain(draft, service, { name, newId, hasEndedItself });
   }
 }
 
 /** Gives each slot with this volume a task. Jobs and one-off commands are not repeated. */
-export function startAgain(draft: Draft, service: Service, { name, newId, isFinished }: Start): void {
+export function startAgain(draft: Draft, service: Service, { name, newId, hasEndedItself }: Start): void {
   const { spec } = service;
   if (spec?.mode.case !== "replicated" || isOneOff(spec.annotations)) return;
   const tasks = draft.tasksOf("service", service.id).filter(({ desiredState }) => desiredState < TaskState.REMOVE);
   for (const [slot, own] of Map.groupBy(tasks, (task) => task.slot)) {
-    if (own.some(isCurrent) || isFinished?.(own.reduce((a, b) => (madeIn(a) > madeIn(b) ? a : b)))) continue;
+    if (own.some(isCurrent) || hasEndedItself?.(own.reduce((a, b) => (madeIn(a) > madeIn(b) ? a : b)))) continue;
     const digest = createHash("sha256").update(`${newId} ${service.id} ${slot}`).digest("hex");
     const id = BigInt(`0x${digest}`).toString(36).slice(-25);
     const next = nextTask(draft, service, { id, slot, nowMs: draft.nowMs });
