@@ -25,7 +25,7 @@ import { type OpenedModules, openModules } from "./modules.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
 import { monitorStalls } from "./stalls/monitor.ts";
-import { stopContainers } from "./stop-containers.ts";
+import { moveTasks, stopContainers } from "./stop-containers.ts";
 
 /**
  * The running daemon. Closing it stops the API, then the containers unless live restore is on, and then the modules in
@@ -86,7 +86,10 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   stack.defer(async () => {
     if (!serving.begun) return;
     const ending = (await options.isLastStop()) ? "host" : "daemon";
-    if (ending === "host") await modules.edge.leave();
+    if (ending === "host") {
+await modules.edge.leave();
+await moveTasks(modules.swarm, options);
+}
     await stopContainers(modules, ending, options);
   });
   const onResponse = metrics && { onResponse: metrics.answered };

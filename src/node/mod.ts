@@ -34,6 +34,8 @@ export interface OpenSwarm extends Swarm {
   prepareTask(task: Task, signal: AbortSignal): Promise<void>;
   /** Stops this node's service tasks because the host shuts down. Their manager replaces them. */
   stopTasks(signal: AbortSignal): Promise<void>;
+  /** Comes before `stopTasks`. Resolves when the tasks that can run on other nodes do so. */
+  announceShutdown(signal: AbortSignal): Promise<void>;
 }
 
 /** Reads this node's membership. Nothing is connected before `resume`. */

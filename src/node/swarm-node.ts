@@ -323,6 +323,10 @@ export class SwarmNode implements Swarm {
     await node.tasks.prepare(task, signal);
   }
 
+  async announceShutdown(signal: AbortSignal): Promise<void> {
+    await this.#member.runtime.node?.agent.announceShutdown(signal);
+  }
+
   async stopTasks(signal: AbortSignal): Promise<void> {
     await this.#member.runtime.node?.tasks.stopWithHost(signal);
   }

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -303,6 +304,7 @@ function networksLeftBehind(view: View): readonly Network[] {
 function withMessage(node: Node, vote: Vote | undefined): Pick<Node, "status"> | undefined {
   const { status } = node;
   if (status === undefined || status.message !== "") return undefined;
+  if (isShuttingDown(node)) return { status: { ...status, message: "its host is shutting down" } };
   const disk = diskProblemOf(node);
   return { status: { ...status, message: disk === undefined ? voteTexts[vote ?? "voter"] : diskProblemTexts[disk] } };
 }

@@ -1,3 +1,4 @@
+import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
@@ -87,6 +88,7 @@ export class Term implements LeaderDependencies, Disposable {
         probe: probeHost,
         isLocked: isLockedWithTasks,
         onReturn: keepReturnedTasks,
+        hasMovingTasks: (nodeId) => hasMovingTasks(options.objects, nodeId),
       }),
     );
     this.orchestrator = this.#resources.use(new Orchestrator(options));

@@ -1,3 +1,4 @@
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -94,6 +95,8 @@ interface DispatcherOptions extends LockedManagersOptions {
   readonly reallocate: (draft: Draft) => void;
   /** Called in the write that makes a node ready which was down, before the node gets its assignments. */
   readonly onReturn?: (draft: Draft, nodeId: string) => void;
+  /** Whether a node whose host shuts down should wait for the replacement of its tasks. */
+  readonly hasMovingTasks?: (nodeId: string) => boolean;
   /** The directory of the tunnels between hosts, which each message to a Weft node repeats. */
   readonly underlay?: { readonly directory: UnderlayDirectory; readonly changed: Pick<Hub<void>, "listen"> };
   /** Whether a silent node's host still runs. Without it only silence counts. */
@@ -107,6 +110,8 @@ export class Dispatcher implements Disposable {
   readonly #options: DispatcherOptions;
   readonly #sessions = new Map<string, NodeSession>();
   readonly #registrations = new Map<string, { readonly count: number; readonly atMs: number }>();
+  /** The nodes with a session whose hosts shut down. Any change may end their wait. */
+  readonly #shuttingDown = new Set<string>();
   readonly #closed = new AbortController();
   /** Emits when a session has had a heartbeat, has ended, or has lost its stream or its host. */
   readonly #sessionEvents = new Hub<void>();
@@ -277,6 +282,7 @@ export class Dispatcher implements Disposable {
       this.#refreshUnreachable();
     }
     if (changes.some(({ kind }) => kind === "node")) this.#refreshManagers();
+    for (const nodeId of this.#shuttingDown) this.#sessions.get(nodeId)?.stream.notify();
   }
 
   /** Sends nodes the new list of managers. If a node loses its manager, it goes on with another one from this list. */
@@ -335,6 +341,7 @@ export class Dispatcher implements Disposable {
       this.#end(nodeId);
       this.#sessions.set(nodeId, session);
     }
+    if (request.description?.weftShuttingDown) this.#shuttingDown.add(nodeId);
     if (advertised !== "") this.#advertised.set(nodeId, advertised);
     this.#lost.remove(nodeId);
     this.#detector.watch(nodeId, address, this.#periodOf(session).watch);
@@ -370,7 +377,7 @@ export class Dispatcher implements Disposable {
    * (T8).
    */
   #message({ id: sessionId, caller: { nodeId, isOurs } }: NodeSession, keys: readonly EncryptionKey[]): SessionMessage {
-    const { objects, managers, underlay } = this.#options;
+    const { objects, managers, underlay, hasMovingTasks } = this.#options;
     const node = objects.get("node", nodeId);
     if (node === undefined) throw notRegistered();
     const cluster = objects.cluster();
@@ -383,6 +390,7 @@ export class Dispatcher implements Disposable {
       RootCA: cluster.rootCa?.caCert ?? new Uint8Array(),
       weftManagers: isOurs,
       weftCalls: isOurs,
+      weftDelaysShutdown: isOurs && (!isShuttingDown(node) || hasMovingTasks?.(nodeId) === true),
       ...(isOurs && underlay !== undefined && { weftUnderlay: underlay.directory }),
       weftUnreachable: isOurs ? this.#unreachable.filter((address) => address !== own) : [],
       weftDown: isOurs ? [...this.#down] : [],
@@ -404,6 +412,7 @@ export class Dispatcher implements Disposable {
   #endSession(nodeId: string): void {
     const session = this.#sessions.get(nodeId);
     this.#sessions.delete(nodeId);
+    this.#shuttingDown.delete(nodeId);
     session?.ended.abort(new ConnectError("node must disconnect", Code.Aborted));
     this.#sessionEvents.emit();
   }

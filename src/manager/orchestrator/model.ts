@@ -16,6 +16,7 @@ export interface ServiceView {
   readonly waitsFor: () => string | undefined;
   /** Whether the task stays on its drained node until its volumes have moved. */
   readonly staysWithVolumes: (task: Task) => boolean;
+  readonly leavesAtShutdown: (task: Task) => boolean;
 }
 
 /** Facts that are not stored. After a restart of the manager they are estimated from the objects. */

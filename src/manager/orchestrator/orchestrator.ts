@@ -1,3 +1,4 @@
+import { leavesAtShutdown } from "./host-shutdown.ts";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
@@ -315,6 +316,7 @@ export class Orchestrator implements Disposable {
       memory: this.#memory,
       waitsFor: () => this.#waitsFor(draft, service),
       staysWithVolumes: (task: Task) => staysWithVolumes(draft, task, task.nodeId),
+      leavesAtShutdown: (task: Task) => leavesAtShutdown(draft, task),
     };
     return firstOf(
       () => planOf(view),

@@ -1,3 +1,4 @@
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { runsAtMostOne } from "../../swarm/at-most-one.ts";
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
@@ -70,8 +71,9 @@ export function isLost(view: ServiceView, task: Task): boolean {
   return node === undefined || isDown(node);
 }
 
-/** Whether the task has to leave its node because of a drain. */
+/** Whether the task has to leave its node because of a drain, or because the host shuts down. */
 export function isDrained(view: ServiceView, task: Task): boolean {
+  if (view.leavesAtShutdown(task)) return true;
   if (task.nodeId === "" || view.node(task.nodeId)?.spec?.availability !== NodeSpec_Availability.DRAIN) return false;
   return !view.staysWithVolumes(task);
 }
@@ -82,7 +84,7 @@ export function isDown(node: Node): boolean {
 
 /** Whether the node takes new tasks. */
 export function isOpen(node: Node | undefined): boolean {
-  if (node?.status?.state !== NodeStatus_State.READY) return false;
+  if (node?.status?.state !== NodeStatus_State.READY || isShuttingDown(node)) return false;
   return (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE;
 }
 

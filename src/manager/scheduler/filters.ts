@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { type DiskProblem, diskProblemOf } from "../../swarm/state/disk-problem.ts";
@@ -76,6 +77,7 @@ function ready(): Filter {
   return {
     fits: ({ node }) =>
       node.status?.state === NodeStatus_State.READY &&
+      !isShuttingDown(node) &&
       (node.spec?.availability ?? NodeSpec_Availability.ACTIVE) === NodeSpec_Availability.ACTIVE,
     explain: (n) => `${counted(n)} not available for new tasks`,
   };

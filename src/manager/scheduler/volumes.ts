@@ -6,6 +6,7 @@ import {
   describeLocation,
   hostnameIn,
   isLostNode,
+  unavailabilityOf,
   type VolumeUse,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
@@ -172,15 +173,16 @@ function preferredNodes(view: View, { task, uses, all }: Request): VolumeNodes {
 }
 
 /**
- * Whether the node takes the task once it has connected to a new leader, and once the task's predecessor and other
- * stopping tasks have released their ports and reservations.
+ * Whether the node takes the task once it has rebooted or connected to a new leader, and once the task's predecessor
+ * and other stopping tasks have released their ports and reservations.
  */
 function fitsSoon(view: View, task: Task, load: NodeLoad): boolean {
   const filters = new Filters(task);
   if (filters.fits(load)) return true;
   const { node, swarm } = load;
   if (node.status === undefined || node.status.state === NodeStatus_State.DOWN) return false;
-  const later = new NodeLoad({ ...node, status: { ...node.status, state: NodeStatus_State.READY } }, swarm);
+  const description = node.description && { ...node.description, weftShuttingDown: false };
+  const later = new NodeLoad({ ...node, description, status: { ...node.status, state: NodeStatus_State.READY } }, swarm);
   for (const other of view.tasksOf("node", node.id)) {
     const isPredecessor = other.serviceId === task.serviceId && other.slot === task.slot;
     if (usesResources(other) && isCurrent(other) && !isPredecessor) later.add(other);
@@ -219,7 +221,7 @@ function waitingReason(view: View, { task, uses, all }: Request): string | undef
     return `volume "${name}" on ${nodeIds.map((id) => describeLocation(view, record, id)).join(" or ")}`;
   });
   const available = all.filter(
-    ({ node }) => node.status?.state === NodeStatus_State.READY && (node.spec?.availability ?? ACTIVE) === ACTIVE,
+    ({ node }) => unavailabilityOf(view, node.id) === undefined,
   );
   const unmet = explain(task, available);
   const isApart = all.length === 0 && new Set(uses.flatMap(({ nodeIds }) => nodeIds)).size > 1;

@@ -1,3 +1,4 @@
+import { Condition } from "../../base/condition.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
@@ -46,6 +47,8 @@ const maxBackoffMs = 3000;
 const describeEveryMs = 20_000;
 const shortestPeriodMs = 100;
 const goodbyeMs = 1000;
+/** How long a host that shuts down waits for a session. An election takes less. */
+const shutdownSessionMs = 10_000;
 const maxStatusesPerCall = 100;
 
 /** Handlers for the sessions. Each call is quick and never throws. */
@@ -100,6 +103,10 @@ export class Agent {
   /** The connection to the manager, while a session is registered. */
   #transport: Transport | undefined;
   #leaving: PromiseWithResolvers<void> | undefined;
+  #isShuttingDown = false;
+  /** Whether the last manager wanted this host to wait before it shuts down. dockerd never does. */
+  #delaysShutdown = false;
+  readonly #sessionChanged = new Condition();
   /** Why there is no session; undefined when there is one. */
   lastError: unknown;
   /** When the last session ended; undefined while one is registered. */
@@ -235,6 +242,25 @@ export class Agent {
     await this.#announceExit(returningHeader, signal);
   }
 
+  /**
+   * Notifies the manager that the host shuts down, and waits until it has moved the tasks that can run elsewhere.
+   * @throws if no manager responds.
+   */
+  async announceShutdown(signal: AbortSignal): Promise<void> {
+    if (!this.#delaysShutdown) return;
+    this.#isShuttingDown = true;
+    this.describeAgain();
+    while (this.#delaysShutdown) {
+      const leftMs = Math.max(0, shutdownSessionMs - this.aloneMs);
+      const limit = this.#transport === undefined ? [this.#options.clock.timeout(leftMs)] : [];
+      await this.#sessionChanged.wait(AbortSignal.any([signal, ...limit]));
+    }
+  }
+
+  #describe(): NodeDescription {
+    return { ...this.#options.describe(), weftShuttingDown: this.#isShuttingDown };
+  }
+
   async #announceExit(header: string, signal: AbortSignal): Promise<void> {
     if (this.#transport === undefined) return;
     const client = createClient(Dispatcher, this.#transport);
@@ -250,7 +276,7 @@ export class Agent {
   }
 
   async #session(peer: ManagerPeer, signal: AbortSignal): Promise<void> {
-    const { connect, describe, listener, remotes, clock } = this.#options;
+    const { connect, listener, remotes, clock } = this.#options;
     const connection = connect(peer);
     const ended = new AbortController();
     this.#current = ended;
@@ -267,7 +293,7 @@ export class Agent {
     };
     try {
       const client = createClient(Dispatcher, connection.transport);
-      const description = describe();
+      const description = this.#describe();
       const headers = { [advertisedHeader]: this.#options.advertiseAddress };
       const messages = client.session({ description, sessionId: this.#sessionId }, { signal: until, headers });
       const streaming = (async () => {
@@ -276,6 +302,8 @@ export class Agent {
           // This comes before the listener, because the weight in the managers' list depends on who has answered.
           if (!isRegistered()) remotes.observe(peer, "good");
           listener.onSession(message);
+          this.#delaysShutdown = message.weftDelaysShutdown;
+          this.#sessionChanged.notify();
           if (isRegistered()) continue;
           expectHeartbeat(0);
           this.#sessionId = message.sessionId;
@@ -320,6 +348,7 @@ export class Agent {
       if (isRegistered()) {
         this.#registered = Promise.withResolvers<Transport>();
         listener.onSessionEnd();
+        this.#sessionChanged.notify();
       }
       connection.close();
     }
@@ -346,7 +375,7 @@ export class Agent {
       const until = AbortSignal.any([signal, over.signal]);
       const waits = [this.#options.clock.sleep(describeEveryMs, until), this.#descriptionWakeup.wait(until)];
       await Promise.race(waits).finally(() => over.abort(new Error("the other came first")));
-    } while (equals(NodeDescriptionSchema, description, this.#options.describe()));
+    } while (equals(NodeDescriptionSchema, description, this.#describe()));
     this.#backoffMs = 0;
   }
 }

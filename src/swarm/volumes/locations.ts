@@ -1,5 +1,6 @@
 // Reads from a manager's records where the data of a service is. manager/volumes/ writes them.
 
+import { isShuttingDown } from "../state/shutting-down.ts";
 import { create } from "@bufbuild/protobuf";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -90,6 +91,7 @@ export function unavailabilityOf(view: Records, nodeId: string): string | undefi
   if (node.status?.state === NodeStatus_State.DOWN) return "down";
   if (node.spec?.availability === NodeSpec_Availability.DRAIN) return "drained";
   if (node.spec?.availability === NodeSpec_Availability.PAUSE) return "paused";
+  if (isShuttingDown(node)) return "shutting down";
   return node.status?.state === NodeStatus_State.READY ? undefined : "not connected";
 }
 
