@@ -4865,6 +4865,11 @@ components:
           items:
             type: string
           description: The other nodes that have a volume of this name.
+        divergedCopies:
+          description: Those of them on which the service has run while it was displaced.
+          type: array
+          items:
+            type: string
         leftoverCopies:
           description: The copies that moves and restores have left behind.
           type: array

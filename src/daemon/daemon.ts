@@ -87,9 +87,9 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
     if (!serving.begun) return;
     const ending = (await options.isLastStop()) ? "host" : "daemon";
     if (ending === "host") {
-await modules.edge.leave();
-await moveTasks(modules.swarm, options);
-}
+      await modules.edge.leave();
+      await moveTasks(modules.swarm, options);
+    }
     await stopContainers(modules, ending, options);
   });
   const onResponse = metrics && { onResponse: metrics.answered };

@@ -80,6 +80,7 @@ export const causes = {
   WEFT602: "the application accepts new connections too slowly",
   WEFT603: "a container is not running or not healthy",
   WEFT604: "two containers share no network",
+  WEFT605: "a service has written to another copy of its volume while it was displaced",
   ...workloadCauses,
   WEFT620: "a task and its data are on different nodes",
   WEFT621: "a task waits for the data in its volume",

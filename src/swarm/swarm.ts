@@ -282,6 +282,8 @@ export interface VolumeStatus {
   readonly taskNode: string | null;
   /** The other nodes that have a volume of this name. */
   readonly otherCopies: readonly string[];
+  /** Those of them on which the service has run while it was displaced. */
+  readonly divergedCopies: readonly string[];
   /** The copies that moves have left behind. */
   readonly leftoverCopies: readonly LeftoverCopy[];
   /** Earlier generations, which may have writes that the current copy lacks. */

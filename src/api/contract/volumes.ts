@@ -49,6 +49,10 @@ const volumeStatus = namedObject("VolumeStatus", {
     .describe("Null unless the swarm has backups and a service keeps this copy."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
+  divergedCopies: z
+    .array(z.string())
+    .optional()
+    .describe("Those of them on which the service has run while it was displaced."),
   leftoverCopies: z.array(leftoverCopy).optional().describe("The copies that moves and restores have left behind."),
   supersededCopies: z
     .array(namedObject("SupersededCopy", { node: z.string(), name: z.string() }))

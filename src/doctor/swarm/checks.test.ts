@@ -23,7 +23,7 @@ function node(state: NodeStatus_State, labels = {}): SwarmResult {
 
 function volume(found: Partial<VolumeStatus>): SwarmResult {
   const names = { name: "data", service: "db", node: "host2", nodeId: "n2", taskNode: "host1", reason: "" };
-  const copies = { otherCopies: [], leftoverCopies: [], supersededCopies: [] };
+  const copies = { otherCopies: [], divergedCopies: [], leftoverCopies: [], supersededCopies: [] };
   return findVolumeProblems([{ ...names, ...copies, move: null, backup: null, state: "in use", ...found }]);
 }
 
@@ -65,6 +65,7 @@ const planted: readonly (readonly [code: CauseCode, result: SwarmResult, what: R
   ["WEFT415", node(READY, { "weft.disk": "full" }), /host2 .* gets no new tasks/],
   ["WEFT610", service(...crashes), /web is not running/],
   ["WEFT611", service(TaskState.RUNNING, ...crashes), /web keeps failing/],
+  ["WEFT605", volume({ divergedCopies: ["host3"] }), /data on host3 may have writes of service db/],
   ["WEFT620", volume({ state: "displaced" }), /db runs on host1 without .* on host2/],
   ["WEFT621", volume({ state: "waiting" }), /db waits .* on node host2/],
   ["WEFT622", volume({ move }), /still on the drained node host2/],

@@ -16,7 +16,10 @@ export function findVolumeProblems(volumes: readonly VolumeStatus[]): SwarmResul
     return about(`${status.name} ${status.service} ${found?.code}`, found);
   });
   const superseded = new Map(volumes.flatMap(supersededProblemsOf).map((problem) => [problem.what, problem]));
-  return { seen: `${volumes.length} local volumes`, causes: [...ofTasks, ...superseded.values()] };
+  return {
+    seen: `${volumes.length} local volumes`,
+    causes: [...ofTasks, ...superseded.values(), ...volumes.flatMap(divergedProblemsOf)],
+  };
 }
 
 function problemOf({ name, service, node, taskNode, state, reason, backup }: VolumeStatus): Cause | undefined {
@@ -70,6 +73,20 @@ function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonl
           advise`take what you need from it, then run on ${node}: ${onNode(node, run`docker volume rm ${kept}`)}`,
           advise`or switch back to it: ${run`weft volume use ${name} ${node}`}`,
         ]),
+      }),
+    ),
+  );
+}
+
+function divergedProblemsOf({ name, service, divergedCopies }: VolumeStatus): readonly SwarmCause[] {
+  const removal = run`docker ps -aq --filter ${`volume=${name}`} | xargs -r docker rm && docker volume rm ${name}`;
+  return divergedCopies.flatMap((node) =>
+    about(
+      `${name} ${service} ${node} WEFT605`,
+      cause("WEFT605", "warning", {
+        what: `volume ${name} on ${node} may have writes of service ${service} that its current copy lacks`,
+        evidence: [`the service ran on ${node} while the node with its data was unavailable`],
+        remedy: advise`take what you need from it, then run on ${node}: ${onNode(node, removal)}`,
       }),
     ),
   );

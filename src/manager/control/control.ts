@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -17,6 +16,7 @@ import { wrapKeysFor } from "../../swarm/state/key-bundle.ts";
 import { driverOf } from "../../swarm/state/network-facts.ts";
 import { checkVersion, type Draft, type View } from "../../swarm/state/objects.ts";
 import { routedSubnetsOf } from "../../swarm/state/routed-subnets.ts";
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined } from "../../swarm/state/tasks.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";

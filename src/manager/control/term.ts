@@ -1,4 +1,3 @@
-import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
@@ -17,6 +16,7 @@ import { Allocator } from "../allocator/allocator.ts";
 import { allocateNodes, nodesTouched } from "../allocator/attachments.ts";
 import { PortPointers } from "../allocator/ports.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
+import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { Orchestrator } from "../orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";

@@ -1,4 +1,3 @@
-import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { durationFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -10,6 +9,7 @@ import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
 import type { Draft, ObjectChange } from "../../swarm/state/objects.ts";
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { nodeNameOf } from "../../swarm/volumes/locations.ts";
 import {
   type AssignmentsMessage,

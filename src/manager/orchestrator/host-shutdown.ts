@@ -22,11 +22,13 @@ export function leavesAtShutdown(view: View, task: Task): boolean {
 /** Whether a host that shuts down has a reason to wait. */
 export function hasMovingTasks(view: View, nodeId: string): boolean {
   const byService = Map.groupBy(view.tasksOf("node", nodeId), ({ serviceId }) => serviceId);
-  return byService.keys().some((serviceId) =>
-    slotsOf({ tasks: view.tasksOf("service", serviceId) }).some((slot) =>
-      slot.tasks.some((task) => task.nodeId === nodeId && isMoving(task, slot) && leavesAtShutdown(view, task)),
-    ),
-  );
+  return byService
+    .keys()
+    .some((serviceId) =>
+      slotsOf({ tasks: view.tasksOf("service", serviceId) }).some((slot) =>
+        slot.tasks.some((task) => task.nodeId === nodeId && isMoving(task, slot) && leavesAtShutdown(view, task)),
+      ),
+    );
 }
 
 function isMoving(task: Task, slot: Slot): boolean {

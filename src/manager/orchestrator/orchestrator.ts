@@ -1,4 +1,3 @@
-import { leavesAtShutdown } from "./host-shutdown.ts";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
@@ -17,6 +16,7 @@ import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_
 import { planNode, planUnprotected, withConfirmedEnd } from "./enforcer.ts";
 import { planGlobal, planGlobalJob } from "./global.ts";
 import { isRemovable, planHistory } from "./history.ts";
+import { leavesAtShutdown } from "./host-shutdown.ts";
 import { planReplicatedJob } from "./jobs.ts";
 import { firstOf, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { newTask } from "./new-task.ts";

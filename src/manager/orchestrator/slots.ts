@@ -1,8 +1,8 @@
-import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { runsAtMostOne } from "../../swarm/at-most-one.ts";
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";

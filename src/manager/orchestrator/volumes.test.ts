@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { maxReportedVolumes } from "../../swarm/volumes/locations.ts";
+import { volumeStatusesOf } from "../../swarm/volumes/status.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { imageOf } from "./testing.ts";
@@ -53,6 +54,22 @@ test("a displaced task keeps one new copy, and warns until the user chooses it",
   await rebind("n2");
   await world.updateService(id, withImage("v3"));
   assert.equal(await shown(id), "n2");
+});
+
+test("the copy of a displaced task is reported after the service's return, until it is removed", async () => {
+  const { world, deployOnN3, shown, report, reportRemoval } = await openSwarm();
+  const id = await deployOnN3();
+  await world.setState("n3", DOWN);
+  assert.match(await shown(id), /^n1 got an empty volume/);
+  await world.setState("n3", READY);
+  for (const node of nodes) await report(node, ["data"]);
+  await world.updateService(id, withImage("v2"));
+  await world.restartManager();
+  assert.equal(await shown(id), "n3");
+  assert.deepEqual(volumeStatusesOf(world.objects)[0]?.divergedCopies, ["n1"]);
+  await reportRemoval("n1");
+  await report("n1", ["data"]);
+  assert.deepEqual(volumeStatusesOf(world.objects)[0]?.divergedCopies, []);
 });
 
 test("a kept volume is awaited after its node's removal, until it is given up or the label goes", async () => {

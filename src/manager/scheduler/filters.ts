@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { type DiskProblem, diskProblemOf } from "../../swarm/state/disk-problem.ts";
@@ -9,6 +8,7 @@ import { encryptionProblemOf, isEncrypted, isWindows } from "../../swarm/state/e
 import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
+import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { type GenericResource, Mount_Type, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";

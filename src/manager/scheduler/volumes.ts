@@ -182,7 +182,10 @@ function fitsSoon(view: View, task: Task, load: NodeLoad): boolean {
   const { node, swarm } = load;
   if (node.status === undefined || node.status.state === NodeStatus_State.DOWN) return false;
   const description = node.description && { ...node.description, weftShuttingDown: false };
-  const later = new NodeLoad({ ...node, description, status: { ...node.status, state: NodeStatus_State.READY } }, swarm);
+  const later = new NodeLoad(
+    { ...node, description, status: { ...node.status, state: NodeStatus_State.READY } },
+    swarm,
+  );
   for (const other of view.tasksOf("node", node.id)) {
     const isPredecessor = other.serviceId === task.serviceId && other.slot === task.slot;
     if (usesResources(other) && isCurrent(other) && !isPredecessor) later.add(other);
@@ -220,9 +223,7 @@ function waitingReason(view: View, { task, uses, all }: Request): string | undef
   const volumes = uses.map(({ name, record, nodeIds }) => {
     return `volume "${name}" on ${nodeIds.map((id) => describeLocation(view, record, id)).join(" or ")}`;
   });
-  const available = all.filter(
-    ({ node }) => unavailabilityOf(view, node.id) === undefined,
-  );
+  const available = all.filter(({ node }) => unavailabilityOf(view, node.id) === undefined);
   const unmet = explain(task, available);
   const isApart = all.length === 0 && new Set(uses.flatMap(({ nodeIds }) => nodeIds)).size > 1;
   const lost = uses.find(({ isKept, nodeIds }) => isKept && nodeIds.every((id) => isLostNode(view, id)));

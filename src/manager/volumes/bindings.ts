@@ -11,6 +11,7 @@ import { create, equals } from "@bufbuild/protobuf";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import {
+  bindingOf,
   bindingsAt,
   copyOn,
   hasCopyOn,
@@ -81,17 +82,25 @@ export function bindServices(
   const record = volumeRecordOf(draft, name);
   for (const binding of bindingsAt(record, nodeId)) putBinding(draft, name, { ...binding, claim });
   const location = locationOf(draft, record, nodeId);
-  for (const service of services) putBinding(draft, name, create(VolumeBindingSchema, { service, location, claim }));
+  for (const service of services) {
+    const formerFallbackNodeIds = fallbacksExcept(bindingOf(record, service), nodeId);
+    putBinding(draft, name, create(VolumeBindingSchema, { service, location, claim, formerFallbackNodeIds }));
+  }
 }
 
 /** The binding after a task was assigned to a node. */
 export function assignedTo(view: View, { record, binding }: Use, nodeId: string): VolumeBinding {
   const location = locationOf(view, record, nodeId);
   if (binding.location === undefined || binding.isTentative) return { ...binding, location, isTentative: true };
-  if (binding.location.nodeId === nodeId) return { ...binding, fallback: undefined };
   if (binding.fallback?.location?.nodeId === nodeId) return binding;
+  const formerFallbackNodeIds = fallbacksExcept(binding, nodeId);
+  if (binding.location.nodeId === nodeId) return { ...binding, formerFallbackNodeIds, fallback: undefined };
   const wasEmpty = !hasCopyOn(record, nodeId);
-  return { ...binding, fallback: create(VolumeBinding_FallbackSchema, { location, wasEmpty }) };
+  return { ...binding, formerFallbackNodeIds, fallback: create(VolumeBinding_FallbackSchema, { location, wasEmpty }) };
+}
+
+function fallbacksExcept({ fallback, formerFallbackNodeIds }: VolumeBinding, nodeId: string): string[] {
+  return formerFallbackNodeIds.concat(fallback?.location?.nodeId ?? []).filter((id) => id !== nodeId);
 }
 
 /** The binding after a first task could not start on a node. The empty copy that it may have left attracts no task. */
@@ -119,7 +128,11 @@ export function copyCreated(binding: VolumeBinding, nodeId: string): VolumeBindi
 /** The binding after a user has removed the volume on a node. */
 export function copyRemoved(view: View, use: Use, nodeId: string): VolumeBinding {
   const binding = use.binding.location?.nodeId === nodeId ? givenUp(view, use) : use.binding;
-  return { ...binding, outdatedNodeIds: binding.outdatedNodeIds.filter((id) => id !== nodeId) };
+  return {
+    ...binding,
+    outdatedNodeIds: binding.outdatedNodeIds.filter((id) => id !== nodeId),
+    formerFallbackNodeIds: binding.formerFallbackNodeIds.filter((id) => id !== nodeId),
+  };
 }
 
 function locationOf(view: View, record: VolumeRecord, nodeId: string) {

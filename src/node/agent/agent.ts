@@ -1,9 +1,9 @@
-import { Condition } from "../../base/condition.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { withSignal } from "../../base/async.ts";
 import type { Clock, Instant } from "../../base/clock.ts";
+import { Condition } from "../../base/condition.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";

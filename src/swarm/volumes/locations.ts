@@ -1,6 +1,5 @@
 // Reads from a manager's records where the data of a service is. manager/volumes/ writes them.
 
-import { isShuttingDown } from "../state/shutting-down.ts";
 import { create } from "@bufbuild/protobuf";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -14,6 +13,7 @@ import {
 } from "../../wire/gen/volumes_pb.ts";
 import type { View } from "../state/objects.ts";
 import { effectiveNameOf } from "../state/one-off.ts";
+import { isShuttingDown } from "../state/shutting-down.ts";
 import { boundVolumesOf, keepsVolumes } from "./mounts.ts";
 
 type Records = Pick<View, "get">;

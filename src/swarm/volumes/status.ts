@@ -96,6 +96,9 @@ function statusOf(
     nodeId: binding.location?.nodeId ?? null,
     move: move === undefined ? null : moveStatusOf(view, move),
     taskNode: hostname(task?.nodeId),
+    divergedCopies: others
+      .filter(({ nodeId }) => binding.formerFallbackNodeIds.includes(nodeId) && bindingsAt(record, nodeId).length === 0)
+      .map(({ nodeId }) => hostnameIn(view, record, nodeId)),
     otherCopies: others.map(({ nodeId }) => hostnameIn(view, record, nodeId)).sort((a, b) => (a < b ? -1 : 1)),
   };
   if (task === undefined) return { ...known, state: "unused", reason: "" };

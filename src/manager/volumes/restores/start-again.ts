@@ -17,7 +17,7 @@ interface Start {
   readonly name: string;
   readonly newId: string;
   /** Whether a slot with this last task is left to the restart policy. */
-  readonly hasEndedItself?: (last: Task) => boolean;
+  readonly isFinished?: (last: Task) => boolean;
 }
 
 /** A program that has ended by itself, such as a migration, is not repeated. @throws {EngineError} */
@@ -28,17 +28,17 @@ export function rebindAndStart(draft: Draft, request: VolumeRebinding, newId: st
     ({ service }) => request.service === "" || request.service === service,
   );
   for (const service of servicesOf(draft, bindings).values()) {
-    if (keepsVolumes(service.spec)) startAgain(draft, service, { name, newId, hasEndedItself });
+    if (keepsVolumes(service.spec)) startAgain(draft, service, { name, newId, isFinished: hasEndedItself });
   }
 }
 
 /** Gives each slot with this volume a task. Jobs and one-off commands are not repeated. */
-export function startAgain(draft: Draft, service: Service, { name, newId, hasEndedItself }: Start): void {
+export function startAgain(draft: Draft, service: Service, { name, newId, isFinished }: Start): void {
   const { spec } = service;
   if (spec?.mode.case !== "replicated" || isOneOff(spec.annotations)) return;
   const tasks = draft.tasksOf("service", service.id).filter(({ desiredState }) => desiredState < TaskState.REMOVE);
   for (const [slot, own] of Map.groupBy(tasks, (task) => task.slot)) {
-    if (own.some(isCurrent) || hasEndedItself?.(own.reduce((a, b) => (madeIn(a) > madeIn(b) ? a : b)))) continue;
+    if (own.some(isCurrent) || isFinished?.(own.reduce((a, b) => (madeIn(a) > madeIn(b) ? a : b)))) continue;
     const digest = createHash("sha256").update(`${newId} ${service.id} ${slot}`).digest("hex");
     const id = BigInt(`0x${digest}`).toString(36).slice(-25);
     const next = nextTask(draft, service, { id, slot, nowMs: draft.nowMs });
