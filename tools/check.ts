@@ -1,10 +1,12 @@
 // The static checks: format and lint, types, imports between modules, lockfile, conformance copy, lint fixture. Each
 // prints one line.
+
 import { spawnSync } from "node:child_process";
 import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { findInvalidCommands } from "./checks/commands.ts";
 import { findImportProblems } from "./checks/imports.ts";
 import { findUncheckedKeys } from "./checks/record-keys.ts";
 import { findManualProblems } from "./manual.ts";
@@ -116,6 +118,7 @@ const checks: readonly Check[] = [
   { name: "keys of records", run: () => findUncheckedKeys(home, trackedFiles()) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualProblems(trackedFiles()) },
+  { name: "commands in texts", run: () => findInvalidCommands(home, trackedFiles()) },
   { name: "comments", run: comments },
   { name: "lockfiles", run: lockfiles },
   { name: "conformance checks", run: walkthrough },

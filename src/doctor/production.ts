@@ -121,7 +121,7 @@ function checkVolumes({ services }: SwarmObjects): Result {
   const names = unprotectedNamesOf(services);
   const problem = cause("WEFT904", "warning", {
     what: "some services would start with an empty volume if their node failed",
-    evidence: [`without the label weft.volumes: ${listed(names)}`, "weft backups does not save their volumes"],
+    evidence: [`without the label weft.volumes: ${listed(names)}`, "the swarm's backups do not save their volumes"],
     remedy: advise`${run`docker service update --label-add weft.volumes=keep ${names[0] ?? ""}`}; for a cache, use weft.volumes=ignore`,
   });
   return { detail: `${names.length} services may lose their data`, problem: names.length > 0 ? problem : undefined };
