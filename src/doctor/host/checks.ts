@@ -4,6 +4,7 @@ import type { CauseCode } from "../causes.ts";
 import { advise, commandLine, type Remedy, run } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
 import { containersCheck } from "./containers.ts";
+import { diskCheck } from "./disk.ts";
 import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
@@ -21,7 +22,6 @@ import { vulnerabilityCheck } from "./vulnerabilities.ts";
 
 /** A table that is filled to this part counts as nearly full. */
 const nearlyFull = 0.8;
-const nearlyFullDisk = 0.95;
 /** The value of `net.ipv4.tcp_keepalive_time` in a new namespace. */
 const keepaliveS = 7200;
 
@@ -129,17 +129,7 @@ export const hostChecks: readonly HostCheck[] = [
     remedy: ({ limit, of = "ipv4" }) =>
       run`sysctl -w net.${of}.neigh.default.gc_thresh3=${limit * 4} net.${of}.neigh.default.gc_thresh2=${limit * 2}`,
   }),
-  table(
-    "disk",
-    "WEFT314",
-    ({ disk }) => disk,
-    {
-      what: "when the data root's disk is full, changes are refused and containers' output is lost",
-      remedy: () =>
-        advise`${run`docker system df`} shows what takes the space; ${run`docker system prune`} removes unused data`,
-    },
-    nearlyFullDisk,
-  ),
+  diskCheck,
   missingFilesCheck,
   programCheck,
   kernelFeatureCheck,
@@ -226,7 +216,6 @@ function table(
   code: CauseCode,
   of: (readings: HostReadings) => Fill | undefined,
   texts: { readonly what: string; readonly remedy: (fill: Fill) => Remedy },
-  from = nearlyFull,
 ): HostCheck {
   const percent = ({ used, limit }: Fill) => Math.floor((100 * used) / limit);
   return {
@@ -237,7 +226,7 @@ function table(
     },
     find: ([, now]) => {
       const fill = of(now);
-      if (fill === undefined || fill.used < fill.limit * from) return [];
+      if (fill === undefined || fill.used < fill.limit * nearlyFull) return [];
       const { used, limit } = fill;
       const isFull = used >= limit;
       const evidence = [

@@ -279,8 +279,9 @@ async function readNeighbours(): Promise<Fill | undefined> {
 async function readDisk(path: string): Promise<Fill | undefined> {
   const disk = await statfs(path).catch(() => undefined);
   if (disk === undefined || disk.blocks === 0) return undefined;
-  const mebibytes = (blocks: number) => Math.round((blocks * disk.bsize) / 2 ** 20);
-  return { used: mebibytes(disk.blocks - disk.bavail), limit: mebibytes(disk.blocks) };
+  // As in df, the blocks that are reserved for root count neither as used nor as free.
+  const used = (disk.blocks - disk.bfree) * disk.bsize;
+  return { used, limit: used + disk.bavail * disk.bsize };
 }
 
 function fill(used: string | undefined, limit: string | undefined): Fill | undefined {

@@ -43,6 +43,7 @@ export interface HostReadings {
   /** How full these tables of the kernel are; undefined where this namespace does not show them. */
   readonly connections: Fill | undefined;
   readonly neighbours: Fill | undefined;
+  /** In bytes. */
   readonly disk: Fill | undefined;
   readonly tables?: readonly TableUsage[];
   readonly load: HostLoad;

@@ -2,8 +2,9 @@ import { diskProblemOf } from "../../swarm/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "../host/check.ts";
+import { freeDiskSpace } from "../host/disk.ts";
 import { nodeReadings } from "../host/read.ts";
-import { advise, onNode, run } from "../remedy.ts";
+import { advise, onNode } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the nodes that are down, or that get no tasks because of their disk. */
@@ -45,10 +46,7 @@ function withoutDisk(node: Node): Cause | undefined {
     evidence: [],
     remedy:
       problem === "full"
-        ? onNode(
-            name,
-            advise`${run`docker system df`} on ${name} shows what takes the space; ${run`docker system prune`} removes unused data`,
-          )
+        ? onNode(name, advise`on ${name}, ${freeDiskSpace}`)
         : `dmesg on ${name} says why; repair its storage, and reboot it`,
   });
 }
