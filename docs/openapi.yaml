@@ -2527,6 +2527,48 @@ paths:
                   $ref: "#/components/schemas/VolumeStatus"
         default:
           $ref: "#/components/responses/Error"
+  /weft/volumes/switch-back:
+    post:
+      operationId: postVolumesSwitchBack
+      summary: Replace a volume by a superseded copy, and set the current one aside
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                service:
+                  type: string
+                  minLength: 1
+                node:
+                  type: string
+                  minLength: 1
+                copy:
+                  type: string
+                  minLength: 1
+                  description: The name under which the copy was set aside.
+              required:
+                - node
+                - copy
+              additionalProperties: false
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  names:
+                    type: array
+                    items:
+                      type: string
+                    description: The volumes that were replaced.
+                required:
+                  - names
+        default:
+          $ref: "#/components/responses/Error"
   /weft/volumes/move:
     post:
       operationId: postVolumesMove

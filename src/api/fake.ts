@@ -113,6 +113,7 @@ const fakeSwarmBackups: ApiModules["swarmBackups"] = {
   prune: noBackups,
   verify: noBackups,
   restoreVolumes: noBackups,
+  switchBack: noBackups,
   recover: noBackups,
 };
 

@@ -7,6 +7,11 @@ import type { Command } from "./command.ts";
 import { print, printLine, table } from "./output.ts";
 import { callWeft, noTimeout } from "./weft-api.ts";
 
+interface Copy {
+  readonly name: string;
+  readonly node: string;
+}
+
 const onManager = "Run it on a manager, or point DOCKER_HOST at one.";
 const volume = { name: "VOLUME", about: "the name that weft volume ls shows" };
 const service = { value: "NAME", about: "only for this service (default: all that use the volume)" };
@@ -58,8 +63,10 @@ No file is copied or deleted. ${onManager}`,
     example: "weft volume use shop_data host2",
     run: async ({ words: [name = "", node = ""], value }, signal) => {
       const body = { name, node, service: value("service") };
+      const before = await callWeft("GET /weft/volumes", { query: {} }, signal);
       const statuses = await callWeft("POST /weft/volumes/use", { body }, signal);
       printLine(`New tasks use the volume ${name} on ${node}.`);
+      for (const note of unusedCopyNotes(before, { name, node })) printLine(note);
       const others = statuses.flatMap(({ supersededCopies = [] }) => supersededCopies);
       for (const other of new Set(others.filter((copy) => copy.name === name).map((copy) => copy.node))) {
         printLine(
@@ -70,6 +77,24 @@ No file is copied or deleted. ${onManager}`,
         const command = shell`docker service update --force ${service}`;
         printLine(`${service} still runs with the copy on ${taskNode}. To move it, run: ${command}`);
       }
+      return 0;
+    },
+  },
+  {
+    name: "volume switch-back",
+    summary: "Undo a restore: go on with a copy that was set aside",
+    details: `The services restart with that copy, and with those that were set aside together with it. The current data is set
+aside in turn: no file is deleted. ${onManager}`,
+    takes: [
+      { name: "COPY", about: "a superseded copy that weft volume ls shows" },
+      { name: "NODE", about: "the node that has it" },
+    ],
+    options: { service },
+    example: "weft volume switch-back shop_data.old-mjt2k8fq host2",
+    run: async ({ words: [copy = "", node = ""], value }, signal) => {
+      const body = { copy, node, service: value("service") };
+      const { names } = await callWeft("POST /weft/volumes/switch-back", { body, timeoutMs: noTimeout }, signal);
+      printLine(`Switched ${names.join(", ")} back on ${node}. The replaced data is set aside: see weft volume ls`);
       return 0;
     },
   },
@@ -88,6 +113,20 @@ No file is copied or deleted. ${onManager}`,
   },
 ];
 
+/** A node that has a volume of this name goes on with it, although the user may mean a copy that is set aside there. */
+function unusedCopyNotes(statuses: readonly VolumeStatus[], { name, node }: Copy): readonly string[] {
+  const status = statuses.find((one) => one.name === name && [one.node, ...one.otherCopies].includes(node));
+  return (status?.supersededCopies ?? [])
+    .filter((copy) => copy.node === node && copy.name !== name)
+    .map((copy) => describeSuperseded(name, copy));
+}
+
+function describeSuperseded(original: string, { name, node }: Copy): string {
+  const found = `${node} has a superseded copy of ${original}`;
+  if (name === original) return `${found}, not set aside yet`;
+  return `${found}, set aside as ${name}; to go on with it, run: ${shell`weft volume switch-back ${name} ${node}`}`;
+}
+
 function formatVolumes(statuses: readonly VolumeStatus[]): string {
   if (statuses.length === 0) return "No task is tied to a local volume.\n";
   const hasBackups = statuses.some(({ backup }) => backup);
@@ -102,10 +141,7 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
   ]);
   const notes = new Set(
     statuses.flatMap(({ name, service, reason, move, supersededCopies = [] }) => [
-      ...supersededCopies.map(
-        ({ node, name: kept }) =>
-          `${node} has a superseded copy of ${name}, ${kept === name ? "not set aside yet" : `set aside as ${kept}`}\n`,
-      ),
+      ...supersededCopies.map((copy) => `${describeSuperseded(name, copy)}\n`),
       ...(reason === "" ? [] : [`${service}: ${reason}\n`]),
       ...(move && (move.phase !== "moved" || move.error !== "") ? [`${describeMove(move)}\n`] : []),
     ]),

@@ -75,7 +75,7 @@ export async function restoreVolumes(
   report(`switching ${[...new Set(volumes.flatMap(({ services }) => services))].join(", ")} to the restored data`);
   await control.untilRestored(restored, signal);
   report(
-    `restored ${volumes.map(({ name }) => name).join(", ")} on ${plan.node}. Any former data is set aside: see weft volume ls`,
+    `restored ${volumes.map(({ name }) => name).join(", ")} on ${plan.node}. Any former data is set aside: weft volume ls shows how to switch back`,
   );
 }
 
@@ -120,7 +120,7 @@ function requireSnapshot(
 }
 
 /** Only the tasks of services with `weft.volumes=keep` stop and wait, and a volume that is in use cannot be set aside. */
-async function checkNode(
+export async function checkNode(
   { swarm }: SwarmBackupDeps,
   { nodeId, node, volumes, downloaded }: RestorePlan & { readonly downloaded: readonly string[] },
   signal: AbortSignal,

@@ -18,6 +18,7 @@ import {
   readRepository,
   stopBackups,
 } from "./settings.ts";
+import { type SwitchBackRequest, switchBack } from "./switch-back.ts";
 import { type VerifyRequest, verifyBackups } from "./verify.ts";
 
 /** All methods but `recover` work on any manager. They throw an `EngineError` with the reason for the user. */
@@ -37,6 +38,8 @@ export interface SwarmBackups extends AsyncDisposable {
   prune(signal: AbortSignal): Promise<void>;
   verify(request: VerifyRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
   restoreVolumes(request: VolumeRestoreRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
+  /** @returns the names of the volumes that have their former data again. */
+  switchBack(request: SwitchBackRequest, signal: AbortSignal): Promise<readonly string[]>;
   /** On an empty host. After `restart`, weftd must restart and get the same request again. */
   recover(request: RecoverRequest, signal: AbortSignal): Promise<"restart" | "done">;
 }
@@ -81,6 +84,7 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
     verify: async (request, signal) => verifyBackups(deps, { ...request, ...(await openSource(signal)) }, signal),
     restoreVolumes: async (request, signal) =>
       restoreVolumes(deps, { ...request, ...(await openSource(signal, request.report)) }, signal),
+    switchBack: (request, signal) => switchBack(deps, request, signal),
     async recover(request, signal) {
       if (isRecovering) throw new EngineError("conflict", "another recovery is running on this host");
       isRecovering = true;

@@ -143,6 +143,9 @@ export const underlayBody = z.object({
 
 export const volumeBody = z.strictObject({ name: z.string().min(1), service: z.string().min(1).optional() });
 export const useVolumeBody = volumeBody.extend({ node: z.string().min(1) });
+export const switchBackBody = useVolumeBody.omit({ name: true }).extend({
+  copy: z.string().min(1).describe("The name under which the copy was set aside."),
+});
 export const moveVolumeBody = useVolumeBody.extend({
   detach: z.boolean().optional().describe("Respond as soon as the move starts."),
 });

@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { drainBody, moveVolumeBody, useVolumeBody, volumeBody } from "./bodies.ts";
+import { drainBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 import { backupStatus } from "./swarm-backups.ts";
 
@@ -77,6 +77,11 @@ export const volumeOperations = {
     summary: "Choose which node's copy of a volume to use",
     body: useVolumeBody,
     response: z.array(volumeStatus),
+  },
+  "POST /weft/volumes/switch-back": {
+    summary: "Replace a volume by a superseded copy, and set the current one aside",
+    body: switchBackBody,
+    response: z.object({ names: z.array(z.string()).describe("The volumes that were replaced.") }),
   },
   "POST /weft/volumes/move": {
     summary: "Move a volume and its services to another node",

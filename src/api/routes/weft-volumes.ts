@@ -3,7 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import type { Swarm, VolumeStatus } from "../../swarm/mod.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import type { Call, Route } from "../call.ts";
-import { moveVolumeBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
+import { moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
@@ -20,6 +20,11 @@ export const weftVolumeRoutes: readonly Route[] = [
   }),
   jsonRoute("POST /weft/volumes/use", rebinding(useVolumeBody)),
   jsonRoute("POST /weft/volumes/start-empty", rebinding(volumeBody)),
+  jsonRoute("POST /weft/volumes/switch-back", async (call, { swarm, swarmBackups }) => {
+    const request = await bodyOf(call, switchBackBody);
+    await swarm.checkRecords(call.gone);
+    return { names: await swarmBackups.switchBack(request, call.gone) };
+  }),
   jsonRoute("POST /weft/volumes/move", async (call, { swarm }) => {
     const control = swarm.control();
     const { name, service = "", node, detach = false } = await bodyOf(call, moveVolumeBody);

@@ -67,12 +67,15 @@ function supersededProblemsOf({ name, supersededCopies }: VolumeStatus): readonl
         evidence: [
           kept === name
             ? `it is not set aside, and a task may still write to it if ${node} is cut off`
-            : "it is set aside",
+            : "it is set aside, and its last writes are in no backup",
         ],
-        remedy: joinRemedies([
-          advise`take what you need from it, then run on ${node}: ${onNode(node, run`docker volume rm ${kept}`)}`,
-          advise`or switch back to it: ${run`weft volume use ${name} ${node}`}`,
-        ]),
+        remedy:
+          kept === name
+            ? advise`wait until ${node} has set it aside; or switch back to it: ${run`weft volume use ${name} ${node}`}`
+            : joinRemedies([
+                advise`to go on with it, and set the current data aside: ${run`weft volume switch-back ${kept} ${node}`}`,
+                advise`or move it into a file, on ${node}: ${onNode(node, run`weft backup --volumes ${kept}.weft ${kept} && docker volume rm ${kept}`)}`,
+              ]),
       }),
     ),
   );

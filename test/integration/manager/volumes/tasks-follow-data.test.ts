@@ -147,7 +147,8 @@ test("tasks follow their data", { timeout: 900_000 }, async (t) => {
       await says(/cannot start empty on node host1, which has an old copy/);
       await lab.ok(1, "container", "prune", "-f");
       assert.deepEqual(await nextTask(lab, () => lab.ok(1, "volume", "rm", "data")), [1, ""]);
-      const listed = /^data +db +host1 +[.\d]+ k?B +in use\nhost3 .* set aside as data.old-\w+\nhost2 .* set aside/m;
+      const listed =
+        /^data +db +host1 +[.\d]+ k?B +in use\nhost3 .* set aside as data.old-\w+; .*\nhost2 .* set aside/m;
       await eventually("the copies are set aside", async () => listed.test(await weftOk(lab, "volume", "ls")));
       assert.match((await weftOn(lab, 1, "doctor")).output, /WEFT629[\s\S]*docker volume rm data.old-/);
     });
