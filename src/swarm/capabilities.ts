@@ -21,6 +21,8 @@ const capabilities = [
   "volume-identity",
   /** Enforces `weft.at-most-one` as the leader. */
   "at-most-one",
+  /** Knows `weft.volumes=share`, as the leader and as the volume's node. */
+  "shared-volumes",
   /** Starts the task of a one-off service when its client has attached. As a manager, it knows such services. */
   "one-off",
   /** Fills mounts with the label `weft.content`, and serves their images as a manager. */

@@ -32,11 +32,11 @@ export interface Cluster {
   settle(limitMs?: number): Promise<void>;
   /** The volumes of all hosts, under any name. */
   copies(): Promise<readonly Copy[]>;
-  /** The hosts of the running tasks. */
+  /** The host of each running task. */
   writers(): Promise<readonly number[]>;
   /** @returns whether the task has acknowledged the row. */
   write(host: number, row: number): Promise<boolean>;
-  /** Whether two tasks have had one volume at once. */
+  /** Whether a database has started on a volume that another task had. */
   hadTwoWriters(): Promise<boolean>;
   /** The service, as its manager shows it. */
   service(): Promise<{ readonly replicas: number; readonly reason: string } | undefined>;
@@ -185,7 +185,7 @@ export class History {
   #checkReason(reason: string, copies: readonly Copy[]): void {
     const { cutOff, outside } = this.#cluster;
     const isAway = (host: number) => cutOff.has(host) || outside.has(host);
-    this.#assert(reason !== "", "no task runs, and no reason is shown");
+    this.#assert(reason !== "", "a task is missing, and no reason is shown");
     const [, down] = /node host(\d), which is down/.exec(reason) ?? [];
     this.#assert(down === undefined || isAway(Number(down)), `the node is up: ${reason}`);
     const [, replacing] = /node host(\d) is being replaced/.exec(reason) ?? [];
@@ -228,13 +228,13 @@ export class History {
       `  tasks on [${writers}]; ${copies.map(({ host, name, rows }) => `${host}:${name}=[${rows}]`).join(" ")}`,
     );
     const connected = writers.filter((host) => !cluster.cutOff.has(host));
-    this.#assert(connected.length < 2 && !(await cluster.hadTwoWriters()), "two tasks write");
+    this.#assert(new Set(connected).size < 2 && !(await cluster.hadTwoWriters()), "two tasks write");
     const deleted = this.#stored.filter((row) => !copies.some(({ rows }) => rows.includes(row)));
     this.#assert(deleted.length === 0, `no disk has the rows ${deleted}`);
-    if (this.#isSettled && service?.replicas === 1 && connected.length === 0) {
+    if (this.#isSettled && service !== undefined && connected.length < service.replicas) {
       this.#checkReason(service.reason, copies);
     }
-    for (const host of writers) {
+    for (const host of new Set(writers)) {
       const copy = copies.find((one) => one.host === host && one.name === volumeName) ?? empty;
       const isValid = this.#choices.some((choice) => hasAll(copy, choice));
       const isRestoring = this.#choices.some(({ isExact }) => isExact);

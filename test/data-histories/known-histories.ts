@@ -70,3 +70,16 @@ export const projectHistory: readonly Step[] = [
   on("cut off", 2),
   { kind: "weft run" },
 ];
+
+/** Replicas share a new volume through an update, a move, a drain and a reboot. Then a database has it alone. */
+export const sharingHistory: readonly Step[] = [
+  { kind: "share" },
+  on("move", 2),
+  { kind: "share" },
+  { kind: "rollback" },
+  { kind: "scale to 3" },
+  on("reboot", 2),
+  on("drain", 2),
+  deploy,
+  { kind: "rollback" },
+];

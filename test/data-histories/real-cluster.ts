@@ -14,7 +14,17 @@ import { type BackupStep, hosts, type Step, volumeName } from "./steps.ts";
 
 const overlapFile = "two-writers";
 /** Holds a lock on the volume until two seconds after the signal to stop. */
-const program = `exec 9>/data/lock; /usr/bin/flock -n 9 || touch /data/${overlapFile}; trap 'sleep 2; exit' TERM; sleep 100000 & wait`;
+const locking = (lock: string) => `exec 9>/data/lock; ${lock}; trap 'sleep 2; exit' TERM; sleep 100000 & wait`;
+const program = locking(`/usr/bin/flock -n 9 || touch /data/${overlapFile}`);
+const sharing = {
+  command: ["sh", "-c", locking("/usr/bin/flock -s 9")],
+  deploy: {
+    replicas: 2,
+    labels: { "weft.volumes": "share" },
+    restart_policy: { delay: "1s" },
+    update_config: { order: "start-first" },
+  },
+};
 
 const insertion = (row: number) => `create table if not exists rows(n); insert into rows values(${row})`;
 /** A task may wait for its volume for ever. */
@@ -106,6 +116,8 @@ export class RealCluster implements Cluster {
     switch (step.kind) {
       case "deploy":
         return this.#deploy(step.service);
+      case "share":
+        return this.#deploy(service.replace("shop_", "") || "db", sharing);
       case "weft deploy":
         return this.#inProject(step.service, "deploy", ...limit, "--prune", step.service);
       case "weft deploy web":
@@ -131,6 +143,7 @@ export class RealCluster implements Cluster {
         return lab.docker(1, "service", "rollback", "-d", service);
       case "scale to 0":
       case "scale to 1":
+      case "scale to 3":
         return lab.docker(1, "service", "scale", "-d", `${service}=${step.kind.at(-1)}`);
       case "remove":
         return lab.docker(1, "service", "rm", service);
@@ -182,8 +195,8 @@ export class RealCluster implements Cluster {
   }
 
   /** `docker stack deploy` does not wait for the tasks of the service that it removes. */
-  #deploy(name: string): Promise<Result> {
-    const input = this.#file(name, "sqlite");
+  #deploy(name: string, settings = {}): Promise<Result> {
+    const input = this.#file(name, "sqlite", settings);
     const words = "stack deploy --detach --prune --resolve-image never -c - shop".split(" ");
     return command(["docker", "-H", `unix://${this.#lab.host(1).socket}`, ...words], { input });
   }
@@ -194,13 +207,14 @@ export class RealCluster implements Cluster {
     return await project.run(...weft, ...words);
   }
 
-  #file(name: string, image: string): string {
+  #file(name: string, image: string, settings = {}): string {
     const service = {
       image,
       command: ["sh", "-c", program],
       environment: { DEPLOY: ++this.#deploys },
       volumes: ["data:/data"],
       deploy: { replicas: 1, labels: { "weft.volumes": "keep" }, restart_policy: { delay: "1s" } },
+      ...settings,
     };
     // It has no task, so that every container is a writer.
     const web = { image, environment: service.environment, depends_on: [name], deploy: { replicas: 0 } };
@@ -229,9 +243,10 @@ export class RealCluster implements Cluster {
       return undefined;
     const [name, replicas] = await this.#listed();
     const task = replicas > 0 ? await this.#wantedTasks(name, "{{.Name}}.{{.ID}} {{.CurrentState}}|{{.Error}}") : "";
-    const running = (await Promise.all(members.map((host) => this.#containers(host)))).flat().join();
+    const running = (await Promise.all(members.map((host) => this.#containers(host)))).flat();
     const isWaiting = replicas === 0 || /(Pending|Rejected).*\|(?!.*(previous task|the move))./.test(task);
-    if (!(running === "" ? isWaiting : task.startsWith(`${running} Running`))) return undefined;
+    const isComplete = running.length === replicas && task.split("\n").length === replicas;
+    if (!(isWaiting || isComplete) || !running.every((one) => task.includes(`${one} Running`))) return undefined;
     const socket = ["--unix-socket", this.#lab.host(1).socket];
     const { stdout: volumes } = await command(["curl", "-s", ...socket, "http://localhost/weft/volumes"]);
     if (/"phase":"(copying|stopped)"/.test(volumes)) return undefined;

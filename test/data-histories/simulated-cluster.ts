@@ -25,11 +25,18 @@ import {
   type ServiceSpec,
   ServiceSpecSchema,
 } from "../../src/wire/gen/swarm_specs_pb.ts";
-import { Mount_Type, NodeDescriptionSchema, NodeStatus_State, TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
+import {
+  Mount_Type,
+  NodeDescriptionSchema,
+  NodeStatus_State,
+  TaskState,
+  UpdateConfig_UpdateOrder,
+  UpdateConfigSchema,
+} from "../../src/wire/gen/swarm_types_pb.ts";
 import type { Cluster, Copy } from "./history.ts";
 import { SimulatedBackups } from "./simulated-backups.ts";
 import { type Environment, openManager, type SimulatedManager } from "./simulated-manager.ts";
-import { type Disk, mistypedImage, SimulatedNode, withoutVolumeFiles } from "./simulated-node.ts";
+import { type Disk, mistypedImage, SimulatedNode, sharingImage, withoutVolumeFiles } from "./simulated-node.ts";
 import { type BackupStep, hosts, type Step, volumeName } from "./steps.ts";
 
 const settleMs = 60_000;
@@ -118,7 +125,11 @@ export class SimulatedCluster implements Cluster, Disposable {
   }
 
   async writers(): Promise<readonly number[]> {
-    return hosts.filter((host) => this.#node(host).writers().length > 0);
+    return hosts.flatMap((host) =>
+      this.#node(host)
+        .writers()
+        .map(() => host),
+    );
   }
 
   async write(host: number, row: number): Promise<boolean> {
@@ -164,11 +175,15 @@ export class SimulatedCluster implements Cluster, Disposable {
         if (service !== undefined) draft.delete("service", service.id);
         createService(draft, { ...request, id: this.#newId(), spec });
       }
+    } else if (step.kind === "share") {
+      const spec = sharingSpec(service?.spec?.annotations?.name ?? "db", this.#newId());
+      if (service === undefined) createService(draft, { ...request, id: this.#newId(), spec });
+      else update(() => spec);
     } else if (step.kind === "start empty")
       rebindAndStart(draft, { name: volumeName, service: "", nodeId: "" }, this.#newId());
     else if (step.kind === "mistype") update(withImage(mistypedImage));
     else if (step.kind === "rollback") update((spec) => spec);
-    else if (step.kind !== "remove") update(withReplicas(step.kind === "scale to 0" ? 0 : 1));
+    else if (step.kind !== "remove") update(withReplicas(Number(step.kind.at(-1))));
     else if (service !== undefined) draft.delete("service", service.id);
   }
 
@@ -289,4 +304,10 @@ function serviceSpec(name: string, image: string, labels = {}): ServiceSpec {
     mode: { case: "replicated", value: { replicas: 1n } },
     task: { runtime: { case: "container", value: { image, mounts } } },
   });
+}
+
+function sharingSpec(name: string, tag: string): ServiceSpec {
+  const spec = serviceSpec(name, `${sharingImage}:${tag}`, { "weft.volumes": "share" });
+  const update = create(UpdateConfigSchema, { parallelism: 1n, order: UpdateConfig_UpdateOrder.START_FIRST });
+  return { ...withReplicas(2)(spec), update, rollback: update };
 }

@@ -21,6 +21,7 @@ import type { Environment, SimulatedManager } from "./simulated-manager.ts";
 import { volumeName } from "./steps.ts";
 
 export const mistypedImage = "db:mistyped";
+export const sharingImage = "uploads";
 const stopMs = 2000;
 const maxLatencyMs = 300;
 
@@ -197,7 +198,8 @@ export class SimulatedNode {
         },
         start: (id, signal) => {
           if (!this.volumes.records.has(volumeName)) throw new EngineError("not-found", "no such volume");
-          this.hadTwoWriters ||= this.writers().length > 0 && !containers.find(id).spec.stdinOnce;
+          const { stdinOnce, image } = containers.find(id).spec;
+          this.hadTwoWriters ||= this.writers().length > 0 && !stdinOnce && !image.startsWith(sharingImage);
           return containers.start(id, signal);
         },
         stop: async (id, options, signal) => {

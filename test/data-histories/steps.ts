@@ -4,8 +4,20 @@ import fc from "fast-check";
 export const hosts = [1, 2, 3] as const;
 export const volumeName = "shop_data";
 
-/** `mistype` sets an image that does not exist, and `remove` removes the service. */
-const ofService = ["mistype", "rollback", "scale to 0", "scale to 1", "remove", "start empty"] as const;
+/**
+ * `mistype` sets an image that does not exist, and `remove` removes the service. `share` deploys a program that can share
+ * its files, with two replicas and start-first. Other deployments bring the database back.
+ */
+const ofService = [
+  "mistype",
+  "rollback",
+  "share",
+  "scale to 0",
+  "scale to 1",
+  "scale to 3",
+  "remove",
+  "start empty",
+] as const;
 /** `weft run` writes a row, and its client dies if the step is hurried. */
 const ofProject = ["weft run", "weft rollback"] as const;
 /** `mount` creates the volume if it is missing, as a backup agent does. `restore` replaces the host's disk. */
@@ -46,12 +58,14 @@ const deploy = fc.record({
   service: fc.constantFrom("db", "postgres"),
 });
 const project = fc.record({ kind: fc.constantFrom(...ofProject) });
+const share = fc.constant<Step>({ kind: "share" });
 const hurried = fc
-  .tuple(fc.oneof(deploy, project, on(["move", "drain"])), fc.nat(50))
+  .tuple(fc.oneof(deploy, share, project, on(["move", "drain"])), fc.nat(50))
   .map(([step, tenths]) => ({ ...step, hurryMs: tenths * 100 }));
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 3, arbitrary: deploy },
+  { weight: 2, arbitrary: share },
   { weight: 2, arbitrary: project },
   { weight: 2, arbitrary: hurried },
   { weight: 3, arbitrary: fc.record({ kind: fc.constantFrom(...ofService) }) },

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { folderHistories, playFolderHistory } from "../data-histories/folder-history.ts";
 import { History } from "../data-histories/history.ts";
-import { deploy, knownHistories, on, projectHistory } from "../data-histories/known-histories.ts";
+import { deploy, knownHistories, on, projectHistory, sharingHistory } from "../data-histories/known-histories.ts";
 import { SimulatedCluster } from "../data-histories/simulated-cluster.ts";
 import { historiesWithSnapshots, isBackupStep, type Step } from "../data-histories/steps.ts";
 
@@ -18,6 +18,23 @@ async function play(steps: readonly Step[], seed: number): Promise<void> {
 for (const [name, steps] of Object.entries(knownHistories)) test(name, () => play(steps, 1));
 
 test("one-off containers and rollbacks find the data", () => play(projectHistory, 1));
+
+test("replicas keep the rows of a shared volume", () => play(sharingHistory, 1));
+
+test("replicas that share a volume are updated and rolled back without a gap", async () => {
+  using cluster = await SimulatedCluster.open(1);
+  await applyAll(cluster, [{ kind: "share" }, on("move", 2)]);
+  for (const kind of ["share", "rollback"] as const) {
+    await cluster.apply({ kind });
+    const counts: number[] = [];
+    for (let turn = 0; turn < 300; turn++) {
+      await cluster.settle(100);
+      counts.push((await cluster.writers()).length);
+    }
+    assert.ok(Math.min(...counts) === 2 && Math.max(...counts) > 2, counts.join());
+    assert.deepEqual(await cluster.writers(), [2, 2]);
+  }
+});
 
 const snapshot: Step = { kind: "snapshot" };
 const download = { kind: "download", skipped: 0, to: 0 } as const;

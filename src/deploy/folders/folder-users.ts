@@ -1,12 +1,19 @@
 // Finds the services that write to a folder's volume, and the files that they expect there. Pure.
 import { type ContentComparison, overwriteLabel } from "../../base/content-manifest.ts";
 import { findService, type StackState, type SwarmState } from "../observe/observe.ts";
-import { contentImageOf, mountsOf, type ServiceSpec, type StackService, type TaskTemplate } from "../stack/model.ts";
+import {
+  contentImageOf,
+  isSharedVolume,
+  mountsOf,
+  type ServiceSpec,
+  type StackService,
+  type TaskTemplate,
+} from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
 
 /**
  * The services whose tasks may still write to the volume when another task starts on it. A single task is not among them,
- * because it stops before its successor starts.
+ * because it stops before its successor starts, unless it shares the volume.
  * @param planned the services that are deployed.
  */
 export function concurrentWriters(
@@ -15,6 +22,9 @@ export function concurrentWriters(
 ): readonly string[] {
   const mountsIn = (template: TaskTemplate) => mountsOf(template).filter(({ Source }) => Source === volume);
   const users = planned.filter(({ spec }) => mountsIn(spec.TaskTemplate).length > 0).map(({ spec }) => spec.Name);
+  const isShared = planned.some(({ spec }) =>
+    mountsIn(spec.TaskTemplate).some((mount) => isSharedVolume(mount, spec.Labels)),
+  );
   // A task on a node that is down keeps the state that it last reported.
   const down = new Set(swarm.nodes.flatMap(({ ID, Status }) => (Status?.State === "down" ? ID : [])));
   return swarm.services.flatMap(({ ID, Spec: { Name } }) => {
@@ -26,7 +36,7 @@ export function concurrentWriters(
         mountsIn(Spec).some(({ ReadOnly }) => ReadOnly !== true),
     );
     const sharesNode = new Set(writing.map(({ NodeID }) => NodeID)).size < writing.length;
-    return writing.length > 0 && (sharesNode || users.some((other) => other !== Name)) ? Name : [];
+    return writing.length > 0 && (isShared || sharesNode || users.some((other) => other !== Name)) ? Name : [];
   });
 }
 

@@ -2,7 +2,7 @@
 
 import { hasSameTasks } from "../observe/differences.ts";
 import type { Handover } from "../plan/handovers.ts";
-import { holdsData, isJob, mountsOf, type ServiceSpec } from "../stack/model.ts";
+import { holdsUnsharedData, isJob, type ServiceSpec } from "../stack/model.ts";
 
 /** A change of one service. A spec is undefined where the service does not exist. */
 export interface Applied {
@@ -46,7 +46,7 @@ export function planRollback(
     if (handover !== undefined) left.set(name, `${handover.to} has its ${handover.resource}`);
     // To restore a job would run it again.
     else if (before === undefined ? isSound && isJob(after) : isJob(before)) left.set(name, "a job is not undone");
-    else if (isSound && mountsOf(after.TaskTemplate).some(holdsData)) left.set(name, "it has data, and has not failed");
+    else if (isSound && holdsUnsharedData(after)) left.set(name, "it has data, and has not failed");
     else if (isSound && before === undefined && needed.has(name)) left.set(name, `${needed.get(name)} depends on it`);
     const reason = left.get(name);
     if (reason === undefined)

@@ -227,3 +227,13 @@ const systemPaths = /^\/(?:dev|proc|sys|etc\/localtime|etc\/timezone)(?:\/|$)|\.
 export function holdsData({ Type, Source = "", ReadOnly }: Mount): boolean {
   return ReadOnly !== true && (Type === "bind" ? !systemPaths.test(Source) : Type === "volume" && Source !== "");
 }
+
+/** Whether several tasks of a service with these labels may use the volume at once. A slot's own volume is not shared. */
+export function isSharedVolume({ Type, Source = "" }: Mount, labels: Labels): boolean {
+  return getOwn(labels, volumesLabel) === "share" && Type === "volume" && !Source.includes(".Task.Slot");
+}
+
+/** Whether a new image may convert the service's files. Old and new tasks use a shared volume side by side. */
+export function holdsUnsharedData({ TaskTemplate, Labels }: ServiceSpec): boolean {
+  return mountsOf(TaskTemplate).some((mount) => holdsData(mount) && !isSharedVolume(mount, Labels));
+}

@@ -3,11 +3,9 @@ import type { ComposeService, Finding, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
 import { translateFiles } from "./files.ts";
 import {
-  contentImageOf,
   imageLabel,
   isJob,
-  type Labels,
-  type Mount,
+  isSharedVolume,
   type Stack,
   type StackFile,
   type StackService,
@@ -18,7 +16,8 @@ import {
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
 import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
-import { modeOf, placementOf, replicasOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
+import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
+import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
 /** Compose has these labels on containers. In a swarm they only work on services. */
 const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
@@ -88,24 +87,28 @@ function translateService(
   );
   const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
   const image = imageOf(named, project);
+  const volumes = translateVolumeUse({ service, mounts, isJob: isJob({ Mode }) }, translation);
   // Two tasks must not have the same data, port, name, address or place at once. All others are replaced without a gap.
   const isExclusive =
-    mounts.some(({ Type, ReadOnly }) => Type !== "tmpfs" && ReadOnly !== true) ||
+    mounts.some(
+      (mount) => mount.Type !== "tmpfs" && mount.ReadOnly !== true && !isSharedVolume(mount, volumes.labels),
+    ) ||
     Ports.some(({ PublishMode }) => PublishMode === "host") ||
     service.network_mode === "host" ||
     service.container_name !== undefined ||
     Object.keys(labels).some((label) => label.startsWith("weft.slot-ip.")) ||
     deploy.placement?.max_replicas_per_node !== undefined;
   const order = isExclusive ? "stop-first" : "start-first";
+  const enforced = volumes.hasOneWriter && { Order: "stop-first" };
   const updates = !isJob({ Mode }) && {
-    UpdateConfig: updateConfigOf(deploy.update_config, order),
-    RollbackConfig: updateConfigOf(deploy.rollback_config, order),
+    UpdateConfig: { ...updateConfigOf(deploy.update_config, order), ...enforced },
+    RollbackConfig: { ...updateConfigOf(deploy.rollback_config, order), ...enforced },
   };
   const spec = {
     Name: serviceName,
     Labels: {
       ...defaultLabels,
-      ...volumeLabels({ service, mounts, labels }, translation),
+      ...volumes.labels,
       ...labels,
       [stackLabel]: project.name,
       [imageLabel]: image.name,
@@ -145,7 +148,7 @@ function translateService(
     localVolumes:
       getOwn(spec.Labels, volumesLabel) === "ignore"
         ? []
-        : localVolumesOf(mounts, project).filter((one) => !one.includes("{{")),
+        : localMountsOf(mounts, project).flatMap(({ Source = "" }) => (Source.includes("{{") ? [] : Source)),
     projectMounts,
     hasNoEntrypoint: service.entrypoint?.length === 0,
     image,
@@ -163,38 +166,4 @@ function imageOf({ name, service }: Parameters<typeof translateService>[0], proj
   if (policy === "always" && service.image !== undefined) return { name: image, source: "registry" };
   if (build !== undefined) return { name: image, source: "build" };
   return { name: image, source: policy === "never" ? "manager" : "any" };
-}
-
-/** With compose a volume has its data wherever the container runs. In a swarm the task must wait for the volume's node. */
-function volumeLabels(
-  {
-    service,
-    mounts,
-    labels,
-  }: { readonly service: ComposeService; readonly mounts: readonly Mount[]; readonly labels: Labels },
-  { project, refuse }: Translation,
-): Labels {
-  const names = localVolumesOf(mounts, project);
-  const isFree = getOwn(labels, volumesLabel) !== undefined || service.deploy?.mode?.startsWith("global") === true;
-  if (names.length === 0 || isFree) return {};
-  const shared = names.find((name) => !name.includes(".Task.Slot"));
-  if (shared !== undefined && replicasOf(service) > 1) {
-    const isFolder = mounts.some((mount) => mount.Source === shared && contentImageOf(mount) !== undefined);
-    const remedy = isFolder ? "mount its folder with :ro everywhere" : "put {{.Task.Slot}} into the volume's name";
-    refuse(
-      "volumes",
-      `replicas on several nodes cannot share ${shared}: ${remedy}, or set the label ${volumesLabel}=ignore`,
-    );
-  }
-  return { [volumesLabel]: "keep" };
-}
-
-function localVolumesOf(mounts: readonly Mount[], project: Project): readonly string[] {
-  const remote = [...project.volumes.values()].filter(
-    ({ driver = "local", driver_opts: options }) =>
-      driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
-  );
-  return mounts
-    .flatMap((mount) => (mount.Type === "volume" ? (mount.Source ?? []) : []))
-    .filter((name) => !remote.some((volume) => volume.name === name));
 }

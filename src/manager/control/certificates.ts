@@ -15,6 +15,7 @@ import { roleOf } from "../../swarm/ca/model.ts";
 import { swarmDefaults } from "../../swarm/defaults.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { isSameToken } from "../../swarm/tokens/tokens.ts";
+import { earlierManagerProblemOf } from "../../swarm/volumes/sharing.ts";
 import {
   type IssueNodeCertificateRequest,
   type IssueNodeCertificateResponse,
@@ -49,6 +50,7 @@ interface JoinerFacts {
   /** Whether the node runs Weft. */
   readonly isOurs: boolean;
   readonly managerProblem?: string;
+  readonly capabilities?: readonly string[];
   /** The version of the node's etcd; empty if it did not report one. */
   readonly etcd?: string;
 }
@@ -135,17 +137,15 @@ export class Certificates {
 
   async #admit(
     request: IssueNodeCertificateRequest,
-    { cluster, isOurs, managerProblem = "", etcd = "" }: JoinerFacts & { readonly cluster: Cluster },
+    { cluster, isOurs, managerProblem, etcd = "", capabilities }: JoinerFacts & { readonly cluster: Cluster },
     signal: AbortSignal,
   ): Promise<string> {
     const role = roleByToken(request.token, cluster);
     if (role === NodeRole.MANAGER) {
       if (!isOurs) throw foreignManager();
-      if (managerProblem !== "") {
-        throw new ConnectError(
-          `this node cannot be one of several managers: ${managerProblem}`,
-          Code.FailedPrecondition,
-        );
+      const problem = managerProblem || earlierManagerProblemOf(this.#options.objects, capabilities);
+      if (problem !== undefined) {
+        throw new ConnectError(`this node cannot be one of several managers: ${problem}`, Code.FailedPrecondition);
       }
       await this.#options.checkNewManager(etcd);
     }

@@ -21,6 +21,7 @@ import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined } from "../../swarm/state/tasks.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";
 import { newJoinToken } from "../../swarm/tokens/tokens.ts";
+import { earlierManagerProblemOf } from "../../swarm/volumes/sharing.ts";
 import { type Cluster, type Network, NetworkSchema, type Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, NetworkSpec, NodeSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {
@@ -100,7 +101,8 @@ export class Control {
       if (node === undefined) throw new ConnectError(`node ${id} not found`, Code.NotFound);
       checkVersion(node, version);
       if (spec.desiredRole !== node.spec?.desiredRole) {
-        if (spec.desiredRole === NodeRole.MANAGER) checkPromotion(node, this.#manager.term.dispatcher.isOurs(id));
+        if (spec.desiredRole === NodeRole.MANAGER)
+          checkPromotion(draft, node, this.#manager.term.dispatcher.isOurs(id));
         else this.#checkDemotion(node, draft);
       }
       draft.put("node", { ...node, spec });
@@ -281,9 +283,9 @@ export class Control {
 }
 
 /** @throws {ConnectError} if the node cannot be one of several managers, and says what to do. */
-function checkPromotion({ id, description }: Node, isOurs: boolean): void {
+function checkPromotion(view: View, { id, description }: Node, isOurs: boolean): void {
   const problem = isOurs
-    ? description?.weftManagerFault
+    ? description?.weftManagerFault || earlierManagerProblemOf(view, description?.weftCapabilities)
     : "only nodes that run Weft and are connected can be managers here";
   if (problem === undefined || problem === "") return;
   throw new ConnectError(`node ${id} stays a worker: ${problem}`, Code.FailedPrecondition);

@@ -15,6 +15,7 @@ import { withoutOverwrite, withoutRepeatedOverwrite } from "../../swarm/state/ov
 import { workloadIn } from "../../swarm/state/policy.ts";
 import { checkBackupLabels } from "../../swarm/volumes/backup-labels.ts";
 import { checkVolumesLabel } from "../../swarm/volumes/mounts.ts";
+import { checkSharing } from "../../swarm/volumes/sharing.ts";
 import { type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import {
   ContainerSpec_PullOptionsSchema,
@@ -144,6 +145,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
     drainTimeoutMs(spec);
     checkVolumesLabel(spec);
+    checkSharing(draft, spec, serviceId);
     checkBackupLabels(spec);
     checkAtMostOneLabel(spec, draft);
     checkNamedPorts(spec.annotations);

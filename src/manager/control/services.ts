@@ -5,7 +5,7 @@ import type { Identity } from "../../swarm/ca/model.ts";
 import { routesHeader, sharedHeader } from "../../swarm/capabilities.ts";
 import { withFormerRoutes } from "../../swarm/former-routes.ts";
 import { advertisedHeader, agentHeader, leavingHeader, returningHeader } from "../../swarm/headers.ts";
-import { etcdHeader, managerProblemHeader } from "../../swarm/state/manager-support.ts";
+import { capabilitiesHeader, etcdHeader, managerProblemHeader } from "../../swarm/state/manager-support.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
 import { unlockKeyOf } from "../../swarm/state/unlock-key.ts";
 import { Heartbeats } from "../../wire/gen/heartbeats_pb.ts";
@@ -87,7 +87,8 @@ function certificateServices({ certificates }: LeaderDependencies): Partial<Serv
       const isOurs = context.requestHeader.has(agentHeader);
       const managerProblem = context.requestHeader.get(managerProblemHeader) ?? "";
       const etcd = context.requestHeader.get(etcdHeader) ?? "";
-      const joiner = { ...context.values.get(callerKey), isOurs, managerProblem, etcd };
+      const capabilities = context.requestHeader.get(capabilitiesHeader)?.split(",") ?? [];
+      const joiner = { ...context.values.get(callerKey), isOurs, managerProblem, etcd, capabilities };
       return certificates.issue(request, joiner, context.signal);
     },
     nodeCertificateStatus: (request, context) => certificates.status(request.nodeId, context.signal),

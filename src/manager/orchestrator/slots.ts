@@ -4,7 +4,7 @@ import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
-import { keepsVolumes } from "../../swarm/volumes/mounts.ts";
+import { hasOneWriter } from "../../swarm/volumes/mounts.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -48,7 +48,7 @@ export function slotsOf(view: Pick<ServiceView, "tasks">, tasks: readonly Task[]
 
 /** Whether each slot owns an address or data, which only one task may have at a time. */
 export function hasExclusiveSlots(spec: ServiceSpec | undefined): boolean {
-  return hasFixedSlots(spec?.annotations) || keepsVolumes(spec) || runsAtMostOne(spec?.annotations);
+  return hasFixedSlots(spec?.annotations) || hasOneWriter(spec) || runsAtMostOne(spec?.annotations);
 }
 
 /** Whether the task should run, now or after waiting for another task or a delay. */

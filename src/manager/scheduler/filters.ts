@@ -9,6 +9,7 @@ import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
+import { sharesVolumes } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { type GenericResource, Mount_Type, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -70,6 +71,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   localImage,
   oneOff,
   content,
+  sharedVolumes,
   networkPolicy,
 ];
 
@@ -230,6 +232,18 @@ function oneOff(task: Task): Filter | undefined {
   return {
     fits: ({ node }) => hasCapability(node, "one-off"),
     explain: (n) => `weft run is not supported on ${counted(n)} with dockerd or an earlier Weft`,
+  };
+}
+
+function sharedVolumes({ serviceId }: Task): Filter {
+  let isNeeded: boolean | undefined;
+  return {
+    fits: ({ node, swarm }) => {
+      if (hasCapability(node, "shared-volumes")) return true;
+      isNeeded ??= sharesVolumes(swarm?.list("service").find(({ id }) => id === serviceId)?.spec);
+      return !isNeeded;
+    },
+    explain: (n) => `weft.volumes=share is not supported on ${counted(n)} with dockerd or an earlier Weft`,
   };
 }
 

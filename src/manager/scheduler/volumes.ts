@@ -10,7 +10,7 @@ import {
   type VolumeUse,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
-import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
+import { boundVolumesOf, sharedVolumesOf } from "../../swarm/volumes/mounts.ts";
 import { isDrainedNode, movesOf, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -207,8 +207,10 @@ function isStillWritten(
     const next = { ...other, spec: view.get("service", other.serviceId)?.spec?.task };
     return other.desiredState < TaskState.REMOVE && boundVolumesOf(spec, next).includes(use.name);
   };
+  const isShared = use.nodeIds.includes(nodeId) && sharedVolumesOf(spec, task).includes(use.name);
   return view
     .tasksOf("node", nodeId)
+    .filter((other) => !isShared || other.serviceId !== task.serviceId)
     .filter((other) => usesResources(other) && !isCurrent(other))
     .filter(
       (other) =>

@@ -2,6 +2,7 @@ import { equals } from "@bufbuild/protobuf";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { claimOn } from "../../swarm/volumes/claims.ts";
 import { type VolumeUse, volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import { sharedVolumesOf } from "../../swarm/volumes/mounts.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -30,7 +31,11 @@ function withClaims(view: View, task: Task): Task {
   const uses = volumeUsesOf(view, task).filter(({ isKept }) => isKept);
   if (uses.length === 0 && task.weftVolumes.length === 0) return task;
   if (hasLostClaim(view, task)) return { ...task, desiredState: TaskState.SHUTDOWN };
-  return { ...task, weftVolumes: uses.filter((use) => isOn(use, task)).map((use) => claimOn(use, task.nodeId)) };
+  const shared = sharedVolumesOf(view.get("service", task.serviceId)?.spec, task);
+  const weftVolumes = uses
+    .filter((use) => isOn(use, task))
+    .map((use) => ({ ...claimOn(use, task.nodeId), isShared: shared.includes(use.name) }));
+  return { ...task, weftVolumes };
 }
 
 function isOn({ binding }: VolumeUse, { nodeId }: Task): boolean {

@@ -65,7 +65,8 @@ function bindingAfter(draft: Draft, use: VolumeUse, tasks: readonly Task[]): Vol
   const { record, binding } = use;
   const current = tasks.filter(isCurrent);
   // The service is being scaled down to one replica, and which one stays is not decided yet.
-  if (new Set(current.map(({ slot }) => slot)).size > 1) return binding;
+  const isSpread = new Set(current.map(({ nodeId }) => nodeId)).size > 1;
+  if (isSpread && new Set(current.map(({ slot }) => slot)).size > 1) return binding;
   const nodeId = binding.location?.nodeId;
   if (nodeId !== undefined && !binding.isTentative) {
     const newest = current.at(-1);
@@ -84,7 +85,9 @@ function bindingAfter(draft: Draft, use: VolumeUse, tasks: readonly Task[]): Vol
   const oneOffs = draft
     .tasksOf("node", first.nodeId)
     .filter((task) => isOneOff(task.serviceAnnotations) && sharesBinding(draft, task, use));
-  return [first, ...oneOffs].some(mayWrite) ? binding : failedOn(binding, first.nodeId);
+  const lastOfSlots = new Map(tasks.filter((task) => task.nodeId === nodeId).map((task) => [task.slot, task]));
+  const starting = current.filter((task) => task.nodeId === nodeId);
+  return [...lastOfSlots.values(), ...starting, ...oneOffs].some(mayWrite) ? binding : failedOn(binding, first.nodeId);
 }
 
 function sharesBinding(draft: Draft, task: Task, { name, binding }: VolumeUse): boolean {

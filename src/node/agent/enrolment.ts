@@ -9,8 +9,14 @@ import type { Secret } from "../../base/secret.ts";
 import { verifyChain, verifyRoots } from "../../swarm/ca/chain.ts";
 import { caServerName, type Identity, type NodeCredentials } from "../../swarm/ca/model.ts";
 import { createCertificateRequest } from "../../swarm/ca/request.ts";
+import { ownCapabilities } from "../../swarm/capabilities.ts";
 import { dialManager, type ManagerConnection } from "../../swarm/connection.ts";
-import { etcdHeader, type ManagerSupport, managerProblemHeader } from "../../swarm/state/manager-support.ts";
+import {
+  capabilitiesHeader,
+  etcdHeader,
+  type ManagerSupport,
+  managerProblemHeader,
+} from "../../swarm/state/manager-support.ts";
 import { isRoot, rootDigestOf } from "../../swarm/tokens/tokens.ts";
 import { CA, NodeCA } from "../../wire/gen/swarm_ca_pb.ts";
 import type { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
@@ -119,7 +125,11 @@ async function obtainCertificate(
   const client = createClient(NodeCA, options.transport);
   const until = AbortSignal.any([signal, clock.timeout(callTimeoutMs)]);
   const { problem = "", etcd = "" } = (await ability) ?? {};
-  const headers = { [managerProblemHeader]: problem, [etcdHeader]: etcd };
+  const headers = {
+    [managerProblemHeader]: problem,
+    [etcdHeader]: etcd,
+    [capabilitiesHeader]: ownCapabilities.weftCapabilities.join(),
+  };
   const { nodeId, weftUnderlay: hasUnderlay } = await client.issueNodeCertificate(
     { csr: csrPem, token, availability, weftUnderlay: true },
     { signal: until, headers },

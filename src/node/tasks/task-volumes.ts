@@ -23,8 +23,8 @@ export async function claimVolume(
 }
 
 /**
- * Waits until no predecessor runs on the task's kept volumes: a task of the same service, or one that is being removed.
- * A restored manager does not know all of them.
+ * Waits until no predecessor runs on the task's kept volumes: a task that is being removed, or one of the same service
+ * unless the volume is shared. A restored manager does not know all of them.
  * @param assignedTask returns undefined for a task that the manager does not assign to this node.
  */
 export async function untilVolumesReleased(
@@ -38,11 +38,14 @@ export async function untilVolumesReleased(
   },
   signal: AbortSignal,
 ): Promise<void> {
-  const names = new Set(task.weftVolumes.map(({ name }) => name));
   for (const { id, spec, state, mounts } of containers.list()) {
-    if (spec.task === undefined || state.kind !== "running" || !mounts.some(({ name }) => names.has(name))) continue;
+    const claims = task.weftVolumes.filter((claim) => mounts.some(({ name }) => name === claim.name));
+    if (spec.task === undefined || state.kind !== "running" || claims.length === 0) continue;
     const other = assignedTask(spec.task.id);
-    const isShared = other !== undefined && other.serviceId !== task.serviceId && other.desiredState < TaskState.REMOVE;
+    const isShared =
+      other?.serviceId === task.serviceId
+        ? claims.every((claim) => claim.isShared)
+        : other !== undefined && other.desiredState < TaskState.REMOVE;
     if (isShared || spec.task.id === task.id) continue;
     try {
       await withSignal(containers.wait(id, "not-running", signal), signal);

@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type ServiceSpec, ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
-import { boundVolumesOf, checkVolumesLabel, serviceVolumeWarnings } from "./mounts.ts";
+import { boundVolumesOf, checkVolumesLabel, hasOneWriter, serviceVolumeWarnings } from "./mounts.ts";
 
 const keep = { "weft.volumes": "keep" };
 
@@ -46,6 +46,19 @@ test("volumes tie tasks as the table in docs/volumes.md says", () => {
   ] as const) {
     const outcomes = [{}, keep].map((labels) => outcomeOf(specOf(source, { ...settings, labels })));
     assert.deepEqual(outcomes, [plain, kept], source);
+  }
+});
+
+test("replicas share a volume with one name, and each slot's own volume has one writer", () => {
+  for (const [source, outcome, isExclusive] of [
+    ["data", "data", false],
+    ["{{.Service.Name}}", "db", false],
+    ["data-{{.Task.Slot}}", "data-2", true],
+    ['{{if eq .Task.Slot "1"}}first{{else}}other{{end}}', "refused", true],
+    ['{{if eq .Task.Slot "3"}}last{{else}}other{{end}}', "refused", false],
+  ] as const) {
+    const spec = specOf(source, { replicas: 3n, labels: { "weft.volumes": "share" } });
+    assert.deepEqual([outcomeOf(spec), hasOneWriter(spec)], [outcome, isExclusive], source);
   }
 });
 

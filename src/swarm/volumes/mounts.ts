@@ -18,16 +18,35 @@ const maxCheckedSlots = 100;
 
 /** Whether the service's tasks wait for their volumes instead of starting without them. */
 export function keepsVolumes(spec: ServiceSpec | undefined): boolean {
-  return spec?.annotations?.labels[label] === "keep";
+  return spec?.annotations?.labels[label] === "keep" || sharesVolumes(spec);
 }
 
-/** The names, after templates, of the local volumes that no other slot of the task's service uses. */
+/** Whether the service keeps its volumes, and several of its tasks may use one at once. */
+export function sharesVolumes(spec: ServiceSpec | undefined): boolean {
+  return spec?.annotations?.labels[label] === "share";
+}
+
+/** The names of the kept volumes that the task shares with the others of its service. */
+export function sharedVolumesOf(spec: ServiceSpec | undefined, task: Task): readonly string[] {
+  return localMountsOf(spec, task.spec).flatMap(({ source }) =>
+    isShared(source, { spec, task }) ? (stableName(source, task) ?? []) : [],
+  );
+}
+
+/** Whether a task must stop before its successor starts. */
+export function hasOneWriter(spec: ServiceSpec | undefined): boolean {
+  if (spec === undefined || !sharesVolumes(spec)) return keepsVolumes(spec);
+  const task = exampleTask(spec);
+  return localMountsOf(spec, spec.task).some(({ source }) => !isShared(source, { spec, task }));
+}
+
+/** The names, after templates, of the local volumes of which the task must have one particular copy. */
 export function boundVolumesOf(spec: ServiceSpec | undefined, task: Task): readonly string[] {
   const mounts = localMountsOf(spec, task.spec);
   if (mounts.length === 0) return [];
   const names = mounts.flatMap(({ source }) => {
     const name = stableName(source, task);
-    return name === undefined || isSharedBySlots(source, { spec, task }) ? [] : name;
+    return name === undefined || hasCopyPerNode(source, { spec, task }) ? [] : name;
   });
   return [...new Set(names)];
 }
@@ -54,7 +73,7 @@ export function checkVolumesLabel(spec: ServiceSpec): void {
   const value = spec.annotations?.labels[label];
   if (value === undefined || value === "ignore") return;
   const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
-  if (value !== "keep") throw refuse(`${JSON.stringify(value)} is not keep or ignore`);
+  if (!keepsVolumes(spec)) throw refuse(`${JSON.stringify(value)} is not keep, share or ignore`);
   const tasks = exampleTasks(spec);
   for (const { source } of localMountsOf(spec, spec.task)) {
     const cannot = `cannot keep volume ${JSON.stringify(source)}`;
@@ -62,9 +81,11 @@ export function checkVolumesLabel(spec: ServiceSpec): void {
     if (names.includes(undefined)) {
       throw refuse(`${cannot}: it needs a valid name that is the same on every node and for each task of a slot`);
     }
-    if (new Set(names).size < names.length) {
+    const expected = isShared(source, { spec, task: exampleTask(spec) }) ? 1 : names.length;
+    if (new Set(names).size !== expected) {
       const own = JSON.stringify(`${source}-{{.Task.Slot}}`);
-      throw refuse(`${cannot} for ${slotCountOf(spec)} replicas: give each its own, such as ${own}`);
+      const share = `if they may all write to one, as with uploads, set ${label}=share`;
+      throw refuse(`${cannot} for ${slotCountOf(spec)} replicas: give each its own, such as ${own}; ${share}`);
     }
   }
 }
@@ -124,12 +145,20 @@ export function slotCountOf(spec: ServiceSpec | undefined): bigint | undefined {
   return spec?.mode.case === "replicatedJob" ? spec.mode.value.totalCompletions : undefined;
 }
 
-function isSharedBySlots(
-  source: string,
-  { spec, task }: { readonly spec: ServiceSpec | undefined; readonly task: Task },
-): boolean {
+interface ServiceTask {
+  readonly spec: ServiceSpec | undefined;
+  readonly task: Task;
+}
+
+/** A volume that belongs to one slot is never shared: it may be a `VOLUME` of which the user does not know. */
+function isShared(source: string, { spec, task }: ServiceTask): boolean {
+  return sharesVolumes(spec) && stableName(source, { ...task, slot: 1n }) === stableName(source, { ...task, slot: 2n });
+}
+
+/** As in Docker, replicas with one name for a volume spread, unless they share it. */
+function hasCopyPerNode(source: string, { spec, task }: ServiceTask): boolean {
   const count = slotCountOf(spec) ?? 0n;
-  if (count <= 1n) return false;
+  if (count <= 1n || sharesVolumes(spec)) return false;
   // With `if`, some slots may share a name and others not.
   const neighbours = [...(task.slot > 1n ? [task.slot - 1n] : []), ...(task.slot < count ? [task.slot + 1n] : [])];
   const name = stableName(source, task);
@@ -156,6 +185,6 @@ function exampleTasks(spec: ServiceSpec): readonly Task[] {
   return Array.from({ length }, (_, at) => ({ ...exampleTask(spec), slot: BigInt(at + 1) }));
 }
 
-function exampleTask({ task, annotations }: ServiceSpec): Task {
+export function exampleTask({ task, annotations }: ServiceSpec): Task {
   return create(TaskSchema, { serviceId: "serviceid", slot: 1n, spec: task, serviceAnnotations: annotations });
 }

@@ -2,7 +2,7 @@
 import { test } from "node:test";
 import fc from "fast-check";
 import { History } from "../../../data-histories/history.ts";
-import { knownHistories, projectHistory } from "../../../data-histories/known-histories.ts";
+import { knownHistories, projectHistory, sharingHistory } from "../../../data-histories/known-histories.ts";
 import { RealCluster } from "../../../data-histories/real-cluster.ts";
 import { histories, type Step } from "../../../data-histories/steps.ts";
 import { withLab } from "../../../support/lab.ts";
@@ -23,6 +23,8 @@ test("SQLite keeps its rows through the known histories", { timeout: 1_800_000 }
 test("SQLite keeps its rows through one-off containers and rollbacks", { timeout: 1_800_000 }, () =>
   play(projectHistory),
 );
+
+test("replicas keep the rows of a shared volume", { timeout: 1_800_000 }, () => play(sharingHistory));
 
 const [numRuns, seed] = [Number(process.env["HISTORIES"] ?? 1), Number(process.env["SEED"] ?? 1)];
 for (const [index, steps] of fc.sample(histories(25), { numRuns, seed, unbiased: true }).entries()) {

@@ -1,0 +1,91 @@
+// Chooses a service's value of `weft.volumes`. With compose a volume has its data wherever the container runs. In a swarm
+// the task must wait for the volume's node.
+import { getOwn } from "../../base/records.ts";
+import type { ComposeService, Project } from "../compose/model.ts";
+import {
+  contentImageOf,
+  holdsData,
+  isSharedVolume,
+  type Labels,
+  type Mount,
+  type Translation,
+  volumesLabel,
+} from "./model.ts";
+import { replicasOf } from "./scheduling.ts";
+
+export interface VolumeUse {
+  readonly labels: Labels;
+  /** Whether the manager stops a task before its successor starts, whatever the order of updates. */
+  readonly hasOneWriter: boolean;
+}
+
+const shareAdvice = `if several tasks may use it at once, as with uploads but not with a database, set the label ${volumesLabel}=share`;
+
+export function translateVolumeUse(
+  {
+    service,
+    mounts,
+    isJob,
+  }: { readonly service: ComposeService; readonly mounts: readonly Mount[]; readonly isJob: boolean },
+  { project, refuse, note }: Translation,
+): VolumeUse {
+  const local = localMountsOf(mounts, project);
+  const chosen = chosenValueOf(service);
+  if (local.length === 0 || service.deploy?.mode?.startsWith("global") === true) {
+    return { labels: chosen === undefined ? {} : { [volumesLabel]: chosen }, hasOneWriter: false };
+  }
+  const othersOn = (mount: Mount) => otherUsersOf(mount, { service, project });
+  const onlyReads = !mounts.some(holdsData);
+  const readsShared = onlyReads && local.every((mount) => othersOn(mount).some(({ value }) => value === "share"));
+  const value = chosen ?? (readsShared ? "share" : "keep");
+  const common = local.find(({ Source = "" }) => !Source.includes(".Task.Slot"));
+  const hasReplicas = replicasOf(service) > 1;
+
+  if (common !== undefined && chosen === undefined && value === "keep") {
+    const mayBeShared =
+      onlyReads ||
+      service.deploy?.update_config?.order === "start-first" ||
+      othersOn(common).some(({ isWriter }) => isWriter);
+    if (hasReplicas) {
+      const remedy =
+        contentImageOf(common) === undefined
+          ? "put {{.Task.Slot}} into the volume's name"
+          : "mount its folder with :ro everywhere";
+      refuse("volumes", `replicas on several nodes cannot share ${common.Source}: ${remedy}; or, ${shareAdvice}`);
+    } else if (mayBeShared && !isJob) {
+      note("volumes", `it stops before it is replaced, because of ${common.Source}; ${shareAdvice}`);
+    }
+  } else if (common !== undefined && value === "ignore" && hasReplicas) {
+    note("volumes", `each node has its own ${common.Source}, so replicas see different files; ${shareAdvice}`);
+  }
+  const labels = { [volumesLabel]: value };
+  return { labels, hasOneWriter: value !== "ignore" && !local.every((mount) => isSharedVolume(mount, labels)) };
+}
+
+/** The mounts of volumes that are on one node. */
+export function localMountsOf(mounts: readonly Mount[], project: Project): readonly Mount[] {
+  const remote = [...project.volumes.values()].filter(
+    ({ driver = "local", driver_opts: options }) =>
+      driver !== "local" || /^(?:nfs4?|cifs|tmpfs)$/.test(options?.["type"] ?? ""),
+  );
+  return mounts.filter(
+    ({ Type, Source }) => Type === "volume" && Source !== undefined && !remote.some(({ name }) => name === Source),
+  );
+}
+
+function chosenValueOf({ labels, deploy }: ComposeService): string | undefined {
+  return getOwn(deploy?.labels, volumesLabel) ?? getOwn(labels, volumesLabel);
+}
+
+/** The other services that the file gives the same volume or folder. */
+function otherUsersOf(
+  { Target }: Mount,
+  { service, project }: { readonly service: ComposeService; readonly project: Project },
+) {
+  const source = service.volumes?.find(({ target }) => target === Target)?.source;
+  return [...project.services.values()].flatMap((other) =>
+    (other.volumes ?? [])
+      .filter((mount) => other !== service && source !== undefined && mount.source === source)
+      .map((mount) => ({ value: chosenValueOf(other), isWriter: mount.read_only !== true })),
+  );
+}
