@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { fakeModules } from "../src/api/fake.ts";
 import { openApi } from "../src/api/server.ts";
+import { Hub } from "../src/base/async.ts";
 import { systemClock } from "../src/base/clock.ts";
 import { parseIp } from "../src/base/ip.ts";
 import { silentLog } from "../src/base/log.ts";
@@ -50,6 +51,7 @@ export async function measureBalancers(size: {
   const peerTable = { whenSynced: () => ({ [Symbol.dispose]() {} }) };
   const inherited = new InheritedState({ peerTable, clock: systemClock });
   await using balancers = new Balancers({
+    declared: { changes: new Hub(), permanentIps: () => new Map() },
     kernel,
     services,
     peerTable: {},

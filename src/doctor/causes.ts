@@ -12,6 +12,7 @@ export const causes = {
   WEFT104: "a container tries its DNS search domains first",
   WEFT105: "a container's DNS resolver does not respond",
   WEFT106: "a name server does not respond",
+  WEFT107: "a name leads to services of several stacks",
   WEFT201: "a service's virtual IP is unreachable",
   WEFT202: "a node does not know where a container is",
   WEFT203: "a node sends a container's traffic to the wrong host",

@@ -114,21 +114,7 @@ export interface Kernel {
    * One call for many ports reads the table once. Returns how many it deleted. The event loop runs meanwhile, and
    * an entry is deleted in the turn in which the checks accepted it.
    */
-  flushConntrack(
-    ns: Netns,
-    match: {
-      readonly protocol?: "tcp" | "udp";
-      readonly originalPorts?: ReadonlySet<number>;
-      readonly isOriginalAddress?: (ip: IpAddress) => boolean;
-      readonly replySource?: IpAddress;
-      readonly isReplySource?: (ip: IpAddress) => boolean;
-      /** Whether to delete only UDP flows, and TCP connections without a response. */
-      readonly isHalfOpen?: boolean;
-      /** Whether to abort the TCP sockets of the deleted entries too, if they are in this namespace. */
-      readonly abortsSockets?: boolean;
-    },
-    signal: AbortSignal,
-  ): Promise<number>;
+  flushConntrack(ns: Netns, match: ConntrackMatch, signal: AbortSignal): Promise<number>;
   /**
    * Creates Docker's own chains for a name server inside a namespace, for programs that rewrite them. Does not change
    * existing ones.
@@ -311,3 +297,27 @@ export const isExists = (error: unknown): boolean => hasErrno(error, 17);
 export const isNotFound = (error: unknown): boolean => hasErrno(error, 2, 3, 19, 99);
 /** True for EBUSY and EADDRINUSE. */
 export const isBusy = (error: unknown): boolean => hasErrno(error, 16, 98);
+
+/** The destination of a tracked connection, and the address that answers for it. Without NAT the addresses are equal. */
+export interface Translation {
+  readonly address: IpAddress;
+  readonly port: number;
+  readonly backend: IpAddress;
+}
+
+export interface ConntrackMatch {
+  readonly protocol?: "tcp" | "udp";
+  /** Matches if the destination port before translation is one of these. */
+  readonly originalPorts?: ReadonlySet<number>;
+  /** Checks the destination address before translation. */
+  readonly isOriginalAddress?: (ip: IpAddress) => boolean;
+  /** The address that answers after translation, which is the backend's. */
+  readonly replySource?: IpAddress;
+  /** Like `replySource`, for many addresses. */
+  readonly isReplySource?: (ip: IpAddress) => boolean;
+  readonly isTranslation?: (translation: Translation) => boolean;
+  /** Whether to match only UDP flows, and TCP connections without a response. */
+  readonly isHalfOpen?: boolean;
+  /** Whether to abort the local TCP sockets of the deleted entries too. Connections that both ends have closed stay. */
+  readonly abortsSockets?: boolean;
+}

@@ -6,13 +6,14 @@ import type { Log } from "../base/log.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
 import { announcement } from "./announce/codec.ts";
 import { kernelAppliers } from "./apply.ts";
-import { type ConntrackMatch, type ConntrackSockets, flushConnections } from "./conntrack/flush.ts";
+import { type ConntrackSockets, flushConnections } from "./conntrack/flush.ts";
 import { observeConnections, observeUsage } from "./conntrack/observe.ts";
 import { isFeatureDisabled } from "./disabled-features.ts";
 import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
 import { LowDescriptors, preventInheritance } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
 import {
+  type ConntrackMatch,
   type ConntrackUsage,
   type FrameMatch,
   type Kernel,

@@ -20,6 +20,10 @@ export interface ServiceSettings {
   readonly exclusive?: { readonly addresses: readonly IpAddress[]; readonly ports: readonly ServicePort[] };
   /** By network id. */
   readonly virtualIps: Readonly<Record<string, IpAddress>>;
+  /** The name and then the aliases, by network id. Leaders before release 0.5.0 send none. */
+  readonly names?: Readonly<Record<string, readonly string[]>>;
+  /** Whether these names and the virtual IPs also exist without a task (service label `weft.resolve`). */
+  readonly alwaysResolves?: true;
   /** Absent if the leader runs a release without network policy. */
   readonly workload?: ServiceWorkload;
 }

@@ -47,6 +47,7 @@ import { EndpointNames } from "./sandbox/endpoint-names.ts";
 import { SandboxEndpoints } from "./sandbox/endpoints.ts";
 import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { Balancers } from "./services/balancers.ts";
+import { DeclaredServices } from "./services/declared-services.ts";
 import { Discovery } from "./services/discovery.ts";
 import { DrainAcks } from "./services/drain-acks.ts";
 import { ServiceFollowers } from "./services/followers.ts";
@@ -207,7 +208,8 @@ function wireServices(options: NetworksOptions, earlier: HostStage) {
   const names = openNameTable();
   const settings = new SettingsTable(options);
   const services = new ServiceTable(settings, (id) => catalogue.endpoint(id)?.request.task, earlier.dataPath);
-  const balancers = new Balancers({ kernel, services, peerTable, inherited, clock, log });
+  const declared = new DeclaredServices({ names, settings });
+  const balancers = new Balancers({ kernel, services, declared, peerTable, inherited, clock, log });
   const followers = new ServiceFollowers({ services, inherited });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
   const mesh = new NodeMesh({
@@ -228,7 +230,7 @@ function wireServices(options: NetworksOptions, earlier: HostStage) {
   const egressTable = new EgressHostTable(kernel);
   const { records } = discovery;
   const egress = new EgressRoutes({ kernel, hostTable: egressTable, records, inherited, netnsDirectory, clock, log });
-  return { names, settings, services, balancers, followers, discovery, mesh, egressTable, egress };
+  return { names, settings, services, declared, balancers, followers, discovery, mesh, egressTable, egress };
 }
 
 /** Containers' namespaces with their endpoints. */
@@ -267,6 +269,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
       ...common,
       hasIpv6,
       names,
+      settings,
       meshTasks: mesh.tasks,
       sourceGuard,
       openDns: options.openDns ?? ((dnsOptions, signal) => openDnsServer(dnsDeps, dnsOptions, signal)),
@@ -307,6 +310,7 @@ function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
     policy,
     overlay,
     discovery,
+    declared: earlier.declared,
     drainAcks,
     sandboxes,
     mesh,

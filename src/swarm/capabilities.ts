@@ -13,6 +13,8 @@ const capabilities = [
   "local-images",
   /** Takes `docker exec` and the like for its tasks from managers, and reports what the tasks use. */
   "task-calls",
+  /** Follows `weft.resolve`, and balances a virtual IP that the stopping tasks of a removed service have too. */
+  "permanent-names",
   /** Sends and receives volumes. */
   "volume-moves",
   /** Prepares the tasks of a move before they are assigned, and checks their host paths. */

@@ -67,6 +67,7 @@ export { formerGuards, lockNameOf } from "./resources/policy-lock.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";
+export { networksOfService } from "./state/claims.ts";
 export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export {
   edgeLabelWarnings,

@@ -20,6 +20,7 @@ export const serviceLabels = {
   ipv6: "weft.ipv6",
   rebalance: "weft.rebalance",
   remoteCommands: "weft.remote-commands",
+  resolve: "weft.resolve",
   startAfter: "weft.start-after",
   volumes: "weft.volumes",
 } as const;
@@ -45,6 +46,11 @@ export function allowsRemoteCommands(service: Service | undefined): boolean {
   return getOwn(service?.spec?.annotations?.labels, serviceLabels.remoteCommands) === "true";
 }
 
+/** Whether the service has its name and virtual IP also while it has no healthy task. */
+export function alwaysResolves(labels: Labels | undefined): boolean {
+  return getOwn(labels, serviceLabels.resolve) === "always";
+}
+
 /** Values of labels that have no others. Labels that are missing here are checked where they are followed. */
 const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.affinity]: ["source", "node", "label:KEY"],
@@ -54,6 +60,7 @@ const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],
   [serviceLabels.remoteCommands]: ["true", "false"],
+  [serviceLabels.resolve]: ["always", "ready"],
 };
 
 /** The labels of nodes, with their values. */

@@ -21,8 +21,8 @@ import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
 /** Compose has these labels on containers. In a swarm they only work on services. */
 const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
-/** With compose, `docker exec` and `docker logs` work for every container of the project. */
-const defaultLabels = { "weft.remote-commands": "true" };
+/** With compose, `docker exec` and `docker logs` work for every container of the project, and its name exists before it is healthy. */
+const defaultLabels = { "weft.remote-commands": "true", "weft.resolve": "always" };
 /** Every node has these files, and a task does not care whose it gets. */
 const commonPaths = new Set(["/etc/localtime", "/etc/timezone"]);
 

@@ -3,6 +3,7 @@ import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
 import { leaderJobsCheck } from "./leader-jobs.ts";
+import { namesCheck } from "./names.ts";
 import { nodesCheck } from "./nodes.ts";
 import { serviceVolumesCheck } from "./service-volumes.ts";
 import { workloadCheck } from "./workloads.ts";
@@ -14,6 +15,7 @@ export const swarmChecks: readonly SwarmCheck[] = [
   serviceVolumesCheck,
   httpRoutesCheck,
   workloadCheck,
+  namesCheck,
   backupsCheck,
 ];
 

@@ -1,6 +1,6 @@
-import { familyOf, type IpAddress } from "../../base/ip.ts";
+import { familyOf } from "../../base/ip.ts";
 import { errno } from "../ffi/errno.ts";
-import { isNotFound, KernelError } from "../kernel.ts";
+import { type ConntrackMatch, isNotFound, KernelError } from "../kernel.ts";
 import type { NetlinkMessage } from "../netlink/codec.ts";
 import type { NetlinkSocket } from "../netlink/socket.ts";
 import { abortSockets, socketKeyOf } from "./abort.ts";
@@ -15,22 +15,6 @@ import {
   protocolNumbers,
   tcpStates,
 } from "./codec.ts";
-
-export interface ConntrackMatch {
-  readonly protocol?: "tcp" | "udp";
-  /** Matches if the destination port before translation is one of these. */
-  readonly originalPorts?: ReadonlySet<number>;
-  /** Checks the destination address before translation. */
-  readonly isOriginalAddress?: (ip: IpAddress) => boolean;
-  /** The address that answers after translation, which is the backend's. */
-  readonly replySource?: IpAddress;
-  /** Like `replySource`, for many addresses. */
-  readonly isReplySource?: (ip: IpAddress) => boolean;
-  /** Whether to match only UDP flows, and TCP connections without a response. */
-  readonly isHalfOpen?: boolean;
-  /** Whether to abort the local TCP sockets of the deleted entries too. Connections that both ends have closed stay. */
-  readonly abortsSockets?: boolean;
-}
 
 /** The sockets of one namespace. Both calls throw once the namespace is gone. */
 export interface ConntrackSockets {
@@ -128,8 +112,18 @@ export function matches({ original, reply, tcpState }: Connection, match: Conntr
     (replySource === undefined || reply.source === replySource) &&
     (isReplySource === undefined || (reply.source !== undefined && isReplySource(reply.source))) &&
     (match.abortsSockets !== true || tcpState !== tcpStates.timeWait) &&
-    (match.isHalfOpen !== true || original.protocol === protocolNumbers.udp || isUnanswered(tcpState))
+    (match.isHalfOpen !== true || original.protocol === protocolNumbers.udp || isUnanswered(tcpState)) &&
+    hasTranslation({ original, reply }, match)
   );
+}
+
+function hasTranslation(
+  { original, reply }: Pick<Connection, "original" | "reply">,
+  { isTranslation }: ConntrackMatch,
+): boolean {
+  if (isTranslation === undefined) return true;
+  const { destination: address, destinationPort: port = 0 } = original;
+  return address !== undefined && reply.source !== undefined && isTranslation({ address, port, backend: reply.source });
 }
 
 function isUnanswered(tcpState: number | undefined): boolean {

@@ -209,7 +209,7 @@ export const nftTables = {
   services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "if a network has services", chains: {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Balances virtual IPs for forwarded packets" },
     untracked: { hook: "output", priority: raw + 1, purpose: "Exempts loopback from tracking" },
-    output: { type: "nat", hook: "output", priority: dstnat, purpose: "Balances virtual IPs" },
+    output: { type: "nat", hook: "output", priority: dstnat, purpose: "Balances virtual IPs, and refuses those without a task" },
   } },
   // A task's own rules run between `routed` and the chains at `afterOthers`, so they never see a return address.
   meshTask: { name: "weft-mesh", where: ["container"], when: "if the task has ports in the mesh", chains: {

@@ -3,6 +3,7 @@ import { describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import fc from "fast-check";
 import { MemoryStore } from "../../store/mod.ts";
+import { ownCapabilities } from "../../swarm/capabilities.ts";
 import { ingressPortClaim } from "../../swarm/state/claims.ts";
 import { EndpointSpec_ResolutionMode, ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { PortConfig_PublishMode, TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -45,6 +46,30 @@ describe("Allocator", () => {
       ],
     );
     assert.deepEqual(task.endpoint, swarm.objects.get("service", "web")?.endpoint);
+  });
+
+  it("gives a recreated service with weft.resolve=always its former virtual IP, if that is free and all nodes can", async () => {
+    using swarm = await swarmOf();
+    await swarm.node("new", { description: ownCapabilities });
+    const addressOf = async (id: string, labels: Record<string, string> = { "weft.resolve": "always" }) => {
+      await swarm.service(id, { annotations: { name: "web", labels }, task: onNet });
+      await swarm.settle();
+      const found = vipsOf(swarm, id)?.join();
+      await swarm.objects.write((draft) => draft.delete("service", id));
+      return found;
+    };
+    assert.equal(await addressOf("first"), "net 10.0.1.2/24");
+    assert.equal(await addressOf("again"), "net 10.0.1.2/24");
+    assert.equal(await addressOf("unlabelled", {}), "net 10.0.1.3/24");
+    await swarm.service("other", {
+      endpoint: { mode: EndpointSpec_ResolutionMode.DNSRR },
+      task: { networks: [{ target: "net", addresses: ["10.0.1.3"] }] },
+    });
+    await swarm.tasks("other", [1]);
+    await swarm.settle();
+    assert.equal(await addressOf("taken"), "net 10.0.1.5/24");
+    await swarm.node("old");
+    assert.notEqual(await addressOf("mixed"), "net 10.0.1.5/24");
   });
 
   it("gives IPv4 addresses on a network whose IPv6 subnet comes first, and refuses others", async () => {

@@ -9,6 +9,7 @@ import type { Network, Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { auditAddresses } from "./addresses.ts";
 import { type Arrivals, allocateNodes, networksOn, nodesTouched } from "./attachments.ts";
+import { FormerVirtualIps } from "./former-virtual-ips.ts";
 import { allocateService, type Pointers } from "./services.ts";
 import { mayNeedAddresses, successorsIn } from "./successors.ts";
 import { allocateTask, isUnallocated, unallocatable } from "./tasks.ts";
@@ -31,6 +32,7 @@ const maxTasksPerRound = 500;
 export class Allocator implements Disposable {
   readonly #options: AllocatorOptions;
   readonly #rounds: ReconcileLoop;
+  readonly #former = new FormerVirtualIps();
   #listening: Disposable | undefined;
   #services = new Set<string>();
   #tasks = new Set<string>();
@@ -72,7 +74,10 @@ export class Allocator implements Disposable {
     let isReleased = changes.some(isFreeing);
     for (const change of changes) {
       for (const id of successorsIn(change, objects, this.#waiting.tasks)) this.#successors.add(id);
-      if (change.kind === "service") this.#services.add(change.id);
+      if (change.kind === "service") {
+        this.#services.add(change.id);
+        if (change.before !== undefined && change.after === undefined) this.#former.remember(change.before);
+      }
       if (change.kind === "task") {
         if (change.after !== undefined && isUnallocated(change.after)) this.#tasks.add(change.id);
         if (!mayNeedAddresses(change.after) && this.#successors.delete(change.id)) isReleased = true;
@@ -133,7 +138,7 @@ export class Allocator implements Disposable {
     if (service === undefined) return;
     let isNew = false;
     const failure = attempt(this.#options.log, { kind: "service", id }, () => {
-      const allocated = allocateService(draft, service, pointers);
+      const allocated = allocateService(draft, service, { pointers, former: this.#former });
       isNew = allocated !== service;
       if (isNew) draft.put("service", allocated);
     });

@@ -18,6 +18,7 @@ import {
 import { EndpointSpec_ResolutionMode, EndpointSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { type AddressPointers, allocateAddress, takeFixedAddress } from "./addresses.ts";
 import { ingressOf } from "./attachments.ts";
+import type { FormerVirtualIps } from "./former-virtual-ips.ts";
 import { isAllocated } from "./networks.ts";
 import { allocatePorts, type PortPointers } from "./ports.ts";
 
@@ -33,7 +34,11 @@ export interface Pointers {
  *
  * @throws {EngineError} if something cannot be assigned; then nothing is.
  */
-export function allocateService(view: ClaimsView, service: Service, pointers: Pointers): Service {
+export function allocateService(
+  view: ClaimsView,
+  service: Service,
+  { pointers, former }: { readonly pointers: Pointers; readonly former: FormerVirtualIps },
+): Service {
   if (hasEndpoint(view, service)) return service;
   const spec = service.spec?.endpoint;
   const ports = [...allocatePorts(view, service, pointers.ports)];
@@ -48,7 +53,7 @@ export function allocateService(view: ClaimsView, service: Service, pointers: Po
     const isFor = ({ kind, id }: Holder) => kind === "service" && id === service.id;
     const given =
       address === undefined
-        ? allocateAddress(view, network, "", pointers.addresses)
+        ? (former.find(view, service, network.id) ?? allocateAddress(view, network, "", pointers.addresses))
         : takeFixedAddress(view, network, { address, isFor });
     const addr = formatCidr(given);
     virtualIps.push(create(Endpoint_VirtualIPSchema, { networkId: network.id, addr }));

@@ -2,6 +2,7 @@ import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import type { Netns } from "../../kernel/mod.ts";
 import type { ServiceTarget } from "../../wire/dns/mod.ts";
 import type { ServicePort } from "../model.ts";
+import type { Identity } from "../owner.ts";
 
 /**
  * The first search domain of containers that try their search domains first. Our names are found in it, before a
@@ -82,13 +83,15 @@ export interface DnsServerOptions {
  */
 export interface NameTable {
   set(networkId: string, endpointId: string, record: NameRecord): void;
+  /** Sets the names that a service has whether or not it has tasks. `delete` takes the service's id. */
+  declare(networkId: string, serviceId: string, service: DeclaredService): void;
   delete(networkId: string, endpointId: string): void;
   deleteNetwork(networkId: string): void;
   /** Begins a time in which names may be missing, in one network or in all. It ends when the result is disposed. */
   learning(networkId?: string): Disposable;
   /**
    * The names that a sandbox with these networks can resolve. The first of an endpoint's `names` is its PTR. Networks
-   * are tried in this order; each has the service whose task this is.
+   * are tried in this order; each has the service whose task this is, and its stack or Compose project.
    */
   view(
     networks: () => readonly {
@@ -96,14 +99,27 @@ export interface NameTable {
       readonly name: string;
       readonly links: ReadonlyMap<string, string>;
       readonly serviceId?: string | undefined;
+      readonly stack?: string | undefined;
     }[],
   ): NameView;
+}
+
+/** The stack or Compose project of a service or container, and its service's name in the file. */
+export type StackMember = Pick<Identity, "stack" | "service">;
+
+export interface DeclaredService {
+  readonly names: readonly string[];
+  readonly member: StackMember | undefined;
+  /** Set if the names resolve while no task has them. */
+  readonly virtualIp: IpAddress | undefined;
 }
 
 export interface NameRecord {
   /** The names in this order: container name, aliases, short id, host name. */
   readonly names: readonly string[];
   readonly addresses: readonly IpAddress[];
+  /** Only set for plain containers. That of a task is declared with its service. */
+  readonly member?: StackMember | undefined;
   /** Only set for services: `NAME` answers with the VIP if there is one, `tasks.NAME` with the addresses (6). */
   readonly service?: {
     readonly id: string;

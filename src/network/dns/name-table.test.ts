@@ -218,3 +218,51 @@ test("a service's tasks are found by a port's name or number, each with the port
   assert.deepEqual([found("other", "http", "tcp"), found("web.back", "http", "tcp")], [undefined, undefined]);
   assert.deepEqual(view.lookup("web.1.x.front", 4), ips("10.0.0.2"), "the names of the answer resolve");
 });
+
+test("a name of the caller's own stack wins, also while its service has no task", () => {
+  const table = openNameTable();
+  const declare = (network: string, stack: string) =>
+    table.declare(network, stack, {
+      names: [`${stack}_db`, "db", "sql"],
+      member: { stack, service: "db" },
+      virtualIp: undefined,
+    });
+  const run = (network: string, stack: string, address: string) =>
+    table.set(network, address, task([`${stack}_db.1`], address, { id: stack, names: [`${stack}_db`, "db", "sql"] }));
+  const viewOf = (stack: string, ...networks: string[]) =>
+    table.view(() => networks.map((id) => ({ ...net(id, id), stack })));
+  run("proxy", "blog", "10.0.0.5");
+  declare("proxy", "blog");
+  declare("private", "shop");
+  const shop = viewOf("shop", "proxy", "private");
+  for (const name of ["db", "sql", "tasks.db"]) assert.equal(shop.lookup(name, 4), undefined, name);
+  assert.equal(shop.lookupPort("db", "5432", "tcp"), undefined);
+  run("private", "shop", "10.0.1.5");
+  for (const name of ["db", "sql", "tasks.db"]) assert.deepEqual(shop.lookup(name, 4), ips("10.0.1.5"), name);
+  for (const name of ["blog_db", "db.proxy"]) assert.deepEqual(shop.lookup(name, 4), ips("10.0.0.5"), name);
+  assert.deepEqual(viewOf("shop", "proxy").lookup("db", 4), ips("10.0.0.5"), "its own is on none of its networks");
+
+  run("proxy", "shop", "10.0.0.6");
+  declare("proxy", "shop");
+  const blog = viewOf("blog", "proxy");
+  assert.deepEqual(blog.lookup("db", 4), ips("10.0.0.5"));
+  assert.deepEqual(
+    blog.lookupPort("db", "5432", "tcp")?.map(({ name }) => name),
+    ["blog_db.1.proxy"],
+  );
+  assert.deepEqual(blog.lookup("sql", 4), ips("10.0.0.5", "10.0.0.6"), "an alias on one network is shared");
+  assert.deepEqual(viewOf("wiki", "proxy").lookup("db", 4), ips("10.0.0.5", "10.0.0.6"));
+});
+
+test("a declared virtual IP answers while no task has the name", () => {
+  const table = openNameTable();
+  const view = table.view(() => [net("n", "net")]);
+  table.declare("n", "blue", { names: ["web"], member: undefined, virtualIp: parseIp("10.0.0.2") });
+  assert.deepEqual(view.lookup("web", 4), ips("10.0.0.2"));
+  assert.equal(view.lookup("tasks.web", 4), undefined);
+  table.set("n", "e", task(["green.1"], "10.0.0.9", { virtualIp: parseIp("10.0.0.3") }));
+  assert.deepEqual(view.lookup("web", 4), ips("10.0.0.3"));
+  table.delete("n", "e");
+  table.delete("n", "blue");
+  assert.equal(view.lookup("web", 4), undefined);
+});

@@ -1,10 +1,11 @@
 import { Hub } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
-import { leaveGroup, valueFor } from "../../base/groups.ts";
-import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
+import { valueFor } from "../../base/groups.ts";
+import type { IpAddress, IpFamily } from "../../base/ip.ts";
 import type { ServiceTarget } from "../../wire/dns/mod.ts";
 import type { ServicePort } from "../model.ts";
 import type { NameRecord, NameTable, NameView } from "./dns.ts";
+import { NetworkNames } from "./network-names.ts";
 
 type Networks = Parameters<NameTable["view"]>[0];
 
@@ -30,6 +31,10 @@ export function openNameTable(): NameTable {
       const scope = isStarting ? startingScope(networkId, record.service.id) : networkId;
       if (isStarting) starting.set(endpoint, scope);
       valueFor(networks, scope, () => new NetworkNames()).set(endpointId, record);
+      added.emit();
+    },
+    declare(networkId, serviceId, service) {
+      valueFor(networks, networkId, () => new NetworkNames()).declare(serviceId, service);
       added.emit();
     },
     delete: remove,
@@ -89,143 +94,6 @@ class Learning {
   }
 }
 
-/** The way in which an endpoint has a name. */
-interface Given {
-  readonly addresses: readonly IpAddress[];
-  /** Whether the name only counts if no other endpoint has it. */
-  readonly isLeaving: boolean;
-}
-
-/** The meaning of one name in one network, from one or more endpoints. */
-class Entry {
-  readonly #byEndpoint = new Map<string, readonly Given[]>();
-  #families: Readonly<Record<IpFamily, readonly IpAddress[]>> | undefined;
-
-  add(endpointId: string, given: Given): void {
-    this.#byEndpoint.set(endpointId, [...(this.#byEndpoint.get(endpointId) ?? []), given]);
-    this.#families = undefined;
-  }
-
-  delete(endpointId: string): void {
-    this.#byEndpoint.delete(endpointId);
-    this.#families = undefined;
-  }
-
-  isEmpty(): boolean {
-    return this.#byEndpoint.size === 0;
-  }
-
-  /**
-   * The addresses without duplicates, because each endpoint of a service gives the same virtual IP. A recreated service
-   * has a new virtual IP, and tasks of the old one may remain for a while.
-   */
-  addresses(family: IpFamily): readonly IpAddress[] {
-    if (this.#families === undefined) {
-      const given = [...this.#byEndpoint.values()].flat();
-      const lasting = given.filter(({ isLeaving }) => !isLeaving);
-      const all = [...new Set((lasting.length > 0 ? lasting : given).flatMap(({ addresses }) => addresses))];
-      this.#families = { 4: all.filter((ip) => familyOf(ip) === 4), 6: all.filter((ip) => familyOf(ip) === 6) };
-    }
-    return this.#families[family];
-  }
-}
-
-/** The names of one network. Keys are lower case. */
-class NetworkNames {
-  readonly #records = new Map<string, NameRecord>();
-  readonly #entries = new Map<string, Entry>();
-  /** The first name of each endpoint, by address. The oldest endpoint answers. */
-  readonly #reverse = new Map<IpAddress, Map<string, string>>();
-
-  set(endpointId: string, record: NameRecord): void {
-    this.delete(endpointId);
-    this.#records.set(endpointId, record);
-    const isLeaving = record.service?.disabled === true || record.service?.isLost === true;
-    for (const { name, addresses, isBlocked = false } of namesOf(record)) {
-      const given = { addresses, isLeaving: isLeaving || isBlocked };
-      valueFor(this.#entries, name.toLowerCase(), () => new Entry()).add(endpointId, given);
-    }
-    for (const { address, name } of reverseNamesOf(record)) {
-      valueFor(this.#reverse, address, () => new Map<string, string>()).set(endpointId, name);
-    }
-  }
-
-  delete(endpointId: string): void {
-    const record = this.#records.get(endpointId);
-    if (record === undefined) return;
-    this.#records.delete(endpointId);
-    for (const { name } of namesOf(record)) {
-      const entry = this.#entries.get(name.toLowerCase());
-      entry?.delete(endpointId);
-      if (entry?.isEmpty()) this.#entries.delete(name.toLowerCase());
-    }
-    for (const { address } of reverseNamesOf(record)) {
-      leaveGroup(this.#reverse, address, endpointId);
-    }
-  }
-
-  isEmpty(): boolean {
-    return this.#records.size === 0;
-  }
-
-  lookup(name: string, family: IpFamily): readonly IpAddress[] | undefined {
-    return this.#entries.get(name)?.addresses(family);
-  }
-
-  /** The tasks of services with that name; undefined if there is no such service. */
-  tasks(serviceName: string): readonly NameRecord[] | undefined {
-    if (!this.#entries.has(serviceName) && !this.#entries.has(`tasks.${serviceName}`)) return undefined;
-    const isOf = ({ service }: NameRecord) => service?.names.some((name) => name.toLowerCase() === serviceName);
-    const tasks = [...this.#records.values()].filter(isOf);
-    return tasks.length === 0 ? undefined : tasks;
-  }
-
-  reverse(ip: IpAddress): string | undefined {
-    return this.#reverse.get(ip)?.values().next().value;
-  }
-}
-
-interface EndpointName {
-  readonly name: string;
-  readonly addresses: readonly IpAddress[];
-  readonly isBlocked?: boolean;
-}
-
-/**
- * All names that an endpoint gives (reference: network-data-plane 6). A blocked task stays in `tasks.NAME`, because a
- * cluster's member that finds no others there would found a second cluster.
- */
-function namesOf(record: NameRecord): readonly EndpointName[] {
-  const out: EndpointName[] = [];
-  const { service } = record;
-  const draining = service?.disabled === true;
-  if (!draining) out.push(...record.names.map((name) => ({ name, addresses: record.addresses })));
-  for (const name of service?.names ?? []) {
-    // A draining task keeps its service's virtual IP resolvable, because it is still a backend, of weight 0. A starting
-    // task is no backend.
-    if (service?.virtualIp !== undefined) {
-      if (service.isStarting !== true) out.push({ name, addresses: virtualIpsOf(record) });
-    } else if (!draining) out.push({ name, addresses: record.addresses, isBlocked: service?.isBlocked === true });
-    if (!draining) out.push({ name: `tasks.${name}`, addresses: record.addresses });
-  }
-  return out;
-}
-
-function reverseNamesOf(record: NameRecord): { readonly address: IpAddress; readonly name: string }[] {
-  const { service } = record;
-  const name = record.names[0];
-  const own =
-    name === undefined || service?.disabled === true ? [] : record.addresses.map((address) => ({ address, name }));
-  const serviceName = service?.names[0];
-  // Docker has no reverse name for a virtual IP, and forwards the query to an upstream that may not be reachable.
-  if (serviceName === undefined) return own;
-  return [...own, ...virtualIpsOf(record).map((address) => ({ address, name: serviceName }))];
-}
-
-function virtualIpsOf({ service }: NameRecord): readonly IpAddress[] {
-  return [service?.virtualIp, service?.virtualIpv6].filter((address) => address !== undefined);
-}
-
 class View implements NameView {
   readonly #table: ReadonlyMap<string, NetworkNames>;
   readonly #networks: Networks;
@@ -255,8 +123,9 @@ class View implements NameView {
   lookup(name: string, family: IpFamily): readonly IpAddress[] | undefined {
     const networks = this.#networks();
     for (const { host, network } of readings(name.toLowerCase())) {
+      const searched = named(networks, network);
       const found =
-        this.#lookup(networks, network, host, family, linkTarget) ?? this.#lookup(networks, network, host, family);
+        this.#lookup(searched, host, family, linkTarget) ?? this.#lookup(this.#preferOwn(searched, host), host, family);
       if (found !== undefined) return found;
     }
     return undefined;
@@ -265,9 +134,8 @@ class View implements NameView {
   lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined {
     const networks = this.#networks();
     for (const { host, network } of readings(service.toLowerCase())) {
-      for (const one of networks) {
-        if (network !== undefined && one.name.toLowerCase() !== network) continue;
-        const found = this.#namesOf(one).map((names) => names.tasks(host));
+      for (const one of this.#preferOwn(named(networks, network), host)) {
+        const found = this.#namesOf(one).map((names) => names.tasks(host, one.stack));
         if (found.every((tasks) => tasks === undefined)) continue;
         const tasks = found.flatMap((some) => some ?? []);
         return targetsOf(tasks, { port: port.toLowerCase(), protocol, network: one.name });
@@ -286,6 +154,12 @@ class View implements NameView {
     return undefined;
   }
 
+  /** The networks on which the caller's own stack has the name, with or without a task. If there are none, all of them. */
+  #preferOwn(networks: ReturnType<Networks>, name: string): ReturnType<Networks> {
+    const own = networks.filter(({ id, stack }) => this.#table.get(id)?.lookup(name, stack)?.isOwn);
+    return own.length > 0 ? own : networks;
+  }
+
   /**
    * The tables in which a sandbox looks. A task also sees the starting tasks of its own service: they may become
    * healthy only by finding each other.
@@ -296,7 +170,9 @@ class View implements NameView {
   }
 
   #addresses(network: ReturnType<Networks>[number], name: string, family: IpFamily): readonly IpAddress[] | undefined {
-    const [first, second] = this.#namesOf(network).map((names) => names.lookup(name, family));
+    const [first, second] = this.#namesOf(network).map(
+      (names) => names.lookup(name, network.stack)?.addresses?.[family],
+    );
     return first === undefined || second === undefined ? (first ?? second) : [...first, ...second];
   }
 
@@ -306,14 +182,12 @@ class View implements NameView {
    */
   #lookup(
     networks: ReturnType<Networks>,
-    networkName: string | undefined,
     host: string,
     family: IpFamily,
     translate?: typeof linkTarget,
   ): readonly IpAddress[] | undefined {
     let known: readonly IpAddress[] | undefined;
     for (const network of networks) {
-      if (networkName !== undefined && network.name.toLowerCase() !== networkName) continue;
       const name = translate === undefined ? host : translate(network.links, host);
       const addresses = name === undefined ? undefined : this.#addresses(network, name, family);
       if (addresses !== undefined && addresses.length > 0) return addresses;
@@ -321,6 +195,10 @@ class View implements NameView {
     }
     return known;
   }
+}
+
+function named(networks: ReturnType<Networks>, name: string | undefined): ReturnType<Networks> {
+  return name === undefined ? networks : networks.filter((network) => network.name.toLowerCase() === name);
 }
 
 /**

@@ -33,9 +33,10 @@ export class EndpointNames {
     const addresses = [endpoint.ipv4?.address, ipv6].filter((address) => address !== undefined);
     if (addresses.length === 0) return;
     const { task } = endpoint.request;
+    const member = endpoint.owner?.kind === "container" ? endpoint.owner.identity : undefined;
     if (!connectsHosts(network)) {
       if (endpoint.dnsNames.length > 0) {
-        this.#deps.names.set(network.id, endpoint.id, { names: endpoint.dnsNames, addresses });
+        this.#deps.names.set(network.id, endpoint.id, { names: endpoint.dnsNames, addresses, member });
       }
       return;
     }
@@ -52,7 +53,7 @@ export class EndpointNames {
       ...(ipv6 !== undefined && { ipv6: { address: ipv6, virtualIp } }),
       ...(network.spec.ingress && { near: nearOf(others, endpoint) }),
     };
-    this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record);
+    this.#deps.discovery.set({ id: network.id, hasNames: hasNames(network) }, record, member);
     this.#deps.peerTable.publishName(network.id, record);
   }
 

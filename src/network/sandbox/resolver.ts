@@ -3,7 +3,9 @@ import type { Kernel } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DnsServer, DnsServerOptions, NameTable, Upstream } from "../dns/dns.ts";
 import type { EgressRoutes } from "../egress/task-routes.ts";
+import type { Owner } from "../owner.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
+import type { SettingsTable } from "../services/settings-table.ts";
 import { type Attached, gatewayOrder } from "./gateway.ts";
 import { attachedOf, type LiveSandbox } from "./live-sandbox.ts";
 import { hasNames, linksOf, nameOrder } from "./names.ts";
@@ -11,6 +13,7 @@ import { hasNames, linksOf, nameOrder } from "./names.ts";
 export interface SandboxResolverDeps {
   readonly catalogue: Catalogue;
   readonly names: NameTable;
+  readonly settings: Pick<SettingsTable, "get">;
   readonly policy: NetworkPolicy;
   readonly egress: Pick<EgressRoutes, "queryOrigin">;
   readonly kernel: Pick<Kernel, "sourceAddressFor">;
@@ -39,6 +42,7 @@ export async function settleResolver(
           name: network.spec.name,
           links: linksOf(endpoint.request),
           serviceId: endpoint.request.task?.serviceId,
+          stack: stackOf(endpoint.owner, deps),
         })),
       ),
       upstreams: () => (policy.isFiltered(live.id) ? upstreamsUnderPolicy(deps, live) : live.upstreams),
@@ -51,6 +55,11 @@ export async function settleResolver(
     },
     signal,
   );
+}
+
+function stackOf(owner: Owner | undefined, { settings }: SandboxResolverDeps): string | undefined {
+  const workload = owner?.kind === "service" ? settings.get(owner.id)?.workload : owner;
+  return workload?.identity.stack;
 }
 
 /**

@@ -27,6 +27,7 @@ const affinitySeed = "0x77656674";
  * slots of each virtual IP, `slots` the backend of each slot. Only the first packet of a connection is looked up.
  * Forwarded packets pass `prerouting`, so a container that routes for others balances for them too. This works for all
  * protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS queries, is not tracked.
+ * A virtual IP in `permanent` refuses the sandbox's own connections while it is not in `services`.
  *
  * The slot passes through the packet's priority, because nft 1.0.2 cannot make a key of a number without a type. The
  * mark may be a VPN's. The kernel clears the priority when the packet leaves the namespace.
@@ -43,12 +44,17 @@ function tableOf(family: IpFamily, hasDnsNat: boolean): NftTable {
     body: nftLines([
       `map services { type ${type} : verdict; }`,
       `map slots { type ${type} . classid : ${type}; }`,
+      `set permanent { type ${type}; }`,
       ...slotCounts.map((count) => picking(`spread${count}`, `numgen random mod ${count}`)),
       picking("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`),
       chain("translate", [`dnat ${ip} to ${ip} daddr . meta priority map @slots`]),
       baseChain(nftTables.services, "untracked", [isDns("daddr"), isDns("saddr"), `${ip} daddr ${loopback} notrack`]),
       baseChain(nftTables.services, "prerouting", [`${ip} daddr vmap @services`]),
-      baseChain(nftTables.services, "output", [`${ip} daddr vmap @services`]),
+      baseChain(nftTables.services, "output", [
+        `${ip} daddr vmap @services`,
+        `${ip} daddr @permanent meta l4proto tcp reject with tcp reset`,
+        `${ip} daddr @permanent reject`,
+      ]),
     ]),
   };
 }
@@ -94,6 +100,10 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
       element("services", called, verdict),
     ]),
   };
+}
+
+export function permanentElement(virtualIp: IpAddress): NftElement {
+  return { family: nftKeywords(familyOf(virtualIp)).ip, table: balancerTableName, set: "permanent", key: virtualIp };
 }
 
 /** The virtual IPs that lead to a backend. */

@@ -5,16 +5,19 @@ import { messageOf } from "../../base/errors.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
-import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type NftElement } from "../../kernel/mod.ts";
+import { canWriteHeaders, type Kernel, type KernelObject, type Netns, type Translation } from "../../kernel/mod.ts";
 import type { InheritedState } from "../inherited-state.ts";
 import type { PeerTable } from "../swarm.ts";
-import { type BalancedService, balance, balancerTable, overIpv6, servedVirtualIps } from "./balancer-table.ts";
-import { addressesOf, type Flush, flushFlows, flushStaleFlows, keepingFlows, resetConnections } from "./flush-flows.ts";
+import { BalancedFamily } from "./balanced-family.ts";
+import { balancerTable, overIpv6 } from "./balancer-table.ts";
+import type { DeclaredServices } from "./declared-services.ts";
+import { addressesOf, type Flush, flushFlows, resetConnections } from "./flush-flows.ts";
 import type { ServiceState, ServiceTable } from "./service-table.ts";
 
 interface BalancersDeps {
   readonly kernel: Kernel;
   readonly services: ServiceTable;
+  readonly declared: Pick<DeclaredServices, "changes" | "permanentIps">;
   readonly peerTable: Pick<PeerTable, "watchAbandoned">;
   readonly inherited: InheritedState;
   readonly clock: Clock;
@@ -36,8 +39,10 @@ interface Client {
   /** Set after a restart: the old table stays until all its networks are replaceable. */
   isHeld: boolean;
   hasTable: boolean;
-  /** The pending argument of `flushFlows`. */
-  cuts: Map<IpAddress, IpAddress>;
+  /** Backends whose flows are to be balanced again. */
+  cuts: Set<IpAddress>;
+  /** Whether flows may lead to addresses that this process has never known as backends. */
+  hasStaleFlows: boolean;
   /** Tasks that were given up, and whose TCP connections are to be reset. */
   resets: Set<IpAddress>;
 }
@@ -48,15 +53,6 @@ interface BalancedNetwork {
   readonly subscriptions: readonly Disposable[];
   isReplaceable: boolean;
   readonly families: Readonly<Record<IpFamily, BalancedFamily>>;
-}
-
-/** The services of a network in one address family. */
-interface BalancedFamily {
-  readonly services: Map<string, BalancedService>;
-  /** The elements of all services. The sandboxes share them; a change creates a new map. */
-  parts: ReadonlyMap<string, readonly NftElement[]>;
-  /** The backends that can be reached, by service. */
-  readonly reachable: Map<string, ReadonlyMap<IpAddress, IpAddress>>;
 }
 
 /**
@@ -112,7 +108,8 @@ export class Balancers implements AsyncDisposable {
       sandbox,
       isHeld: options.isTakenOver,
       hasTable: false,
-      cuts: new Map(),
+      cuts: new Set(),
+      hasStaleFlows: options.isTakenOver,
       resets: new Set(),
     };
     const left = client.sandbox.networks.filter((id) => !sandbox.networks.includes(id));
@@ -169,11 +166,14 @@ export class Balancers implements AsyncDisposable {
   #network(id: string): BalancedNetwork {
     const found = this.#networks.get(id);
     if (found !== undefined) return found;
-    const { services, peerTable, inherited } = this.#deps;
+    const { services, declared, peerTable, inherited } = this.#deps;
     const subscriptions = [
       services.watch(id, (service) => {
         this.#networks.get(id)?.changed.set(service.serviceId, service);
         this.#computing ??= this.#computeSoon();
+      }),
+      declared.changes.listen(({ networkId, serviceId }) => {
+        if (networkId === id) this.#setPermanent(id, serviceId);
       }),
       inherited.whenReplaceable(id, () => {
         const network = this.#networks.get(id);
@@ -189,10 +189,19 @@ export class Balancers implements AsyncDisposable {
       changed: new Map(services.services(id).map((service) => [service.serviceId, service])),
       subscriptions,
       isReplaceable: false,
-      families: { 4: noServices(), 6: noServices() },
+      families: { 4: new BalancedFamily(4), 6: new BalancedFamily(6) },
     };
     this.#networks.set(id, network);
+    for (const serviceId of declared.permanentIps(id).keys()) this.#setPermanent(id, serviceId);
     return network;
+  }
+
+  #setPermanent(networkId: string, serviceId: string): void {
+    const network = this.#networks.get(networkId);
+    if (network === undefined) return;
+    const virtualIps = this.#deps.declared.permanentIps(networkId).get(serviceId) ?? [];
+    for (const family of Object.values(network.families)) family.setPermanent(serviceId, virtualIps);
+    this.#tables.mark(network.clients);
   }
 
   #resetSoon(networkId: string, addresses: readonly IpAddress[]): void {
@@ -222,13 +231,17 @@ export class Balancers implements AsyncDisposable {
       if (network.changed.size === 0) continue;
       const { families } = network;
       const changed = [...network.changed.values()];
-      const cuts = new Map([...update(families[4], 4, changed), ...update(families[6], 6, changed.map(overIpv6))]);
+      const cuts = changed.flatMap((state) => [families[4].put(state), families[6].put(overIpv6(state))]);
+      const lost = cuts.flatMap((one) => one.lost);
+      const hasStarted = cuts.some((one) => one.hasStarted);
       network.changed.clear();
+      for (const id of network.clients) {
+        const client = this.#clients.get(id);
+        if (client === undefined) continue;
+        for (const address of lost) client.cuts.add(address);
+        client.hasStaleFlows ||= hasStarted;
+      }
       this.#tables.mark(network.clients);
-      if (cuts.size === 0) continue;
-      for (const id of network.clients)
-        for (const [address, vip] of cuts) this.#clients.get(id)?.cuts.set(address, vip);
-      this.#cutting.mark(network.clients);
     }
   }
 
@@ -251,18 +264,15 @@ export class Balancers implements AsyncDisposable {
     // The content of an old table is unknown, so it is replaced, or removed if nothing is balanced.
     if (isBalanced || client.isHeld) await kernel.reconcile(unitOf(id), objects, signal);
     if (!isBalanced && client.isHeld) await kernel.reconcile(unitOf(id), [], signal);
-    if (client.isHeld && isBalanced)
-      await flushStaleFlows(this.#flushIn(client.sandbox, signal), this.#backendsOf(networks));
     const wasHeld = client.isHeld;
     client.isHeld = false;
     client.hasTable = isBalanced;
+    if (client.hasStaleFlows || client.cuts.size > 0) this.#cutting.mark([id]);
     if (wasHeld) this.#notifyReleased();
   }
 
-  /** The backends of all services on these networks, with their virtual IPs. */
-  #backendsOf(networks: readonly string[]): ReadonlyMap<IpAddress, IpAddress> {
-    const families = networks.flatMap((id) => Object.values(this.#networks.get(id)?.families ?? {}));
-    return new Map(families.flatMap(({ reachable }) => [...reachable.values()].flatMap((of) => [...of])));
+  #isStale({ sandbox }: Client, flow: Translation): boolean {
+    return sandbox.networks.some((id) => this.#networks.get(id)?.families[familyOf(flow.address)].isStale(flow));
   }
 
   #mayRelease({ sandbox }: Client): boolean {
@@ -270,22 +280,22 @@ export class Balancers implements AsyncDisposable {
   }
 
   #isBackend({ sandbox }: Client, ip: IpAddress): boolean {
-    return sandbox.networks.some((id) =>
-      this.#networks
-        .get(id)
-        ?.families[familyOf(ip)].reachable.values()
-        .some((backends) => backends.has(ip)),
-    );
+    return sandbox.networks.some((id) => this.#networks.get(id)?.families[familyOf(ip)].isBackend(ip));
   }
 
   async #cutFlows(id: string, signal: AbortSignal): Promise<void> {
     const client = this.#clients.get(id);
     if (client === undefined) return;
-    const { cuts, resets } = client;
-    client.cuts = new Map();
-    client.resets = new Set();
     const flush = this.#flushIn(client.sandbox, signal);
-    if (client.hasTable) await flushFlows(flush, cuts);
+    const { cuts, hasStaleFlows, resets } = client;
+    client.resets = new Set();
+    // An outdated table would send the flows to the same backends again.
+    if (!client.isHeld && !this.#tables.refused.has(id)) {
+      client.cuts = new Set();
+      client.hasStaleFlows = false;
+      await flushFlows(flush, cuts);
+      if (hasStaleFlows) await flush({ isHalfOpen: true, isTranslation: (flow) => this.#isStale(client, flow) });
+    }
     await resetConnections(flush, resets, (ip) => this.#isBackend(client, ip));
   }
 
@@ -299,58 +309,6 @@ export class Balancers implements AsyncDisposable {
   }
 }
 
-function noServices(): BalancedFamily {
-  return { services: new Map(), parts: new Map(), reachable: new Map() };
-}
-
-/**
- * Brings the services of one family up to date.
- * @returns the flows to cut: those to backends that cannot be reached any more, and the untranslated ones of virtual
- * IPs that have got their first backend.
- */
-function update(
-  known: BalancedFamily,
-  family: IpFamily,
-  changed: readonly ServiceState[],
-): readonly [IpAddress, IpAddress][] {
-  const parts = new Map(known.parts);
-  const cuts: [IpAddress, IpAddress][] = [];
-  for (const state of changed) {
-    const { serviceId } = state;
-    const before = known.services.get(serviceId);
-    const balanced = balance(state, before?.slots ?? [], family);
-    const servedBefore = servedVirtualIps(before);
-    for (const vip of servedVirtualIps(balanced)) if (!servedBefore.includes(vip)) cuts.push([vip, vip]);
-    if (balanced.elements.length === 0) {
-      known.services.delete(serviceId);
-      parts.delete(serviceId);
-    } else {
-      known.services.set(serviceId, balanced);
-      if (!isSame(parts.get(serviceId), balanced.elements)) parts.set(serviceId, balanced.elements);
-    }
-    const reachable = reachableOf(state);
-    cuts.push(...[...(known.reachable.get(serviceId) ?? [])].filter(([address]) => !reachable.has(address)));
-    if (reachable.size === 0) known.reachable.delete(serviceId);
-    else known.reachable.set(serviceId, reachable);
-  }
-  known.parts = parts;
-  return cuts;
-}
-
 function unitOf(sandboxId: string): string {
   return `services/${sandboxId}`;
-}
-
-/** The backends that answer, including stopping ones, with their virtual IP. */
-function reachableOf({ virtualIp, backends }: ServiceState): ReadonlyMap<IpAddress, IpAddress> {
-  if (virtualIp === undefined) return new Map();
-  return new Map(keepingFlows(backends).map(({ address }) => [address, virtualIp]));
-}
-
-function isSame(a: readonly NftElement[] | undefined, b: readonly NftElement[]): boolean {
-  if (a?.length !== b.length) return false;
-  return a.every(({ set, key, value }, index) => {
-    const other = b[index];
-    return other !== undefined && set === other.set && key === other.key && value === other.value;
-  });
 }

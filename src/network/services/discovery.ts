@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { IpAddress } from "../../base/ip.ts";
-import type { NameRecord, NameTable } from "../dns/dns.ts";
+import type { NameRecord, NameTable, StackMember } from "../dns/dns.ts";
 import { withNamedPorts } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
 import { EndpointRecords } from "./endpoint-records.ts";
@@ -40,8 +40,8 @@ export class Discovery {
     this.#deps = deps;
   }
 
-  /** Stores an endpoint's record. */
-  set(network: { readonly id: string; readonly hasNames: boolean }, record: RemoteName): void {
+  /** Stores an endpoint's record. `member` is known for this host's containers. */
+  set(network: { readonly id: string; readonly hasNames: boolean }, record: RemoteName, member?: StackMember): void {
     const { names, services } = this.#deps;
     const { endpointId } = record;
     if (network.hasNames) this.records.set(network.id, record);
@@ -58,7 +58,7 @@ export class Discovery {
       known.set(endpointId, { record, shown: "no" });
       if (record.serviceId === "") {
         if (record.disabled) names.delete(network.id, endpointId);
-        else names.set(network.id, endpointId, nameRecord(record, "yes"));
+        else names.set(network.id, endpointId, { ...nameRecord(record, "yes"), member: member ?? memberOf(record) });
       }
     }
     services.set(network.id, endpointId, record);
@@ -150,6 +150,13 @@ export class Discovery {
   #hide(networkId: string, endpointId: string): void {
     this.#deps.names.delete(networkId, endpointId);
   }
+}
+
+/** Gossip does not name the project of another host's container, but Compose calls it PROJECT-SERVICE-NUMBER. */
+function memberOf({ name, taskAliases }: RemoteName): StackMember | undefined {
+  const [, stem = "", separator] = /^(.+)([-_])\d+$/.exec(name) ?? [];
+  const service = taskAliases.find((alias) => stem.endsWith(`${separator}${alias}`));
+  return service === undefined ? undefined : { stack: stem.slice(0, -service.length - 1), service };
 }
 
 function virtualIpsOf({ virtualIp, virtualIpv6 }: ServiceState): string {

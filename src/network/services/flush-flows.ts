@@ -20,17 +20,11 @@ export function keepingFlows(backends: readonly Backend[]): readonly Backend[] {
 
 /**
  * Ends UDP flows, which would otherwise last as long as the client sends, and unanswered TCP connections, so that the
- * next packet is balanced again. Established connections are left alone.
- *
- * @param backends address of each, and its virtual IP. Direct connections are not touched. A virtual IP as its own
- * backend stands for flows that were not translated, because they began while the service had no task.
+ * next packet is balanced again. Established connections and those made directly to a backend are left alone.
  */
-export async function flushFlows(flush: Flush, backends: ReadonlyMap<IpAddress, IpAddress>): Promise<void> {
-  // Translated flows may also have begun at a former virtual IP.
-  const isOriginalAddress = (ip: IpAddress) => (backends.get(ip) ?? ip) === ip;
-  for (const match of byReplySource(new Set(backends.keys()))) {
-    await flush({ ...match, isOriginalAddress, isHalfOpen: true });
-  }
+export async function flushFlows(flush: Flush, backends: ReadonlySet<IpAddress>): Promise<void> {
+  const isOriginalAddress = (ip: IpAddress) => !backends.has(ip);
+  for (const match of byReplySource(backends)) await flush({ ...match, isOriginalAddress, isHalfOpen: true });
 }
 
 /** The cheapest searches that together find the flows to these backends. */
@@ -38,21 +32,6 @@ export function byReplySource(backends: ReadonlySet<IpAddress>) {
   return backends.size > maxFilteredDumps
     ? [{ isReplySource: (ip: IpAddress) => backends.has(ip) }]
     : [...backends].map((replySource) => ({ replySource }));
-}
-
-/**
- * Does the same after a restart: ends connections through virtual IPs to addresses that are not backends.
- *
- * @param backends all existing backends, with their virtual IPs. Reads the connection table once.
- */
-export async function flushStaleFlows(flush: Flush, backends: ReadonlyMap<IpAddress, IpAddress>): Promise<void> {
-  if (backends.size === 0) return;
-  const virtualIps = new Set(backends.values());
-  await flush({
-    isOriginalAddress: (ip) => virtualIps.has(ip),
-    isReplySource: (ip) => !backends.has(ip),
-    isHalfOpen: true,
-  });
 }
 
 /**

@@ -29,6 +29,8 @@ const stored: z.ZodType<ServiceSettings> = z.object({
   namedPorts: ports,
   exclusive: z.object({ addresses: z.array(z.string().transform(parseIp)), ports }).exactOptional(),
   virtualIps: z.record(z.string(), z.string().transform(parseIp)),
+  names: z.record(z.string(), z.array(z.string())).exactOptional(),
+  alwaysResolves: z.literal(true).exactOptional(),
   workload: serviceWorkloadSchema.exactOptional(),
 });
 

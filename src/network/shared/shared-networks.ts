@@ -16,6 +16,7 @@ import { isBalancer } from "../sandbox/balancer-request.ts";
 import { hasNames } from "../sandbox/names.ts";
 import type { Sandboxes } from "../sandbox/sandboxes.ts";
 import { connectsHosts } from "../scope.ts";
+import type { DeclaredServices } from "../services/declared-services.ts";
 import type { Discovery } from "../services/discovery.ts";
 import type { DrainAcks } from "../services/drain-acks.ts";
 import type { PeerTable } from "../swarm.ts";
@@ -25,6 +26,7 @@ interface SharedNetworksDeps {
   readonly catalogue: Catalogue;
   readonly overlay: OverlayDriver;
   readonly discovery: Discovery;
+  readonly declared: DeclaredServices;
   readonly drainAcks: DrainAcks;
   readonly peerTable: PeerTable;
   readonly sandboxes: Sandboxes;
@@ -236,6 +238,7 @@ export class SharedNetworks implements AsyncDisposable {
       else discovery.set({ id: network.id, hasNames: hasNames(network) }, name);
     });
     this.#watches.set(network.id, watch);
+    if (hasNames(network)) this.#deps.declared.join(network);
     this.#deps.drainAcks.join(network.id);
   }
 
@@ -260,6 +263,7 @@ export class SharedNetworks implements AsyncDisposable {
     this.#watches.get(network.id)?.[Symbol.dispose]();
     this.#watches.delete(network.id);
     this.#deps.drainAcks.leave(network.id);
+    this.#deps.declared.leave(network.id);
     discovery.deleteNetwork(network.id);
     await overlay.removeNetwork(network, signal);
     crashPoint("network.remove");

@@ -14,7 +14,8 @@ import {
   type WeftWorkload,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { labelFamilies, serviceLabels, stackLabel } from "../service-labels.ts";
+import { alwaysResolves, labelFamilies, serviceLabels, stackLabel } from "../service-labels.ts";
+import { networksOfService } from "./claims.ts";
 import { affinityLabelOf, egressOf, exclusiveAddressesOf, gatewayNamesOf } from "./edge-labels.ts";
 import { namedPorts } from "./named-ports.ts";
 import type { View } from "./objects.ts";
@@ -30,6 +31,7 @@ const networkLabels: readonly string[] = [
   serviceLabels.egress,
   serviceLabels.clientAddress,
   serviceLabels.ipv6,
+  serviceLabels.resolve,
   drainLabel,
 ];
 
@@ -51,6 +53,8 @@ export function encodeServiceSettings(view: Pick<View, "get">, service: Service)
     labels: Object.fromEntries(labels),
     virtualIps: endpoint.virtualIps,
     ports: endpoint.ports,
+    name: spec?.annotations?.name ?? "",
+    networks: networksOfService(service).map(({ target, aliases }) => ({ target, aliases })),
     workload: {
       name: identity.name,
       stack: identity.stack ?? "",
@@ -68,6 +72,7 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
   });
   const addresses = exclusiveAddressesOf(message.labels)?.filter((address) => address !== undefined);
   const ports = message.ports.filter((port) => !isHostPort(port) && port.publishedPort !== 0).map(servicePort);
+  const names = message.networks.map(({ target, aliases }) => [target, [message.name, ...aliases]] as const);
   return {
     serviceId: message.id,
     version: Number(message.version),
@@ -75,6 +80,8 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
     namedPorts: [...message.ports.map(servicePort).filter(isNamedOnly), ...namedPorts(message)],
     ...(addresses !== undefined && { exclusive: { addresses, ports } }),
     virtualIps: Object.fromEntries(virtualIps),
+    ...(names.length > 0 && { names: Object.fromEntries(names) }),
+    ...(alwaysResolves(message.labels) && { alwaysResolves: true }),
     ...(message.workload !== undefined && { workload: decodeWorkload(message, message.workload) }),
   };
 }

@@ -1,0 +1,40 @@
+import { type Cidr, tryParseCidr } from "../../base/ip.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
+import { alwaysResolves } from "../../swarm/service-labels.ts";
+import { addressClaim, reservedClaim } from "../../swarm/state/claims.ts";
+import type { ClaimsView } from "../../swarm/state/objects.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+
+const maxRemembered = 10_000;
+
+/**
+ * The virtual IPs of removed services, in the leader's memory. A service with `weft.resolve=always` that is made again
+ * gets them back, because clients such as nginx resolve a name only once.
+ */
+export class FormerVirtualIps {
+  /** By network and service name, the oldest first. */
+  readonly #addresses = new Map<string, string>();
+
+  remember(removed: Service): void {
+    for (const { networkId, addr } of removed.endpoint?.virtualIps ?? []) {
+      this.#addresses.delete(keyOf(removed, networkId));
+      this.#addresses.set(keyOf(removed, networkId), addr);
+    }
+    for (const key of this.#addresses.keys()) {
+      if (this.#addresses.size <= maxRemembered) break;
+      this.#addresses.delete(key);
+    }
+  }
+
+  /** Undefined if the service had no address on the network, or cannot have it again. */
+  find(view: ClaimsView, service: Service, networkId: string): Cidr | undefined {
+    const former = tryParseCidr(this.#addresses.get(keyOf(service, networkId)) ?? "");
+    if (former === undefined || !alwaysResolves(service.spec?.annotations?.labels)) return undefined;
+    const isTaken = [addressClaim, reservedClaim].some((claim) => view.isHeld(claim(networkId, former.address)));
+    return !isTaken && view.list("node").every((node) => hasCapability(node, "permanent-names")) ? former : undefined;
+  }
+}
+
+function keyOf({ spec }: Service, networkId: string): string {
+  return `${networkId} ${spec?.annotations?.name}`;
+}
