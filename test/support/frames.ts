@@ -88,6 +88,20 @@ export function sendFrames(
   if (status !== 0) throw new Error(`cannot send frames: ${stderr}`);
 }
 
+const userSender = `import os, socket, sys
+UDP_SEGMENT = 103
+os.setuid(65534)
+frames = [bytes.fromhex(one) for one in sys.argv[2:]]
+s = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
+if len(frames) > 1: s.setsockopt(socket.SOL_UDP, UDP_SEGMENT, len(frames[0]))
+try: s.sendto(b"".join(frames), (sys.argv[1], 4789))
+except PermissionError: pass`;
+
+/** The command by which the user nobody sends datagrams of equal length to VXLAN's port, as segments of one packet. */
+export function sendAsUser(address: string, ...datagrams: readonly Buffer[]): readonly string[] {
+  return ["python3", "-Sc", userSender, address, ...datagrams.map((one) => one.toString("hex"))];
+}
+
 export interface Receiver extends Disposable {
   /** The texts that have arrived since the last call, sorted. */
   received(): Promise<readonly string[]>;

@@ -16,6 +16,12 @@ export const vniSet = "encrypted";
 const vniOfFrame = "@th,96,24";
 
 /**
+ * Matches what a process of the host has sent. The frame of a VXLAN device has no socket or that of a container, and
+ * the kernel names no owner for a socket of another namespace (nft_meta.c).
+ */
+const isFromLocalSocket = "meta skuid >= 0";
+
+/**
  * Objects that keep an encrypted network's frames from crossing the wire in clear: the common table, and the network's
  * VNIs as elements of it. So a weftd that has just started and knows one network does not touch the guards of others.
  */
@@ -64,7 +70,12 @@ function table(family: "ip" | "ip6", port: number): NftTable {
     `set ${vniSet} { typeof ${vniOfFrame}; }`,
     counting(stoppedSets.out),
     counting(stoppedSets.in),
-    baseChain(nftTables.encrypted, "leading", [`${frames} meta mark set ${securityMark}`]),
+    baseChain(nftTables.encrypted, "leading", [
+      `${frames} ${isFromLocalSocket} drop`,
+      // Rules see only the first segment of a packet (UDP_SEGMENT), and on loopback it is split after them.
+      `udp dport ${port} oifname "lo" ${isFromLocalSocket} drop`,
+      `${frames} meta mark set ${securityMark}`,
+    ]),
     baseChain(nftTables.encrypted, "leaving", [
       `${frames} rt ipsec missing ${count(stoppedSets.out)} drop`,
       `${frames} rt ipsec missing drop`,

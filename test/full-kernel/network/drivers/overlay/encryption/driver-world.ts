@@ -324,21 +324,11 @@ function hostMac(number: number): string {
  *
  * @param fragmentBytes splits it into fragments with this many bytes of IP payload.
  */
-export function cleartext(options: {
-  readonly from: Host;
-  readonly to: Host;
-  readonly network: Network;
-  readonly source: Endpoint;
-  readonly target: Endpoint;
-  readonly text: string;
-  readonly fragmentBytes?: number;
-}): readonly Uint8Array[] {
-  const { from, to, network, source, target, text, fragmentBytes = 1400 } = options;
-  const inner = ethernet(source.mac, target.mac, [
-    ip(addressOf(source), addressOf(target), { payload: udp(1234, 9, Buffer.from(text)) }),
-  ]);
-  const vxlan = Buffer.concat([u32(0x08000000), u32((network.vnis[0] as number) << 8), inner]);
-  const outer = udp(50000, 4789, vxlan);
+export function cleartext(
+  options: Datagram & { readonly from: Host; readonly to: Host; readonly fragmentBytes?: number },
+): readonly Uint8Array[] {
+  const { from, to, fragmentBytes = 1400 } = options;
+  const outer = udp(50000, 4789, vxlanFrame(options));
   const pieces: Uint8Array[] = [];
   for (let at = 0; at < outer.length; at += fragmentBytes) {
     const payload = outer.subarray(at, at + fragmentBytes);
@@ -347,6 +337,21 @@ export function cleartext(options: {
     pieces.push(ethernet(parseMac(hostMac(from.number)), parseMac(hostMac(to.number)), [packet]));
   }
   return pieces;
+}
+
+interface Datagram {
+  readonly network: Network;
+  readonly source: Endpoint;
+  readonly target: Endpoint;
+  readonly text: string;
+}
+
+/** A datagram between two endpoints, behind its VXLAN header. */
+export function vxlanFrame({ network, source, target, text }: Datagram): Buffer {
+  const inner = ethernet(source.mac, target.mac, [
+    ip(addressOf(source), addressOf(target), { payload: udp(1234, 9, Buffer.from(text)) }),
+  ]);
+  return Buffer.concat([u32(0x08000000), u32((network.vnis[0] as number) << 8), inner]);
 }
 
 function ethernet(source: Endpoint["mac"], target: Endpoint["mac"], payload: readonly Uint8Array[]): Uint8Array {

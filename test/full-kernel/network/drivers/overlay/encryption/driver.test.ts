@@ -8,8 +8,19 @@ import { join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { spiOf } from "../../../../../../src/network/drivers/overlay/encryption/spi.ts";
 import type { Endpoint } from "../../../../../../src/network/mod.ts";
+import { sendAsUser } from "../../../../../support/frames.ts";
 import { eventually, scaledTimeout } from "../../../../support.ts";
-import { addressOf, cleartext, Host, keysAt, pingsFrom, testEndpoint, testNetwork, Wire } from "./driver-world.ts";
+import {
+  addressOf,
+  cleartext,
+  Host,
+  keysAt,
+  pingsFrom,
+  testEndpoint,
+  testNetwork,
+  vxlanFrame,
+  Wire,
+} from "./driver-world.ts";
 
 const secret = testNetwork(1, { encrypted: "" });
 const plain = testNetwork(2, {});
@@ -175,6 +186,17 @@ async function checks(t: TestContext, world: World): Promise<void> {
       await sendClear(world, `fragments of ${fragmentBytes}`, { fragmentBytes });
       assert.equal(await isHeard(one, `fragments of ${fragmentBytes}`, control(world, fragmentBytes)), false);
     }
+  });
+
+  await t.test("CVE-2026-92542: a user of a host cannot send frames, also not behind a plain one", async () => {
+    const forged = vxlanFrame({ network: secret, source: b, target: a, text: "by user" });
+    const allowed = vxlanFrame({ network: plain, source: pb, target: pa, text: "control" });
+    const asControl = async () => {
+      await two.exec(...sendAsUser(one.address, allowed));
+    };
+    await two.exec(...sendAsUser(one.address, forged));
+    await one.exec(...sendAsUser(one.address, allowed, forged));
+    assert.equal(await isHeard(one, "by user", asControl), false);
   });
 
   await t.test("CVE-2023-28842: a host with the only endpoint of a network takes in nothing in clear", async () => {
