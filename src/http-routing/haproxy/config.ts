@@ -7,7 +7,7 @@ import { checkEventLines, checkEventsSection } from "./check-events.ts";
 import { clientRules, relayedClientRule } from "./client-rules.ts";
 import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
-import { forwardedRules, hasTlsRoutes, isHttps, trustedAcl } from "./forwarded.ts";
+import { dropTrailers, forwardedRules, hasTlsRoutes, headerGuards, isHttps, trustedAcl } from "./forwarded.ts";
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -170,6 +170,7 @@ function head(layout: Layout, generation: string): string {
 defaults
   mode http
   option dontlognull
+  ${dropTrailers.join("\n  ")}
   http-error status 503 ${unavailable.noTask}
   option idle-close-on-response
   option redispatch 1
@@ -254,7 +255,7 @@ function frontend(layout: Layout): string {
   ${connectionLimitRules(layout.crowdLimits)}
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   http-request disable-l7-retry unless { method GET HEAD OPTIONS }
-  ${forwardedRules(settings).join("\n  ")}
+  ${[...headerGuards, ...forwardedRules(settings)].join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
   http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } ${isUsual}
   http-request allow if { var(txn.to),nbsrv gt 0 }

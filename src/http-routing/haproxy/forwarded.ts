@@ -1,4 +1,5 @@
-import { aclLines } from "./quote.ts";
+import { aliasesOf } from "../header-names.ts";
+import { aclLines, word } from "./quote.ts";
 import type { ProxySettings } from "./settings.ts";
 
 /** Headers that tell tasks what only the proxies know of a client. Traefik has the same list. */
@@ -65,6 +66,21 @@ export const isHttps = "{ req.hdr(x-forwarded-proto) -i https wss }";
 
 /** Whether the routes for HTTPS apply to a request. */
 export const hasTlsRoutes = "{ var(txn.tls) -m bool }";
+
+/** The rule that removes the request's headers whose names match an expression. */
+export function removeHeaders(pattern: string): string {
+  return `http-request del-header ${word(`(?i)${pattern}`)} -m reg`;
+}
+
+/** The frontend's lines against indirect ways to change a header. Trusted proxies pass those on, so they apply to all. */
+export const headerGuards = [
+  removeHeaders(aliasesOf(forwardedHeaders)),
+  // A proxy inside the task would remove the headers that Connection names (RFC 9110 s7.6.1).
+  "http-request replace-value connection '(?i)^(?!(close|upgrade|te|http2-settings)$).+' keep-alive",
+];
+
+/** The default of backends, because some servers merge trailers into the headers, and no rule can read them. */
+export const dropTrailers = [".if version_atleast(3.2)", "option http-drop-request-trailers", ".endif"];
 
 /**
  * HAProxy's rules for these headers. Headers that a client sent itself are replaced or removed. Headers of trusted

@@ -1,4 +1,5 @@
 import type { ClientSources } from "../../network/mod.ts";
+import { aliasesOf, spellingsOf } from "../header-names.ts";
 import type { Cors, ErrorPages, Header, Middleware, Passwords, RateLimit } from "../middlewares.ts";
 import type { Backend } from "../table.ts";
 import { signedInUserRules } from "./access-log.ts";
@@ -6,7 +7,7 @@ import { ownName } from "./backend-names.ts";
 import { maxCookies } from "./calls.ts";
 import { listedClients } from "./client-rules.ts";
 import { escaped } from "./conditions.ts";
-import { isHttps } from "./forwarded.ts";
+import { isHttps, removeHeaders } from "./forwarded.ts";
 import { userList, userListName } from "./passwords.ts";
 import { aclLines, replaced, verbatim, word } from "./quote.ts";
 import { unavailable } from "./unavailable-page.ts";
@@ -122,7 +123,12 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
         ],
       };
     case "request-headers":
-      return { request: middleware.headers.map((header) => `http-request ${headerAction(header)}`) };
+      return {
+        request: [
+          ...middleware.headers.map(([name]) => removeHeaders(aliasesOf([name]))),
+          ...middleware.headers.map((header) => `http-request ${headerAction(header)}`),
+        ],
+      };
     case "response-headers": {
       const { headers, isForHttps } = middleware;
       if (isForHttps !== true) return { response: headers.map((header) => [headerAction(header)]) };
@@ -133,9 +139,9 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
     }
     case "drop-identity": {
       const { names, pattern } = middleware;
-      const spelt = names.map((name) => `^${escaped(name).replace(/[-_]/g, "[-_]")}$`);
+      const spelt = names.map((name) => `^${spellingsOf(name)}$`);
       const patterns = [...spelt, ...(pattern === undefined ? [] : [pattern])];
-      return { request: patterns.map((one) => `http-request del-header ${word(`(?i)${one}`)} -m reg`) };
+      return { request: patterns.map(removeHeaders) };
     }
     case "compress":
       return {
@@ -213,7 +219,7 @@ function answer({ earlier }: Step, status: number, condition: string, headers = 
 
 /** Taking `/app` off `/app../x` leaves a path that no route was asked about. */
 function refuseDots(step: Step): readonly string[] {
-  return answer(step, 400, "{ path -m reg -i '/(\\.|%2e){1,2}(/|$)' }");
+  return answer(step, 400, "{ path -m reg -i '/(\\.|%2e){1,2}([/;\\x5c]|%2f|%3b|%5c|$)' }");
 }
 
 function redirect(

@@ -1,3 +1,4 @@
+import { separator } from "../header-names.ts";
 import type { Replacement } from "../middlewares.ts";
 import { LabelError } from "./values.ts";
 
@@ -49,9 +50,9 @@ export function parseReplacement(label: string, expression: string, replacement:
   return { pattern, parts };
 }
 
-/** Lets a parsed expression for names of headers match `_` where it has `-`. CGI and others cannot tell them apart. */
-export function withUnderscores(pattern: string): string {
-  return pattern.replace(token, (one) => (one === "-" || one === "\\-" ? "[-_]" : one));
+/** Lets a parsed expression for names of headers match any separator where it has one. */
+export function withSeparators(pattern: string): string {
+  return pattern.replace(token, (one) => (["-", "\\-", "_", "\\.", "[-_]", "[_-]"].includes(one) ? separator : one));
 }
 
 /** The texts with which everything that a parsed expression matches starts and ends. Each is empty if that is unknown. */

@@ -2,7 +2,7 @@ import { forwardedHeaders } from "../haproxy/forwarded.ts";
 import type { Callee, Middleware } from "../middlewares.ts";
 import { type Caller, parseCalled } from "./callees.ts";
 import { compressedTypes, parseStatuses, parseUsers, rateWindow, statusLimits } from "./middleware-values.ts";
-import { parsePattern, parseReplacement, withUnderscores } from "./pattern.ts";
+import { parsePattern, parseReplacement, withSeparators } from "./pattern.ts";
 import { readHeaders } from "./traefik-headers.ts";
 import { definitionIn, type Labels, namesFrom, type SharedNames, traefikLabels } from "./traefik-names.ts";
 import { Section } from "./traefik-section.ts";
@@ -114,7 +114,7 @@ function readForwardAuth(section: Section, scope: Scope): readonly Middleware[] 
   if (section.flag("forwardbody")) throw new LabelError(section.label("forwardbody"), "is not supported");
   const isVerified = !section.flag("tls.insecureskipverify");
   const pattern = section.parsed("authresponseheadersregex", (label, text) =>
-    withUnderscores(parsePattern(label, text)),
+    withSeparators(parsePattern(label, text)),
   );
   const signIn = section.parsed("authsigninurl", parseText);
   return [

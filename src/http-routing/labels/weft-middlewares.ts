@@ -1,7 +1,7 @@
 import { allCookies, type Header, type Middleware } from "../middlewares.ts";
 import { type Caller, parseCalled } from "./callees.ts";
 import { compressedTypes, parseHeader, parseStatuses, parseUsers, rateWindow } from "./middleware-values.ts";
-import { withUnderscores } from "./pattern.ts";
+import { withSeparators } from "./pattern.ts";
 import { LabelError, parseFlag, parseHeaderName, parseList } from "./values.ts";
 
 const prefix = "weft.http.";
@@ -24,7 +24,7 @@ export const headerLabels = { request: `${prefix}request-header.`, response: `${
 /** The header in which tasks get the name of a user with a password. Authelia uses the same. */
 const userHeader = "remote-user";
 /** Authelia's, authentik's and oauth2-proxy's headers. */
-const usualIdentity = withUnderscores(
+const usualIdentity = withSeparators(
   "^(remote-(user|groups|name|email)$|x-forwarded-(user|groups|email|preferred-username)$|x-authentik-|x-auth-request-)",
 );
 const signInLabels = [`${prefix}users`, `${prefix}auth`];

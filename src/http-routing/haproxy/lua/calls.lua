@@ -121,7 +121,7 @@ local function auth_headers(txn, step, sent)
   local wanted, trusted, headers = set_of(step.requestHeaders), set_of(step.trustedHeaders), {}
   for _, header in ipairs(sent) do
     local name = header[1]
-    local is_wanted = (#step.requestHeaders == 0 or wanted[name]) and not name:match("^x[-_]forwarded[-_]")
+    local is_wanted = (#step.requestHeaders == 0 or wanted[name]) and not name:match("^x%Wforwarded%W")
     if is_wanted or trusted[name] then headers[#headers + 1] = header end
   end
   for name, value in pairs(seen) do
@@ -152,6 +152,10 @@ local function add_header(txn, name, value)
   if txn.f:req_fhdr_cnt(name) == count then error("the sign-in's header " .. name .. " is too large: " .. #value .. " bytes") end
 end
 
+local function with_hyphens(name)
+  return (name:gsub("%W", "-"))
+end
+
 core.register_action("forward_auth", { "http-req" }, function(txn, number)
   local step = step_of(txn, number)
   local sent = parse_headers(txn.f:req_hdrs())
@@ -160,12 +164,15 @@ core.register_action("forward_auth", { "http-req" }, function(txn, number)
   if not response then return end
   if response.status >= 300 then return refuse(txn, number, step, response) end
   local names, pattern = set_of(step.identity.names), step.identity.pattern
+  local spellings = {}
+  for name in pairs(names) do spellings[with_hyphens(name)] = not not_passed_on[name] end
   step.regex = step.regex or pattern and select(2, Regex.new(pattern, false))
   local function is_identity(name)
     return not not_passed_on[name] and (names[name] or step.regex and step.regex:exec(name))
   end
   for _, header in ipairs(sent) do
-    if is_identity(header[1]) or is_identity((header[1]:gsub("_", "-"))) then txn.http:req_del_header(header[1]) end
+    local usual = with_hyphens(header[1])
+    if is_identity(header[1]) or is_identity(usual) or spellings[usual] then txn.http:req_del_header(header[1]) end
   end
   local cookies, count = set_of(step.cookies), 0
   for _, header in ipairs(response.headers) do

@@ -50,6 +50,11 @@ function application(name: ServiceName): RequestListener {
     for (const line of headers["x-answer"] ?? []) reply.setHeader(...(line.split(/: (.*)/) as [string, string]));
     reply.statusCode = Number(url === "/health" && name === "b" ? 500 : (headers["x-status"]?.[0] ?? 200));
     if (url.endsWith("/echo")) incoming.pipe(reply);
+    else if (url.endsWith("/trailers"))
+      void buffer(incoming).then(
+        (body) => reply.end(`${body} ${JSON.stringify(incoming.trailers)}`),
+        () => {},
+      );
     else if (url.endsWith("/large"))
       void buffer(incoming).then(
         ({ length }) => reply.end(Buffer.alloc(300_000 + length)),
