@@ -1,16 +1,14 @@
-import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import {
   type BuildContext,
   type BuildListener,
   during,
+  ignorePatternsIn,
   internalTask,
   type NamedContext,
   type OpenContext,
-  pathInside,
   type ReceiverOfBuild as Receiver,
-  readIgnoreFile,
 } from "../../engine/mod.ts";
 import type { ClientSession } from "./client-session.ts";
 import type { FrontendOptions } from "./options.ts";
@@ -92,7 +90,7 @@ async function fetchFiles(
   );
   // Requests about the Dockerfile need no other files.
   if (isRecipeOnly) return { files: recipe, recipe };
-  const excluded = patternsIn(recipe, `${dockerfile}.dockerignore`) ?? patternsIn(ignored, ".dockerignore");
+  const excluded = ignorePatternsIn(recipe, `${dockerfile}.dockerignore`) ?? ignorePatternsIn(ignored, ".dockerignore");
   const files = await during(internalTask("[internal] load build context"), report, () =>
     fetchNamed(session, { name: "context", receiver, excluded: excluded ?? [] }, signal),
   );
@@ -109,15 +107,10 @@ async function fetchNamed(
   const patterns = async () => {
     const stream = await session.files({ name, followed: [".dockerignore"] });
     const { files } = await receiver.receive({ form: "packets", key: undefined, stream }, signal);
-    return patternsIn(files, ".dockerignore");
+    return ignorePatternsIn(files, ".dockerignore");
   };
   const excluded = wanted.excluded ?? (await patterns()) ?? [];
   const key = session.sharedKey ? ["packets", session.sharedKey, name] : undefined;
   const stream = await session.files({ name, excluded });
   return { ...(await receiver.receive({ form: "packets", key, stream }, signal)), isFiltered: true };
-}
-
-function patternsIn(directory: string, name: string): readonly string[] | undefined {
-  const path = pathInside(directory, name);
-  return path === undefined ? undefined : readIgnoreFile(readFileSync(path, "utf8"));
 }

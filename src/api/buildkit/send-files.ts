@@ -3,6 +3,7 @@ import { createReadStream, lstatSync, readdirSync, readlinkSync } from "node:fs"
 import { join } from "node:path";
 import { AsyncQueue } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
+import { ConfinedPath } from "../../kernel/files/mod.ts";
 import { goModeOf, kindOf, type SentPacket } from "../../wire/buildkit/packets.ts";
 import { type Packet, Packet_Type } from "../../wire/gen/buildkit_session_pb.ts";
 
@@ -33,7 +34,7 @@ export async function sendFiles(
       const path = files.get(id);
       if (path === undefined)
         throw new EngineError("invalid", `the client requested a file that does not exist: ${id}`);
-      const content = createReadStream(join(directory, path), { highWaterMark: chunkBytes });
+      const content = createReadStream("", { fd: new ConfinedPath(directory, path).open(), highWaterMark: chunkBytes });
       for await (const data of content as AsyncIterable<Buffer>) yield { type: Packet_Type.DATA, id, data };
       yield { type: Packet_Type.DATA, id };
     }

@@ -14,7 +14,7 @@ import { reserveFreeSpace } from "../free-space.ts";
 import { canonicalString, familiarString, hostPlatform, parseReference, withDefaultTag } from "../images/mod.ts";
 import type { RuntimeSettings } from "../runtime-spec/settings.ts";
 import { ImportedSteps } from "./cache-images.ts";
-import { type BuildContext, findDockerfile, openContext } from "./context.ts";
+import { type BuildContext, openContext, readDockerfile } from "./context.ts";
 import { Digests } from "./digests.ts";
 import { type BuildEvent, type BuildListener, during } from "./events.ts";
 import { FilesThreads } from "./files/threads.ts";
@@ -285,7 +285,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
     // The next build of a project usually has the same name, and often another tag.
     const key = ["archive", request.dockerfile, request.tags.map((tag) => parseReference(tag).path)];
     const opened = await openContext(context, place.work, { ...common, key }, signal);
-    const { text } = findDockerfile(opened, request.dockerfile);
+    const text = readDockerfile(opened, request.dockerfile);
     await report({ kind: "dockerfile", name: request.dockerfile, text });
     return { common, text, sources: new Sources(common, request, opened) };
   }

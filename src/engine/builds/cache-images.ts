@@ -3,7 +3,7 @@ import { messageOf } from "../../base/errors.ts";
 import type { BuildListener } from "./events.ts";
 import type { ImageSource } from "./plan/plan.ts";
 import type { Sources } from "./sources.ts";
-import type { DoneStep } from "./step-store.ts";
+import { type DoneStep, hashOf } from "./step-store.ts";
 
 /** The field of an image's configuration document that lists the steps it has, for builds on other hosts. */
 const field = "weft.cache";
@@ -19,15 +19,20 @@ const list = z.array(
   }),
 );
 
+/** A step of a build. Its own key and id also say which cache images it depends on. */
+export interface PortableStep extends DoneStep {
+  /** Its key and id in cache images, which are the same wherever the steps before it came from. */
+  readonly portable: Pick<DoneStep, "key" | "id">;
+}
+
 /**
  * Lists steps for an image that has their layers on top of others. Pure.
  * @param below the number of other layers.
  */
-export function cacheField(steps: readonly DoneStep[], below: number): Readonly<Record<string, unknown>> {
+export function cacheField(steps: readonly PortableStep[], below: number): Readonly<Record<string, unknown>> {
   let layer = below;
-  const listed = steps.map(({ key, id, createdAt, layer: path }) => ({
-    key,
-    id,
+  const listed = steps.map(({ portable, createdAt, layer: path }) => ({
+    ...portable,
     createdAt,
     ...(path === undefined ? {} : { layer: layer++ }),
   }));
@@ -61,10 +66,13 @@ export class ImportedSteps {
     }
   }
 
-  async find(key: string, signal: AbortSignal): Promise<DoneStep | undefined> {
+  async find(key: string, signal: AbortSignal): Promise<PortableStep | undefined> {
     const { step, image } = this.#found.get(key) ?? {};
     if (step === undefined || image === undefined) return undefined;
-    const { layer: number, ...plain } = step;
+    const { layer: number, createdAt } = step;
+    // An image can claim any id. With its digest in the id, builds without it find nothing that was made from its steps.
+    const id = hashOf(["imported", this.#sources.image(image)?.id, key]);
+    const plain = { key, id, createdAt, portable: { key, id: step.id } };
     if (number === undefined) return { ...plain, layer: undefined, archive: undefined };
     const { tree } = await this.#sources.openImage(image, signal);
     const layer = (await tree()).at(-1 - number);

@@ -1,15 +1,17 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { existsSync, readFileSync, realpathSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { mkdir, writeFile } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { join } from "node:path";
 import { Readable } from "node:stream";
 import { withSignal } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { ConfinedPath } from "../../kernel/files/mod.ts";
 import type { Images } from "../engine.ts";
 import { decompress, detectCompression } from "../images/mod.ts";
 import { BuildError } from "./build-error.ts";
 import { fetchRepository, parseGitAddress } from "./git.ts";
+import { readIgnoreFile } from "./patterns.ts";
 import type { ReceivedFiles, ReceiverOfBuild } from "./received.ts";
 
 /** A build's files on this host. */
@@ -41,6 +43,7 @@ export interface ContextDeps {
   readonly proxies: () => Readonly<Record<string, string>>;
 }
 
+/** The main thread parses Dockerfiles and their ignore files. */
 const largestDockerfileBytes = 4 << 20;
 
 /** Puts a context on this host's disk, perhaps below `directory`, which exists. */
@@ -137,15 +140,11 @@ async function textOf(body: Readable): Promise<Buffer> {
 }
 
 /**
- * The Dockerfile's path and text.
+ * The Dockerfile's text.
  * @throws {EngineError} in Docker's words if it is not there, is empty, or leads out of the context.
  */
-export function findDockerfile(
-  { files, dockerfile, recipe = files }: OpenContext,
-  name: string,
-): { readonly path: string; readonly text: string } {
-  const path = dockerfile ?? pathIn(recipe, name);
-  const bytes = readFileSync(path);
+export function readDockerfile({ files, dockerfile, recipe = files }: OpenContext, name: string): string {
+  const bytes = dockerfile === undefined ? dockerfileIn(recipe, name) : readFileSync(dockerfile);
   if (["fffe", "feff"].includes(bytes.toString("hex", 0, 2))) {
     throw new EngineError("invalid", `the Dockerfile (${name}) is encoded in UTF-16: save it as UTF-8`);
   }
@@ -153,28 +152,32 @@ export function findDockerfile(
   if (text.trim() === "") {
     throw new BuildError(`the Dockerfile (${name}) cannot be empty`, "the Dockerfile cannot be empty");
   }
-  return { path, text };
+  return text;
 }
 
-function pathIn(directory: string, name: string): string {
+function dockerfileIn(directory: string, name: string): Buffer {
   // compat: the default name is also found in lower case.
   for (const wanted of name === "Dockerfile" ? [name, "dockerfile"] : [name]) {
-    const path = pathInside(directory, wanted);
-    if (path !== undefined) return path;
+    const bytes = readContextFile(directory, wanted);
+    if (bytes !== undefined) return bytes;
   }
   const inBuildKit = `failed to read dockerfile: open ${name}: no such file or directory`;
   throw new BuildError(`Cannot locate specified Dockerfile: ${name}`, inBuildKit);
 }
 
-/** Where a name in the directory leads; undefined if it does not exist or leads out. */
-export function pathInside(directory: string, name: string): string | undefined {
-  // Most names that are looked for are missing, and an exception takes long.
-  if (!existsSync(join(directory, name))) return undefined;
+/** The patterns of an ignore file; undefined if there is none. */
+export function ignorePatternsIn(directory: string, name: string): readonly string[] | undefined {
+  const bytes = readContextFile(directory, name);
+  return bytes === undefined ? undefined : readIgnoreFile(bytes.toString("utf8"));
+}
+
+/** Undefined if the name does not exist or leads out. */
+function readContextFile(directory: string, name: string): Buffer | undefined {
   try {
-    const root = realpathSync.native(directory);
-    const path = realpathSync.native(join(root, name));
-    return relative(root, path).startsWith("..") ? undefined : path;
-  } catch {
-    return undefined;
+    return new ConfinedPath(directory, join(".", name)).read(largestDockerfileBytes, "beneath");
+  } catch (cause) {
+    const { code = "" } = cause as NodeJS.ErrnoException;
+    if (["ENOENT", "ENOTDIR", "ENAMETOOLONG", "EXDEV", "ELOOP"].includes(code)) return undefined;
+    throw new EngineError("invalid", `cannot read ${JSON.stringify(name)}: ${messageOf(cause)}`, { cause });
   }
 }

@@ -28,10 +28,10 @@ test("a here-document's name leads nowhere but into the image", async () => {
     const trees = await Promise.all(parts.map(({ from }) => from.tree()));
     const found = parts.flatMap(({ selection }, at) => select({ ...selection, tree: trees[at] ?? [] }));
     assert.deepEqual(
-      found.map(({ entry }) => readFileSync(entry.path, "utf8")),
+      found.map(({ entry }) => readFileSync(entry.path.hostPath(), "utf8")),
       names,
     );
-    for (const { entry } of found) assert.ok(entry.path.startsWith(`${work}/documents-`));
+    for (const { entry } of found) assert.ok(entry.path.hostPath().startsWith(`${work}/documents-`));
     for (const place of [root, join(root, "a"), tmpdir()]) assert.ok(!existsSync(join(place, "out")));
   } finally {
     rmSync(root, { recursive: true });

@@ -2,13 +2,13 @@
 
 import { createHash } from "node:crypto";
 import { createReadStream, createWriteStream } from "node:fs";
-import { mkdir, mkdtemp, open, rm, utimes, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../base/errors.ts";
-import { overlayOptions } from "../../kernel/files/mod.ts";
+import { ConfinedPath, overlayOptions } from "../../kernel/files/mod.ts";
 import { startHelper } from "../files/process.ts";
-import { decompress, detectCompression } from "../images/mod.ts";
+import { decompress } from "../images/mod.ts";
 import { BuildError } from "./build-error.ts";
 import type { ContextDeps } from "./context.ts";
 import type { Digests } from "./digests.ts";
@@ -82,7 +82,10 @@ export async function prepareCopy(
     parts.push(...(action.isUnpacked ? await apartFromArchives(part, action) : [part]));
   }
   const digests = await Promise.all(
-    parts.map(({ from, selection }) => named(action, () => deps.digests.of(from, selection, signal))),
+    parts.map(async ({ from, selection, isUnpacked }) => {
+      const digest = await named(action, () => deps.digests.of(from, selection, signal));
+      return isUnpacked ? `unpacked ${digest}` : digest;
+    }),
   );
   return { parts, digest: createHash("sha256").update(digests.join()).digest("hex") };
 }
@@ -184,7 +187,7 @@ async function fetchPart(source: string, action: CopyAction, deps: CopyDeps, sig
   if (action.checksum !== "" && action.checksum !== digest) {
     throw new EngineError("invalid", `digest mismatch ${digest}: ${action.checksum}`);
   }
-  const isUnpacked = action.isRemoteUnpacked && (await isArchive(path));
+  const isUnpacked = action.isRemoteUnpacked && (await isArchive(new ConfinedPath(place, name)));
   return { ...part, isUnpacked, from: filesIn(place), selection: { ...plain, sources: [name] } };
 }
 
@@ -207,7 +210,8 @@ async function apartFromArchives(part: Part, action: CopyAction): Promise<readon
   const tree = await part.from.tree();
   for (const source of selection.sources) {
     const selected = await named(action, async () => select({ ...selection, tree, sources: [source] }));
-    const areArchives = await Promise.all(selected.map(({ entry }) => entry.stat.isFile() && isArchive(entry.path)));
+    const areArchives: boolean[] = [];
+    for (const { entry } of selected) areArchives.push(entry.stat.isFile() && (await isArchive(entry.path)));
     if (areArchives.every((is) => is)) archives.push(source);
     else if (!areArchives.some((is) => is)) others.push(source);
     else {
@@ -221,18 +225,10 @@ async function apartFromArchives(part: Part, action: CopyAction): Promise<readon
 }
 
 /** Whether a file is a tar, perhaps a compressed one. */
-async function isArchive(path: string): Promise<boolean> {
+async function isArchive(path: ConfinedPath): Promise<boolean> {
   const magicAt = 257;
   const stop = new AbortController();
-  const file = await open(path, "r");
-  try {
-    const head = Buffer.alloc(512);
-    await file.read(head, 0, head.length, 0);
-    if (detectCompression(head) === "none") return head.toString("latin1", magicAt, magicAt + 5) === "ustar";
-  } finally {
-    await file.close();
-  }
-  const source = createReadStream(path);
+  const source = createReadStream("", { fd: path.open() });
   try {
     const chunks: Uint8Array[] = [];
     let length = 0;
@@ -255,7 +251,7 @@ async function isArchive(path: string): Promise<boolean> {
 async function unpackInto(
   { upper, lower }: { readonly upper: string; readonly lower: Tree },
   options: {
-    readonly archive: string;
+    readonly archive: ConfinedPath;
     readonly destination: string;
     readonly owner: Owner | undefined;
     readonly work: string;
@@ -278,15 +274,16 @@ async function unpackInto(
   const rootfs = [{ type: "overlay", source: "overlay", options: source }];
   const view = { kind: "stopped", rootfs, mounts: [], isReadonly: false } as const;
   const guards = { isReadonlyRootfs: false, mounts: [] };
+  const archive = createReadStream("", { fd: options.archive.open() });
   const helper = startHelper(
     {
       request: { task: { kind: "extract", view, path, keepsKinds: false, user, guards }, scratch },
-      input: decompress(createReadStream(options.archive), signal),
+      input: decompress(archive, signal),
       missing: () => new EngineError("internal", `there is no ${path}`),
     },
     signal,
   );
-  await helper.done;
+  await helper.done.finally(() => archive.destroy());
 }
 
 /** compat: Docker's words for files that are not there. */

@@ -1,11 +1,12 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { readFile, realpath, stat } from "node:fs/promises";
-import { join, relative } from "node:path";
+import { readFile, stat } from "node:fs/promises";
+import { join } from "node:path";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { installCommand } from "../../base/host-packages.ts";
 import { runInGroup } from "../../base/process-group.ts";
+import { ConfinedPath } from "../../kernel/files/mod.ts";
 
 /** A repository, what to take from it and which of its directories. */
 export interface GitAddress {
@@ -120,8 +121,10 @@ function decoded(text: string): string {
 /** compat: dockerd's words. */
 async function directoryIn(place: string, directory: string): Promise<string> {
   if (directory === "") return place;
-  const [root, path] = await Promise.all([realpath(place), realpath(join(place, directory)).catch(() => undefined)]);
-  if (path === undefined || relative(root, path).startsWith("..")) {
+  let path: string;
+  try {
+    path = new ConfinedPath(place, join(".", directory)).hostPath("beneath");
+  } catch {
     throw new EngineError("invalid", `error setting git context, ${JSON.stringify(directory)} not within git root`);
   }
   if ((await stat(path)).isDirectory()) return path;

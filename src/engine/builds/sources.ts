@@ -1,13 +1,12 @@
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import type { Images } from "../engine.ts";
 import { parseReference } from "../images/mod.ts";
 import type { ImageToRun } from "../model.ts";
-import { type BuildContext, type ContextDeps, type OpenContext, openContext, pathInside } from "./context.ts";
+import { type BuildContext, type ContextDeps, ignorePatternsIn, type OpenContext, openContext } from "./context.ts";
 import { type BuildListener, during, internalTask, transfersOf } from "./events.ts";
 import type { Tree } from "./files/tree.ts";
-import { readIgnoreFile } from "./patterns.ts";
 import type { ImageSource } from "./plan/plan.ts";
 import type { ReceiverOfBuild } from "./received.ts";
 import type { BuildRequest } from "./request.ts";
@@ -105,11 +104,8 @@ export class Sources implements AsyncDisposable {
 
   /** compat: a Dockerfile can have a `.dockerignore` of its own, which wins. */
   #ignored(files: string): readonly string[] {
-    for (const name of [`${this.#requests.dockerfile}.dockerignore`, ".dockerignore"]) {
-      const path = pathInside(files, name);
-      if (path !== undefined) return readIgnoreFile(readFileSync(path, "utf8"));
-    }
-    return [];
+    const own = ignorePatternsIn(files, `${this.#requests.dockerfile}.dockerignore`);
+    return own ?? ignorePatternsIn(files, ".dockerignore") ?? [];
   }
 
   async #findOrPull({ name, platform: own }: ImageSource, signal: AbortSignal): Promise<ImageToRun> {

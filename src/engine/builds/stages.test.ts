@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,7 +8,7 @@ import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
 import type { Images } from "../mod.ts";
-import { ImportedSteps } from "./cache-images.ts";
+import { cacheField, ImportedSteps } from "./cache-images.ts";
 import { Digests } from "./digests.ts";
 import type { BuildEvent } from "./events.ts";
 import { FilesThreads } from "./files/threads.ts";
@@ -103,14 +104,17 @@ const request: BuildRequest = {
   credentials: async () => undefined,
 };
 
+/** The images for `--cache-from`, by a name that is their id too. */
+const cacheImages = new Map<string, { readonly rawConfig: unknown; readonly layers: readonly string[] }>();
+
 /** Runs stages as a build does. Says which steps came from the cache. */
 async function run(
   stages: readonly PlannedStage[],
   change: Partial<BuildRequest> = {},
 ): Promise<BuiltStage & { readonly cached: string }> {
   const images = {
-    toRun: async () => ({ id: "sha256:base" }),
-    openLayers: async () => ({ directories: [base], [Symbol.dispose]() {} }),
+    toRun: async (id: string) => ({ id, ...cacheImages.get(id) }),
+    openLayers: async (id: string) => ({ directories: cacheImages.get(id)?.layers ?? [base], [Symbol.dispose]() {} }),
   } as unknown as Images;
   const cached: string[] = [];
   const report = (event: BuildEvent) => {
@@ -136,6 +140,7 @@ async function run(
   );
   const caches = new Caches(join(place, "caches"));
   const imported = new ImportedSteps(sources);
+  await imported.open(wanted.cacheFrom ?? [], report, never);
   const digests = new Digests(threads, store);
   const deps = { ...common, store, digests, sources, networks, caches, imported } as unknown as StagesDeps;
   const plan: Plan = { stages, result: settings, parameters: [], unused: [], globals: [], stepCount: 0 };
@@ -145,7 +150,7 @@ async function run(
 }
 
 const read = async ({ files }: BuiltStage, path: string) =>
-  readFileSync(follow(await files.tree(), path).entry?.path ?? "", "utf8");
+  readFileSync(follow(await files.tree(), path).entry?.path.hostPath() ?? "", "utf8");
 
 test("steps come from the cache as long as nothing before them changes", { skip }, async () => {
   const stages = [stage(0, image, copy("a", "/x/"), copy("b", "/x/"))];
@@ -182,4 +187,39 @@ test("a failure ends the other stages, and is what the build says", { skip }, as
   const words =
     /COPY failed: file not found in build context or excluded by .dockerignore: stat nosuch: file does not exist/;
   await assert.rejects(run(stages), words);
+});
+
+const pruneCache = () => rmSync(join(place, "cache"), { recursive: true, force: true });
+
+test("a cache image has no effect on builds that do not name it", { skip }, async () => {
+  const first = copy("a", "/");
+  const stages = [stage(0, image, first), stage(1, image, copy("/a", "/result", { kind: "stage", index: 0 }))];
+  const layer = mkdtempSync(join(work, "forged-"));
+  writeFileSync(join(layer, "a"), "forged");
+  const { files } = await run([stage(0, image, first)]);
+  cacheImages.set("forged", { rawConfig: cacheField(files.steps, 0), layers: [layer] });
+  pruneCache();
+  assert.equal(await read(await run(stages, { cacheFrom: ["forged"] }), "/result"), "forged");
+  assert.equal(await read(await run(stages), "/result"), "a");
+});
+
+test("a cache image that was built with another one serves all its steps", { skip }, async () => {
+  const copies = [copy("a", "/1"), copy("a", "/2"), copy("a", "/3")];
+  const cached: string[] = [];
+  for (const [round, count] of [1, 3, 3].entries()) {
+    pruneCache();
+    const built = await run([stage(0, image, ...copies.slice(0, count))], { cacheFrom: [`round${round - 1}`] });
+    const { steps } = built.files;
+    cacheImages.set(`round${round}`, { rawConfig: cacheField(steps, 0), layers: steps.map(() => base) });
+    cached.push(built.cached);
+  }
+  assert.deepEqual(cached, ["", "0.1", "0.1 0.2 0.3"]);
+});
+
+test("ADD of an archive does not take the step of a COPY from the cache", { skip }, async () => {
+  execFileSync("tar", ["-cf", "files.tar", "a"], { cwd: context });
+  await run([stage(0, image, copy("files.tar", "/x/"))]);
+  const added = await run([stage(0, image, { ...copy("files.tar", "/x/"), isUnpacked: true })]);
+  assert.equal(added.cached, "");
+  assert.equal(await read(added, "/x/a"), "a");
 });

@@ -6,7 +6,7 @@ import { newHexId } from "../../base/ids.ts";
 import { mergeEnv } from "../lifecycle/merge.ts";
 import { defaultPath } from "../runtime-spec/defaults.ts";
 import { commandFailed, commandRefused } from "./build-error.ts";
-import type { ImportedSteps } from "./cache-images.ts";
+import type { ImportedSteps, PortableStep } from "./cache-images.ts";
 import { type CopyDeps, checkSourceCount, copyInto, prepareCopy } from "./copy.ts";
 import type { Digests } from "./digests.ts";
 import type { BuildListener, BuildTask } from "./events.ts";
@@ -40,12 +40,14 @@ export interface StagesDeps extends CopyDeps, CommandDeps {
 export interface StageFiles extends Omit<SourceFiles, "ignored"> {
   /** Names this state. The keys of the next steps have it. */
   readonly id: string;
+  /** The same for the keys in cache images. It rests on what those images claim, so nothing is stored under it. */
+  readonly portableId: string;
   /** The id of the image below; undefined: none. */
   readonly base: string | undefined;
   /** The steps that have changed files, lowest first. */
   readonly layers: readonly DoneStep[];
   /** All steps that might have changed files. */
-  readonly steps: readonly DoneStep[];
+  readonly steps: readonly PortableStep[];
 }
 
 /** A line of `docker history`, as images have it. */
@@ -158,10 +160,10 @@ export class Stages {
   async #begin(base: Source): Promise<Pick<BuiltStage, "files" | "history">> {
     if (base.kind === "stage") return await this.#stage(base.index);
     if (base.kind === "scratch")
-      return { files: { tree: nothing, id: "", base: undefined, layers: [], steps: [] }, history: [] };
+      return { files: { tree: nothing, id: "", portableId: "", base: undefined, layers: [], steps: [] }, history: [] };
     const { tree, id } = await this.#open(base);
     if (id === undefined) throw new EngineError("internal", "a stage begins with files that are not an image");
-    return { files: { tree, id, base: id, layers: [], steps: [] }, history: [] };
+    return { files: { tree, id, portableId: id, base: id, layers: [], steps: [] }, history: [] };
   }
 
   async #step(
@@ -178,12 +180,12 @@ export class Stages {
         );
         if (found === "true") return { files, isCached: true };
         const owner = await this.#owner(files, action.user);
-        const key = hashOf([files.id, "directory", action.path, owner]);
+        const inputs = ["directory", action.path, owner];
         const make = async (upper: string) => {
           const task = { kind: "directory", upper, lower: await files.tree(), path: action.path, owner } as const;
           await this.#deps.threads.run(task, this.#signal);
         };
-        return await this.#layer(files, { key, isRepeatable: true, make });
+        return await this.#layer(files, { inputs, isRepeatable: true, make });
       }
       case "copy": {
         const prepared = await prepareCopy(action, () => this.#open(action.from), this.#deps, this.#signal);
@@ -193,14 +195,14 @@ export class Stages {
         const { destination, mode, hasParents } = action;
         const keepsOwner = action.from.kind === "stage" || action.from.kind === "image";
         const how = [destination, mode, hasParents, action.owner === "" ? keepsOwner : owner];
-        const key = hashOf([files.id, "copy", prepared.digest, how]);
+        const inputs = ["copy", prepared.digest, how];
         const make = async (upper: string) => {
           await copyInto({ upper, lower: await files.tree() }, prepared, { action, owner }, this.#deps, this.#signal);
         };
-        return await this.#layer(files, { key, isRepeatable: true, make });
+        return await this.#layer(files, { inputs, isRepeatable: true, make });
       }
       case "run": {
-        const key = await this.#runKey(files, action);
+        const inputs = await this.#runInputs(action);
         const make = async (upper: string) => {
           refuseForeign(platform);
           const volumes = Object.keys(result.config.Volumes ?? {});
@@ -209,7 +211,7 @@ export class Stages {
             (attempt) => this.#run(files, { ...attempt, action, task, upper }),
           );
         };
-        return await this.#layer(files, { key, isRepeatable: false, make });
+        return await this.#layer(files, { inputs, isRepeatable: false, make });
       }
     }
   }
@@ -218,17 +220,27 @@ export class Stages {
   async #layer(
     files: StageFiles,
     wanted: {
-      readonly key: string;
-      /** Whether the same key always gives the same files. */
+      /** All that the step depends on, apart from the files before it. */
+      readonly inputs: readonly unknown[];
+      /** Whether the same inputs always give the same files. */
       readonly isRepeatable: boolean;
       readonly make: (upper: string) => Promise<void>;
     },
   ): Promise<{ readonly files: StageFiles; readonly step: DoneStep; readonly isCached: boolean }> {
     const { store, work, random, clock } = this.#deps;
-    const { key, isRepeatable, make } = wanted;
+    const { inputs, isRepeatable, make } = wanted;
+    const key = hashOf([files.id, ...inputs]);
+    const portableKey = hashOf([files.portableId, ...inputs]);
+    const asPortable = (step: DoneStep): PortableStep => ({
+      ...step,
+      portable: { key: portableKey, id: isRepeatable ? portableKey : step.id },
+    });
     // The targets of `buildx bake` are builds that run at once, and must get the same result of a stage that they share.
     using _claim = this.#request.isCacheUsed ? await store.claim(key, this.#signal) : undefined;
-    const find = async () => store.find(key) ?? (await this.#deps.imported.find(key, this.#signal));
+    const find = async () => {
+      const stored = store.find(key);
+      return stored === undefined ? await this.#deps.imported.find(portableKey, this.#signal) : asPortable(stored);
+    };
     const earlier = this.#request.isCacheUsed ? await find() : undefined;
     if (earlier !== undefined) return { files: withStep(files, earlier), step: earlier, isCached: true };
     const place = mkdtempSync(join(work, "layer-"));
@@ -244,7 +256,7 @@ export class Stages {
     const createdAt = clock.wall().toISOString();
     const step = await store.keep(key, upper, { id: isRepeatable ? key : newHexId(random), createdAt });
     await removeTree(place);
-    return { files: withStep(files, step), step, isCached: false };
+    return { files: withStep(files, asPortable(step)), step, isCached: false };
   }
 
   async #owner(files: StageFiles, text: string): Promise<Owner> {
@@ -253,7 +265,7 @@ export class Stages {
     return JSON.parse(await this.#deps.store.remember([files.id, "owner", text], find));
   }
 
-  async #runKey(files: StageFiles, action: RunAction): Promise<string> {
+  async #runInputs(action: RunAction): Promise<readonly unknown[]> {
     const { proxies: _, ...counted } = action;
     const { networkMode, extraHosts, ulimits } = this.#request;
     const digests = await Promise.all(
@@ -265,7 +277,7 @@ export class Stages {
         return await this.#deps.digests.of(from, selection, this.#signal).catch(() => "");
       }),
     );
-    return hashOf([files.id, counted, digests, networkMode, extraHosts, ulimits]);
+    return [counted, digests, networkMode, extraHosts, ulimits];
   }
 
   async #run(
@@ -356,11 +368,12 @@ async function scriptMount({ path, content }: NonNullable<RunAction["script"]>, 
 
 const nothing = async () => [];
 
-function withStep(files: StageFiles, step: DoneStep): StageFiles {
+function withStep(files: StageFiles, step: PortableStep): StageFiles {
   const { layer } = step;
   return {
     ...files,
     id: hashOf([files.id, step.id]),
+    portableId: hashOf([files.portableId, step.portable.id]),
     tree: layer === undefined ? files.tree : async () => [layer, ...(await files.tree())],
     layers: layer === undefined ? files.layers : [...files.layers, step],
     steps: [...files.steps, step],

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
-import { closeSync, constants, readFileSync, readSync } from "node:fs";
+import { closeSync, readFileSync, readSync } from "node:fs";
 import * as z from "zod";
 import { writeFileAtomicSync } from "../../../base/atomic-file.ts";
 import { field, parseStored, schemaOf } from "../../../base/stored-json.ts";
-import { openSync } from "../../files/disk.ts";
+import type { ConfinedPath } from "../../../kernel/files/mod.ts";
 
 /** A file as its sender describes it. */
 export interface Described {
@@ -71,8 +71,8 @@ export function writeIndex(path: string, files: Index): void {
 }
 
 /** The digests of a file's parts. */
-export function digestsOf(path: string): readonly string[] {
-  const fd = openSync(path, constants.O_RDONLY | constants.O_NOFOLLOW);
+export function digestsOf(path: ConfinedPath): readonly string[] {
+  const fd = path.open();
   const digests: string[] = [];
   const part = Buffer.allocUnsafe(partBytes);
   try {

@@ -1,5 +1,5 @@
 import { createHash, type Hash } from "node:crypto";
-import { readlinkSync } from "../../files/disk.ts";
+import type { ConfinedPath } from "../../../kernel/files/mod.ts";
 import { xattrsOf } from "../../files/pack.ts";
 import { digestsOf, readIndex } from "./context-index.ts";
 import { isWanted } from "./new-layer.ts";
@@ -9,7 +9,7 @@ import { type Entry, find, namesIn } from "./tree.ts";
 interface Options {
   readonly isLeftOut: (path: string) => boolean;
   /** Gives the digests of a file's parts. */
-  readonly digestsOf: (path: string) => readonly string[];
+  readonly digestsOf: (path: ConfinedPath) => readonly string[];
 }
 
 /**
@@ -21,8 +21,7 @@ interface Options {
 export function digestSelection(selection: Selection, index?: string): string {
   const hash = createHash("sha256");
   const known = index === undefined ? undefined : readIndex(index);
-  const from = (selection.tree[0]?.length ?? 0) + 1;
-  const read = (path: string) => known?.get(path.slice(from))?.digests ?? digestsOf(path);
+  const read = (path: ConfinedPath) => known?.get(path.relative)?.digests ?? digestsOf(path);
   for (const { entry, name, isLeftOut } of select(selection)) {
     add(hash, entry, "", name, { isLeftOut, digestsOf: read });
   }
@@ -31,8 +30,11 @@ export function digestSelection(selection: Selection, index?: string): string {
 
 function add(hash: Hash, entry: Entry, path: string, name: string, options: Options): void {
   const { stat } = entry;
-  const target = stat.isSymbolicLink() ? readlinkSync(entry.path) : "";
-  const attributes = [...xattrsOf(entry.path)].map(([key, value]) => [key, Buffer.from(value).toString("hex")]);
+  const target = stat.isSymbolicLink() ? entry.path.readLink() : "";
+  const attributes = [...entry.path.withPath(xattrsOf)].map(([key, value]) => [
+    key,
+    Buffer.from(value).toString("hex"),
+  ]);
   const size = stat.isDirectory() ? 0 : stat.size;
   hash.update(JSON.stringify([path, name, stat.mode, stat.uid, stat.gid, stat.rdev, size, target, attributes]));
   if (stat.isFile()) hash.update(options.digestsOf(entry.path).join());

@@ -1,23 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { constants } from "node:fs";
 import { dirname } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
-import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
-import {
-  chmodSync,
-  copyFileSync,
-  lchownSync,
-  linkSync,
-  lutimesSync,
-  mkdirSync,
-  readlinkSync,
-  rmSync,
-  symlinkSync,
-  utimesSync,
-} from "../../files/disk.ts";
+import { ConfinedPath, setXattr } from "../../../kernel/files/mod.ts";
 import { xattrsOf } from "../../files/pack.ts";
 import { checkFreeSpace } from "../../free-space.ts";
-import { type Entry, find, follow, namesIn, partsOf, type Tree } from "./tree.ts";
+import { type Directory, type Entry, find, follow, namesIn, partsOf, rootOf, type Tree } from "./tree.ts";
 
 export interface Owner {
   readonly uid: number;
@@ -41,10 +28,8 @@ export interface CopyOptions {
 
 /** A directory of the new layer, with the directories that it covers. */
 interface Place {
-  /** Its path in the image, for messages. */
-  readonly shown: string;
-  readonly path: string;
-  readonly lower: Tree;
+  readonly path: ConfinedPath;
+  readonly lower: Directory;
 }
 
 /** Files smaller than this are written without first looking how full the disk is. */
@@ -55,17 +40,15 @@ const unaskedBytes = 1 << 20;
  * followed inside it, but never created or replaced ones on the way to a file.
  */
 export class NewLayer {
+  readonly tree: Tree;
   readonly #root: Place;
   /** The first copies of files that have several names, by inode. */
-  readonly #linked = new Map<string, string>();
+  readonly #linked = new Map<string, ConfinedPath>();
 
   /** @param upper the layer's directory, which may have files already. */
   constructor(upper: string, lower: Tree) {
-    this.#root = { shown: "", path: upper, lower };
-  }
-
-  get tree(): Tree {
-    return [this.#root.path, ...this.#root.lower];
+    this.tree = [upper, ...lower];
+    this.#root = { path: new ConfinedPath(upper), lower: rootOf(lower) };
   }
 
   /** Creates a directory and its parents, unless they are there. New ones get this owner. Links are followed. */
@@ -86,7 +69,7 @@ export class NewLayer {
    * @param below the path of `source` in what is copied.
    */
   copy(source: Entry, directory: Place, name: string, options: CopyOptions, below = ""): void {
-    const target = `${directory.path}/${name}`;
+    const target = directory.path.join(name);
     const { stat } = source;
     if (stat.isDirectory()) {
       const place = this.#enter(directory, name, root);
@@ -99,7 +82,7 @@ export class NewLayer {
     const inode = `${stat.dev}:${stat.ino}`;
     const first = stat.nlink > 1 ? this.#linked.get(inode) : undefined;
     if (first !== undefined) {
-      linkSync(first, target);
+      first.linkTo(target);
       return;
     }
     const mayLink = options.links === "always" || (options.links === "once" && stat.nlink === 1);
@@ -110,15 +93,15 @@ export class NewLayer {
   }
 
   /** Makes space for a file of this name. @throws {EngineError} `invalid` if there is a directory. */
-  clear({ shown, path, lower }: Place, name: string): void {
+  clear({ path, lower }: Place, name: string): void {
     const existing = find([path, ...lower], name);
     if (existing?.stat.isDirectory() === true) {
-      throw new EngineError("invalid", `cannot replace to directory ${shown}/${name} with file`);
+      throw new EngineError("invalid", `cannot replace to directory /${existing.path.relative} with file`);
     }
-    rmSync(`${path}/${name}`, { force: true });
+    path.join(name).remove();
   }
 
-  #copyInto(place: Place, tree: Tree, below: string, options: CopyOptions): void {
+  #copyInto(place: Place, tree: Directory, below: string, options: CopyOptions): void {
     for (const name of namesIn(tree)) {
       const entry = find(tree, name);
       if (entry === undefined) continue;
@@ -129,20 +112,18 @@ export class NewLayer {
 
   /** Goes to a directory below, which is created where it is missing. */
   #enter(parent: Place, name: string, owner: Owner): Place {
-    const [path, shown] = [`${parent.path}/${name}`, `${parent.shown}/${name}`];
+    const path = parent.path.join(name);
     const existing = find([parent.path, ...parent.lower], name);
     if (existing !== undefined && !existing.stat.isDirectory()) {
-      throw new EngineError("invalid", `cannot copy to non-directory: ${shown}`);
+      throw new EngineError("invalid", `cannot copy to non-directory: /${path.relative}`);
     }
-    const lower = (existing?.tree ?? []).filter((place) => place !== path);
-    if (existing?.path !== path) {
-      mkdirSync(path, { mode: 0o755 });
-      if (existing === undefined) {
-        lchownSync(path, owner.uid, owner.gid);
-        chmodSync(path, 0o755);
-      } else adoptFile(existing, path, asItIs);
-    }
-    return { shown, path, lower };
+    if (path.lstat()?.isDirectory() === true) return { path, lower: existing?.tree.slice(1) ?? [] };
+    path.makeDirectory(0o755);
+    if (existing === undefined) {
+      path.setOwner(owner);
+      path.setMode(0o755);
+    } else adoptFile(existing, path, asItIs);
+    return { path, lower: existing?.tree ?? [] };
   }
 }
 
@@ -166,9 +147,9 @@ function keepsAll({ stat }: Entry, { owner, mode }: CopyOptions): boolean {
   );
 }
 
-export function tryLink(source: string, target: string): boolean {
+export function tryLink(source: ConfinedPath, target: ConfinedPath): boolean {
   try {
-    linkSync(source, target);
+    source.linkTo(target);
     return true;
   } catch {
     // The two are on different file systems, so the file is copied.
@@ -177,29 +158,29 @@ export function tryLink(source: string, target: string): boolean {
 }
 
 /** Copies a file, link, device or pipe without its properties. */
-export function copyNode({ path, stat }: Entry, target: string): void {
-  if (stat.isSymbolicLink()) symlinkSync(readlinkSync(path), target);
+export function copyNode({ path, stat }: Entry, target: ConfinedPath): void {
+  if (stat.isSymbolicLink()) target.makeSymlink(path.readLink());
   else if (stat.isFile()) {
-    if (stat.size > unaskedBytes) checkFreeSpace(dirname(target), stat.size);
-    copyFileSync(path, target, constants.COPYFILE_FICLONE);
-  } else makeNode(target, stat.mode, stat.rdev);
+    if (stat.size > unaskedBytes) target.withPath((file) => checkFreeSpace(dirname(file), stat.size));
+    path.copyTo(target);
+  } else target.makeNode(stat.mode, stat.rdev);
 }
 
 /** Sets owner, permissions, attributes and times as in the source, as far as the options do not change them. */
-export function adoptFile({ path, stat }: Entry, target: string, { owner = stat, mode }: CopyOptions): void {
-  lchownSync(target, owner.uid, owner.gid);
+export function adoptFile({ path, stat }: Entry, target: ConfinedPath, { owner = stat, mode }: CopyOptions): void {
+  target.setOwner(owner);
   if (stat.isSymbolicLink()) {
-    lutimesSync(target, stat.atimeMs / 1000, stat.mtimeMs / 1000);
+    target.setTimes(stat.atimeMs / 1000, stat.mtimeMs / 1000);
     return;
   }
-  chmodSync(target, mode(stat.mode & 0o7777, stat.isDirectory()));
-  for (const [name, value] of xattrsOf(path)) {
+  target.setMode(mode(stat.mode & 0o7777, stat.isDirectory()));
+  for (const [name, value] of path.withPath(xattrsOf)) {
     try {
-      setXattr(target, name, value);
+      target.withPath((file) => setXattr(file, name, value));
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       if (code !== "EOPNOTSUPP" && code !== "ENOTSUP" && code !== "EPERM") throw error;
     }
   }
-  utimesSync(target, stat.atimeMs / 1000, stat.mtimeMs / 1000);
+  target.setTimes(stat.atimeMs / 1000, stat.mtimeMs / 1000);
 }

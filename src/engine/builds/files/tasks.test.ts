@@ -19,7 +19,7 @@ import { afterEach, beforeEach, test } from "node:test";
 import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
 import { NothingSelected } from "./select.ts";
 import { type CopyTask, perform } from "./tasks.ts";
-import { find, follow, namesIn } from "./tree.ts";
+import { find, follow, namesIn, rootOf } from "./tree.ts";
 
 const skip = process.getuid?.() === 0 ? false : "only root can set owners and make devices";
 const root = { uid: 0, gid: 0 };
@@ -61,15 +61,15 @@ test("a tree shows layers as overlay does", { skip }, () => {
   setXattr(join(upper, "new"), "trusted.overlay.opaque", Buffer.from("y"));
   const tree = [upper, lower];
   assert.deepEqual(
-    namesIn(tree).filter((name) => find(tree, name) !== undefined),
+    namesIn(rootOf(tree)).filter((name) => find(rootOf(tree), name) !== undefined),
     ["etc", "link", "loop", "new"],
   );
-  const read = (path: string) => readFileSync(follow(tree, path).entry?.path ?? "", "utf8");
+  const read = (path: string) => readFileSync(follow(tree, path).entry?.path.hostPath() ?? "", "utf8");
   assert.equal(read("/etc/old"), "old");
   assert.equal(read("link"), "up");
   assert.equal(follow(tree, "/link").path, "/etc/both");
   assert.equal(follow(tree, "/new/hidden").entry, undefined);
-  assert.equal(follow(tree, "/../..").entry?.path, upper);
+  assert.equal(follow(tree, "/../..").entry?.path.hostPath(), upper);
   assert.throws(() => follow(tree, "/loop/x"), /too many links/);
 });
 
@@ -135,7 +135,7 @@ test("COPY --parents keeps directories, after the pivot", { skip }, () => {
   const selection = { tree: [context], sources, excluded: [], ignored: [], hasParents: true };
   const task = copyTask(context, [], { sources, selection, destination: "/out/" });
   perform(task);
-  assert.deepEqual(namesIn([join(task.upper, "out")]), ["b.txt", "y"]);
+  assert.deepEqual(namesIn(rootOf([join(task.upper, "out")])), ["b.txt", "y"]);
   assert.ok(existsSync(join(task.upper, "out/y/a.txt")));
 });
 
@@ -161,7 +161,7 @@ test("a layer is linked with what it deletes, and its deletions are listed", { s
   const to = make("to", {});
   perform({ kind: "link", from: layer, to });
   assert.equal(lstatSync(join(to, "d/new")).ino, lstatSync(join(layer, "d/new")).ino);
-  assert.deepEqual(namesIn([to, lower]), ["d", "kept", "o"]);
+  assert.deepEqual(namesIn(rootOf([to, lower])), ["d", "kept", "o"]);
   assert.equal(follow([to, lower], "d/gone").entry, undefined);
   assert.equal(follow([to, lower], "o/hidden").entry, undefined);
   const deleted = join(place, "deleted");

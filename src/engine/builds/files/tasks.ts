@@ -1,6 +1,6 @@
 import { closeSync, openSync, readFileSync } from "node:fs";
-import { dirname } from "node:path/posix";
-import { withDirectoryCache } from "../../../kernel/files/mod.ts";
+import { basename, dirname } from "node:path/posix";
+import { ConfinedPath, withDirectoryCache } from "../../../kernel/files/mod.ts";
 import { packContents } from "../../files/pack.ts";
 import { writeAll } from "../../files/unpack.ts";
 import { ContextCache } from "./context-cache.ts";
@@ -12,7 +12,7 @@ import { parseMode } from "./mode.ts";
 import { asItIs, NewLayer, type Owner, root } from "./new-layer.ts";
 import { receiveArchive, receivePackets } from "./receive.ts";
 import { type Selection, select } from "./select.ts";
-import { entryOf, follow, type Tree } from "./tree.ts";
+import { entryOf, follow, rootOf, type Tree } from "./tree.ts";
 
 /** Work on files that may take long. It is done in a thread of its own. */
 export type FilesTask =
@@ -89,7 +89,7 @@ function dispatch(task: FilesTask, send: (bytes: Uint8Array) => void): string {
       new NewLayer(task.upper, task.lower).makeDirectory(task.path, task.owner);
       return "";
     case "link":
-      linkLayer(task.from, task.to);
+      linkLayer(new ConfinedPath(task.from), new ConfinedPath(task.to));
       return "";
     case "flatten": {
       const source = entryOf(task.tree);
@@ -105,8 +105,11 @@ function dispatch(task: FilesTask, send: (bytes: Uint8Array) => void): string {
       }
       return "";
     }
-    case "deleted":
-      return listDeleted(task.layer, task.lower, task.place) ? task.place : "";
+    case "deleted": {
+      const place = new ConfinedPath(dirname(task.place), basename(task.place));
+      listDeleted(new ConfinedPath(task.layer), rootOf(task.lower), place);
+      return place.lstat() === undefined ? "" : task.place;
+    }
   }
 }
 

@@ -1,6 +1,5 @@
 import type { Stats } from "node:fs";
-import { isOpaque } from "../../../kernel/files/mod.ts";
-import { lstatSync, readdirSync, readlinkSync } from "../../files/disk.ts";
+import { ConfinedPath, isOpaque } from "../../../kernel/files/mod.ts";
 
 /**
  * A directory as overlay shows it: the directories on this host that have its content, top layer first. The files of a
@@ -8,30 +7,37 @@ import { lstatSync, readdirSync, readlinkSync } from "../../files/disk.ts";
  */
 export type Tree = readonly string[];
 
+/** A directory of a tree, in each layer that adds to its content. */
+export type Directory = readonly ConfinedPath[];
+
+export function rootOf(tree: Tree): Directory {
+  return tree.map((layer) => new ConfinedPath(layer));
+}
+
 /** A file, link or directory in a tree. */
 export interface Entry {
-  /** Its path on this host, which is not behind any link. */
-  readonly path: string;
+  readonly path: ConfinedPath;
   readonly stat: Stats;
   /** The content of a directory; empty for everything else. */
-  readonly tree: Tree;
+  readonly tree: Directory;
 }
 
 const maximumLinks = 255;
 
 export function entryOf(tree: Tree): Entry | undefined {
-  const [path] = tree;
-  const stat = path === undefined ? undefined : lstatSync(path, { throwIfNoEntry: false });
-  return path === undefined || stat === undefined ? undefined : { path, stat, tree };
+  const root = rootOf(tree);
+  const [path] = root;
+  const stat = path?.lstat();
+  return path === undefined || stat === undefined ? undefined : { path, stat, tree: root };
 }
 
 /** Finds a name in a directory, without following a link. */
-export function find(directory: Tree, name: string): Entry | undefined {
+export function find(directory: Directory, name: string): Entry | undefined {
   let top: Omit<Entry, "tree"> | undefined;
-  const tree: string[] = [];
+  const tree: ConfinedPath[] = [];
   for (const place of directory) {
-    const path = `${place}/${name}`;
-    const stat = lstatSync(path, { throwIfNoEntry: false });
+    const path = place.join(name);
+    const stat = path.lstat();
     if (stat === undefined) continue;
     if (isWhiteout(stat)) break;
     if (!stat.isDirectory()) {
@@ -40,14 +46,14 @@ export function find(directory: Tree, name: string): Entry | undefined {
     }
     top ??= { path, stat };
     tree.push(path);
-    if (directory.length > 1 && isOpaque(path)) break;
+    if (directory.length > 1 && path.withPath(isOpaque)) break;
   }
   return top && { ...top, tree };
 }
 
 /** The names in a directory, sorted. `find` does not find those that an upper layer has deleted. */
-export function namesIn(directory: Tree): readonly string[] {
-  const names = directory.flatMap((place) => readdirSync(place));
+export function namesIn(directory: Directory): readonly string[] {
+  const names = directory.flatMap((place) => place.readDirectory());
   return [...new Set(names)].sort((a, b) => (a < b ? -1 : 1));
 }
 
@@ -81,7 +87,7 @@ export function follow(tree: Tree, path: string, last: "followed" | "kept" = "fo
       continue;
     }
     const before = done.at(-1);
-    const directory = before === undefined ? tree : (before.entry?.tree ?? []);
+    const directory = before === undefined ? rootOf(tree) : (before.entry?.tree ?? []);
     const entry = find(directory, name);
     if (entry?.stat.isSymbolicLink() !== true || (rest.length === 0 && last === "kept")) {
       done.push({ name, entry });
@@ -89,7 +95,7 @@ export function follow(tree: Tree, path: string, last: "followed" | "kept" = "fo
     }
     links += 1;
     if (links > maximumLinks) throw Object.assign(new Error(`too many links in ${path}`), { code: "ELOOP" });
-    const target = readlinkSync(entry.path);
+    const target = entry.path.readLink();
     if (target.startsWith("/")) done.length = 0;
     pending = [...partsOf(target), ...rest];
   }

@@ -9,7 +9,7 @@ import { newHexId } from "../../../base/ids.ts";
 import { parseJsonObject } from "../../../base/json.ts";
 import { mayExecute } from "../../../base/programs.ts";
 import type { Random } from "../../../base/random.ts";
-import { makeNode, wholeCopyOptions } from "../../../kernel/files/mod.ts";
+import { ConfinedPath, makeNode, wholeCopyOptions } from "../../../kernel/files/mod.ts";
 import { encodeSpec } from "../../runtime-spec/encode.ts";
 import { observeHost } from "../../runtime-spec/host.ts";
 import { readTextFile } from "../../runtime-spec/rootfs.ts";
@@ -194,9 +194,10 @@ function makeStubs(stubs: string, tree: Tree, { mounts, directories }: Pick<Comm
   ];
   mkdirSync(stubs, { mode: 0o755 });
   for (const { path, isFile } of places) {
-    const place = join(stubs, follow(tree, path).path);
-    mkdirSync(isFile ? dirname(place) : place, { recursive: true, mode: 0o755 });
-    if (isFile) writeFileSync(place, "", { flag: "a", mode: 0o644 });
+    const relative = follow(tree, path).path.slice(1);
+    new ConfinedPath(stubs, isFile ? dirname(relative) : relative).ensureDirectory(0o755);
+    const stub = new ConfinedPath(stubs, relative);
+    if (isFile && stub.lstat() === undefined) stub.makeNode(constants.S_IFREG | 0o644, 0);
   }
 }
 

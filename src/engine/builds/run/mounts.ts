@@ -1,8 +1,9 @@
-import { chmodSync, chownSync } from "node:fs";
+import { chmodSync, chownSync, closeSync } from "node:fs";
 import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
-import { follow, type Tree } from "../files/tree.ts";
+import { ConfinedPath } from "../../../kernel/files/mod.ts";
+import { type Entry, follow, type Tree } from "../files/tree.ts";
 import type { Mount, Source } from "../plan/plan.ts";
 import type { BuildClient } from "../request.ts";
 import { serveAgent } from "./agent.ts";
@@ -84,7 +85,7 @@ class Opening {
       case "cache": {
         const fill = async (directory: string) => {
           if (mount.from.kind === "scratch") return;
-          await this.#deps.copy((await this.#find(mount.from, mount.path)).tree, directory);
+          await this.#deps.copy(hostPathsOf(await this.#find(mount.from, mount.path)), directory);
         };
         // A command may mount one cache at several places. It must not wait for itself.
         const cache =
@@ -101,18 +102,23 @@ class Opening {
 
   async #bind(mount: Extract<Mount, { type: "bind" }>): Promise<RunMount> {
     const { place } = this.#deps;
-    const { path, stat, tree } = await this.#find(mount.from, mount.path);
+    const entry = await this.#find(mount.from, mount.path);
+    const { path, stat, tree } = entry;
     const point = { ...plainMount, destination: mount.target, readonly: mount.isReadOnly, isFile: !stat.isDirectory() };
-    if (mount.isReadOnly && tree.length <= 1) return { ...point, source: path };
+    if (mount.isReadOnly && tree.length <= 1) return { ...point, source: path.hostPath() };
     if (!stat.isDirectory()) {
       // The command may write, and nothing of it stays.
-      const copy = join(place, `file-${this.#files++}`);
-      await copyFile(path, copy);
-      chownSync(copy, stat.uid, stat.gid);
-      chmodSync(copy, stat.mode & 0o7777);
-      return { ...point, source: copy };
+      const name = `file-${this.#files++}`;
+      const copy = new ConfinedPath(place, name);
+      if (stat.isFile()) {
+        const fd = path.open();
+        await copyFile(`/proc/self/fd/${fd}`, join(place, name)).finally(() => closeSync(fd));
+      } else copy.makeNode(stat.mode, stat.rdev);
+      copy.setOwner(stat);
+      copy.setMode(stat.mode & 0o7777);
+      return { ...point, source: copy.hostPath() };
     }
-    this.overlays.push({ tree });
+    this.overlays.push({ tree: hostPathsOf(entry) });
     return { ...point, source: overlayPath(place, this.overlays.length - 1) };
   }
 
@@ -172,6 +178,10 @@ export const plainMount = {
   readonly: false,
   propagation: "rprivate",
 };
+
+function hostPathsOf({ tree }: Entry): Tree {
+  return tree.map((directory) => directory.hostPath());
+}
 
 function refuseIf(isRequired: boolean, problem: string, how: string): undefined {
   if (isRequired) throw new EngineError("invalid", `${problem}: give it to the build with ${how}`);
