@@ -18,11 +18,19 @@ export function observeHost(): HostFacts {
     capabilities: ownCapabilities(),
     cgroups: cgroupFacts(),
     hasApparmor: exists("/sys/kernel/security/apparmor"),
+    throttlePaths: throttlePaths(),
     lastGroupId: lastGroupId(),
     get devices() {
       return hostDevices("/dev");
     },
   };
+}
+
+function throttlePaths(): readonly string[] {
+  const processors = "/sys/devices/system/cpu";
+  if (!exists(`${processors}/cpu0/thermal_throttle`)) return [];
+  const names = readdirSync(processors).filter((name) => /^cpu\d+$/.test(name));
+  return names.map((name) => `${processors}/${name}/thermal_throttle`);
 }
 
 let boundingSet: ReadonlySet<string> | undefined;

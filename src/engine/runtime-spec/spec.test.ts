@@ -16,6 +16,7 @@ const host: HostFacts = {
   capabilities: capabilitiesOf("1fffeffffff"),
   cgroups: completeCgroups,
   hasApparmor: false,
+  throttlePaths: [],
   lastGroupId: 2 ** 32 - 2,
   devices: [{ type: "c", path: "/dev/fuse", major: 10, minor: 229, fileMode: 0o600, uid: 0, gid: 0 }],
 };
@@ -232,4 +233,12 @@ test("unknown capabilities and security options are refused in Docker's words", 
     message: 'invalid --security-opt 2: "foo=bar"',
   });
   assert.throws(() => buildSpec(input({ init: true })), /no "docker-init" or "tini" is installed/);
+});
+
+test("the counters of thermal throttling are masked, unless the container has its own list", () => {
+  const path = "/sys/devices/system/cpu/cpu0/thermal_throttle";
+  const masked = (options: Partial<HostSpec>) =>
+    buildSpec({ ...input(options), host: { ...host, throttlePaths: [path] } }).linux.maskedPaths;
+  assert.deepEqual(masked({}), [...golden.linux.maskedPaths, path]);
+  assert.deepEqual(masked({ maskedPaths: [] }), []);
 });

@@ -36,6 +36,8 @@ export interface HostFacts {
   readonly capabilities: ReadonlySet<string>;
   readonly cgroups: CgroupFacts;
   readonly hasApparmor: boolean;
+  /** The processors' counters of thermal throttling, which reveal what other containers compute. */
+  readonly throttlePaths: readonly string[];
   /** The groups from 0 to this one exist. A user namespace has few. */
   readonly lastGroupId: number;
   /** The host's devices, for privileged containers. */
@@ -99,7 +101,7 @@ export function buildSpec(input: SpecInput): OciSpec {
       ...(isOpen
         ? {}
         : {
-            maskedPaths: options.maskedPaths ?? maskedPaths,
+            maskedPaths: options.maskedPaths ?? [...maskedPaths, ...input.host.throttlePaths],
             readonlyPaths: options.readonlyPaths ?? readonlyPaths,
           }),
       ...rootfsPropagation(container.mounts),
