@@ -19,6 +19,7 @@ import { checkFreeSpace } from "../free-space.ts";
 import { isUpdateDue } from "./content-history.ts";
 import { type ContentStep, carryOver, type Disk, planContent } from "./content-plan.ts";
 import { type ContentImage, type ContentState, emptyContentState, planContentUpdate } from "./content-update.ts";
+import { openRegularFile } from "./disk.ts";
 import type { ContentOutcome, ContentRequest, ContentUse } from "./model.ts";
 
 const statePath = "/volume/state.json";
@@ -68,8 +69,8 @@ function stage(steps: readonly ContentStep[], state: ContentState): void {
   for (const [index, step] of steps.entries()) {
     if (step.kind === "put") create(`${staged}/${index}`, step.entry);
   }
-  fs.writeFileSync(`${staged}/steps.json`, JSON.stringify(steps));
-  fs.writeFileSync(`${staged}/state.json`, JSON.stringify(state), { mode: 0o600 });
+  fs.writeFileSync(`${staged}/steps.json`, JSON.stringify(steps), { flag: "wx" });
+  fs.writeFileSync(`${staged}/state.json`, JSON.stringify(state), { flag: "wx", mode: 0o600 });
   syncFileSystemNow("/volume");
   fs.renameSync(`${staged}/state.json`, readyPath);
   syncFileSystemNow("/volume");
@@ -83,7 +84,7 @@ function create(path: string, entry: ContentEntry): void {
     const stats = fs.lstatSync(source);
     if (!stats.isFile()) throw new EngineError("invalid", `${source} is not a file, although its manifest says so`);
     checkFreeSpace("/volume", stats.size);
-    fs.copyFileSync(source, path, fs.constants.COPYFILE_FICLONE);
+    fs.copyFileSync(source, path, fs.constants.COPYFILE_FICLONE | fs.constants.COPYFILE_EXCL);
     fs.utimesSync(path, stats.atime, stats.mtime);
   }
   setAttributes(path, entry);
@@ -146,7 +147,7 @@ const chunk = Buffer.allocUnsafe(1 << 20);
 
 function hashOf(path: string): string {
   const hash = createHash("sha256");
-  const fd = openFile(path);
+  const fd = openRegularFile(path);
   try {
     for (let count = fs.readSync(fd, chunk); count > 0; count = fs.readSync(fd, chunk))
       hash.update(chunk.subarray(0, count));
@@ -154,11 +155,6 @@ function hashOf(path: string): string {
     fs.closeSync(fd);
   }
   return hash.digest("hex");
-}
-
-/** A container may have put a pipe there, which would block. */
-function openFile(path: string): number {
-  return fs.openSync(path, fs.constants.O_RDONLY | fs.constants.O_NOFOLLOW | fs.constants.O_NONBLOCK);
 }
 
 function hasChildren(path: string): boolean {
@@ -171,7 +167,8 @@ function readState(): ContentState {
 }
 
 function writeState(state: ContentState): void {
-  fs.writeFileSync(`${statePath}.new`, JSON.stringify(state), { mode: 0o600, flush: true });
+  fs.rmSync(`${statePath}.new`, { force: true });
+  fs.writeFileSync(`${statePath}.new`, JSON.stringify(state), { flag: "wx", mode: 0o600, flush: true });
   fs.renameSync(`${statePath}.new`, statePath);
 }
 
@@ -181,7 +178,7 @@ function versionOf(): string {
 }
 
 function readJson<Value>(path: string): Value {
-  const fd = openFile(path);
+  const fd = openRegularFile(path);
   try {
     return JSON.parse(fs.readFileSync(fd, "utf8")) as Value;
   } finally {

@@ -68,7 +68,7 @@ function copyInto(from: string, to: string, linked: Map<number, string>): void {
       continue;
     }
     const temporary = `${to}/${beingCopied}`;
-    if (stat.isFile()) copyFileSync(source, temporary, constants.COPYFILE_FICLONE);
+    if (stat.isFile()) copyFileSync(source, temporary, constants.COPYFILE_FICLONE | constants.COPYFILE_EXCL);
     else if (stat.isSymbolicLink()) symlinkSync(readlinkSync(source), temporary);
     else if (stat.isSocket()) continue;
     else makeNode(temporary, stat.mode, stat.rdev);

@@ -179,6 +179,8 @@ function setXattrs(path: string, entry: TarEntry): void {
 }
 
 const bufferBytes = 1 << 20;
+/** For all extended headers that apply to one entry. */
+const maxExtendedBytes = 4 * maximumRecordBytes;
 
 /** Reads the entries of an archive, one after another. Only one chunk of content is in memory. */
 export class TarReader {
@@ -188,14 +190,16 @@ export class TarReader {
   /** The bytes of the current entry that are still to be read: content, and padding. */
   #left = 0;
   #padding = 0;
-  #global: ReadonlyMap<string, Uint8Array> = new Map();
+  readonly #global = new Map<string, Uint8Array>();
+  #globalBytes = 0;
 
   constructor(source: Source) {
     this.#source = source;
   }
 
   next(): TarEntry | undefined {
-    let records = new Map(this.#global);
+    const records = new Map(this.#global);
+    let extendedBytes = this.#globalBytes;
     for (;;) {
       const at = this.#offset;
       const bytes = this.#take(blockBytes, "header");
@@ -216,8 +220,14 @@ export class TarReader {
         throw new DecodeError("typeflag", at + 156, `unhandled tar header type ${JSON.stringify(found.flag)}`);
       }
       const more = recordsIn(found.flag, this.#record(found.sizeBytes, at), at);
-      if (found.flag === "g") this.#global = new Map([...this.#global, ...more]);
-      records = new Map([...records, ...more]);
+      extendedBytes += found.sizeBytes;
+      if (extendedBytes > maxExtendedBytes) {
+        throw new DecodeError("record", at, `more than ${maxExtendedBytes} bytes of extended headers`);
+      }
+      for (const [key, value] of more) records.set(key, value);
+      if (found.flag !== "g") continue;
+      for (const [key, value] of more) this.#global.set(key, value);
+      this.#globalBytes += found.sizeBytes;
     }
   }
 

@@ -34,7 +34,12 @@ export function enterView(view: View, scratch: string, namespace: number): void 
     const sources = view.mounts.map(openSource);
     mountRootfs(view.rootfs, scratch, "writable");
     enterRoot(scratch);
-    for (const source of sources) if (source !== undefined) mountInside(source);
+    for (const source of sources) {
+      if (source === undefined) continue;
+      mountInside(source);
+      // The source may have brought a `proc`, through which a link would lead the next mount point to the host.
+      unmountProc(readMounts(hostProc));
+    }
     if (view.isReadonly) mountAt("none", "/", { flags: remountBind | mountFlags.readonly });
   }
   for (const place of ["/dev", "/sys", "/proc"]) if (view.kind === "running") unmountAt(place, "lazily");
@@ -127,7 +132,7 @@ function mountLayers(layers: readonly string[], target: string): void {
 
 function bindReadonly(source: string, target: string): void {
   mountAt(source, target, { flags: mountFlags.bind });
-  mountAt("none", target, { flags: remountBind | mountFlags.readonly });
+  mountAt("none", target, { flags: remountBind | mountFlags.readonly | mountFlags.nodev });
 }
 
 /** The options of mount(2) must fit into a page. */
@@ -136,7 +141,7 @@ const maximumDataBytes = 4000;
 function mountOverlay(options: readonly string[], target: string): void {
   const data = options.join(",");
   if (data.length < maximumDataBytes) {
-    mountAt("overlay", target, { type: "overlay", data });
+    mountAt("overlay", target, { type: "overlay", flags: mountFlags.nodev, data });
     return;
   }
   // The names of many layers would be too long, so they are given relative to their common directory.
@@ -149,7 +154,11 @@ function mountOverlay(options: readonly string[], target: string): void {
   changeDirectory(fd);
   closeSync(fd);
   const others = options.filter((option) => !option.startsWith("lowerdir="));
-  mountAt("overlay", target, { type: "overlay", data: [...others, `lowerdir=${shorter}`].join(",") });
+  mountAt("overlay", target, {
+    type: "overlay",
+    flags: mountFlags.nodev,
+    data: [...others, `lowerdir=${shorter}`].join(","),
+  });
 }
 
 interface Source {
@@ -192,10 +201,8 @@ function ensureTarget(path: string, isDirectory: boolean): void {
  * devices unusable. `hostProc` is a descriptor of the host's own `/proc`.
  */
 function harden(hostProc: number): void {
-  changeDirectory(hostProc);
-  const mounts = textOfName(readFileSync("self/mountinfo")).trimEnd().split("\n").map(parseMount);
-  process.chdir("/");
-  for (const { place, type } of [...mounts].reverse()) if (type === "proc") unmountAt(place, "lazily");
+  const mounts = readMounts(hostProc);
+  unmountProc(mounts);
   for (const { place, type, isReadonly } of mounts) {
     if (type === "proc") continue;
     try {
@@ -209,7 +216,24 @@ function harden(hostProc: number): void {
   }
 }
 
-function parseMount(line: string): { readonly place: string; readonly type: string; readonly isReadonly: boolean } {
+interface MountInfo {
+  readonly place: string;
+  readonly type: string;
+  readonly isReadonly: boolean;
+}
+
+function readMounts(hostProc: number): readonly MountInfo[] {
+  changeDirectory(hostProc);
+  const mounts = textOfName(readFileSync("self/mountinfo")).trimEnd().split("\n").map(parseMount);
+  process.chdir("/");
+  return mounts;
+}
+
+function unmountProc(mounts: readonly MountInfo[]): void {
+  for (const { place, type } of mounts.toReversed()) if (type === "proc") unmountAt(place, "lazily");
+}
+
+function parseMount(line: string): MountInfo {
   const fields = line.split(" ");
   const dash = fields.indexOf("-");
   const place = (fields[4] ?? "/").replace(/\\([0-7]{3})/g, (_whole, octal: string) =>
