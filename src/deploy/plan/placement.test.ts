@@ -68,3 +68,10 @@ test("a host path with a final slash is shared with the paths below it", () => {
   const services = { db: using("a", "/backups/"), upload: using("/backups/db") };
   assert.deepEqual(nodesOf(services, having({ a: "worker" })), ["worker", "worker"]);
 });
+
+test("a service that only uses its host leaves a node that was removed, and one with files there does not", () => {
+  const services = { agent: using("/run/docker.sock"), db: using("/srv") };
+  const swarm = { ...swarmOf(place(services)), manager: { id: "other", address: "" } };
+  assert.deepEqual(nodesOf(services, { ...swarm, nodes: [{ ID: "manager" }] }), ["manager", "manager"]);
+  assert.deepEqual(nodesOf(services, { ...swarm, nodes: [] }), ["other", "manager"]);
+});

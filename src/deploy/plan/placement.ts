@@ -96,7 +96,10 @@ function constraintsFor(group: readonly StackService[], swarm: SwarmState): read
 }
 
 /** The node that a deployed service is tied to, or else the one on which it has last written to a host path. */
-function hostOf({ ID, Spec: spec }: Service, { tasks }: SwarmState): string | undefined {
+function hostOf({ ID, Spec: spec }: Service, { tasks, nodes }: SwarmState): string | undefined {
+  // A service without data does not wait for a node that was removed.
+  const isPinGone = pinOf(spec) !== undefined && !nodes.some((node) => node.ID === pinOf(spec));
+  if (isPinGone && !mountsOf(spec.TaskTemplate).some(holdsData)) return undefined;
   const writes = ({ Spec }: Task) => mountsOf(Spec).some((mount) => mount.Type === "bind" && holdsData(mount));
   const writers = tasks
     .filter((task) => task.ServiceID === ID && task.Slot && writes(task))
