@@ -2644,6 +2644,40 @@ paths:
                   $ref: "#/components/schemas/VolumeStatus"
         default:
           $ref: "#/components/responses/Error"
+  /weft/volumes/accept:
+    post:
+      operationId: postVolumesAccept
+      summary: Start a service that waits for data which was not backed up
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                service:
+                  type: string
+                  minLength: 1
+              required:
+                - service
+              additionalProperties: false
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  sources:
+                    type: array
+                    items:
+                      type: string
+                    description: The volumes and paths for which it has waited.
+                required:
+                  - sources
+        default:
+          $ref: "#/components/responses/Error"
   /weft/drain:
     post:
       operationId: postDrain
@@ -4621,6 +4655,16 @@ components:
         prune:
           description: The removal of expired snapshots.
           $ref: "#/components/schemas/BackupStatus"
+        locations:
+          description: Everything that services and running containers can write to.
+          type: array
+          items:
+            $ref: "#/components/schemas/DataLocation"
+        uncheckedNodes:
+          description: The nodes whose containers are missing in `locations`.
+          type: array
+          items:
+            type: string
       required:
         - mode
         - repository
@@ -4649,6 +4693,53 @@ components:
         - savedAt
         - overdueAt
         - error
+    DataLocation:
+      type: object
+      properties:
+        kind:
+          type: string
+          description: Such as `host path` or `volume`. Only a `kept volume` can be saved.
+        source:
+          type: string
+          description: The volume's name or the host's path.
+        target:
+          type: string
+          description: The path in the container.
+        owner:
+          type: string
+        ownerKind:
+          type: string
+          enum:
+            - container
+            - removed service
+            - service
+        stack:
+          type:
+            - string
+            - "null"
+        nodes:
+          type: array
+          items:
+            type: string
+        state:
+          type: string
+          enum:
+            - left out
+            - not saved
+            - saved
+        isMissing:
+          type: boolean
+          description: Whether the service waits, because this data was lost with its node.
+      required:
+        - kind
+        - source
+        - target
+        - owner
+        - ownerKind
+        - stack
+        - nodes
+        - state
+        - isMissing
     BackupProgress:
       type: object
       properties:
@@ -4663,6 +4754,9 @@ components:
         message:
           type: string
           description: A step, or the reason of the failure, in human-readable form.
+        at:
+          description: "With `restarting`: the value of `at` for the repeated request."
+          type: string
         snapshot:
           description: "In a restore of volumes: the snapshot that was chosen for one, and the node that gets it."
           type: object
@@ -4898,6 +4992,9 @@ components:
           anyOf:
             - $ref: "#/components/schemas/BackupStatus"
             - type: "null"
+        isOrphaned:
+          description: Whether it was kept, and all its services are removed.
+          type: boolean
         taskNode:
           type:
             - string

@@ -77,6 +77,10 @@ export class FakeServices implements ServiceControl {
     this.calls.push(`rebindVolume ${name} ${nodeId}`);
   }
 
+  async dataLocations() {
+    return [];
+  }
+
   async backups() {
     return undefined;
   }

@@ -4,7 +4,7 @@ import type { Random } from "../base/random.ts";
 import type { Secret } from "../base/secret.ts";
 import type { ConsistentCopies, ContainerList, HostVolumes, Images, WrittenLayers } from "../engine/mod.ts";
 import type { Networks } from "../network/mod.ts";
-import type { Swarm } from "../swarm/mod.ts";
+import type { LostHosts, Swarm } from "../swarm/mod.ts";
 import type { BackupContents } from "./contents.ts";
 
 export interface BackupDeps {
@@ -56,6 +56,7 @@ export interface HostRestore {
   readonly keys: readonly Secret<string>[];
   /** Files for `<data root>/weft`, by name, that appear together with the restored state. */
   readonly notes?: ReadonlyMap<string, string>;
+  readonly lostHosts?: LostHosts;
 }
 
 export interface VolumeRestore {

@@ -10,7 +10,7 @@ import {
   withoutFiles,
 } from "../engine/mod.ts";
 import { type Change, type Entry, envelopeSchema, openSqliteStore, type RecordCodec } from "../store/mod.ts";
-import { ObjectStore } from "../swarm/mod.ts";
+import { type LostHosts, ObjectStore } from "../swarm/mod.ts";
 import type { BackupContents } from "./contents.ts";
 
 /**
@@ -24,6 +24,7 @@ export async function adoptRecords(
     readonly directory: string;
     readonly dataRoot: string;
     readonly contents: BackupContents;
+    readonly lostHosts?: LostHosts | undefined;
     readonly log: Log;
   },
   signal: AbortSignal,
@@ -58,7 +59,7 @@ export async function adoptRecords(
     changes.push({ kind: "put", key, value: next.bytes });
   }
   if (changes.length > 0) await store.commit(changes);
-  await ObjectStore.markRestored(store);
+  await ObjectStore.markRestored(store, options.lostHosts);
 }
 
 /** The labels of a volume in another host's store. */

@@ -1,13 +1,14 @@
 // The state of the swarm's backups as text. Pure.
 
 import type { BackupStatus, SwarmBackupsStatus } from "../api/mod.ts";
+import { visible } from "../base/foreign-text.ts";
 import { formatGoDuration } from "../base/go-values.ts";
 import { ageOf } from "../base/human-duration.ts";
-import { backupProblemOf } from "../problems/mod.ts";
+import { backupProblemOf, describeData, isUnsaved } from "../problems/mod.ts";
 import { table } from "./output.ts";
 
 export const resumeAdvice =
-  "Backups are held, after a restore or because another swarm has used this repository. First restore any volume of which weft backups ls has newer data. To take the repository over, which stops any other swarm's backups, run: weft backups enable";
+  "Backups are held, after a restore or because another swarm has used this repository. In a rehearsal, leave them held. Only if this swarm replaces the other one, whose backups then stop: restore any volume of which weft backups ls has newer data, and run: weft backups enable";
 
 export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): string {
   const { volumes, records, intervalMs } = backups;
@@ -24,7 +25,17 @@ export function formatBackups(backups: SwarmBackupsStatus, nowMs: number): strin
   const errors = itemsOf(backups).flatMap(({ name, status }) =>
     status.error === "" ? [] : `${name}: ${status.error}\n`,
   );
-  return `${formatSettings(backups)}\n\n${table([["VOLUME", "NODE", "EVERY", "LAST BACKUP"], ...rows])}${errors.join("")}`;
+  return `${formatSettings(backups)}\n\n${table([["VOLUME", "NODE", "EVERY", "LAST BACKUP"], ...rows])}${errors.join("")}${formatUnsaved(backups)}`;
+}
+
+/** Lists the data that is in no kept volume. */
+export function formatUnsaved({ locations = [], uncheckedNodes = [] }: SwarmBackupsStatus): string {
+  const lines = locations
+    .filter(({ kind }) => kind !== "kept volume")
+    .map((one) => `${one.state}: ${describeData(one)}${one.nodes.length > 0 ? `, on ${one.nodes.join(", ")}` : ""}`);
+  if (uncheckedNodes.length > 0) lines.push(`not checked: the containers on ${uncheckedNodes.join(", ")}`);
+  if (locations.some(isUnsaved)) lines.push("For the steps that save such data, run: weft doctor");
+  return lines.map((line) => `${visible(line)}\n`).join("");
 }
 
 export function formatSettings({ mode, repository, intervalMs, keepDays }: SwarmBackupsStatus): string {
@@ -37,10 +48,15 @@ export function formatSettings({ mode, repository, intervalMs, keepDays }: Swarm
   return `${where}\nBackups are made every ${intervalText(intervalMs)}. ${kept}`;
 }
 
-/** Whether backups are on, and none has failed or is overdue. */
+/** Whether backups are on, none has failed or is overdue, and they miss no data. */
 export function areBackupsWell(backups: SwarmBackupsStatus, nowMs: number): boolean {
   const isWell = ({ status }: { readonly status: BackupStatus }) => backupProblemOf(status, nowMs) === undefined;
-  return backups.mode === "on" && backups.repository !== null && itemsOf(backups).every(isWell);
+  return (
+    backups.mode === "on" &&
+    backups.repository !== null &&
+    itemsOf(backups).every(isWell) &&
+    !backups.locations?.some(isUnsaved)
+  );
 }
 
 export function backupAge(status: BackupStatus, nowMs: number): string {

@@ -4,9 +4,10 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import { ageOf } from "../base/human-duration.ts";
 import { humanSize } from "../base/human-size.ts";
+import { describeData, isUnsaved } from "../problems/mod.ts";
 import { restartTimeoutMs } from "./backup.ts";
 import { type RepositoryBody, repositoryHelp, repositoryOptions, withRepository } from "./backups-repository.ts";
-import { areBackupsWell, formatBackups, formatSettings, resumeAdvice } from "./backups-status.ts";
+import { areBackupsWell, formatBackups, formatSettings, formatUnsaved, resumeAdvice } from "./backups-status.ts";
 import type { Command, Option, ParsedArguments } from "./command.ts";
 import { restartOf } from "./daemon.ts";
 import { print, printLine, table } from "./output.ts";
@@ -66,12 +67,12 @@ ${onManager}`,
   },
   {
     name: "backups status",
-    summary: "Show the age of each volume's last good backup",
-    details: `The exit status is 1 unless backups are on and none has failed or is overdue. ${onManager}`,
+    summary: "Show the age of each volume's last good backup, and the data that is not saved",
+    details: `The exit status is 1 unless backups are on, none has failed or is overdue, and all data is saved or left out by a label. ${onManager}`,
     options: { json },
     example: "weft backups status",
     run: async ({ has }, signal) => {
-      const backups = await callWeft("GET /weft/backups", {}, signal);
+      const backups = await callWeft("GET /weft/backups", { timeoutMs: noTimeout }, signal);
       print(formatBackups(backups, Date.now()), backups, has("json"));
       return areBackupsWell(backups, Date.now()) ? 0 : 1;
     },
@@ -202,8 +203,25 @@ async function enableAt(
   printLine(
     `Only the volumes of services with weft.volumes=keep are saved: ${names.join(", ") || "there are none yet"}.`,
   );
+  process.stdout.write(formatUnsaved(backups));
   printLine("To wait for a backup, run: weft backups run");
   return 0;
+}
+
+/** Saves the stack's kept volumes, and waits. @throws {EngineError} unless all its data is saved or left out by a label. */
+export async function backUpStack(stack: string, signal: AbortSignal): Promise<void> {
+  const { locations } = await callWeft("GET /weft/backups", { timeoutMs: noTimeout }, signal);
+  if (locations === undefined)
+    throw new EngineError("unsupported", "--backup needs a newer manager: run weft backups run instead");
+  const own = locations.filter((one) => one.stack === stack && one.state !== "left out" && one.nodes.length > 0);
+  const unsaved = own.find(isUnsaved);
+  if (unsaved)
+    throw new EngineError(
+      "conflict",
+      `nothing was deployed, because ${describeData(unsaved)} cannot be backed up: see weft doctor`,
+    );
+  if (own.length > 0)
+    await follow("POST /weft/backups/run", { body: { names: own.map(({ source }) => source) } }, signal);
 }
 
 async function list({ words, has }: ParsedArguments, signal: AbortSignal): Promise<number> {
@@ -242,7 +260,7 @@ async function recoverFrom(
   const first = await follow("POST /weft/backups/recover", { body }, signal);
   if (first.state === "restarting") {
     await restartOf(first.socket, process.env, restartTimeoutMs, signal);
-    await follow("POST /weft/backups/recover", { body }, signal);
+    await follow("POST /weft/backups/recover", { body: { ...body, at: first.at ?? body.at } }, signal);
   }
   printLine(
     `\nThe swarm is back, and its services are starting: see weft ps. To add nodes, run: docker swarm join-token worker\n${resumeAdvice}`,
@@ -262,7 +280,7 @@ async function follow<Name extends ProgressRoute>(
   // The response has no socket any more when it was read.
   const { socket } = response.reply;
   const snapshots: object[] = [];
-  let end: { readonly state: string; readonly message: string } | undefined;
+  let end: { readonly state: string; readonly message: string; readonly at?: string | undefined } | undefined;
   try {
     for await (const line of response.lines()) {
       if (line.snapshot !== undefined) snapshots.push(line.snapshot);
@@ -277,7 +295,7 @@ async function follow<Name extends ProgressRoute>(
     });
   }
   if (end.state === "failed") throw new EngineError("conflict", end.message);
-  return { state: end.state, socket, snapshots };
+  return { state: end.state, at: end.at, socket, snapshots };
 }
 
 /** A time without a zone is refused, because the hosts' zone and the user's may differ. */

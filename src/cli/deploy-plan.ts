@@ -16,6 +16,7 @@ import type {
   SwarmState,
   Unmount,
 } from "../deploy/mod.ts";
+import { backUpStack } from "./backups.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { loadDeploy, operatorName } from "./deploy-project.ts";
 import { partsOf } from "./option-values.ts";
@@ -94,6 +95,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   );
   if (given.has("dry-run")) return;
 
+  if (given.has("backup")) await backUpStack(stack.name, signal);
   const origin = { ...options.origin, by: operatorName() };
   const markDeployed = await deploy.beginRelease(api, {
     content: deploy.releaseContentOf(whole, deployment),

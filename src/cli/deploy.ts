@@ -21,6 +21,7 @@ Services with data are rolled back only if they have failed.`,
   options: {
     ...projectOptions,
     profile: { value: "NAME", about: "also deploy the services of this profile", isRepeated: true },
+    backup: { about: "first back up the stack's volumes, and change nothing if that fails" },
     "dry-run": { about: "build, and list the changes without making them" },
     json: { about: "print JSON", requires: ["dry-run"] },
     "no-build": { about: "do not build; use the manager's images" },

@@ -99,6 +99,22 @@ aside in turn: no file is deleted. ${onManager}`,
     },
   },
   {
+    name: "volume accept",
+    summary: "Start a service that waits for data which was not backed up",
+    details: `It gets whatever its host paths and volumes have now, so first put their files back. ${onManager}`,
+    takes: [{ name: "SERVICE", about: "a service that weft backups recover or weft doctor names" }],
+    example: "weft volume accept shop_db",
+    run: async ({ words: [name = ""] }, signal) => {
+      const { sources } = await callWeft("POST /weft/volumes/accept", { body: { service: name } }, signal);
+      printLine(
+        sources.length === 0
+          ? `${name} waits for no such data.`
+          : `${name} starts with what is now in ${sources.join(" and ")}.`,
+      );
+      return 0;
+    },
+  },
+  {
     name: "volume start-empty",
     summary: "Start tasks that are waiting for a volume on another node, with an empty one",
     details: `The old files are kept, and weft volume use switches back to them. ${onManager}`,
@@ -140,7 +156,10 @@ function formatVolumes(statuses: readonly VolumeStatus[]): string {
     otherCopies.join(","),
   ]);
   const notes = new Set(
-    statuses.flatMap(({ name, service, reason, move, supersededCopies = [] }) => [
+    statuses.flatMap(({ name, service, reason, move, isOrphaned, supersededCopies = [] }) => [
+      ...(isOrphaned
+        ? [`${name} has lost its service: it gets no backups, and a prune deletes it; see weft doctor\n`]
+        : []),
       ...supersededCopies.map((copy) => `${describeSuperseded(name, copy)}\n`),
       ...(reason === "" ? [] : [`${service}: ${reason}\n`]),
       ...(move && (move.phase !== "moved" || move.error !== "") ? [`${describeMove(move)}\n`] : []),

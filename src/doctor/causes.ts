@@ -92,6 +92,10 @@ export const causes = {
   WEFT632: "an HTTP route does not reach its tasks",
   WEFT633: "an HTTP route is not served because of its labels",
   WEFT634: "a certificate has expired or cannot be ordered",
+  WEFT635: "some data is not backed up",
+  WEFT636: "a kept volume has lost its service",
+  WEFT637: "a service waits for data that was not backed up",
+  WEFT638: "restored data is older than the last run of a job",
   WEFT640: "a backup is overdue",
   WEFT641: "a backup has failed or cannot be made",
   WEFT642: "expired snapshots cannot be removed",
@@ -115,6 +119,7 @@ export const causes = {
   WEFT904: "a service with a local volume does not wait for its node",
   WEFT905: "two tasks of a service can write to the same files",
   WEFT906: "the swarm makes no backups",
+  WEFT907: "some data cannot be backed up where it is",
 } as const;
 
 export type CauseCode = keyof typeof causes;

@@ -2,7 +2,7 @@ import type { Instant } from "../base/clock.ts";
 import type { MissingFiles } from "../engine/mod.ts";
 import type { Gossip } from "../gossip/mod.ts";
 import type { NetworkInspector } from "../network/mod.ts";
-import type { NodeHandlers } from "../swarm/mod.ts";
+import { type NodeHandlers, readInventory } from "../swarm/mod.ts";
 import type { DoctorCalls } from "../wire/gen/node_doctor_pb.ts";
 import { readNodePaths } from "./host/blocked-paths.ts";
 import type { Cause, HostCheck } from "./host/check.ts";
@@ -47,7 +47,7 @@ export interface Doctor extends AsyncDisposable {
   /** @param only the names of the checks to make; empty: all. */
   examineHost(only: readonly string[], signal: AbortSignal): Promise<DoctorReport>;
   /** Checks what it can of the production checklist. */
-  examineProduction(): Promise<DoctorReport>;
+  examineProduction(signal: AbortSignal): Promise<DoctorReport>;
   /**
    * Finds out why one container does not reach another.
    * @throws {EngineError} `not-found`
@@ -161,12 +161,16 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const requested = { tries, missingFiles, peers, nodePaths };
       return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only, outcomes));
     },
-    examineProduction: async () => {
+    examineProduction: async (signal) => {
       const startedMs = clock.now();
       const { controlAvailable, isLeaderless } = swarm.info();
       const objects =
         controlAvailable && !isLeaderless
-          ? { ...(await readSwarmObjects(swarm)), backupMode: (await swarm.control().backups())?.settings.mode }
+          ? {
+              ...(await readSwarmObjects(swarm)),
+              ...(await readInventory(swarm, signal)),
+              backupMode: (await swarm.control().backups())?.settings.mode,
+            }
           : undefined;
       const facts = { node: options.node, containers: options.containers.list(), swarm: objects };
       return reportSince(startedMs, checkProduction(facts));

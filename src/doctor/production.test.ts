@@ -38,18 +38,20 @@ test("services are named if start-first gives their volume two writers, or if ke
 });
 
 test("backups must be on, and services whose volumes they leave out are named", () => {
-  const mounts = [{ type: Mount_Type.VOLUME, source: "data" }];
-  const services = ["plain", "keep", "ignore"].map((name) =>
-    create(ServiceSchema, {
-      spec: {
-        annotations: { name, labels: name === "plain" ? {} : { "weft.volumes": name } },
-        mode: { case: "replicated", value: { replicas: 1n } },
-        task: { runtime: { case: "container", value: { mounts } } },
-      },
-    }),
-  );
+  const plain = {
+    kind: "volume",
+    source: "data",
+    target: "/data",
+    owner: "plain",
+    ownerKind: "service",
+    stack: null,
+    nodes: [],
+    state: "not saved",
+    isMissing: false,
+  } as const;
+  const locations = [plain, { ...plain, kind: "kept volume" }, { ...plain, state: "left out" }] as const;
   const check = (backupMode: "on" | "off" | "held" | undefined) => {
-    const swarm = { nodes: [], tasks: [], services, backupMode };
+    const swarm = { nodes: [], tasks: [], services: [], locations, backupMode };
     const { findings, checks } = checkProduction({ node: "host1", containers: [], swarm });
     const finding = findings.find(({ code }) => code === "WEFT906");
     return finding?.remedy ?? checks.find(({ name }) => name === "backups")?.detail;
@@ -58,6 +60,6 @@ test("backups must be on, and services whose volumes they leave out are named", 
     "weft backups enable REPOSITORY",
     "weft backups enable REPOSITORY",
     "weft backups status says how to resume them",
-    "they are on, but not for the volumes of plain, which are not kept",
+    "they are on, but not for volume data of service plain",
   ]);
 });

@@ -3,11 +3,22 @@
 
 import { sizeOf, tryParseCidr } from "../base/ip.ts";
 import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
-import { type BackupSettings, hasUnprotectedVolumes, isIngress, isLive, serviceVolumeWarnings } from "../swarm/mod.ts";
+import { describeData, isUnsaved } from "../problems/mod.ts";
+import {
+  type BackupSettings,
+  hasUnprotectedVolumes,
+  type Inventory,
+  isIngress,
+  isLive,
+  serviceVolumeWarnings,
+  stackOf,
+} from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "./host/check.ts";
 import type { Check, DoctorReport } from "./model.ts";
-import { advise, run } from "./remedy.ts";
+import { advise, joinRemedies, run } from "./remedy.ts";
+import { unsavedSubjectOf } from "./swarm/data.ts";
+import { keepingRemedyOf, savingRemedyOf } from "./swarm/saving-remedies.ts";
 import type { SwarmObjects } from "./swarm/workloads.ts";
 
 export interface ProductionFacts {
@@ -17,7 +28,7 @@ export interface ProductionFacts {
   readonly swarm: SwarmFacts | undefined;
 }
 
-interface SwarmFacts extends SwarmObjects {
+interface SwarmFacts extends SwarmObjects, Partial<Inventory> {
   /** Undefined if backups were never enabled. */
   readonly backupMode?: BackupSettings["mode"] | undefined;
 }
@@ -43,6 +54,7 @@ export function checkProduction({
       managers: checkManagers,
       "size of ingress": checkIngress,
       volumes: checkVolumes,
+      "other data": checkOtherData,
       "one writer": checkWriters,
     }).map(([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const),
     ["backups", swarm ? checkBackups(swarm) : "run this on a manager; without a swarm, see weft backup --list FILE"],
@@ -118,17 +130,41 @@ function checkWriters({ services }: SwarmObjects): Result {
 }
 
 function checkVolumes({ services }: SwarmObjects): Result {
-  const names = unprotectedNamesOf(services);
+  const unprotected = services
+    .filter(({ spec }) => hasUnprotectedVolumes(spec))
+    .map((service) => ({ owner: service.spec?.annotations?.name ?? service.id, stack: stackOf(service) ?? null }));
+  const names = unprotected.map(({ owner }) => owner);
   const problem = cause("WEFT904", "warning", {
     what: "some services would start with an empty volume if their node failed",
     evidence: [`without the label weft.volumes: ${listed(names)}`, "the swarm's backups do not save their volumes"],
-    remedy: advise`${run`docker service update --label-add weft.volumes=keep ${names[0] ?? ""}`}; for a cache, use weft.volumes=ignore`,
+    remedy: advise`${joinRemedies(unprotected.slice(0, maxNamed).map(keepingRemedyOf))}; for a cache, use weft.volumes=ignore`,
   });
-  return { detail: `${names.length} services may lose their data`, problem: names.length > 0 ? problem : undefined };
+  return {
+    detail: `${names.length} services do not keep their volumes`,
+    problem: names.length > 0 ? problem : undefined,
+  };
 }
 
-function checkBackups({ services, backupMode = "off" }: SwarmFacts): Result {
-  const unsaved = unprotectedNamesOf(services);
+/** `checkVolumes` has the volumes that only lack a label. */
+function checkOtherData({ locations = [], uncheckedNodes = [] }: SwarmFacts): Result {
+  const unsaved = locations.filter((one) => isUnsaved(one) && (one.kind !== "volume" || one.ownerKind !== "service"));
+  const unchecked = uncheckedNodes.length === 0 ? "" : `; containers were not checked on ${listed(uncheckedNodes)}`;
+  const [first] = unsaved;
+  const problem =
+    first &&
+    cause("WEFT907", "warning", {
+      what: `${describeData(first)} cannot be backed up where it is`,
+      evidence: unsaved.slice(1, maxNamed).map((one) => `nor can ${describeData(one)}`),
+      remedy: savingRemedyOf(
+        first,
+        unsaved.filter((one) => unsavedSubjectOf(one) === unsavedSubjectOf(first)),
+      ),
+    });
+  return { detail: `${unsaved.length} writable mounts cannot be backed up${unchecked}`, problem };
+}
+
+function checkBackups({ locations = [], backupMode = "off" }: SwarmFacts): Result {
+  const unsaved = locations.filter(isUnsaved).map(describeData);
   const problem = cause("WEFT906", "warning", {
     what: "the swarm makes no backups, so the volumes of a lost host are gone",
     evidence: [`backups are ${backupMode}`],
@@ -138,12 +174,8 @@ function checkBackups({ services, backupMode = "off" }: SwarmFacts): Result {
         : run`weft backups enable REPOSITORY`,
   });
   if (backupMode !== "on") return { detail: `they are ${backupMode}`, problem };
-  const exception = unsaved.length === 0 ? "" : `, but not for the volumes of ${listed(unsaved)}, which are not kept`;
+  const exception = unsaved.length === 0 ? "" : `, but not for ${listed(unsaved)}`;
   return { detail: `they are on${exception}`, problem: undefined };
-}
-
-function unprotectedNamesOf(services: SwarmObjects["services"]): readonly string[] {
-  return services.flatMap(({ id, spec }) => (hasUnprotectedVolumes(spec) ? (spec?.annotations?.name ?? id) : []));
 }
 
 function listed(names: readonly string[]): string {

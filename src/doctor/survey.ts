@@ -44,9 +44,13 @@ export function surveyOfSwarm(outcomes: readonly SwarmOutcome[]): Survey {
   const keyOf = (name: string, subject: string) => `${name}/${subject}`.slice(0, maxKeyLength);
   const made = outcomes.flatMap(({ name, result }) => ("untested" in result ? [] : { name, ...result }));
   const undecided = new Set(made.flatMap((one) => (one.undecided ?? []).map((subject) => keyOf(one.name, subject))));
+  const prefixes = made.flatMap((one) => (one.undecidedPrefixes ?? []).map((prefix) => keyOf(one.name, prefix)));
   return {
     problems: made.flatMap(({ name, causes }) => causes.map((one) => problemOf(keyOf(name, one.subject), one, null))),
-    hasChecked: (key) => !undecided.has(key) && made.some(({ name }) => key.startsWith(`${name}/`)),
+    hasChecked: (key) =>
+      !undecided.has(key) &&
+      !prefixes.some((prefix) => key.startsWith(prefix)) &&
+      made.some(({ name }) => key.startsWith(`${name}/`)),
   };
 }
 

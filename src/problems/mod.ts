@@ -3,6 +3,7 @@
  * the dashboard runs it in the browser at each change, also for a swarm of dockerd.
  */
 export { backupProblemOf } from "./backups.ts";
+export { describeData, isUnsaved } from "./data.ts";
 export { findWorkloadProblems } from "./find.ts";
 export * from "./model.ts";
 export { endedWithHost, hasOutsideCause, stoppedByUser } from "./task-messages.ts";

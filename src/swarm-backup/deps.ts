@@ -10,7 +10,7 @@ export interface SwarmBackupDeps {
   readonly swarm: Swarm;
   /** The backups of this host, whose file format holds the managers' records. */
   readonly backups: Pick<Backups, "takeRecords" | "read" | "occupants" | "restore">;
-  readonly images: Pick<Images, "list" | "toRun" | "save" | "load" | "tag">;
+  readonly images: Pick<Images, "list" | "toRun" | "save" | "load" | "tag" | "distribution">;
   readonly volumes: Pick<HostVolumes, "list" | "stage" | "holdersOf">;
   readonly containers: Pick<Containers, "list" | "execs">;
   readonly copies: Pick<ConsistentCopies, "of">;

@@ -10,6 +10,7 @@ import { dumpVolume } from "./dump.ts";
 import { findIdentical } from "./identical-volumes.ts";
 import { Repository } from "./repository.ts";
 import { openScratch } from "./scratch.ts";
+import { writtenMountsOf } from "./written-mounts.ts";
 
 export function nodeHandlers(deps: SwarmBackupDeps): Omit<NodeHandlers<typeof BackupCalls>, "runJobs"> {
   const { restic, clock } = deps;
@@ -40,6 +41,8 @@ export function nodeHandlers(deps: SwarmBackupDeps): Omit<NodeHandlers<typeof Ba
       );
       return { names, users };
     },
+
+    listWrittenMounts: async () => ({ mounts: writtenMountsOf(deps.containers.list()) }),
 
     async *restoreSnapshot(request, signal) {
       await restoreSnapshot(deps, request, signal);

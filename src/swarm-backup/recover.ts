@@ -2,26 +2,27 @@
 //
 //   no file --- images and records are restored, weftd restarts ---> records
 //   records --- this host is the only manager, backups are held, lost nodes are removed ---> volumes
-//   volumes --- each kept volume is restored ---> no file
+//   volumes --- each service has its data and its image ---> no file
 
-import { readFile, rm } from "node:fs/promises";
-import { join } from "node:path";
-import type { Readable } from "node:stream";
-import * as z from "zod";
+import { rm } from "node:fs/promises";
 import { writeFileAtomic } from "../base/atomic-file.ts";
 import { crashPoint } from "../base/crash-point.ts";
-import { EngineError, messageOf } from "../base/errors.ts";
-import { shell } from "../base/foreign-text.ts";
+import { EngineError } from "../base/errors.ts";
 import { tryParseIp } from "../base/ip.ts";
 import { Secret } from "../base/secret.ts";
-import { type BackupVolume, parseJson, probeHost } from "../swarm/mod.ts";
+import { describeData } from "../problems/mod.ts";
+import { probeHost } from "../swarm/mod.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import type { RecordsEntry, SavedImage } from "./catalogue.ts";
+import type { RecordsEntry } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
-import { imagesInUse, openRecords, readImages } from "./records.ts";
+import { openRecords } from "./records.ts";
+import { completeImages, loadImages } from "./recover-images.ts";
+import { restoreLostVolumes } from "./recover-volumes.ts";
+import { type Recovery, readRecovery, recoveryFileName, recoveryPathIn } from "./recovery-state.ts";
+import { reportRemainingSteps } from "./remaining-steps.ts";
 import type { Repository } from "./repository.ts";
-import { describeSnapshot, restoreVolumes, type Source } from "./restore-volumes.ts";
-import { groupsOf } from "./schedule.ts";
+import { describeSnapshot, type Source } from "./restore-volumes.ts";
+import { newestTimeOf } from "./rounds.ts";
 import { fetchCatalogue, readOverview, requireRepositoryId, storeRepository } from "./settings.ts";
 
 export interface RecoverRequest {
@@ -33,67 +34,72 @@ export interface RecoverRequest {
   readonly report: Report;
 }
 
-const fileName = "recovery.json";
-const recovery = z.object({
-  phase: z.enum(["records", "volumes"]),
-  nodeId: z.string(),
-  entryId: z.string(),
-  isLocked: z.boolean(),
-  atMs: z.number().optional(),
-  keepNodes: z.boolean(),
-});
-type Recovery = z.infer<typeof recovery>;
+/** After `restart`, weftd must restart and get the request again, with this time. */
+export type RecoverResult = { readonly kind: "restart"; readonly atMs: number } | { readonly kind: "done" };
 
-const pathIn = (dataRoot: string) => join(dataRoot, "weft", fileName);
-
-/** Undefined unless a recovery of this host's swarm is unfinished. */
-export async function readRecovery({ dataRoot, swarm }: SwarmBackupDeps): Promise<Recovery | undefined> {
-  const found = recovery.safeParse(parseJson(await readFile(pathIn(dataRoot), "utf8").catch(() => ""))).data;
-  const { state, nodeId } = swarm.info();
-  return state !== "inactive" && (nodeId === "" || nodeId === found?.nodeId) ? found : undefined;
-}
-
-/** @returns `restart` if weftd must restart, and the request be repeated. */
+/** @throws {EngineError} `conflict` while any service lacks its data or its image. */
 export async function recoverSwarm(
   deps: SwarmBackupDeps,
   request: RecoverRequest,
   signal: AbortSignal,
-): Promise<"restart" | "done"> {
+): Promise<RecoverResult> {
   const state = await readRecovery(deps);
-  if (state === undefined) {
-    await restoreRecords(deps, request, signal);
-    return "restart";
-  }
+  if (state === undefined) return { kind: "restart", atMs: await restoreRecords(deps, request, signal) };
   const source = { ...request, catalogue: await fetchCatalogue(deps, request.repository, signal, request.report) };
+  await checkIsSameRecovery(deps, { ...source, state });
   if (state.phase === "records") {
     await takeOverSwarm(deps, { ...request, state }, signal);
-    await writeFileAtomic(pathIn(deps.dataRoot), JSON.stringify({ ...state, phase: "volumes" }));
+    await writeFileAtomic(recoveryPathIn(deps.dataRoot), JSON.stringify({ ...state, phase: "volumes" }));
     crashPoint("recovery.manager");
   }
-  if (state.keepNodes) request.report("no volume was restored; for those on lost nodes, run weft volume restore");
-  const waiting = state.keepNodes ? [] : await restoreLostVolumes(deps, { ...source, atMs: state.atMs }, signal);
-  const saved = source.catalogue.records.find(({ entryId }) => entryId === state.entryId)?.images ?? [];
-  const used = await imagesInUse(deps);
-  // The swarm may have run for a while, so a name that is taken can belong to a newer build.
-  const taken = new Set((await deps.images.list()).flatMap(({ repoTags }) => repoTags));
-  const images = saved
-    .map(({ id, names }) => ({ id, names: names.filter((name) => !taken.has(name)) }))
-    .filter(({ id, names }) => used.ids.has(id) || names.some((name) => used.names.has(name)));
-  const hasImages = await loadImages(deps, { ...request, images }, signal);
-  if (waiting.length > 0 || !hasImages) {
-    const found =
-      waiting.length > 0 ? `the services of ${waiting.join(", ")} wait for their data` : "images are missing";
-    const remedy = "see the reasons above, add the nodes or node labels that they need, and run this command again";
+  const { atMs, keepNodes } = state;
+  if (keepNodes) request.report("no volume was restored; for those on lost nodes, run weft volume restore");
+  const waiting = keepNodes ? [] : await restoreLostVolumes(deps, { ...source, atMs }, signal);
+  const images = source.catalogue.records.find(({ entryId }) => entryId === state.entryId)?.images ?? [];
+  const hasImages = await completeImages(deps, { ...request, images, keepNodes }, signal);
+  for (const location of await deps.swarm.control().dataLocations()) {
+    if (location.state === "left out") request.report(`note: a label left ${describeData(location)} out of backups`);
+  }
+  const problems = [
+    ...(waiting.length > 0
+      ? [
+          `the services of ${waiting.join(", ")} wait for their data (add the nodes or node labels that they need, or change their constraints)`,
+        ]
+      : []),
+    ...(hasImages ? [] : ["images are missing (deploy or load them)"]),
+    ...(await reportRemainingSteps(deps, source)),
+  ];
+  if (problems.length > 0) {
     throw new EngineError(
       "conflict",
-      `the swarm runs, but ${found}: ${waiting.length > 0 ? remedy : "run this command again, or deploy them"}`,
+      `the swarm runs, but ${problems.join(", and ")}: see the reasons above, and then run this command again`,
     );
   }
-  await rm(pathIn(deps.dataRoot));
-  return "done";
+  await rm(recoveryPathIn(deps.dataRoot));
+  return { kind: "done" };
 }
 
-async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, signal: AbortSignal): Promise<void> {
+/** An unfinished rehearsal has older data than a real recovery asks for. */
+async function checkIsSameRecovery(
+  deps: SwarmBackupDeps,
+  { catalogue, atMs, state }: RecoverRequest & Source & { readonly state: Recovery },
+): Promise<void> {
+  const wantedMs = newestTimeOf(catalogue, atMs);
+  if (wantedMs === newestTimeOf(catalogue, state.atMs)) return;
+  // The newer snapshots are this swarm's own.
+  if (state.phase === "volumes" && (await readOverview(deps)).settings.mode === "on") return;
+  const begun = new Date(state.atMs).toISOString();
+  const found = `this host has an unfinished recovery of the state of ${begun}, not that of ${new Date(wantedMs).toISOString()}`;
+  const erase =
+    "docker swarm leave --force && docker ps -aq | xargs -r docker rm -f; docker volume ls -q | xargs -r docker volume rm";
+  throw new EngineError(
+    "conflict",
+    `nothing was restored, because ${found}. To continue it, add --at ${begun}. If it was a rehearsal, first delete all data on this host: ${erase}`,
+  );
+}
+
+/** @returns the time of the newest snapshot that the recovery may use. */
+async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, signal: AbortSignal): Promise<number> {
   const { backups } = deps;
   const { repository, atMs, keepNodes = false, report } = request;
   const occupants = await backups.occupants();
@@ -103,8 +109,8 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
       `nothing was restored, because this host is not empty: it has ${occupants.join(", ")}`,
     );
   }
-  const { records } = await fetchCatalogue(deps, repository, signal, report);
-  const entry = records.findLast(({ timeMs }) => timeMs <= (atMs ?? timeMs));
+  const catalogue = await fetchCatalogue(deps, repository, signal, report);
+  const entry = catalogue.records.findLast(({ timeMs }) => timeMs <= (atMs ?? timeMs));
   if (entry === undefined) {
     throw new EngineError(
       "not-found",
@@ -116,36 +122,27 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
   // An image that fails is tried again at the end, so that it keeps no data from coming back.
   await loadImages(deps, { ...request, images: entry.images }, signal);
   const { nodeId, entryId, isLocked } = entry;
-  const state: Recovery = { phase: "records", nodeId, entryId, isLocked, atMs, keepNodes };
+  const state: Recovery = {
+    phase: "records",
+    nodeId,
+    entryId,
+    isLocked,
+    atMs: newestTimeOf(catalogue, atMs),
+    keepNodes,
+  };
   const { file, keys } = await openRecords(deps, { repository, entry }, signal);
   const { contents } = await backups.restore(
-    { file, keys, notes: new Map([[fileName, JSON.stringify(state)]]) },
+    {
+      file,
+      keys,
+      notes: new Map([[recoveryFileName, JSON.stringify(state)]]),
+      lostHosts: keepNodes ? "managers" : "all",
+    },
     signal,
   );
   const { services, secrets, configs } = contents.swarm;
   report(`restored ${services.length} services, ${secrets} secrets and ${configs} configs`);
-}
-
-/** Loads those that this host lacks, or has without their names. @returns whether it has all. */
-async function loadImages(
-  deps: SwarmBackupDeps,
-  { repository, report, images: all }: RecoverRequest & Pick<RecordsEntry, "images">,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const { images } = deps;
-  const here = await images.list();
-  const missing = all.filter(
-    ({ id, names }) => !here.some((image) => image.id === id && names.every((name) => image.repoTags.includes(name))),
-  );
-  const read = async ({ id, names }: SavedImage, archive: Readable) => {
-    await images.load(archive, () => {}, signal);
-    crashPoint("recovery.image-loaded");
-    for (const name of names) await images.tag(id, name);
-    report(`restored image ${names[0] ?? id}`);
-  };
-  const problems = await readImages(deps, { repository, images: missing, read }, signal);
-  for (const problem of problems) report(problem);
-  return problems.length === 0;
+  return state.atMs;
 }
 
 /** The restored manager has the swarm's keys. It would take the nodes of a swarm that still runs. */
@@ -195,7 +192,7 @@ async function takeOverSwarm(
   const repositoryId = await requireRepositoryId(deps, repository, signal);
   await storeRepository(deps, repository, { ...(await readOverview(deps)).settings, repositoryId, mode: "held" });
   report(`this host is the swarm's only manager, at ${swarm.info().nodeAddress}`);
-  report("backups are held, in case this is a rehearsal; to make them from this swarm, run: weft backups enable");
+  report("backups are held, in case this is a rehearsal; only if the former swarm is lost, run: weft backups enable");
   if (state.keepNodes) return;
   const lost = (await swarm.nodes()).filter(
     ({ id, status }) => id !== state.nodeId && status?.state !== NodeStatus_State.READY,
@@ -203,40 +200,4 @@ async function takeOverSwarm(
   for (const { id } of lost) await swarm.removeNode(id, true);
   if (lost.length > 0)
     report(`removed the lost nodes ${lost.map(({ description }) => description?.hostname).join(", ")}`);
-}
-
-/** One volume that fails stops no other. @returns the names of those that have failed. */
-async function restoreLostVolumes(
-  deps: SwarmBackupDeps,
-  source: Source & { readonly atMs: number | undefined },
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  const failed = new Set<string>();
-  for (const {
-    name,
-    services: [service = ""],
-  } of (await readOverview(deps)).volumes) {
-    // It may have been restored together with an earlier one.
-    const lost = (await readOverview(deps)).volumes.filter(({ hasData }) => !hasData);
-    const volume = lost.find((one) => one.name === name && one.services.includes(service));
-    if (volume === undefined) continue;
-    const together = groupsOf(lost).find((group) => group.includes(volume)) ?? [];
-    const isSaved = (one: BackupVolume) => source.catalogue.volumes.some((entry) => entry.name === one.name);
-    if (!isSaved(volume)) {
-      source.report(
-        `${name} has no snapshot; to start its service without data, run: ${shell`weft volume start-empty ${name}`}`,
-      );
-      if (volume.intervalMs !== undefined) failed.add(name);
-      continue;
-    }
-    const names = together.filter(isSaved).map((one) => one.name);
-    try {
-      await restoreVolumes(deps, { ...source, names, service: names.length === 1 ? service : undefined }, signal);
-    } catch (error) {
-      signal.throwIfAborted();
-      failed.add(name);
-      source.report(`${name}: ${messageOf(error)}`);
-    }
-  }
-  return [...failed];
 }

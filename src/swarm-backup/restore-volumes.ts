@@ -47,11 +47,13 @@ export async function restoreVolumes(
   const chosen = chooseSnapshots(plan, request);
   await checkNode(deps, { ...plan, volumes: chosen, downloaded: [] }, signal);
   for (const { entry } of chosen) reportChoice(deps, { ...request, entry, node: plan.node });
+  await reportOtherReleases(deps, { entries: chosen.map(({ entry }) => entry), report });
   if (request.dryRun === true) return report(`it would be restored on ${plan.node}; nothing was changed`);
   report(`restoring on ${plan.node}`);
   const tag = newSwarmId(deps.random);
   const volumes = chosen.map((one) => ({
     ...one,
+    savedAtMs: one.entry.timeMs,
     restoredAs: one.services.length > 0 ? restoredCopyName(one.name, tag) : one.name,
   }));
   const restored = { ...plan, volumes: volumes.filter(({ services }) => services.length > 0) };
@@ -208,6 +210,18 @@ function reportChoice(
   if (former === undefined) return;
   const found = `${entry.name} was started empty, restored or moved before this snapshot`;
   report(`note: ${found}; for the ${humanSize(former.bytes)} that it had until then, use --at ${timeOf(former)}`);
+}
+
+async function reportOtherReleases(
+  { swarm }: SwarmBackupDeps,
+  { entries, report }: { readonly entries: readonly VolumeEntry[]; readonly report: Report },
+): Promise<void> {
+  const volumes = (await swarm.control().backups())?.volumes ?? [];
+  for (const { name, release } of entries) {
+    const now = volumes.find((volume) => volume.name === name);
+    if (release === undefined || now?.release === undefined || release === now.release) continue;
+    report(`warning: ${name} was saved with release ${release} of ${now.stack}, which runs release ${now.release}`);
+  }
 }
 
 export function describeSnapshot(

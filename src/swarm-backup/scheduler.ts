@@ -13,7 +13,7 @@ import {
 } from "../swarm/mod.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { type JobOutcome, Jobs } from "./jobs.ts";
-import { readRecovery } from "./recover.ts";
+import { readRecovery } from "./recovery-state.ts";
 import { isOutdated, type Job, jobsOf, planJobs, waitsFor } from "./schedule.ts";
 
 /** Not every change that makes a job due is reported, such as a volume's new identity. */

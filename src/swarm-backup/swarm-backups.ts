@@ -5,7 +5,8 @@ import { responseOf } from "./calls.ts";
 import type { Catalogue } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
 import { nodeHandlers } from "./node-handlers.ts";
-import { type RecoverRequest, recoverSwarm } from "./recover.ts";
+import { type RecoverRequest, type RecoverResult, recoverSwarm } from "./recover.ts";
+import { reportRemainingSteps } from "./remaining-steps.ts";
 import type { Repository } from "./repository.ts";
 import { restoreVolumes, type VolumeRestoreRequest } from "./restore-volumes.ts";
 import { Scheduler } from "./scheduler.ts";
@@ -40,8 +41,8 @@ export interface SwarmBackups extends AsyncDisposable {
   restoreVolumes(request: VolumeRestoreRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
   /** @returns the names of the volumes that have their former data again. */
   switchBack(request: SwitchBackRequest, signal: AbortSignal): Promise<readonly string[]>;
-  /** On an empty host. After `restart`, weftd must restart and get the same request again. */
-  recover(request: RecoverRequest, signal: AbortSignal): Promise<"restart" | "done">;
+  /** On an empty host. */
+  recover(request: RecoverRequest, signal: AbortSignal): Promise<RecoverResult>;
 }
 
 export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
@@ -82,8 +83,11 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
       if (error) throw new EngineError("unavailable", error);
     },
     verify: async (request, signal) => verifyBackups(deps, { ...request, ...(await openSource(signal)) }, signal),
-    restoreVolumes: async (request, signal) =>
-      restoreVolumes(deps, { ...request, ...(await openSource(signal, request.report)) }, signal),
+    async restoreVolumes(request, signal) {
+      const source = { ...request, ...(await openSource(signal, request.report)) };
+      await restoreVolumes(deps, source, signal);
+      if (request.dryRun !== true && request.as === undefined) await reportRemainingSteps(deps, source);
+    },
     switchBack: (request, signal) => switchBack(deps, request, signal),
     async recover(request, signal) {
       if (isRecovering) throw new EngineError("conflict", "another recovery is running on this host");

@@ -34,12 +34,14 @@ export {
 export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts";
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
+export { type Inventory, readInventory } from "./read-inventory.ts";
 export {
   type BackupResult,
   type BackupSettings,
   backupResultKind,
   backupSettingsKind,
   backupSettingsName,
+  missingDataKind,
 } from "./resources/backups.ts";
 export { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "./resources/derived.ts";
 export { type FloatingAddress, floatingAddressKind } from "./resources/floating-address.ts";
@@ -77,6 +79,7 @@ export {
 } from "./state/edge-labels.ts";
 export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
 export { managersOnlyLabel } from "./state/managers-only.ts";
+export type { LostHosts } from "./state/objects.ts";
 export { ObjectStore } from "./state/objects.ts";
 export { effectiveNameOf, isOneOff } from "./state/one-off.ts";
 export {
@@ -85,6 +88,7 @@ export {
   policyProblemOf,
   workloadOfService,
 } from "./state/policy.ts";
+export { stackOf } from "./state/releases.ts";
 export { type EditedSwarm, routeImpact, routingState } from "./state/route-openings.ts";
 export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
@@ -92,5 +96,7 @@ export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";
 export { maxIntervalMs, minIntervalMs } from "./volumes/backup-labels.ts";
 export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";
+export type { DataLocation } from "./volumes/inventory.ts";
 export { volumesLeftBehind } from "./volumes/left-behind.ts";
 export { hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
+export { outdatedJobsOf } from "./volumes/outdated-jobs.ts";

@@ -10,6 +10,7 @@ import type { LeaderJobs } from "./leader-jobs.ts";
 import type { Resource, ResourceKind } from "./resources/kind.ts";
 import type { NodeResources } from "./resources/table.ts";
 import type { BackupOverview, BackupStatus } from "./volumes/backups.ts";
+import type { DataLocation } from "./volumes/inventory.ts";
 
 /**
  * This node's part in a swarm, for the API. Objects are swarmkit's messages, as stored and sent; `api/` converts them
@@ -150,6 +151,7 @@ export interface ServiceRecords {
   followDrain(nodeId: string, signal: AbortSignal): AsyncIterable<DrainStatus>;
   /** With `wait`, resolves when the move has ended. */
   volumeMove(id: string, options: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus>;
+  dataLocations(): Promise<readonly DataLocation[]>;
   /** Undefined if backups were never enabled. */
   backups(): Promise<BackupOverview | undefined>;
   /** Changes nothing. @throws {EngineError} if the volumes' services could not start with restored ones. */
@@ -279,6 +281,8 @@ export interface VolumeStatus {
   readonly move: VolumeMoveStatus | null;
   /** Null unless the swarm has backups and a service keeps this copy. */
   readonly backup: BackupStatus | null;
+  /** Set if it was kept, and all its services are removed. */
+  readonly isOrphaned?: true;
   readonly taskNode: string | null;
   /** The other nodes that have a volume of this name. */
   readonly otherCopies: readonly string[];
@@ -344,6 +348,8 @@ export interface RestoredVolumes extends Pick<RestorePlan, "sourceId" | "nodeId"
   readonly volumes: readonly {
     readonly name: string;
     readonly restoredAs: string;
+    /** The time of the snapshot. Managers of 0.4.0 do not send it. */
+    readonly savedAtMs?: number | undefined;
     readonly services: readonly string[];
   }[];
 }

@@ -41,7 +41,12 @@ export const targets: readonly Target[] = [
   },
   { folder: "manager/volumes/moves", sources: ["phases"], tests: ["phases"] },
   { folder: "manager/volumes/restores", sources: ["plan", "switch"], tests: ["*"] },
-  { folder: "swarm-backup", sources: ["retention"], tests: ["retention"] },
-  { folder: "deploy/plan", sources: ["handovers", "plan"], tests: ["handovers", "plan"] },
+  {
+    folder: "swarm-backup",
+    sources: ["identical-volumes", "retention", "rounds"],
+    tests: ["rounds", "retention", "node-handlers"],
+  },
+  { folder: "node/tasks", sources: ["task-volumes"], tests: ["task-volumes"] },
+  { folder: "deploy/plan", sources: ["handovers", "plan", "unconfirmed"], tests: ["handovers", "plan", "unconfirmed"] },
   { folder: "deploy/rollout", sources: ["rollback"], tests: ["rollback"] },
 ];

@@ -141,6 +141,7 @@ export const underlayBody = z.object({
   allowsPartial: z.boolean().optional(),
 });
 
+export const acceptDataBody = z.strictObject({ service: z.string().min(1) });
 export const volumeBody = z.strictObject({ name: z.string().min(1), service: z.string().min(1).optional() });
 export const useVolumeBody = volumeBody.extend({ node: z.string().min(1) });
 export const switchBackBody = useVolumeBody.omit({ name: true }).extend({

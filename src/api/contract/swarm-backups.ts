@@ -16,6 +16,18 @@ export const backupStatus = namedObject("BackupStatus", {
 });
 export type BackupStatus = JsonOf<typeof backupStatus>;
 
+const dataLocation = namedObject("DataLocation", {
+  kind: z.string().describe("Such as `host path` or `volume`. Only a `kept volume` can be saved."),
+  source: z.string().describe("The volume's name or the host's path."),
+  target: z.string().describe("The path in the container."),
+  owner: z.string(),
+  ownerKind: z.enum(["container", "removed service", "service"]),
+  stack: z.string().nullable(),
+  nodes: z.array(z.string()),
+  state: z.enum(["left out", "not saved", "saved"]),
+  isMissing: z.boolean().describe("Whether the service waits, because this data was lost with its node."),
+});
+
 const swarmBackups = namedObject("SwarmBackups", {
   mode: z.enum(["held", "off", "on"]).describe("They are `held` if another swarm may be writing to the repository."),
   repository: z.string().nullable().describe("Without its password. Null if the secret that has it was removed."),
@@ -31,6 +43,8 @@ const swarmBackups = namedObject("SwarmBackups", {
   ),
   records: backupStatus,
   prune: backupStatus.describe("The removal of expired snapshots."),
+  locations: z.array(dataLocation).optional().describe("Everything that services and running containers can write to."),
+  uncheckedNodes: z.array(z.string()).optional().describe("The nodes whose containers are missing in `locations`."),
 });
 export type SwarmBackupsStatus = JsonOf<typeof swarmBackups>;
 
@@ -39,6 +53,7 @@ const progress = namedObject("BackupProgress", {
     .enum(["done", "failed", "restarting", "running"])
     .describe("It is `running` in all lines but the last. After `restarting`, repeat the request when weftd is back."),
   message: z.string().describe("A step, or the reason of the failure, in human-readable form."),
+  at: z.string().optional().describe("With `restarting`: the value of `at` for the repeated request."),
   snapshot: z
     .object({ volume: z.string(), time: z.string(), node: z.string() })
     .optional()

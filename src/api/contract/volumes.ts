@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { drainBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "./bodies.ts";
+import { acceptDataBody, drainBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 import { backupStatus } from "./swarm-backups.ts";
 
@@ -47,6 +47,7 @@ const volumeStatus = namedObject("VolumeStatus", {
     .nullable()
     .optional()
     .describe("Null unless the swarm has backups and a service keeps this copy."),
+  isOrphaned: z.boolean().optional().describe("Whether it was kept, and all its services are removed."),
   taskNode: z.string().nullable(),
   otherCopies: z.array(z.string()).describe("The other nodes that have a volume of this name."),
   divergedCopies: z
@@ -96,6 +97,11 @@ export const volumeOperations = {
     summary: "Let waiting tasks start with an empty volume",
     body: volumeBody,
     response: z.array(volumeStatus),
+  },
+  "POST /weft/volumes/accept": {
+    summary: "Start a service that waits for data which was not backed up",
+    body: acceptDataBody,
+    response: z.object({ sources: z.array(z.string()).describe("The volumes and paths for which it has waited.") }),
   },
   "POST /weft/drain": {
     summary: "Drain a node, and stream the progress until its tasks and kept volumes have left",

@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { AsyncQueue } from "../../base/async.ts";
 import { EngineError } from "../../base/errors.ts";
+import { readInventory } from "../../swarm/mod.ts";
 import { type Report, Repository } from "../../swarm-backup/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import {
@@ -24,7 +25,7 @@ type Progress = ResponseOf<"POST /weft/backups/run">;
 export const weftSwarmBackupRoutes: readonly Route[] = [
   jsonRoute("GET /weft/backups", async (call, modules) => {
     await modules.swarm.checkRecords(call.gone);
-    return await statusOf(modules);
+    return await statusOf(modules, call.gone);
   }),
   jsonRoute("POST /weft/backups/probe", async (call, { swarmBackups }) => {
     const { repository } = await bodyOf(call, backupsProbeBody);
@@ -34,11 +35,11 @@ export const weftSwarmBackupRoutes: readonly Route[] = [
     const { repository, ...settings } = await bodyOf(call, backupsEnableBody);
     await modules.swarm.checkRecords(call.gone);
     await modules.swarmBackups.enable({ ...settings, repository: repository && new Repository(repository) }, call.gone);
-    return await statusOf(modules);
+    return await statusOf(modules, call.gone);
   }),
-  jsonRoute("POST /weft/backups/disable", async (_call, modules) => {
+  jsonRoute("POST /weft/backups/disable", async (call, modules) => {
     await modules.swarmBackups.disable();
-    return await statusOf(modules);
+    return await statusOf(modules, call.gone);
   }),
   jsonRoute("GET /weft/backups/snapshots", async (call, { swarmBackups }) => {
     const warnings: string[] = [];
@@ -71,9 +72,10 @@ export const weftSwarmBackupRoutes: readonly Route[] = [
       const { repository, at, ...options } = await bodyOf(call, backupsRecoverBody);
       const request = { ...options, repository: new Repository(repository), atMs: timeOf(at) };
       return await progressOf(async (report) => {
-        if ((await swarmBackups.recover({ ...request, report }, call.gone)) === "done") return "done";
+        const result = await swarmBackups.recover({ ...request, report }, call.gone);
+        if (result.kind === "done") return undefined;
         restartAfterResponse(call, backups);
-        return "restarting";
+        return new Date(result.atMs).toISOString();
       });
     },
   }),
@@ -87,7 +89,7 @@ export const weftSwarmBackupRoutes: readonly Route[] = [
   }),
 ];
 
-async function statusOf({ swarmBackups }: ApiModules) {
+async function statusOf({ swarm, swarmBackups }: ApiModules, signal: AbortSignal) {
   const { settings, repository, volumes, records, prune } = await swarmBackups.status();
   return {
     mode: settings.mode,
@@ -99,10 +101,14 @@ async function statusOf({ swarmBackups }: ApiModules) {
       .sort((a, b) => (a.name < b.name ? -1 : 1)),
     records: records.status,
     prune: prune.status,
+    ...(await readInventory(swarm, signal)),
   };
 }
 
-/** A failure before the first step is the response's status. A later one is its last line. */
+/**
+ * A failure before the first step is the response's status. A later one is its last line.
+ * @param work returns the time for the next request if weftd restarts.
+ */
 async function progressOf(work: (report: Report) => Promise<unknown>): Promise<Reply> {
   const lines = new AsyncQueue<Progress>();
   const begun = Promise.withResolvers<void>();
@@ -113,7 +119,8 @@ async function progressOf(work: (report: Report) => Promise<unknown>): Promise<R
   await Promise.race([begun.promise, ended]);
   const last = ended
     .then(
-      (result) => lines.push({ state: result === "restarting" ? result : "done", message: "" }),
+      (at) =>
+        lines.push(typeof at === "string" ? { state: "restarting", message: "", at } : { state: "done", message: "" }),
       (error: unknown) => {
         if (!(error instanceof EngineError)) throw error;
         lines.push({ state: "failed", message: error.message });

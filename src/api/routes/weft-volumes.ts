@@ -1,9 +1,9 @@
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
-import type { Swarm, VolumeStatus } from "../../swarm/mod.ts";
+import { missingDataKind, type Swarm, type VolumeStatus } from "../../swarm/mod.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import type { Call, Route } from "../call.ts";
-import { moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
+import { acceptDataBody, moveVolumeBody, switchBackBody, useVolumeBody, volumeBody } from "../contract/bodies.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
 import { jsonRoute } from "./contract-route.ts";
@@ -24,6 +24,15 @@ export const weftVolumeRoutes: readonly Route[] = [
     const request = await bodyOf(call, switchBackBody);
     await swarm.checkRecords(call.gone);
     return { names: await swarmBackups.switchBack(request, call.gone) };
+  }),
+  jsonRoute("POST /weft/volumes/accept", async (call, { swarm }) => {
+    const { service } = await bodyOf(call, acceptDataBody);
+    await swarm.checkRecords(call.gone);
+    const control = swarm.control();
+    const name = (await control.findService(service)).spec?.annotations?.name;
+    const missing = (await control.resources(missingDataKind)).find((one) => one.name === name);
+    if (missing !== undefined) await control.removeResource(missingDataKind.name, missing.name);
+    return missing?.value ?? { sources: [] };
   }),
   jsonRoute("POST /weft/volumes/move", async (call, { swarm }) => {
     const control = swarm.control();

@@ -1,8 +1,10 @@
 // A stack in the shapes of Docker's API. Objects name each other by name; `plan/` puts in the ids.
+
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { contentLabel } from "../../base/content-manifest.ts";
 import { getOwn } from "../../base/records.ts";
+import { isSystemPath } from "../../base/system-paths.ts";
 import type { LocalPath } from "../compose/local-paths.ts";
 import type { Finding, Project } from "../compose/model.ts";
 
@@ -220,12 +222,9 @@ export function isWithin(path: string, directory: string): boolean {
   return path === directory || path.startsWith(`${directory}/`);
 }
 
-/** Sockets, devices and the time zone are often mounted without `:ro`, and hold no data. */
-const systemPaths = /^\/(?:dev|proc|sys|etc\/localtime|etc\/timezone)(?:\/|$)|\.sock$/;
-
 /** Whether a task can write files there that outlive it. */
 export function holdsData({ Type, Source = "", ReadOnly }: Mount): boolean {
-  return ReadOnly !== true && (Type === "bind" ? !systemPaths.test(Source) : Type === "volume" && Source !== "");
+  return ReadOnly !== true && (Type === "bind" ? !isSystemPath(Source) : Type === "volume" && Source !== "");
 }
 
 /** Whether several tasks of a service with these labels may use the volume at once. A slot's own volume is not shared. */

@@ -82,6 +82,6 @@ function held(): Cause {
   return cause("WEFT643", "warning", {
     what: "no backups are made, because this swarm was restored or another one has used the repository",
     evidence: [],
-    remedy: advise`first restore the volumes of which ${run`weft backups ls`} has newer data; then, to take the repository over, run: ${run`weft backups enable`}`,
+    remedy: advise`in a rehearsal, leave them held; only if this swarm replaces the other one, whose backups then stop: restore the volumes of which ${run`weft backups ls`} has newer data, and run: ${run`weft backups enable`}`,
   });
 }

@@ -25,6 +25,8 @@ export interface SwarmResult {
   readonly causes: readonly SwarmCause[];
   /** The subjects about which nothing can be said now. A problem of such a subject has not ended. */
   readonly undecided?: readonly string[];
+  /** The same for all subjects that begin with one of these. */
+  readonly undecidedPrefixes?: readonly string[];
 }
 
 export interface SwarmCause extends Cause {

@@ -1,6 +1,7 @@
 import { messageOf } from "../../base/errors.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
+import { dataCheck } from "./data.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
 import { leaderJobsCheck } from "./leader-jobs.ts";
 import { namesCheck } from "./names.ts";
@@ -13,6 +14,7 @@ export const swarmChecks: readonly SwarmCheck[] = [
   nodesCheck,
   leaderJobsCheck,
   serviceVolumesCheck,
+  dataCheck,
   httpRoutesCheck,
   workloadCheck,
   namesCheck,

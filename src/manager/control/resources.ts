@@ -1,6 +1,6 @@
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
-import { backupResultKind, backupSettingsKind } from "../../swarm/resources/backups.ts";
+import { backupResultKind, backupSettingsKind, missingDataKind } from "../../swarm/resources/backups.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, parseJson, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
 import { peerKind } from "../../swarm/resources/peer.ts";
@@ -30,6 +30,7 @@ const rules: readonly KindRule[] = [
   ruleFor(policyLockKind, { admit: (_draft, { value, existing }) => existing ?? value }),
   ruleFor(backupSettingsKind, { admit: (_draft, { value }) => value }),
   ruleFor(backupResultKind, { admit: (_draft, { value }) => value }),
+  ruleFor(missingDataKind, { admit: (_draft, { value }) => value }),
   ruleFor(peerKind, { admit: admitPeer }),
   ruleFor(floatingAddressKind, { admit: admitFloatingAddress, checkRemoval: checkAddressIsUnused }),
 ];

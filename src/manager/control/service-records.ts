@@ -15,6 +15,7 @@ import type {
   VolumeStatus,
 } from "../../swarm/swarm.ts";
 import { type BackupOverview, backupOverviewOf } from "../../swarm/volumes/backups.ts";
+import { type DataLocation, dataLocationsOf } from "../../swarm/volumes/inventory.ts";
 import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -100,6 +101,10 @@ export class CopiedRecords implements ServiceRecords {
 
   volumeMove(id: string, { wait }: { readonly wait: boolean }, signal: AbortSignal): Promise<VolumeMoveStatus> {
     return findMove(this.#objects, { id, wait }, signal);
+  }
+
+  async dataLocations(): Promise<readonly DataLocation[]> {
+    return dataLocationsOf(this.#objects);
   }
 
   async backups(): Promise<BackupOverview | undefined> {

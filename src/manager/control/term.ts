@@ -22,6 +22,7 @@ import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { VolumeMover } from "../volumes/moves/mover.ts";
 import { holdBackups } from "../volumes/restores/hold-backups.ts";
+import { recoverServices } from "../volumes/restores/lost-hosts.ts";
 import { VolumeTracker } from "../volumes/tracker.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
@@ -97,8 +98,9 @@ export class Term implements LeaderDependencies, Disposable {
 
   async start(): Promise<void> {
     const options = this.#options;
-    await options.objects.afterRestore(async () => {
+    await options.objects.afterRestore(async (lost) => {
       await options.objects.write(holdBackups);
+      if (lost !== undefined) await recoverServices(options.objects, { nodeId: options.nodeId, lost });
       await this.volumes.awaitReports();
     });
     await this.dispatcher.start();

@@ -11,6 +11,7 @@ import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
+import { missingDataReason } from "../../swarm/volumes/missing-data.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { awaitReportsForNew } from "../volumes/awaited-reports.ts";
@@ -81,7 +82,7 @@ export class Scheduler implements Disposable {
         const [had, has] = [change.before, change.after].map((one) => hasPolicy(one?.spec?.annotations?.labels ?? {}));
         hasMoreCapacity ||= had === true && has === false;
         hasMoreCapacity ||= holdingLabelsOf(change.before) !== holdingLabelsOf(change.after);
-      } else if (change.kind === "volume" || change.kind === "move") {
+      } else if (change.kind === "volume" || change.kind === "move" || (change.kind === "resource" && !change.after)) {
         hasMoreCapacity = true;
       } else if (change.kind === "task") {
         // There is no short cut here, because every change must be counted.
@@ -144,6 +145,11 @@ export class Scheduler implements Disposable {
   #place(draft: Draft, group: readonly Task[], tried: Set<string>): void {
     const [first] = group;
     if (first === undefined) return;
+    const missing = missingDataReason(draft, first);
+    if (missing !== undefined) {
+      for (const task of group) this.#refuse(draft, task, missing);
+      return;
+    }
     if (first.nodeId !== "") {
       this.#confirm(draft, first, tried);
       return;

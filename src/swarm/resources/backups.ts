@@ -46,6 +46,19 @@ export type BackupResult = z.infer<typeof result>;
 /** Named by `resultNameOf` for a volume, or `records` or `prune`. */
 export const backupResultKind: ResourceKind<BackupResult> = { name: "backup-result", noun: "backup", schema: result };
 
+const missingData = z.object({ sources: z.array(z.string()) });
+
+/** Named by a service. It lists the sources of its mounts whose data was lost with a node and is in no backup. */
+export const missingDataKind: ResourceKind<z.infer<typeof missingData>> = {
+  name: "missing-data",
+  noun: "waiting service",
+  schema: missingData,
+};
+
+export function missingDataOf(view: Pick<View, "get">, service: string): readonly string[] {
+  return read(view, missingDataKind, service)?.sources ?? [];
+}
+
 /** The identity tells unrelated volumes of one name apart. It is hashed because names of resources are short. */
 export function resultNameOf(volume: string, identityId: string): string {
   return createHash("sha256").update(`${volume} ${identityId}`).digest("hex").slice(0, 32);

@@ -44,6 +44,9 @@ interface PendingWrite {
   readonly done: PromiseWithResolvers<unknown>;
 }
 
+/** The hosts whose disks are gone when a swarm is recovered from its repository. */
+export type LostHosts = "all" | "managers";
+
 const restoredKey = `${prefix}/restored`;
 
 /**
@@ -124,15 +127,17 @@ export class ObjectStore implements ClaimsView, Disposable {
   }
 
   /** Notes that a manager's records come from a backup. This needs no key, so it works for a locked swarm too. */
-  static async markRestored(store: Store): Promise<void> {
+  static async markRestored(store: Store, lost?: LostHosts): Promise<void> {
     if ((await store.get(versionKey)) === undefined) return;
-    await store.commit([{ kind: "put", key: restoredKey, value: new Uint8Array() }]);
+    await store.commit([{ kind: "put", key: restoredKey, value: new TextEncoder().encode(lost) }]);
   }
 
   /** Runs `act` if the records come from a backup, and it has not succeeded since. */
-  async afterRestore(act: () => Promise<void>): Promise<void> {
-    if ((await this.#store.get(restoredKey)) === undefined) return;
-    await act();
+  async afterRestore(act: (lost: LostHosts | undefined) => Promise<void>): Promise<void> {
+    const mark = await this.#store.get(restoredKey);
+    if (mark === undefined) return;
+    const lost = new TextDecoder().decode(mark.value);
+    await act(lost === "all" || lost === "managers" ? lost : undefined);
     await this.#store.commit([{ kind: "delete", key: restoredKey }]);
   }
 

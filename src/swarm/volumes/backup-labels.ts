@@ -1,10 +1,12 @@
 // Reads what a service's labels say about the backups of its kept volumes.
+import { posix } from "node:path";
 import { EngineError } from "../../base/errors.ts";
 import { parseGoDuration } from "../../base/go-values.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { type Mount, Mount_Type } from "../../wire/gen/swarm_types_pb.ts";
 import { serviceLabels } from "../service-labels.ts";
-import { keptVolumesOf, localMountsOf } from "./mounts.ts";
+import { keptVolumesOf, localMountsOf, plannedVolumesOf } from "./mounts.ts";
 
 export interface BackupLabels {
   readonly isOff: boolean;
@@ -33,6 +35,25 @@ export function backupLabelsOf(spec: ServiceSpec | undefined): BackupLabels {
     maxPauseMs: duration(backupMaxPause, 1, maxPauseMs),
     dump: text(backupDump).trim() || undefined,
   };
+}
+
+/** Whether the user has said that a mount of a service or container needs no backup. */
+export function isLeftOut(
+  labels: Readonly<Record<string, string>> | undefined,
+  { type, target }: Pick<Mount, "type" | "target">,
+): boolean {
+  if (getOwn(labels, backup) === "off") return true;
+  if (type === Mount_Type.VOLUME && getOwn(labels, serviceLabels.volumes) === "ignore") return true;
+  const excluded = getOwn(labels, serviceLabels.backupExclude)?.split(",") ?? [];
+  return excluded.some((path) => posix.resolve("/", path.trim()) === posix.resolve("/", target));
+}
+
+/** Whether the service mounts the volume, and only at paths that need no backup. */
+export function excludesVolume(spec: ServiceSpec | undefined, name: string): boolean {
+  const labels = spec?.annotations?.labels;
+  if (spec === undefined || getOwn(labels, serviceLabels.backupExclude) === undefined) return false;
+  const mounts = localMountsOf(spec, spec.task).filter((mount) => plannedVolumesOf(spec, [mount]).includes(name));
+  return mounts.length > 0 && mounts.every((mount) => isLeftOut(labels, mount));
 }
 
 /** @throws {EngineError} `invalid` if a label would have no effect. */

@@ -16,7 +16,7 @@ import {
 import type { View } from "../state/objects.ts";
 import { isOneOff } from "../state/one-off.ts";
 import { releasesByStack, stackOf } from "../state/releases.ts";
-import { backupLabelsOf, writtenVolumesOf } from "./backup-labels.ts";
+import { backupLabelsOf, excludesVolume, writtenVolumesOf } from "./backup-labels.ts";
 import { claimOn, dataProblemOf, hasIdentityOf } from "./claims.ts";
 import { bindingsAt, copyOn, describeLocation, hostnameIn, volumeRecordOf } from "./locations.ts";
 import { boundVolumesOf, keepsVolumes, keptVolumesOf } from "./mounts.ts";
@@ -118,7 +118,9 @@ function backupVolumeOf(view: View, { settings, releases, volume, nodeId, servic
   const [name, record] = [volume.id, volumeRecordOf(view, volume.id)];
   const claim = claimOn({ name, record }, nodeId);
   const { identity } = claim;
-  const wanting = services.map((one) => ({ ...backupLabelsOf(one.spec), service: one })).filter(({ isOff }) => !isOff);
+  const wanting = services
+    .map((one) => ({ ...backupLabelsOf(one.spec), service: one }))
+    .filter(({ isOff, service }) => !isOff && !excludesVolume(service.spec, name));
   const intervals = wanting.map(({ intervalMs }) => intervalMs ?? settings.intervalMs);
   const pauses = wanting.flatMap(({ maxPauseMs }) => maxPauseMs ?? []);
   const writers = services.filter((service) => writesTo(view, service, name));

@@ -5,7 +5,7 @@ import { TemplateError, TemplateExpander } from "../../base/go-template/mod.ts";
 import { getOwn } from "../../base/records.ts";
 import { isMountedVolume, isVolumeName } from "../../engine/mod.ts";
 import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
-import type { ServiceSpec, TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { type ServiceSpec, type TaskSpec, TaskSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { runsAtMostOne } from "../at-most-one.ts";
 import { serviceLabels } from "../service-labels.ts";
@@ -59,9 +59,13 @@ export function hostPathsOf(task: Task): readonly string[] {
     .filter((path) => path.startsWith("/"));
 }
 
-/** The names of the bound volumes of a service's first slots, whether or not it has had a task. */
-export function plannedVolumesOf(spec: ServiceSpec): readonly string[] {
-  return exampleTasks(spec).flatMap((task) => boundVolumesOf(spec, task));
+/**
+ * The names of the bound volumes of a service's first slots, whether or not it has had a task.
+ * @param mounts limits the result to these of its mounts.
+ */
+export function plannedVolumesOf(spec: ServiceSpec, mounts = containerOf(spec.task)?.mounts ?? []): readonly string[] {
+  const own = create(TaskSpecSchema, { runtime: { case: "container", value: { mounts } } });
+  return exampleTasks(spec).flatMap((task) => boundVolumesOf(spec, { ...task, spec: own }));
 }
 
 export function keptVolumesOf(spec: ServiceSpec): readonly string[] {

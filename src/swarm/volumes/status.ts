@@ -7,6 +7,7 @@ import { isLive, stateOf } from "../state/tasks.ts";
 import type { VolumeStatus } from "../swarm.ts";
 import { backupVolumesOf } from "./backups.ts";
 import { dataProblemOf, hasIdentityOf } from "./claims.ts";
+import { orphanedVolumesOf } from "./inventory.ts";
 import {
   bindingsAt,
   describeLocation,
@@ -53,12 +54,14 @@ export function volumeStatusesOf(view: View): readonly VolumeStatus[] {
   const setAside = setAsideCopiesOf(view);
   const leftovers = leftoverCopiesOf(view);
   const backups = new Map(backupVolumesOf(view).map(({ name, nodeId, status }) => [`${name} ${nodeId}`, status]));
+  const orphaned = new Set(orphanedVolumesOf(view).map(({ source }) => source));
   const add = (use: VolumeUse, task?: Task) => {
     const supersededCopies = supersededCopiesOf(view, use, setAside.get(use.name) ?? []);
     const leftoverCopies = leftovers.get(use.name) ?? [];
     statuses.set(`${use.name} ${use.binding.service}`, {
       ...statusOf(view, use, task),
       backup: backups.get(`${use.name} ${use.binding.location?.nodeId}`) ?? null,
+      ...(orphaned.has(use.name) && { isOrphaned: true }),
       supersededCopies,
       leftoverCopies,
     });

@@ -10,7 +10,7 @@ test("a backup shows its age, and is good only while further ones are made", () 
     [{ ...good, savedAt: null, overdueAt: "2027-01-05T12:00:00Z" }, "trouble", "none, overdue"],
     [{ ...good, overdueAt: null }, "off", "5 min ago"],
     [{ ...good, savedAt: null }, "off", "none"],
-    [null, "off", "none"],
+    [null, "off", "not saved"],
   ] as const) {
     assert.deepEqual(lastBackupOf({ backup }, Date.parse("2027-01-05T12:00:00Z")), { tone, text });
   }

@@ -7,7 +7,7 @@ export function lastBackupOf(
   { backup }: Pick<VolumeStatus, "backup">,
   nowMs: number,
 ): { readonly tone: "good" | "warning" | "trouble" | "off"; readonly text: string } {
-  if (!backup) return { tone: "off", text: "none" };
+  if (!backup) return { tone: "off", text: "not saved" };
   const { savedAt, overdueAt } = backup;
   const age = savedAt === null ? "none" : `${duration(nowMs - Date.parse(savedAt))} ago`;
   const problem = backupProblemOf(backup, nowMs);

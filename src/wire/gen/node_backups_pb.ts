@@ -17,7 +17,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_backups.proto.
  */
 export const file_node_backups: GenFile = /*@__PURE__*/
-  fileDesc("ChJub2RlX2JhY2t1cHMucHJvdG8SCXdlZnQubm9kZSKjAQoKUmVwb3NpdG9yeRIVCghsb2NhdGlvbhgBIAEoCUIDgAEBEhUKCHBhc3N3b3JkGAIgASgJQgOAAQESEQoJczNfa2V5X2lkGAMgASgJEhYKCXMzX3NlY3JldBgEIAEoCUIDgAEBEhEKCXMzX3JlZ2lvbhgFIAEoCRIUCgdzc2hfa2V5GAYgASgJQgOAAQESEwoLa25vd25faG9zdHMYByABKAkiqwIKElNhdmVWb2x1bWVzUmVxdWVzdBI1Cgd2b2x1bWVzGAEgAygLMiQud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVxdWVzdC5Wb2x1bWUSFAoMbWF4X3BhdXNlX21zGAIgASgBEjAKBGR1bXAYAyABKAsyIi53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0LkR1bXAaaQoGVm9sdW1lEgwKBG5hbWUYASABKAkSJgoIaWRlbnRpdHkYAiABKAsyFC53ZWZ0LlZvbHVtZUlkZW50aXR5EikKCnJlcG9zaXRvcnkYAyABKAsyFS53ZWZ0Lm5vZGUuUmVwb3NpdG9yeRorCgREdW1wEhIKCnNlcnZpY2VfaWQYASABKAkSDwoHY29tbWFuZBgCIAEoCSKUAgoTU2F2ZVZvbHVtZXNSZXNwb25zZRI6CglzbmFwc2hvdHMYASADKAsyJy53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXNwb25zZS5TbmFwc2hvdBIXCg9jb3BpZWRfYWZ0ZXJfbXMYAiABKAEapwEKCFNuYXBzaG90EgwKBG5hbWUYASABKAkSCgoCaWQYAiABKAkSDQoFYnl0ZXMYAyABKAESQwoGbGFiZWxzGAQgAygLMjMud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UuU25hcHNob3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLUAQoWUmVzdG9yZVNuYXBzaG90UmVxdWVzdBIpCgpyZXBvc2l0b3J5GAEgASgLMhUud2VmdC5ub2RlLlJlcG9zaXRvcnkSEwoLc25hcHNob3RfaWQYAiABKAkSDAoEbmFtZRgDIAEoCRI9CgZsYWJlbHMYBCADKAsyLS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdC5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIiMKEkZpbmRWb2x1bWVzUmVxdWVzdBINCgVuYW1lcxgBIAMoCSKPAQoTRmluZFZvbHVtZXNSZXNwb25zZRINCgVuYW1lcxgBIAMoCRIyCgV1c2VycxgCIAMoCzIjLndlZnQubm9kZS5GaW5kVm9sdW1lc1Jlc3BvbnNlLlVzZXIaNQoEVXNlchIOCgZ2b2x1bWUYASABKAkSDAoEbmFtZRgCIAEoCRIPCgd0YXNrX2lkGAMgASgJIh4KDlJ1bkpvYnNSZXF1ZXN0EgwKBGtleXMYASADKAkiMwoPUnVuSm9ic1Jlc3BvbnNlEg4KBmVycm9ycxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCTLXAgoLQmFja3VwQ2FsbHMSVAoLU2F2ZVZvbHVtZXMSHS53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0Gh4ud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UiBIC1GAEwARJUCg9SZXN0b3JlU25hcHNob3QSIS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYATABElIKC0ZpbmRWb2x1bWVzEh0ud2VmdC5ub2RlLkZpbmRWb2x1bWVzUmVxdWVzdBoeLndlZnQubm9kZS5GaW5kVm9sdW1lc1Jlc3BvbnNlIgSAtRgBEkgKB1J1bkpvYnMSGS53ZWZ0Lm5vZGUuUnVuSm9ic1JlcXVlc3QaGi53ZWZ0Lm5vZGUuUnVuSm9ic1Jlc3BvbnNlIgSAtRgBMAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty, file_volumes]);
+  fileDesc("ChJub2RlX2JhY2t1cHMucHJvdG8SCXdlZnQubm9kZSKjAQoKUmVwb3NpdG9yeRIVCghsb2NhdGlvbhgBIAEoCUIDgAEBEhUKCHBhc3N3b3JkGAIgASgJQgOAAQESEQoJczNfa2V5X2lkGAMgASgJEhYKCXMzX3NlY3JldBgEIAEoCUIDgAEBEhEKCXMzX3JlZ2lvbhgFIAEoCRIUCgdzc2hfa2V5GAYgASgJQgOAAQESEwoLa25vd25faG9zdHMYByABKAkiqwIKElNhdmVWb2x1bWVzUmVxdWVzdBI1Cgd2b2x1bWVzGAEgAygLMiQud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVxdWVzdC5Wb2x1bWUSFAoMbWF4X3BhdXNlX21zGAIgASgBEjAKBGR1bXAYAyABKAsyIi53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0LkR1bXAaaQoGVm9sdW1lEgwKBG5hbWUYASABKAkSJgoIaWRlbnRpdHkYAiABKAsyFC53ZWZ0LlZvbHVtZUlkZW50aXR5EikKCnJlcG9zaXRvcnkYAyABKAsyFS53ZWZ0Lm5vZGUuUmVwb3NpdG9yeRorCgREdW1wEhIKCnNlcnZpY2VfaWQYASABKAkSDwoHY29tbWFuZBgCIAEoCSKUAgoTU2F2ZVZvbHVtZXNSZXNwb25zZRI6CglzbmFwc2hvdHMYASADKAsyJy53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXNwb25zZS5TbmFwc2hvdBIXCg9jb3BpZWRfYWZ0ZXJfbXMYAiABKAEapwEKCFNuYXBzaG90EgwKBG5hbWUYASABKAkSCgoCaWQYAiABKAkSDQoFYnl0ZXMYAyABKAESQwoGbGFiZWxzGAQgAygLMjMud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UuU25hcHNob3QuTGFiZWxzRW50cnkaLQoLTGFiZWxzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASLUAQoWUmVzdG9yZVNuYXBzaG90UmVxdWVzdBIpCgpyZXBvc2l0b3J5GAEgASgLMhUud2VmdC5ub2RlLlJlcG9zaXRvcnkSEwoLc25hcHNob3RfaWQYAiABKAkSDAoEbmFtZRgDIAEoCRI9CgZsYWJlbHMYBCADKAsyLS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdC5MYWJlbHNFbnRyeRotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIiMKEkZpbmRWb2x1bWVzUmVxdWVzdBINCgVuYW1lcxgBIAMoCSKPAQoTRmluZFZvbHVtZXNSZXNwb25zZRINCgVuYW1lcxgBIAMoCRIyCgV1c2VycxgCIAMoCzIjLndlZnQubm9kZS5GaW5kVm9sdW1lc1Jlc3BvbnNlLlVzZXIaNQoEVXNlchIOCgZ2b2x1bWUYASABKAkSDAoEbmFtZRgCIAEoCRIPCgd0YXNrX2lkGAMgASgJIrUCChlMaXN0V3JpdHRlbk1vdW50c1Jlc3BvbnNlEjoKBm1vdW50cxgBIAMoCzIqLndlZnQubm9kZS5MaXN0V3JpdHRlbk1vdW50c1Jlc3BvbnNlLk1vdW50GtsBCgVNb3VudBIRCgljb250YWluZXIYASABKAkSEgoKc2VydmljZV9pZBgCIAEoCRJGCgZsYWJlbHMYAyADKAsyNi53ZWZ0Lm5vZGUuTGlzdFdyaXR0ZW5Nb3VudHNSZXNwb25zZS5Nb3VudC5MYWJlbHNFbnRyeRIOCgZzb3VyY2UYBCABKAkSDgoGdGFyZ2V0GAUgASgJEhQKDGlzX2Fub255bW91cxgGIAEoCBotCgtMYWJlbHNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIh4KDlJ1bkpvYnNSZXF1ZXN0EgwKBGtleXMYASADKAkiMwoPUnVuSm9ic1Jlc3BvbnNlEg4KBmVycm9ycxgBIAMoCRIQCgh3YXJuaW5ncxgCIAMoCTKwAwoLQmFja3VwQ2FsbHMSVAoLU2F2ZVZvbHVtZXMSHS53ZWZ0Lm5vZGUuU2F2ZVZvbHVtZXNSZXF1ZXN0Gh4ud2VmdC5ub2RlLlNhdmVWb2x1bWVzUmVzcG9uc2UiBIC1GAEwARJUCg9SZXN0b3JlU25hcHNob3QSIS53ZWZ0Lm5vZGUuUmVzdG9yZVNuYXBzaG90UmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYATABElIKC0ZpbmRWb2x1bWVzEh0ud2VmdC5ub2RlLkZpbmRWb2x1bWVzUmVxdWVzdBoeLndlZnQubm9kZS5GaW5kVm9sdW1lc1Jlc3BvbnNlIgSAtRgBElcKEUxpc3RXcml0dGVuTW91bnRzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GiQud2VmdC5ub2RlLkxpc3RXcml0dGVuTW91bnRzUmVzcG9uc2UiBIC1GAESSAoHUnVuSm9icxIZLndlZnQubm9kZS5SdW5Kb2JzUmVxdWVzdBoaLndlZnQubm9kZS5SdW5Kb2JzUmVzcG9uc2UiBIC1GAEwAWIGcHJvdG8z", [file_callers, file_google_protobuf_empty, file_volumes]);
 
 /**
  * @generated from message weft.node.Repository
@@ -309,6 +309,71 @@ export const FindVolumesResponse_UserSchema: GenMessage<FindVolumesResponse_User
   messageDesc(file_node_backups, 5, 0);
 
 /**
+ * @generated from message weft.node.ListWrittenMountsResponse
+ */
+export type ListWrittenMountsResponse = Message<"weft.node.ListWrittenMountsResponse"> & {
+  /**
+   * @generated from field: repeated weft.node.ListWrittenMountsResponse.Mount mounts = 1;
+   */
+  mounts: ListWrittenMountsResponse_Mount[];
+};
+
+/**
+ * Describes the message weft.node.ListWrittenMountsResponse.
+ * Use `create(ListWrittenMountsResponseSchema)` to create a new message.
+ */
+export const ListWrittenMountsResponseSchema: GenMessage<ListWrittenMountsResponse> = /*@__PURE__*/
+  messageDesc(file_node_backups, 6);
+
+/**
+ * @generated from message weft.node.ListWrittenMountsResponse.Mount
+ */
+export type ListWrittenMountsResponse_Mount = Message<"weft.node.ListWrittenMountsResponse.Mount"> & {
+  /**
+   * @generated from field: string container = 1;
+   */
+  container: string;
+
+  /**
+   * Empty for a plain container.
+   *
+   * @generated from field: string service_id = 2;
+   */
+  serviceId: string;
+
+  /**
+   * Those that begin with "weft.".
+   *
+   * @generated from field: map<string, string> labels = 3;
+   */
+  labels: { [key: string]: string };
+
+  /**
+   * A volume's name, or an absolute path.
+   *
+   * @generated from field: string source = 4;
+   */
+  source: string;
+
+  /**
+   * @generated from field: string target = 5;
+   */
+  target: string;
+
+  /**
+   * @generated from field: bool is_anonymous = 6;
+   */
+  isAnonymous: boolean;
+};
+
+/**
+ * Describes the message weft.node.ListWrittenMountsResponse.Mount.
+ * Use `create(ListWrittenMountsResponse_MountSchema)` to create a new message.
+ */
+export const ListWrittenMountsResponse_MountSchema: GenMessage<ListWrittenMountsResponse_Mount> = /*@__PURE__*/
+  messageDesc(file_node_backups, 6, 0);
+
+/**
  * @generated from message weft.node.RunJobsRequest
  */
 export type RunJobsRequest = Message<"weft.node.RunJobsRequest"> & {
@@ -325,7 +390,7 @@ export type RunJobsRequest = Message<"weft.node.RunJobsRequest"> & {
  * Use `create(RunJobsRequestSchema)` to create a new message.
  */
 export const RunJobsRequestSchema: GenMessage<RunJobsRequest> = /*@__PURE__*/
-  messageDesc(file_node_backups, 6);
+  messageDesc(file_node_backups, 7);
 
 /**
  * @generated from message weft.node.RunJobsResponse
@@ -351,7 +416,7 @@ export type RunJobsResponse = Message<"weft.node.RunJobsResponse"> & {
  * Use `create(RunJobsResponseSchema)` to create a new message.
  */
 export const RunJobsResponseSchema: GenMessage<RunJobsResponse> = /*@__PURE__*/
-  messageDesc(file_node_backups, 7);
+  messageDesc(file_node_backups, 8);
 
 /**
  * Each call has one response. Long calls are streams, because only those can do without a deadline.
@@ -386,6 +451,16 @@ export const BackupCalls: GenService<{
     methodKind: "unary";
     input: typeof FindVolumesRequestSchema;
     output: typeof FindVolumesResponseSchema;
+  },
+  /**
+   * Where running containers can write, except what managers know from services' specs.
+   *
+   * @generated from rpc weft.node.BackupCalls.ListWrittenMounts
+   */
+  listWrittenMounts: {
+    methodKind: "unary";
+    input: typeof EmptySchema;
+    output: typeof ListWrittenMountsResponseSchema;
   },
   /**
    * On the leader: runs jobs without waiting for their intervals, and responds when they have ended.

@@ -190,6 +190,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       await eventually("the task waits for its volume", async () => {
         return (await call("GET /weft/volumes", { query: {} })).some(({ state }) => state === "waiting");
       });
+      await call("POST /weft/volumes/accept", { body: { service: "web" } });
       await call("POST /weft/volumes/start-empty", { body: { name: "data" } });
       for await (const line of (await open("POST /weft/drain", { body: { node: "host1", force: true } })).lines()) {
         check("POST /weft/drain", line);

@@ -1,4 +1,5 @@
 // Decides which volumes a restore from a backup replaces, and on which node.
+
 import { EngineError } from "../../../base/errors.ts";
 import { shell } from "../../../base/foreign-text.ts";
 import { hasCapability } from "../../../swarm/capabilities.ts";
@@ -21,6 +22,7 @@ import type { VolumeBinding } from "../../../wire/gen/volumes_pb.ts";
 import { groupOf, type VolumeGroup } from "../moves/group.ts";
 import { preferredTarget, targetProblemOf } from "../moves/targets.ts";
 import { checkNotMoving } from "../rebind.ts";
+import { pinnedNodeOf, withConstraints } from "./lost-hosts.ts";
 
 /** @throws {EngineError} if the services could not start with the restored volumes. */
 export function planRestore(view: View, request: RestoreRequest): RestorePlan {
@@ -35,7 +37,11 @@ export function planRestore(view: View, request: RestoreRequest): RestorePlan {
   });
   const tasks = new Map(groups.flatMap((one) => one.tasks).map((task) => [`${task.serviceId}/${task.slot}`, task]));
   const together = sourceId === "" ? request.names : [...new Set(groups.flatMap(({ volumes }) => volumes))];
-  const group = { nodeId: sourceId, volumes: together, tasks: [...tasks.values()] };
+  const group = {
+    nodeId: sourceId,
+    volumes: together,
+    tasks: [...tasks.values()].map((task) => unpinned(view, task, sourceId)),
+  };
   const nodeId = targetOf(view, group, request.nodeId);
   const others = nodeId === sourceId ? [] : together.filter((name) => !request.names.includes(name));
   if (others.length > 0 && !isLostNode(view, sourceId)) {
@@ -50,6 +56,12 @@ export function planRestore(view: View, request: RestoreRequest): RestorePlan {
     return { name, services: replaced.map(({ service }) => service), foreignIds };
   });
   return { sourceId, nodeId, node: nodeNameOf(view, nodeId), volumes };
+}
+
+/** The switch ties such a service to the node that gets its volumes. */
+function unpinned(view: View, task: Task, sourceId: string): Task {
+  const isPinned = pinnedNodeOf(view, view.get("service", task.serviceId)) === sourceId;
+  return isPinned && isLostNode(view, sourceId) ? { ...task, spec: withConstraints(task.spec, []) } : task;
 }
 
 /** The bindings that may get the restored volume: those at the source, and those that have no data. */

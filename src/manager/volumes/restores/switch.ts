@@ -1,20 +1,24 @@
 // Gives services the volumes that a node has restored under other names. One write decides for all of them. The rest
 // follows from the claims, also after a crash: tasks stop, and the node renames the volumes.
+
 import { EngineError } from "../../../base/errors.ts";
 import type { Draft, ObjectStore, View } from "../../../swarm/state/objects.ts";
+import { stackOf } from "../../../swarm/state/releases.ts";
 import type { RestoredVolumes } from "../../../swarm/swarm.ts";
 import { claimOn } from "../../../swarm/volumes/claims.ts";
 import { bindingsAt, isLostNode, nodeNameOf, servicesOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { markOutdatedJobs } from "../../../swarm/volumes/outdated-jobs.ts";
 import { VolumeClaim_Accepts as Accepts } from "../../../wire/gen/volumes_pb.ts";
 import { bindServices, nextClaim, putVolumeRecord } from "../bindings.ts";
 import { followTasks } from "../task-history.ts";
+import { moveToHost, pinnedNodeOf } from "./lost-hosts.ts";
 import { checkReplaceable, replacedBindingsOf } from "./plan.ts";
 import { startAgain } from "./start-again.ts";
 
 /** @throws {EngineError} `conflict` if the data has gone to another node since the restore was planned. */
 export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: RestoredVolumes, newId: string): void {
   if (isLostNode(draft, nodeId)) throw new EngineError("conflict", `node ${nodeNameOf(draft, nodeId)} is down`);
-  for (const { name, restoredAs, services } of volumes) {
+  for (const { name, restoredAs, savedAtMs, services } of volumes) {
     checkReplaceable(draft, { name, sourceId, nodeId });
     const record = volumeRecordOf(draft, name);
     const bindings = replacedBindingsOf(draft, name, sourceId).filter(
@@ -32,10 +36,23 @@ export function switchToRestored(draft: Draft, { sourceId, nodeId, volumes }: Re
     const claim = { ...next, accepts: Accepts.RESTORED, setAsideAs: restoredAs };
     bindServices(draft, name, { services: bindings.map(({ service }) => service), nodeId, claim });
     putVolumeRecord(draft, name, { ...volumeRecordOf(draft, name), unreportedNodeIds: [] });
+    const stacks = new Set([...servicesOf(draft, bindings).values()].flatMap((service) => stackOf(service) ?? []));
+    for (const stack of stacks) {
+      movePinnedServices(draft, stack, { sourceId, nodeId });
+      if (savedAtMs !== undefined) markOutdatedJobs(draft, stack, savedAtMs);
+    }
     for (const service of servicesOf(draft, bindings).values()) {
       followTasks(draft, service.id);
       startAgain(draft, service, { name, newId });
     }
+  }
+}
+
+/** All of them follow the volumes off a lost node, because they may share paths of their host. */
+function movePinnedServices(draft: Draft, stack: string, { sourceId, nodeId }: Omit<RestoredVolumes, "volumes">): void {
+  if (!isLostNode(draft, sourceId)) return;
+  for (const service of draft.list("service")) {
+    if (stackOf(service) === stack && pinnedNodeOf(draft, service) === sourceId) moveToHost(draft, service, nodeId);
   }
 }
 
