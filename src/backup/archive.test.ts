@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Secret } from "../base/secret.ts";
 import { ArchiveWriter, readArchive } from "./archive.ts";
-import type { BackupContents } from "./contents.ts";
+import { type BackupContents, parseContents } from "./contents.ts";
 import { sealed, unsealed } from "./sealing.ts";
 
 const reported: Omit<BackupContents, "digests"> = {
@@ -101,4 +101,12 @@ test("a sealed backup opens with its key alone, and only whole", async () => {
   const exact = plain.subarray(0, 2 << 20);
   assert.ok((await open(await whole(sealed(chunked(exact, 1 << 20), key)), "warp and weft")).equals(exact));
   assert.ok((await open(plain)).equals(plain), "what is not sealed comes as it is");
+});
+
+test("a container's id in the list of contents is no path", () => {
+  const container = { name: "web", image: "", imageId: "", parent: "", bytes: 0 };
+  const parse = (id: string) =>
+    parseContents(JSON.stringify({ ...reported, digests: {}, containers: [{ ...container, id }] }));
+  assert.equal(parse("a".repeat(64)).containers.length, 1);
+  assert.throws(() => parse("../../file"), /is not a container's id/);
 });

@@ -4,7 +4,7 @@ import * as z from "zod";
 export const formatVersion = 1;
 
 const container = z.object({
-  id: z.string(),
+  id: z.string().regex(/^[0-9a-f]{64}$/, "is not a container's id"),
   name: z.string(),
   image: z.string(),
   imageId: z.string(),

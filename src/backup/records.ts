@@ -45,7 +45,7 @@ export async function adoptRecords(
         ),
       }));
       changes.push({ kind: "put", key, value: next.bytes });
-      ensureDataDirectory(join(directory, next.record.id), next.record.hostname);
+      ensureDataDirectory(join(directory, key.slice("container/".length)), next.record.hostname);
     }
   }
   for (const { key, value } of await store.list("volume/")) {

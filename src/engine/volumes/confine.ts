@@ -8,10 +8,12 @@ export interface ConfinedMount {
   readonly target: string;
   /** Only a `program` can be executed. It is read-only. */
   readonly access: "ro" | "rw" | "program";
+  /** Whether the mounts below it are included. They keep their own options. */
+  readonly isRecursive?: boolean;
 }
 
 interface Confinement {
-  /** An empty directory, which stays empty. */
+  /** The mount point of the program's root. It is not changed, and no source may be below it. */
   readonly root: string;
   readonly mounts: readonly ConfinedMount[];
   readonly network?: "none" | "host";
@@ -19,7 +21,7 @@ interface Confinement {
 
 const mountOptions = { ro: "ro,noexec", rw: "rw,noexec", program: "ro" } as const;
 
-/** Arguments: an empty directory, three words for each mount, `--`, and the command. */
+/** Arguments: the root, three words for each mount, `--`, and the command. */
 const script = `set -e
 mount -n -t tmpfs -o mode=755,nosuid,nodev,size=1m weft "$1"
 cd "$1"; shift
@@ -33,7 +35,7 @@ done
 : >dev/null; mount -n --bind /dev/null dev/null
 while [ "$1" != -- ]; do
   if [ -d "$1" ]; then mkdir -p ".$2"; else install -D /dev/null ".$2"; fi
-  mount -n --bind -o "$3,nodev,nosuid" "$1" ".$2"
+  mount -n -o "$3,nodev,nosuid" "$1" ".$2"
   shift 3
 done
 # The C library sets some modes through /proc. Hosts that are containers may refuse this mount.
@@ -45,7 +47,11 @@ export function confine(
   command: readonly string[],
   { root, mounts, network = "none" }: Confinement,
 ): readonly string[] {
-  const paths = mounts.flatMap(({ source, target, access }) => [source, target, mountOptions[access]]);
+  const paths = mounts.flatMap(({ source, target, access, isRecursive = false }) => [
+    source,
+    target,
+    `${isRecursive ? "rbind" : "bind"},${mountOptions[access]}`,
+  ]);
   return [
     "unshare",
     "--mount",
