@@ -94,11 +94,12 @@ export class NewLayer {
 
   /** Makes space for a file of this name. @throws {EngineError} `invalid` if there is a directory. */
   clear({ path, lower }: Place, name: string): void {
-    const existing = find([path, ...lower], name);
-    if (existing?.stat.isDirectory() === true) {
-      throw new EngineError("invalid", `cannot replace to directory /${existing.path.relative} with file`);
+    const target = path.join(name);
+    const own = target.lstat();
+    if ((own ?? find(lower, name)?.stat)?.isDirectory() === true) {
+      throw new EngineError("invalid", `cannot replace to directory /${target.relative} with file`);
     }
-    path.join(name).remove();
+    if (own !== undefined) target.remove();
   }
 
   #copyInto(place: Place, tree: Directory, below: string, options: CopyOptions): void {

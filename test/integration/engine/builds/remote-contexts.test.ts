@@ -106,6 +106,15 @@ test("weftd fetches what a build names by address", { skip: skipReason, timeout:
     assert.equal(await word(), "weftd@localhost");
   });
 
+  await t.test("a tag that has moved does not get its earlier files from the cache", async () => {
+    await writeFile(join(files, "tagged"), "FROM toolbox\nADD git://127.0.0.1/repo.git#release /\n");
+    for (const [branch, expected] of Object.entries({ side: "file", trunk: "second" })) {
+      await run("git", ["-C", join(files, "repo.git"), "tag", "--force", "release", branch]);
+      await build(`http://${web.host}/tagged`);
+      assert.equal(await word(), expected);
+    }
+  });
+
   await t.test("what cannot be fetched says why, and leaves no image", async () => {
     await host.docker("rmi", "fetched");
     const refused: readonly (readonly [address: string, words: RegExp])[] = [
