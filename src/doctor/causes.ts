@@ -100,6 +100,8 @@ export const causes = {
   WEFT641: "a backup has failed or cannot be made",
   WEFT642: "expired snapshots cannot be removed",
   WEFT643: "backups are held",
+  WEFT644: "a volume will soon be too large to be backed up",
+  WEFT645: "an HTTP route's requests fail",
   WEFT650: "a job of the leading manager fails",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts have no path to each other",

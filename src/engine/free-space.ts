@@ -19,6 +19,8 @@ interface FreeSpaceOptions {
   /** Any path on the disk that is watched. */
   readonly path: string;
   readonly clock: Clock;
+  /** For work that must leave more than the usual reserve. */
+  readonly minFreeBytes?: number;
   readonly readDisk?: (path: string) => Disk | Promise<Disk>;
 }
 
@@ -29,11 +31,11 @@ interface FreeSpaceOptions {
  * @throws {EngineError} `exhausted`
  */
 export async function reserveFreeSpace<T>(
-  { path, clock, readDisk = statfsSync }: FreeSpaceOptions,
+  { path, clock, minFreeBytes = 0, readDisk = statfsSync }: FreeSpaceOptions,
   act: (signal: AbortSignal) => Promise<T>,
   signal: AbortSignal,
 ): Promise<T> {
-  const spare = spareOf(await readDisk(path));
+  const spare = Math.max(minFreeBytes, spareOf(await readDisk(path)));
   const full = new AbortController();
   const done = new AbortController();
   const watch = async () => {

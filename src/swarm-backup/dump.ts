@@ -1,11 +1,14 @@
 // Runs a service's own command that prints its volume as a tar, and unpacks that. The snapshot is then like any other.
+
 import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { Readable } from "node:stream";
 import { extractOptions } from "../backup/mod.ts";
-import { EngineError, messageOf } from "../base/errors.ts";
+import { EngineError, hasCode, messageOf } from "../base/errors.ts";
+import { humanSize } from "../base/human-size.ts";
 import { countSpentBytes } from "../base/spent-buffers.ts";
 import { confine, reserveFreeSpace, type Volume } from "../engine/mod.ts";
+import { freeBytesAt, reserveOf } from "./copy-space.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { runConfined } from "./process.ts";
 
@@ -65,16 +68,38 @@ export async function dumpVolume(deps: SwarmBackupDeps, dump: Dump, signal: Abor
     const words = confine(command, { root, mounts });
     return Array.fromAsync(runConfined({ words, input, stallTimeoutMs, clock, explain }, until));
   };
+  const freeBytes = freeBytesAt(root);
+  const space = { path: root, clock, minFreeBytes: reserveOf(freeBytes) };
   try {
     await using output = await startCommand(deps, dump);
     // With --ignore-zeros, tar reads to the end of its input, which comes only after the command has succeeded.
     const tar = ["tar", ...extractOptions, "--ignore-zeros", "--directory=/data"];
-    await reserveFreeSpace({ path: root, clock }, (until) => run(tar, until, output.chunks), signal);
+    await reserveFreeSpace(
+      space,
+      (until) => run(tar, until, limited(output.chunks, freeBytes - space.minFreeBytes)),
+      signal,
+    );
     await run(["sh", "-c", finishScript], signal);
   } catch (cause) {
     signal.throwIfAborted();
+    if (hasCode(cause, "exhausted")) {
+      const found = `the dump of volume "${dump.volume.name}" was stopped, because ${humanSize(freeBytes)} of free space are too little for it`;
+      throw new EngineError("exhausted", `${found}: free space on its node, or move it with weft volume move`, {
+        cause,
+      });
+    }
     const text = `the command of weft.backup.dump must print the files of volume "${dump.volume.name}" as a tar`;
     throw new EngineError("conflict", `${text}: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** A fast dump could fill a small disk between two checks of its free space. */
+async function* limited(chunks: AsyncIterable<Uint8Array>, maxBytes: number): AsyncGenerator<Uint8Array> {
+  let bytes = 0;
+  for await (const chunk of chunks) {
+    bytes += chunk.length;
+    if (bytes > maxBytes) throw new EngineError("exhausted", `it has more than ${humanSize(maxBytes)}`);
+    yield chunk;
   }
 }
 

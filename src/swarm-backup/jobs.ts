@@ -113,7 +113,7 @@ export class Jobs {
         this.#listAsWriter(target, signal, () => {}),
       ];
       await Promise.allSettled([response, checked]);
-      const { snapshots, copiedAfterMs } = await response;
+      const { snapshots, copiedAfterMs, warning } = await response;
       checkCatalogueSize(await checked);
       // All get one time, so that a restore up to a time never takes only some of them.
       const timeMs = Math.min(startMs + Math.ceil(Math.max(copiedAfterMs, 0)), clock.wall().getTime());
@@ -123,7 +123,7 @@ export class Jobs {
       });
       const source = { fileName: "volumes.json", input: Readable.from([Buffer.from(JSON.stringify(saved))]) };
       await this.#addEntry(target, { source, tags: volumeTags(saved) }, signal);
-      return { savedAtMs: timeMs };
+      return { savedAtMs: timeMs, warning };
     });
   }
 

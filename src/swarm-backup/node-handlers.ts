@@ -5,6 +5,7 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import { type ConsistentCopy, reserveFreeSpace, type Volume } from "../engine/mod.ts";
 import type { NodeHandlers } from "../swarm/mod.ts";
 import type { BackupCalls, RestoreSnapshotRequest, SaveVolumesRequest } from "../wire/gen/node_backups_pb.ts";
+import { freeBytesAt, growthWarning } from "./copy-space.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { dumpVolume } from "./dump.ts";
 import { findIdentical } from "./identical-volumes.ts";
@@ -20,15 +21,19 @@ export function nodeHandlers(deps: SwarmBackupDeps): Omit<NodeHandlers<typeof Ba
       const found = findIdentical(await deps.volumes.list(), request.volumes);
       const snapshots = [];
       let copiedAfterMs: number | undefined;
+      const freeBeforeBytes = freeBytesAt(found[0]?.mountpoint ?? "");
+      let freeDuringBytes = freeBeforeBytes;
       for await (const { name, directory } of copiesOf(deps, { ...request, volumes: found }, signal)) {
         copiedAfterMs ??= clock.now() - startMs;
+        freeDuringBytes = Math.min(freeDuringBytes, freeBytesAt(directory));
         const repository = new Repository(request.volumes.find((one) => one.name === name)?.repository ?? {});
         const snapshot = await restic.backup(repository, { source: { directory } }, signal);
         snapshots.push({ name, ...snapshot, labels: found.find((one) => one.name === name)?.labels });
       }
       // A move or a restore may have given the name to another volume.
       findIdentical(await deps.volumes.list(), request.volumes);
-      yield { snapshots, copiedAfterMs };
+      const snapshotBytes = snapshots.reduce((sum, { bytes }) => sum + bytes, 0);
+      yield { snapshots, copiedAfterMs, warning: growthWarning({ snapshotBytes, freeBeforeBytes, freeDuringBytes }) };
     },
 
     async findVolumes(request) {

@@ -87,7 +87,7 @@ export class Restic {
     return true;
   }
 
-  /** Writes a lock and removes it, which append-only storage allows too. @throws {EngineError} if that fails. */
+  /** Writes a lock, and removes it if the storage allows that. @throws {EngineError} if that fails. */
   async checkWritable(repository: Repository, signal: AbortSignal): Promise<void> {
     try {
       await this.#text(repository, { words: ["cat", "config"], stallTimeoutMs: requestTimeoutMs }, signal);
@@ -95,13 +95,22 @@ export class Restic {
       signal.throwIfAborted();
       // The lock of a prune, which may be that of a lost leader, must not prevent new settings.
       if (/already locked/.test(messageOf(cause))) return;
+      if (/Remove\(<lock\//.test(messageOf(cause)) && !/Save\(|create lock/.test(messageOf(cause))) return;
       throw new EngineError("unavailable", `cannot write to the storage: ${messageOf(cause)}`, { cause });
     }
   }
 
-  /** Removes the locks that no program has renewed for 30 minutes. It needs the right to delete only if there are some. */
+  /**
+   * Removes the locks that no program has renewed for 30 minutes, if the storage allows that. The lock of a failed backup
+   * stops no other backup, and a command that a lock does stop names it.
+   * @throws {EngineError} if the repository cannot be read.
+   */
   async unlock(repository: Repository, signal: AbortSignal): Promise<void> {
-    await this.#text(repository, { words: ["unlock"] }, signal);
+    try {
+      await this.#text(repository, { words: ["unlock"], stallTimeoutMs: requestTimeoutMs }, signal);
+    } catch (error) {
+      if ((await this.idOf(repository, signal)) === undefined) throw error;
+    }
   }
 
   /** @returns the snapshot's id, of which restic 0.14 prints only the beginning, and the size of its files. */
@@ -298,10 +307,11 @@ function environmentFor(repository: Repository, own: Readonly<Record<string, str
   };
 }
 
-/** The last lines that say something, from restic's text or JSON. */
+/** The last lines that say something, from restic's text or JSON, without Go's stack traces. */
 function reasonIn(errors: string): string {
   const lines = errors
     .replace(/^goroutine \d+ .*/ms, "")
+    .replace(/^\S+\n\t\S+:\d+$/gm, "")
     .replace(/^Is there a repository at the following location\?\n.*$/gm, "")
     .split("\n")
     .flatMap((line) => {

@@ -159,7 +159,9 @@ export class Scheduler {
     const attemptedAtMs = this.#deps.clock.wall().getTime();
     const { error, warning } = problemsOf(outcome);
     const resultOf = ({ revision, result: last }: BackupItem): BackupResult => {
-      const changed = { repositoryId, attemptedAtMs, error: error || warning };
+      // A repository that is nearly full counts as failing, because it will stop every backup.
+      const texts = job.kind === "volumes" ? { error, warning } : { error: error || warning };
+      const changed = { repositoryId, attemptedAtMs, ...texts };
       return "error" in outcome
         ? { revision: "", ...last, ...changed, failures: (last?.failures ?? 0) + 1 }
         : { ...changed, revision, savedAtMs: outcome.savedAtMs, failures: 0 };
@@ -200,5 +202,5 @@ function cannotRun(): EngineError {
 function problemsOf(outcome: Outcome): Problems {
   const [error = "", warning = ""] =
     "error" in outcome ? [messageOf(outcome.error)] : [outcome.omission, outcome.warning];
-  return { error: error.slice(0, maxErrorLength), warning };
+  return { error: error.slice(0, maxErrorLength), warning: warning.slice(0, maxErrorLength) };
 }

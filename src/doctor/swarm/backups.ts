@@ -35,6 +35,7 @@ export function findBackupProblems({ backups, nodes }: Facts, nowMs: number): Sw
     causes: [
       ...volumes.flatMap((volume) => (isUndecided(volume) ? [] : about(volume.key, volumeProblemOf(volume, nowMs)))),
       ...about(records.key, recordsProblemOf(records, nowMs)),
+      ...volumes.flatMap((volume) => about(`${volume.key} limit`, volumeLimitOf(volume))),
       ...about(prune.key, pruneProblemOf(prune)),
     ],
     undecided: volumes.filter(isUndecided).map(({ key }) => key),
@@ -67,6 +68,15 @@ function problemOf(
     return cause("WEFT640", "error", { what: `the backup of ${title} is overdue`, ...details });
   const what = isBlocked ? `${title} cannot be backed up` : `the last backup of ${title} has failed`;
   return cause("WEFT641", "warning", { what, ...details });
+}
+
+function volumeLimitOf({ name, node, result }: BackupVolume): Cause | undefined {
+  if (!result?.warning) return undefined;
+  return cause("WEFT644", "warning", {
+    what: `volume ${name} on ${node} will soon be too large to be backed up`,
+    evidence: [result.warning],
+    remedy: advise`free space on ${node}, or choose a node with more: ${run`weft volume move ${name} NODE`}; then run: ${run`weft backups run ${name}`}`,
+  });
 }
 
 function pruneProblemOf({ status: { error } }: BackupItem): Cause | undefined {

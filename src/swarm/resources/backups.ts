@@ -40,6 +40,8 @@ const result = z.object({
   failures: z.number(),
   /** Why the last attempt failed, or what it had to leave out. */
   error: z.string(),
+  /** Says what will make later attempts fail. */
+  warning: z.string().optional(),
 });
 export type BackupResult = z.infer<typeof result>;
 

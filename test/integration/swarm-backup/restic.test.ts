@@ -1,10 +1,12 @@
 // The confined restic with real servers of each kind. find, getfattr and md5sum compare what comes back.
+
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, readdirSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
+import { createServer, type IncomingMessage, request } from "node:http";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { test } from "node:test";
@@ -29,6 +31,17 @@ async function open(storage: Storage, clock: Clock = systemClock) {
   const [directory, runDirectory] = [join(storage.scratch, "restic"), join(storage.scratch, "run")];
   const restic = new Restic({ directory, runDirectory, environment: () => ({}), clock });
   return { restic, runDirectory, repository: new Repository({ ...fields, password }).ofVolume("data") };
+}
+
+/** Starts a backup that waits for its input. */
+async function holdLock(storage: Storage, { repository, hostname }: { repository: Repository; hostname: string }) {
+  const { location, password: own } = repository.reveal();
+  const env = { PATH: process.env["PATH"], RESTIC_REPOSITORY: location, RESTIC_PASSWORD: own };
+  const script = `hostname ${hostname}; exec restic --no-cache backup --stdin`;
+  const child = spawn("unshare", ["--uts", "sh", "-c", script], { env, stdio: ["pipe", "ignore", "ignore"] });
+  const locks = join(storage.directory, "volume-data/locks");
+  await eventually("restic has its lock", () => existsSync(locks) && readdirSync(locks).length > 0);
+  return child;
 }
 
 for (const kind of ["s3", "rest", "sftp"] satisfies StorageKind[]) {
@@ -74,14 +87,7 @@ test("failures leave no snapshot, and name their cause without a password", asyn
 
   await t.test("the lock of a running restic stays, and that of a killed one is removed", async () => {
     const { id } = await restic.backup(repository, some(), signal);
-    const { location, password: own } = repository.reveal();
-    const env = { PATH: process.env["PATH"], RESTIC_REPOSITORY: location, RESTIC_PASSWORD: own };
-    const hold = async (hostname: string) => {
-      const script = `hostname ${hostname}; exec restic --no-cache backup --stdin`;
-      const child = spawn("unshare", ["--uts", "sh", "-c", script], { env, stdio: ["pipe", "ignore", "ignore"] });
-      await eventually("restic has its lock", () => existsSync(locks) && readdirSync(locks).length > 0);
-      return child;
-    };
+    const hold = (hostname: string) => holdLock(storage, { repository, hostname });
     const running = await hold("elsewhere");
     await assert.rejects(restic.forget(repository, [id], signal), /already locked/);
     running.kill("SIGINT");
@@ -119,4 +125,33 @@ test("failures leave no snapshot, and name their cause without a password", asyn
       return !error.message.includes(storage.secret);
     });
   });
+});
+
+test("storage that forbids deleting takes backups after one that has left its lock", async ({ signal }) => {
+  await using storage = await openStorage("rest", at);
+  const fast = { ...systemClock, sleep: (ms: number, until: AbortSignal) => systemClock.sleep(ms / 2, until) };
+  const { restic, repository: direct } = await open(storage, fast);
+  await using front = createServer((incoming, reply) => {
+    const { method, url: path, headers } = incoming;
+    if (method === "DELETE") return void reply.writeHead(403).end();
+    const forward = (response: IncomingMessage) =>
+      response.pipe(reply.writeHead(response.statusCode ?? 0, response.headers));
+    incoming.pipe(
+      request({ host: at.address, port: 8010, method, path, headers }, forward).on("error", () => reply.destroy()),
+    );
+  });
+  await once(front.listen(8011, at.address), "listening");
+  const repository = new Repository({
+    ...direct.reveal(),
+    location: direct.reveal().location.replace(":8010", ":8011"),
+  });
+  await restic.ensure(repository, signal);
+  const killed = await holdLock(storage, { repository: direct, hostname: "weft" });
+  killed.kill("SIGKILL");
+  await once(killed, "exit");
+  await restic.unlock(repository, signal);
+  await restic.checkWritable(repository, signal);
+  const source = { fileName: "file", input: Readable.from([randomBytes(1000)]) };
+  const { id } = await restic.backup(repository, { source }, signal);
+  assert.ok((await restic.snapshots(repository, signal))[0]?.id.startsWith(id));
 });
