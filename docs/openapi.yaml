@@ -3986,7 +3986,7 @@ components:
           type: string
           description: Why the route is not served; empty if it is.
         faultCode:
-          description: "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `some-proxies`, or empty. Release 0.2.0 does not send it."
+          description: "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty. Release 0.2.0 does not send it."
           type: string
       required:
         - route

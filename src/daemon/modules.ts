@@ -189,7 +189,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     filesDirectory: join(execRoot, "tasks"),
     defaults: () => containerDefaults(config()),
   });
-  const { proxies } = stack.use(openHttpRouting(context, { containers, network, swarm, routes }));
+  const { proxies } = stack.use(openHttpRouting(context, { containers, kernel, network, swarm, routes }));
   const sandboxIds = [...containers.list().flatMap((record) => record.sandboxId ?? []), ...edge.sandboxIds()];
   await cluster.networks.keepOnly(attachmentsInUse(sandboxIds, network.containers));
 

@@ -189,6 +189,8 @@ export type FaultCode =
   /** HAProxy does not accept the options. */
   | "refused"
   | "shadowed"
+  /** The tasks respond with errors, or not at all. */
+  | "failing"
   /** Other proxies serve the route. */
   | "some-proxies";
 

@@ -7,13 +7,17 @@ import { type Entry, type FaultCode, hasTasks, type RoutedService } from "./mode
 /** A target has the state of its best task. It is `unused` if other routes get all of its requests. */
 export const targetStates = [...serverStates, "no-task", "unused"] as const;
 
+const reasonField = z.string().transform((text) => text.slice(0, 300));
+
 export const proxyReportSchema = z.object({
   cluster: z.string(),
   targets: z.array(
     z.object({ serviceId: z.string(), port: z.number(), state: z.enum(targetStates).catch("unchecked") }),
   ),
   /** The services whose options HAProxy has refused. */
-  refusals: z.array(z.object({ serviceId: z.string(), reason: z.string().transform((text) => text.slice(0, 300)) })),
+  refusals: z.array(z.object({ serviceId: z.string(), reason: reasonField })),
+  /** The routes whose tasks respond with errors, or not at all. */
+  failures: z.array(z.object({ serviceId: z.string(), routes: z.array(z.string()), reason: reasonField })).optional(),
 });
 export type ProxyReport = z.infer<typeof proxyReportSchema>;
 export type NodeProxyReport = ProxyReport & { readonly node: string };
@@ -51,6 +55,17 @@ export function observedFault(route: ObservedRoute, seen: Observations): RouteFa
   const [first] = failing;
   if (first === undefined || failing.length === reports.length) return first?.fault;
   return { code: "some-proxies", reason: `on ${failing.map(({ node }) => node).join(", ")}: ${first.fault.reason}` };
+}
+
+/** One proxy's report is enough, because the others may get no visitors. Pure. */
+export function responseFault(
+  { serviceId, route }: { readonly serviceId: string; readonly route: string },
+  { reports }: Observations,
+): RouteFault | undefined {
+  const failure = reports
+    .flatMap(({ failures = [] }) => failures)
+    .find((one) => one.serviceId === serviceId && one.routes.includes(route));
+  return failure && { code: "failing", reason: failure.reason };
 }
 
 /** Whether waiting for the service's tasks would change nothing at this proxy. Pure. */

@@ -15,7 +15,7 @@ import {
 } from "./model.ts";
 import { type Failure, retryTime } from "./orders/schedule.ts";
 import { describeProtection, readAccess, type ServiceAccess } from "./protection/access.ts";
-import { type Observations, observedFault, type RouteFault, shadowedFault } from "./proxy-report.ts";
+import { type Observations, observedFault, type RouteFault, responseFault, shadowedFault } from "./proxy-report.ts";
 import { type ReadService, readService, type SwarmFacts } from "./service.ts";
 import { type RouteTable, routeTable } from "./table.ts";
 
@@ -137,7 +137,11 @@ function validRoutes(
     const { reason } = blocked.find((one) => one.route === route) ?? {};
     if (reason !== undefined) return { code: "unreachable", reason };
     const isLost = table !== undefined && entries.every((entry) => isShadowed({ serviceId, host, entry }, table));
-    return proxies && (observedFault({ serviceId, cluster, entries }, seen) ?? (isLost ? shadowedFault : undefined));
+    return (
+      proxies &&
+      (observedFault({ serviceId, cluster, entries }, seen) ??
+        (isLost ? shadowedFault : responseFault({ serviceId, route }, seen)))
+    );
   };
   const named = [
     ...shownEntries(service).flatMap(({ hosts, path }) => hosts.map((host) => ({ host, path }))),

@@ -25,6 +25,24 @@ export interface RouteTraffic extends CountedRoute {
   readonly latency: Latency;
 }
 
+/** The requests between two readings. Responses with a status of 4xx say nothing about the application, and are left out. */
+export interface Outcomes {
+  readonly good: number;
+  readonly errors: number;
+  /** By how many the requests that have not ended have increased. */
+  readonly open: number;
+}
+
+export const noOutcomes: Outcomes = { good: 0, errors: 0, open: 0 };
+
+export function addOutcomes({ good, errors, open }: Outcomes, responses: ResponseCounts, opened: number): Outcomes {
+  return {
+    good: good + responses["1xx"] + responses["2xx"] + responses["3xx"],
+    errors: errors + responses["5xx"] + responses.other,
+    open: open + opened,
+  };
+}
+
 export function countsOf(count: (status: StatusClass) => number): ResponseCounts {
   return Object.fromEntries(statusClasses.map((status) => [status, count(status)])) as ResponseCounts;
 }

@@ -1,9 +1,11 @@
 import { existsSync } from "node:fs";
+import type { Socket } from "node:net";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
+import { Scope } from "../base/scope.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type {
   ContainerList,
@@ -19,6 +21,8 @@ import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { TrafficReader } from "./haproxy/traffic-reader.ts";
+import { readingIntervalMs } from "./health/machine.ts";
+import { HealthMonitor } from "./health/monitor.ts";
 import { isReached, type ProxyReport, targetStates } from "./proxy-report.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
@@ -63,11 +67,14 @@ export class RunningProxy implements AsyncDisposable {
   readonly #serving: KeyedLoop<"proxy">;
   /** Joins and leaves networks, by network id. */
   readonly #joining: KeyedLoop<string>;
+  readonly #health: HealthMonitor;
+  readonly #scope: Scope;
   readonly #startedMs: number;
   readonly #timeout: Disposable;
   readonly #closed = new AbortController();
   #table: RouteTable | undefined;
-  #isServing = false;
+  /** The table that HAProxy has; undefined until it serves. */
+  #served: RouteTable | undefined;
   #refusal: string | undefined;
 
   /** `onRefusal` is called when `refusal` has a new reason. */
@@ -125,6 +132,13 @@ export class RunningProxy implements AsyncDisposable {
         log.warn("the HTTP proxy cannot join a network, trying again", { network, error: messageOf(error) }),
       keysPerTurn: 1,
     });
+    this.#health = new HealthMonitor({
+      clock,
+      openSocket: () => options.openSocket(container.id),
+      read: (signal) => this.#readOutcomes(AbortSignal.any([signal, clock.timeout(readingIntervalMs)])),
+    });
+    this.#scope = new Scope({ clock, log });
+    this.#scope.keep("route-health", (signal) => this.#health.run(signal));
     this.#startedMs = clock.now();
     this.#timeout = clock.after(timeoutMs, () => this.#reconcile());
     this.#reconcile();
@@ -134,6 +148,7 @@ export class RunningProxy implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#timeout[Symbol.dispose]();
     this.#closed.abort(new Error("the proxy has exited"));
+    await this.#scope[Symbol.asyncDispose]();
     await this.#joining.stop();
     await this.#serving.stop();
     this.traffic[Symbol.dispose]();
@@ -168,7 +183,7 @@ export class RunningProxy implements AsyncDisposable {
 
   /** Why HAProxy has never served, if no service or certificate can be left out to change that. */
   get refusal(): string | undefined {
-    return this.#isServing ? undefined : this.#refusal;
+    return this.#served === undefined ? this.#refusal : undefined;
   }
 
   /** Called when a manager has sent this node a change. */
@@ -179,7 +194,7 @@ export class RunningProxy implements AsyncDisposable {
 
   /** Undefined while the proxy gets no requests yet. */
   async report(signal: AbortSignal): Promise<ProxyReport | undefined> {
-    if (!this.#isServing) return undefined;
+    if (this.#served === undefined) return undefined;
     await withSignal(this.#serving.settle(), signal);
     const { routes } = this.#options;
     const [table, services] = [this.#table, [...routes.services()]];
@@ -200,7 +215,19 @@ export class RunningProxy implements AsyncDisposable {
       cluster: this.#settings.cluster,
       targets: [...new Map(all.map((one) => [`${one.serviceId}:${one.port}`, one])).values()],
       refusals: [...routes.refusals()].map(([serviceId, reason]) => ({ serviceId, reason })),
+      failures: this.#health.failures(),
     };
+  }
+
+  async #readOutcomes(signal: AbortSignal) {
+    const outcomesOf = await this.traffic.takeOutcomes(signal);
+    const table = this.#served;
+    return [...(table?.backends.values() ?? [])].map((backend) => ({
+      backend,
+      routes: [...(table?.routeNames.get(backend.key) ?? [])],
+      tasks: tasksOf(backend, this.#joined),
+      outcomes: outcomesOf(backend),
+    }));
   }
 
   #reconcile(): void {
@@ -230,7 +257,7 @@ export class RunningProxy implements AsyncDisposable {
     const table = this.#table;
     const wanted = networksOf(table);
     this.#joining.mark([...wanted].filter((id) => !this.#joined.has(id)));
-    if (!this.#isServing && !this.#mayBegin(wanted)) return;
+    if (this.#served === undefined && !this.#mayBegin(wanted)) return;
     await this.#haproxy.serve(
       {
         table,
@@ -241,7 +268,7 @@ export class RunningProxy implements AsyncDisposable {
       },
       signal,
     );
-    this.#isServing = true;
+    this.#served = table;
     this.#joining.mark([...this.#joined.keys()].filter((id) => !wanted.has(id)));
   }
 
@@ -330,6 +357,8 @@ export interface HttpProxyOptions {
   readonly networks: Pick<NodeNetworks, "follow">;
   readonly policy: Pick<HostPolicy, "watchHostAddresses" | "clientSources">;
   readonly routes: ReceivedRoutes;
+  /** An unconnected TCP socket in a container's network namespace. */
+  readonly openSocket: (containerId: string) => Socket;
   readonly clock: Clock;
   readonly log: Log;
 }

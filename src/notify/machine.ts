@@ -102,6 +102,16 @@ function afterSurvey(outbox: Outbox, { problems, hasChecked }: Survey, now: Inst
   for (const key of found.keys()) {
     if (!entries.has(key) && entries.size < maxProblems) entries.set(key, { kind: "pending", since: now });
   }
+  // One outage is one message, although its errors are found one after another.
+  if (
+    outbox.failures === 0 &&
+    entries.values().some((one) => one.kind === "open" && one.unsent?.severity === "error")
+  ) {
+    for (const [key, problem] of found) {
+      if (problem.severity !== "error" || entries.get(key)?.kind !== "pending") continue;
+      entries.set(key, opened({ title: titleOf(problem), unsent: problem, isFlapping: endedAt.has(key) }));
+    }
+  }
   return { ...outbox, entries, endedAt };
 }
 

@@ -12,9 +12,15 @@ interface ShellOptions {
   readonly fill?: Readonly<Record<string, string>>;
   /** The user's working directory. */
   readonly cwd?: string;
+  /** Such as `NAME=VALUE`. */
+  readonly variables?: readonly string[];
+  /** The text that the user types. */
+  readonly input?: string;
 }
 
 interface FollowOptions extends ShellOptions {
+  /** Chooses among the findings with this code, by their text. */
+  readonly about?: RegExp;
   /** Chooses among the remedy's commands. By default all are run, in order. */
   readonly only?: RegExp;
   readonly isProduction?: boolean;
@@ -24,11 +30,13 @@ interface FollowOptions extends ShellOptions {
 
 /** Waits until `weft doctor` reports `code`, runs the remedy's commands, and waits until that finding is gone. */
 export async function followRemedy(lab: TestLab, code: string, options: FollowOptions = {}): Promise<Finding> {
-  const { host = 1, only = /^/ } = options;
+  const { host = 1, about = /^/, only = /^/ } = options;
   const find = async () => {
     const { stdout, output } = await doctor(lab, host, "--json", ...(options.isProduction ? ["--production"] : []));
     assert.ok(stdout.startsWith("{"), output);
-    return (JSON.parse(stdout) as { findings: Finding[] }).findings.filter((one) => one.code === code);
+    return (JSON.parse(stdout) as { findings: Finding[] }).findings.filter(
+      (one) => one.code === code && about.test(one.what),
+    );
   };
   const finding = await eventually(`the doctor reports ${code}`, async () => (await find())[0]);
   const commands = (finding.commands ?? []).filter(({ line }) => only.test(line));
@@ -48,8 +56,8 @@ export function runPrinted(lab: TestLab, line: string, options: ShellOptions = {
   const values = new Map(Object.entries(options.fill ?? {}));
   const filled = line.replace(/\b[A-Z]{2,}\b/g, (word) => values.get(word) ?? word);
   const script = `weft() { ${weft.map(quoteForShell).join(" ")} "$@"; }\n${filled}`;
-  const environment = ["env", "-C", options.cwd ?? ".", `DOCKER_HOST=unix://${socket}`];
+  const environment = ["env", "-C", options.cwd ?? ".", `DOCKER_HOST=unix://${socket}`, ...(options.variables ?? [])];
   return succeeds(filled, () =>
-    command(["nsenter", `--net=/run/netns/${namespace}`, ...environment, "bash", "-ec", script]),
+    command(["nsenter", `--net=/run/netns/${namespace}`, ...environment, "bash", "-ec", script], options),
   );
 }

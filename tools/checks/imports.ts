@@ -68,7 +68,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ...["cgroups", "containerd", "streams", "logs", "seccomp", "user-paths"],
   ],
   gossip: ["networkdb", "serf", "swim"],
-  "http-routing": ["protection", "orders", "labels", "traefik-settings", "haproxy"],
+  "http-routing": ["protection", "orders", "labels", "traefik-settings", "health", "haproxy"],
   kernel: [
     ...[
       "wireguard",

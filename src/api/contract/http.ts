@@ -29,7 +29,7 @@ const routeReport = namedObject("RouteReport", {
     .string()
     .optional()
     .describe(
-      "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `some-proxies`, or empty. Release 0.2.0 does not send it.",
+      "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty. Release 0.2.0 does not send it.",
     ),
 });
 

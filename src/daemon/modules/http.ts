@@ -1,3 +1,5 @@
+import { Socket } from "node:net";
+import { EngineError } from "../../base/errors.ts";
 import type { HostContainers } from "../../engine/mod.ts";
 import {
   HttpProxy,
@@ -9,6 +11,7 @@ import {
   resolveAddresses,
   runOrders,
 } from "../../http-routing/mod.ts";
+import type { Kernel } from "../../kernel/mod.ts";
 import type { NetworkModule } from "../../network/mod.ts";
 import type { OpenSwarm } from "../../node/mod.ts";
 import type { ModuleContext } from "./context.ts";
@@ -18,19 +21,35 @@ export function openHttpRouting(
   { base: { clock }, log, options: { config } }: ModuleContext,
   {
     containers,
+    kernel,
     network,
     swarm,
     routes,
   }: {
     readonly containers: HostContainers;
+    readonly kernel: Pick<Kernel, "openUnbound">;
     readonly network: NetworkModule;
     readonly swarm: OpenSwarm;
     readonly routes: ReceivedRoutes;
   },
 ): AsyncDisposable & { readonly proxies: HttpProxy } {
   const stack = new AsyncDisposableStack();
+  const openSocket = (id: string) => {
+    const { sandboxId } = containers.find(id);
+    const sandbox = sandboxId === undefined ? undefined : network.containers.sandbox(sandboxId);
+    if (sandbox === undefined) throw new EngineError("conflict", `container ${id} is not running`);
+    return new Socket({ fd: kernel.openUnbound({ path: sandbox.netnsPath }, "tcp4") });
+  };
   const proxies = stack.use(
-    new HttpProxy({ containers, networks: network.node, policy: network.policy, routes, clock, log: log("http") }),
+    new HttpProxy({
+      containers,
+      networks: network.node,
+      policy: network.policy,
+      routes,
+      openSocket,
+      clock,
+      log: log("http"),
+    }),
   );
   const ordering = ordersSwarm({
     control: () => swarm.control(),

@@ -12,8 +12,9 @@ export function listAddresses(
     .flatMap(({ Spec: { Name: name }, Endpoint }) => {
       const routes = http.routes
         .filter(({ service }) => service === name)
-        .map(({ route, url, certificate, fault }) => {
-          const problem = fault || (http.isEnabled ? "" : "run 'weft http enable'");
+        .map(({ route, url, certificate, fault, faultCode }) => {
+          // The requests that the proxies have counted are those of the release before.
+          const problem = (faultCode === "failing" ? "" : fault) || (http.isEnabled ? "" : "run 'weft http enable'");
           return problem === ""
             ? url || `${/ days?\b/.test(certificate) ? "https" : "http"}://${route}`
             : `${route} is not served: ${problem}`;

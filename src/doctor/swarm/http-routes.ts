@@ -7,7 +7,7 @@ import {
   readRoutingObjects,
 } from "../../swarm/mod.ts";
 import { type Cause, cause } from "../host/check.ts";
-import { advise, commandLine, run } from "../remedy.ts";
+import { advise, commandLine, type Remedy, run } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the HTTP routes that fail, and those that an upgrade has left as they were, although they should change. */
@@ -41,6 +41,13 @@ export function findRouteProblems(routes: readonly RouteReport[], pending: reado
 function faultOf({ route, service, fault, faultCode }: RouteReport): Cause | undefined {
   // The check of services reports missing tasks, and the user has chosen what is excluded.
   if (["", "no-task", "excluded"].includes(faultCode)) return undefined;
+  if (faultCode === "failing") {
+    return cause("WEFT645", "error", {
+      what: `HTTP route ${route} of ${service} fails for its visitors`,
+      evidence: [fault],
+      remedy: advise`${run`docker service logs --tail 50 ${service}`} shows why; restart the service that hangs with: ${run`docker service update --force SERVICE`}`,
+    });
+  }
   const found = { what: `HTTP route ${route} of ${service} is not served`, evidence: [fault] };
   if (faultCode === "shadowed") {
     const remedy = advise`find the other route with ${run`weft http status`}, and remove one or change their priorities`;
@@ -56,8 +63,18 @@ function certificateFaultOf({ route, certificate, hasCertificateFault }: RouteRe
   return cause("WEFT634", "warning", {
     what: `the certificate for ${route} has expired or cannot be ordered`,
     evidence: [`certificate: ${certificate}`],
-    remedy: "replace your own certificate, or check the name's DNS record and port 80",
+    remedy: certificateRemedy(certificate),
   });
+}
+
+/** Cloudflare responds with 525 if it gets no certificate from the nodes, and with 526 if it does not trust it. */
+function certificateRemedy(status: string): Remedy | string {
+  const code = /(?::|returned) (52[56])\b/.exec(status)?.[1];
+  if (code === undefined) return "replace your own certificate, or check the name's DNS record and port 80";
+  const redirect = `Cloudflare redirects the CA to HTTPS: turn "Always Use HTTPS" off until the name has a certificate`;
+  return code === "525"
+    ? advise`${redirect}; or, in the SSL mode "Full", run: ${run`weft http enable --default-certificate self-signed`}`
+    : advise`${redirect}; or validate it by DNS: ${run`weft http enable --dns-provider cloudflare --dns-secret SECRET`}`;
 }
 
 function problemOf({ command, notes, routes }: PendingChange): Cause {

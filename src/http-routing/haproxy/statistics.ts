@@ -6,6 +6,8 @@ export const statisticsCommand = "show stat -1 6 -1";
 export interface BackendStatistics {
   /** Since the process has started, including the responses that HAProxy made itself. */
   readonly responses: ResponseCounts;
+  /** The requests that have not ended. */
+  readonly open: number;
   readonly latency: Latency;
 }
 
@@ -31,7 +33,7 @@ export function parseStatistics(csv: string): ReadonlyMap<string, BackendStatist
       const responses = countsOf((status) => field(`hrsp_${status}`));
       const count = Object.values(responses).reduce((sum, one) => sum + one);
       const samples = Math.min(count, averagedRequests);
-      if (isBackend) backends.set(row[0] ?? "", { responses, latency });
+      if (isBackend) backends.set(row[0] ?? "", { responses, latency, open: field("scur") });
       else latency = addLatency(latency, { totalMs: field("rtime") * samples, samples });
     }
     if (isBackend) latency = noLatency;

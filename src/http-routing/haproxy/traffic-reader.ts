@@ -3,9 +3,12 @@
 import type { Clock } from "../../base/clock.ts";
 import { backoffMs } from "../../base/retry.ts";
 import {
+  addOutcomes,
   type CountedRoute,
   countsOf,
+  noOutcomes,
   noResponses,
+  type Outcomes,
   type ResponseCounts,
   sumTraffic,
   type TrafficTotals,
@@ -17,17 +20,24 @@ import { unroutedBackend } from "./backend-names.ts";
 import type { BackendSlots } from "./backend-slots.ts";
 import { infoField, parseStatistics, statisticsCommand } from "./statistics.ts";
 
+interface BackendRoute {
+  readonly backendKey: string;
+  readonly names: CountedRoute;
+}
+
 /** The routes by the name of HAProxy's backend. Pure. */
 export function countedRoutes(
   { table, nameOf }: { readonly table: RouteTable; readonly nameOf: (backend: Backend) => string },
   slots: BackendSlots,
-): ReadonlyMap<string, CountedRoute> {
-  const routes = new Map<string, CountedRoute>([[unroutedBackend, { service: "", route: "", otherRoutes: [] }]]);
+): ReadonlyMap<string, BackendRoute> {
+  const routes = new Map<string, BackendRoute>([
+    [unroutedBackend, { backendKey: "", names: { service: "", route: "", otherRoutes: [] } }],
+  ]);
   for (const backend of table.backends.values()) {
     const [route, ...otherRoutes] = table.routeNames.get(backend.key) ?? [];
     const slot = slots.names.get(backend.key);
     if (route === undefined || slot === undefined || backend.options.passesTls === true) continue;
-    routes.set(slot, { service: nameOf(backend), route, otherRoutes });
+    routes.set(slot, { backendKey: backend.key, names: { service: nameOf(backend), route, otherRoutes } });
   }
   return routes;
 }
@@ -35,9 +45,9 @@ export function countedRoutes(
 interface CountedProcess {
   readonly socket: AdminSocket;
   /** A backend keeps its route until it gets another, because it may still have open requests. */
-  readonly routes: Map<string, CountedRoute>;
+  readonly routes: Map<string, BackendRoute>;
   /** The counts that have been added to the totals, by backend. */
-  readonly added: Map<string, ResponseCounts>;
+  readonly added: Map<string, ResponseCounts & { readonly open: number }>;
   /** After a crash, another process has the socket. */
   pid?: number;
   /** Set from the moment at which the process may be asked to stop. */
@@ -53,6 +63,8 @@ export class TrafficReader implements Disposable {
   readonly #clock: Clock;
   readonly #closed = new AbortController();
   readonly #stopping = new Set<CountedProcess>();
+  /** By the keys of the backends. */
+  #outcomes = new Map<string, Outcomes>();
   #current: CountedProcess | undefined;
 
   constructor(totals: TrafficTotals, clock: Clock) {
@@ -66,21 +78,27 @@ export class TrafficReader implements Disposable {
   }
 
   /** Called when a new process serves. */
-  started(socket: AdminSocket, routes: ReadonlyMap<string, CountedRoute>): void {
+  started(socket: AdminSocket, routes: ReadonlyMap<string, BackendRoute>): void {
     this.#current = { socket, routes: new Map(routes), added: new Map() };
-    this.#totals.setRoutes(this, [...routes.values()]);
+    this.#totals.setRoutes(
+      this,
+      [...routes.values()].map(({ names }) => names),
+    );
   }
 
   /** Must be awaited before the running process sends these routes' requests to the backends. */
-  async assign(routes: ReadonlyMap<string, CountedRoute>, signal: AbortSignal): Promise<void> {
+  async assign(routes: ReadonlyMap<string, BackendRoute>, signal: AbortSignal): Promise<void> {
     const current = this.#current;
     if (current === undefined) return;
     const isReused = routes
       .entries()
-      .some(([backend, route]) => trafficKey(current.routes.get(backend) ?? route) !== trafficKey(route));
+      .some(([backend, route]) => trafficKey((current.routes.get(backend) ?? route).names) !== trafficKey(route.names));
     if (isReused) await this.#read(current, signal);
     for (const [backend, route] of routes) current.routes.set(backend, route);
-    this.#totals.setRoutes(this, [...routes.values()]);
+    this.#totals.setRoutes(
+      this,
+      [...routes.values()].map(({ names }) => names),
+    );
   }
 
   /**
@@ -101,6 +119,14 @@ export class TrafficReader implements Disposable {
   async read(signal: AbortSignal): Promise<void> {
     // The newest process comes last, so that its latency counts.
     for (const one of new Set([...this.#stopping, this.#current])) if (one !== undefined) await this.#read(one, signal);
+  }
+
+  /** The requests of each backend since the last call. Never rejects. */
+  async takeOutcomes(signal: AbortSignal): Promise<(backend: Backend) => Outcomes> {
+    await this.read(signal);
+    const taken = this.#outcomes;
+    this.#outcomes = new Map();
+    return ({ key }) => taken.get(key) ?? noOutcomes;
   }
 
   async #readAtExit(counted: CountedProcess, session: AdminSession): Promise<void> {
@@ -136,13 +162,20 @@ export class TrafficReader implements Disposable {
     if (Number.isNaN(pid)) return;
     if (pid !== counted.pid) counted.added.clear();
     counted.pid = pid;
-    const traffic = [...parseStatistics(csv)].flatMap(([backend, { responses, latency }]) => {
+    const traffic = [...parseStatistics(csv)].flatMap(([backend, { responses, latency, open }]) => {
       const route = counted.routes.get(backend);
-      const added = counted.added.get(backend) ?? noResponses;
+      const added = counted.added.get(backend) ?? { ...noResponses, open: 0 };
       // Concurrent readings may finish in any order.
       const newest = countsOf((status) => Math.max(responses[status], added[status]));
-      counted.added.set(backend, newest);
-      return route === undefined ? [] : { ...route, latency, responses: countsOf((one) => newest[one] - added[one]) };
+      counted.added.set(backend, { ...newest, open });
+      if (route === undefined) return [];
+      const { backendKey, names } = route;
+      const recent = countsOf((status) => newest[status] - added[status]);
+      this.#outcomes.set(
+        backendKey,
+        addOutcomes(this.#outcomes.get(backendKey) ?? noOutcomes, recent, open - added.open),
+      );
+      return { ...names, latency, responses: recent };
     });
     for (const one of sumTraffic(traffic)) this.#totals.add(one);
   }

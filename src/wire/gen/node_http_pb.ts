@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_http.proto.
  */
 export const file_node_http: GenFile = /*@__PURE__*/
-  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFBd2FpdFRhc2tzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSLMAgoLSHR0cFRyYWZmaWMSLAoGcm91dGVzGAEgAygLMhwud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlGiwKB0xhdGVuY3kSEAoIdG90YWxfbXMYASABKAESDwoHc2FtcGxlcxgCIAEoDRrgAQoFUm91dGUSDwoHc2VydmljZRgBIAEoCRINCgVyb3V0ZRgCIAEoCRIUCgxvdGhlcl9yb3V0ZXMYAyADKAkSPgoJcmVzcG9uc2VzGAQgAygLMisud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlLlJlc3BvbnNlc0VudHJ5Ei8KB2xhdGVuY3kYBSABKAsyHi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuTGF0ZW5jeRowCg5SZXNwb25zZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAE6AjgBIiYKE0F3YWl0UmVmdXNhbFJlcXVlc3QSDwoHdGFza19pZBgBIAEoCSImChRBd2FpdFJlZnVzYWxSZXNwb25zZRIOCgZyZWFzb24YASABKAkipgIKDFByb3h5UmVwb3J0cxIuCgdwcm94aWVzGAEgAygLMh0ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5Qcm94eRo5CgZUYXJnZXQSEgoKc2VydmljZV9pZBgBIAEoCRIMCgRwb3J0GAIgASgNEg0KBXN0YXRlGAMgASgJGi0KB1JlZnVzYWwSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyZWFzb24YAiABKAkafAoFUHJveHkSDwoHY2x1c3RlchgBIAEoCRIvCgd0YXJnZXRzGAIgAygLMh4ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5UYXJnZXQSMQoIcmVmdXNhbHMYAyADKAsyHy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlJlZnVzYWwyuwIKCUh0dHBDYWxscxJGCg1SZXBvcnRQcm94aWVzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLlByb3h5UmVwb3J0cyIEgLUYARJVCgxBd2FpdFJlZnVzYWwSHi53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVxdWVzdBofLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXNwb25zZSIEgLUYARJICgpBd2FpdFRhc2tzEhwud2VmdC5ub2RlLkF3YWl0VGFza3NSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkUKDVJlcG9ydFRyYWZmaWMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMiBIC1GAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty]);
+  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFBd2FpdFRhc2tzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSLMAgoLSHR0cFRyYWZmaWMSLAoGcm91dGVzGAEgAygLMhwud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlGiwKB0xhdGVuY3kSEAoIdG90YWxfbXMYASABKAESDwoHc2FtcGxlcxgCIAEoDRrgAQoFUm91dGUSDwoHc2VydmljZRgBIAEoCRINCgVyb3V0ZRgCIAEoCRIUCgxvdGhlcl9yb3V0ZXMYAyADKAkSPgoJcmVzcG9uc2VzGAQgAygLMisud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlLlJlc3BvbnNlc0VudHJ5Ei8KB2xhdGVuY3kYBSABKAsyHi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuTGF0ZW5jeRowCg5SZXNwb25zZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAE6AjgBIiYKE0F3YWl0UmVmdXNhbFJlcXVlc3QSDwoHdGFza19pZBgBIAEoCSImChRBd2FpdFJlZnVzYWxSZXNwb25zZRIOCgZyZWFzb24YASABKAkimQMKDFByb3h5UmVwb3J0cxIuCgdwcm94aWVzGAEgAygLMh0ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5Qcm94eRo5CgZUYXJnZXQSEgoKc2VydmljZV9pZBgBIAEoCRIMCgRwb3J0GAIgASgNEg0KBXN0YXRlGAMgASgJGi0KB1JlZnVzYWwSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyZWFzb24YAiABKAkaPQoHRmFpbHVyZRISCgpzZXJ2aWNlX2lkGAEgASgJEg4KBnJvdXRlcxgCIAMoCRIOCgZyZWFzb24YAyABKAkarwEKBVByb3h5Eg8KB2NsdXN0ZXIYASABKAkSLwoHdGFyZ2V0cxgCIAMoCzIeLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuVGFyZ2V0EjEKCHJlZnVzYWxzGAMgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5SZWZ1c2FsEjEKCGZhaWx1cmVzGAQgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5GYWlsdXJlMrsCCglIdHRwQ2FsbHMSRgoNUmVwb3J0UHJveGllcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoXLndlZnQubm9kZS5Qcm94eVJlcG9ydHMiBIC1GAESVQoMQXdhaXRSZWZ1c2FsEh4ud2VmdC5ub2RlLkF3YWl0UmVmdXNhbFJlcXVlc3QaHy53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVzcG9uc2UiBIC1GAESSAoKQXdhaXRUYXNrcxIcLndlZnQubm9kZS5Bd2FpdFRhc2tzUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJFCg1SZXBvcnRUcmFmZmljEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5ub2RlLkh0dHBUcmFmZmljIgSAtRgBYgZwcm90bzM", [file_callers, file_google_protobuf_empty]);
 
 /**
  * @generated from message weft.node.AwaitTasksRequest
@@ -215,6 +215,33 @@ export const ProxyReports_RefusalSchema: GenMessage<ProxyReports_Refusal> = /*@_
   messageDesc(file_node_http, 4, 1);
 
 /**
+ * @generated from message weft.node.ProxyReports.Failure
+ */
+export type ProxyReports_Failure = Message<"weft.node.ProxyReports.Failure"> & {
+  /**
+   * @generated from field: string service_id = 1;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: repeated string routes = 2;
+   */
+  routes: string[];
+
+  /**
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message weft.node.ProxyReports.Failure.
+ * Use `create(ProxyReports_FailureSchema)` to create a new message.
+ */
+export const ProxyReports_FailureSchema: GenMessage<ProxyReports_Failure> = /*@__PURE__*/
+  messageDesc(file_node_http, 4, 2);
+
+/**
  * @generated from message weft.node.ProxyReports.Proxy
  */
 export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
@@ -232,6 +259,11 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
    * @generated from field: repeated weft.node.ProxyReports.Refusal refusals = 3;
    */
   refusals: ProxyReports_Refusal[];
+
+  /**
+   * @generated from field: repeated weft.node.ProxyReports.Failure failures = 4;
+   */
+  failures: ProxyReports_Failure[];
 };
 
 /**
@@ -239,7 +271,7 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
  * Use `create(ProxyReports_ProxySchema)` to create a new message.
  */
 export const ProxyReports_ProxySchema: GenMessage<ProxyReports_Proxy> = /*@__PURE__*/
-  messageDesc(file_node_http, 4, 2);
+  messageDesc(file_node_http, 4, 3);
 
 /**
  * @generated from service weft.node.HttpCalls

@@ -1,0 +1,91 @@
+// Decides from a proxy's counts whether a route fails for its visitors. Errors alone do not show that, because one broken
+// page or a scanner may cause most requests. So a route fails only if, besides,
+// - its front page fails too when the proxy's node requests it, or
+// - it had a steady stream of good responses, and errors have taken their place.
+import type { Outcomes } from "../route-traffic.ts";
+
+export const readingIntervalMs = 10_000;
+/** The front page is requested when so many more requests have failed than succeeded. */
+const minSuspicion = 3;
+const maxSuspicion = 20;
+const minFailedProbes = 2;
+/** The remaining limits count readings. */
+const minSteadiness = 6;
+const maxSteadiness = 30;
+const minLowReadings = 3;
+/** Without further errors, a route counts as failing for five minutes. */
+const maxQuietReadings = 30;
+/** The good responses have dropped when they are at most this share of the usual number. */
+const lowShare = 0.6;
+/** So many good responses must be missing, so that a pause between few visitors is no drop. */
+const minMissing = 30;
+
+export interface RouteHealth {
+  /** The moving average of good responses in a reading. */
+  readonly usualGood: number;
+  /** Rises with each reading that has good responses, and is halved by each that has none. */
+  readonly steadiness: number;
+  /** The failed and open requests, less the good ones. */
+  readonly suspicion: number;
+  /** Set from the first reading in which errors have replaced the good responses. */
+  readonly drop?: Drop | undefined;
+  readonly failedProbes?: { readonly count: number; readonly reason: string } | undefined;
+}
+
+interface Drop {
+  readonly readings: number;
+  readonly quietReadings: number;
+  readonly errors: number;
+  readonly good: number;
+}
+
+export const unknownHealth: RouteHealth = { usualGood: 0, steadiness: 0, suspicion: 0 };
+
+export function afterReading(health: RouteHealth, outcomes: Outcomes): RouteHealth {
+  const { good, errors, open } = outcomes;
+  const suspicion = Math.min(Math.max(health.suspicion + errors + open - good, 0), maxSuspicion);
+  const drop = dropAfter(health, outcomes);
+  const next = { ...health, suspicion, drop, failedProbes: suspicion < minSuspicion ? undefined : health.failedProbes };
+  if (drop !== undefined) return next;
+  // The average rises slowly, so that the end of a burst is no drop.
+  const { usualGood, steadiness } = health;
+  return {
+    ...next,
+    usualGood: usualGood + (Math.min(good, 2 * usualGood + 20) - usualGood) / (steadiness + 1),
+    steadiness: good > 0 ? Math.min(steadiness + 1, maxSteadiness) : steadiness / 2,
+  };
+}
+
+function dropAfter(health: RouteHealth, { good, errors }: Outcomes): Drop | undefined {
+  const { usualGood, steadiness, drop = { readings: 0, quietReadings: 0, errors: 0, good: 0 } } = health;
+  if (steadiness < minSteadiness || good > usualGood * lowShare) return undefined;
+  if (errors > good) {
+    return { readings: drop.readings + 1, quietReadings: 0, errors: drop.errors + errors, good: drop.good + good };
+  }
+  const lasts = hasDropped(health) && good <= Math.max(2 * errors, 2) && drop.quietReadings < maxQuietReadings;
+  return lasts ? { ...drop, quietReadings: drop.quietReadings + 1 } : undefined;
+}
+
+function hasDropped({ drop, usualGood }: RouteHealth): boolean {
+  return drop !== undefined && drop.readings >= minLowReadings && usualGood * drop.readings - drop.good >= minMissing;
+}
+
+export function needsProbe({ suspicion }: RouteHealth): boolean {
+  return suspicion >= minSuspicion;
+}
+
+/** @param reason why the front page has failed; undefined if it has not. */
+export function afterProbe(health: RouteHealth, reason: string | undefined): RouteHealth {
+  if (reason === undefined) return { ...health, suspicion: 0, failedProbes: undefined };
+  return { ...health, failedProbes: { count: (health.failedProbes?.count ?? 0) + 1, reason } };
+}
+
+/** Undefined unless the route fails. */
+export function failureOf(health: RouteHealth): string | undefined {
+  const { failedProbes, drop } = health;
+  if (failedProbes !== undefined && failedProbes.count >= minFailedProbes) {
+    return `most requests fail, and ${failedProbes.reason}`;
+  }
+  if (drop === undefined || !hasDropped(health)) return undefined;
+  return `${drop.errors} of the last ${drop.errors + drop.good} requests have failed`;
+}

@@ -1,0 +1,62 @@
+// A real HAProxy counts the requests to an application that breaks in several ways.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { createServer, type RequestListener } from "node:http";
+import { type AddressInfo, Socket } from "node:net";
+import { test } from "node:test";
+import { systemClock } from "../../base/clock.ts";
+import { hasNoHaproxy, startTestProxy } from "../haproxy/testing.ts";
+import { httpRequest, servedBy } from "../haproxy/testing-tasks.ts";
+import { HealthMonitor } from "./monitor.ts";
+
+test("errors and hangs are found, but no broken page", { skip: hasNoHaproxy }, async (t) => {
+  const { signal } = t;
+  const works: RequestListener = ({ url }, reply) => void reply.writeHead(url === "/" ? 200 : 500).end();
+  let respond = works;
+  const server = createServer((request, reply) => respond(request, reply));
+  t.after(() => server.close().closeAllConnections());
+  await once(server.listen(0, "127.0.0.2"), "listening");
+  const tasks = [{ name: "one", address: "127.0.0.2", port: (server.address() as AddressInfo).port }];
+  await using proxy = await startTestProxy();
+  const haproxy = proxy.open();
+  const served = { ...servedBy({ "a.example": [] }), tasksOf: () => tasks };
+  await haproxy.serve(served, signal);
+  let timeout = new AbortController();
+  const monitor = new HealthMonitor({
+    clock: { ...systemClock, timeout: () => timeout.signal },
+    openSocket: () => new Socket(),
+    read: async () => {
+      const outcomesOf = await haproxy.traffic.takeOutcomes(signal);
+      const backends = [...served.table.backends.values()];
+      return backends.map((backend) => ({ backend, routes: ["a.example/"], tasks, outcomes: outcomesOf(backend) }));
+    },
+  });
+  const visit = async (path: string) => {
+    for (let count = 0; count < 5; count++) await httpRequest(proxy.port, "a.example", path);
+  };
+  const verdict = async () => {
+    await monitor.check(signal);
+    await monitor.check(signal);
+    return monitor.failures()[0]?.reason;
+  };
+
+  await visit("/broken");
+  assert.equal(await verdict(), undefined);
+
+  respond = (_request, reply) => void reply.writeHead(500).end();
+  await visit("/cart");
+  assert.equal(await verdict(), "most requests fail, and GET / gets status 500");
+  respond = works;
+  assert.equal(await verdict(), undefined, "it recovers without visitors");
+
+  respond = ({ headers }) => {
+    if (headers["user-agent"] !== "weft-health") return;
+    timeout.abort();
+    timeout = new AbortController();
+  };
+  for (let count = 0; count < 3; count++) {
+    httpRequest(proxy.port, "a.example").catch(() => {});
+    await once(server, "request");
+  }
+  assert.equal(await verdict(), "most requests fail, and GET / gets no response within 8 s");
+});

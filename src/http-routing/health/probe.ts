@@ -1,0 +1,68 @@
+// Requests a route's front page from its tasks. It bypasses HAProxy, whose sign-ins and redirects would respond instead.
+import { once } from "node:events";
+import type { Socket } from "node:net";
+import { connect } from "node:tls";
+import type { Clock } from "../../base/clock.ts";
+import { fetchStream } from "../../base/http-client.ts";
+import type { ProxyServer } from "../haproxy/server.ts";
+import type { Backend } from "../table.ts";
+
+export interface WatchedRoute {
+  readonly backend: Backend;
+  /** Its names, such as `shop.example.com/api`. */
+  readonly routes: readonly string[];
+  readonly tasks: readonly ProxyServer[];
+}
+
+export interface ProbeDeps {
+  /** An unconnected TCP socket in the proxy's network namespace. */
+  readonly openSocket: () => Socket;
+  readonly clock: Clock;
+}
+
+const timeoutMs = 8000;
+const maxTasks = 4;
+
+/** Says how the front page fails, if it does so at every task that accepts a connection. */
+export async function probeRoute(
+  deps: ProbeDeps,
+  route: WatchedRoute,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { backend, routes, tasks } = route;
+  const { protocol } = backend.options;
+  const url = URL.parse(`http://${routes.find((name) => !name.startsWith("*")) ?? ""}`);
+  if (url === null || protocol === "h2c") return undefined;
+  if (backend.stripped !== "/") url.pathname = "/";
+  const requests = tasks
+    .slice(0, maxTasks)
+    .map((task) => statusAt(deps, { task, url, isTls: protocol === "https" }, signal));
+  const statuses = (await Promise.allSettled(requests)).flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+  const [first] = statuses;
+  if (first === undefined || statuses.some((status) => status !== "timeout" && status < 500)) return undefined;
+  return `GET ${url.pathname} gets ${first === "timeout" ? `no response within ${timeoutMs / 1000} s` : `status ${first}`}`;
+}
+
+/** Rejects if the connection fails. HAProxy notices that itself. */
+async function statusAt(
+  { openSocket, clock }: ProbeDeps,
+  { task, url, isTls }: { readonly task: ProxyServer; readonly url: URL; readonly isTls: boolean },
+  signal: AbortSignal,
+): Promise<number | "timeout"> {
+  const timeout = clock.timeout(timeoutMs);
+  const until = AbortSignal.any([signal, timeout]);
+  using stack = new DisposableStack();
+  const socket = stack.adopt(openSocket(), (one) => one.destroy()).on("error", () => {});
+  await once(socket.connect(task.port, task.address), "connect", { signal: until });
+  // HAProxy does not check a task's certificate either.
+  const createConnection = () => (isTls ? connect({ socket, rejectUnauthorized: false }) : socket);
+  try {
+    const headers = { host: url.host, "user-agent": "weft-health" };
+    const response = await fetchStream({ url, headers, createConnection }, until);
+    response.destroy();
+    return response.statusCode ?? 0;
+  } catch (error) {
+    if (timeout.aborted) return "timeout";
+    throw error;
+  }
+}
