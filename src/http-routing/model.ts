@@ -140,6 +140,8 @@ export interface EntryOptions {
   /** A task that fails this often within the time gets no requests for as long. */
   readonly outage?: { readonly failures: number; readonly withinMs: number };
   readonly healthCheck?: HealthCheck;
+  /** How long a request waits while no task is ready. */
+  readonly holdMs?: number;
 }
 
 /** A request that each proxy sends to each task. A task gets other requests only while it passes. */

@@ -51,6 +51,7 @@ const entryOptions = messageOf<EntryOptions>({
   protocol: z.enum(["h2c", "https"]).exactOptional(),
   outage: z.object({ failures: countField, withinMs: countField }).exactOptional(),
   healthCheck: healthCheck.exactOptional(),
+  holdMs: countField.exactOptional(),
 });
 
 const condition = messageOf<Condition>({

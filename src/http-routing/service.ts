@@ -158,7 +158,7 @@ function checkedEntry(entry: Entry): {
 } {
   const { options, path, certificate } = entry;
   if (options.passesTls !== true) return { entry };
-  const { sticky, isByVirtualIp, outage } = options;
+  const { sticky, isByVirtualIp, outage, holdMs } = options;
   // These options would need the content of the connections, which only the tasks can read.
   const requested = [
     path !== "/" && `the path ${path}`,
@@ -178,6 +178,7 @@ function checkedEntry(entry: Entry): {
     ...(sticky !== undefined && { sticky }),
     ...(isByVirtualIp === true && { isByVirtualIp }),
     ...(outage !== undefined && { outage }),
+    ...(holdMs !== undefined && { holdMs }),
   };
   const { needsTls: _always, ...rest } = entry;
   return { entry: { ...rest, options: kept } };

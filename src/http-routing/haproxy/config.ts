@@ -83,7 +83,8 @@ export function slotName(index: number): string {
 
 /** Whether the backend can use any slot, because it needs no lines of its own. Its servers may still have options. */
 export function isPlain({ options, stripped, clients, chain, callee, isConditional }: Backend): boolean {
-  if ([clients, chain, callee, isConditional, options.healthCheck].some((one) => one !== undefined)) return false;
+  if ([clients, chain, callee, isConditional, options.healthCheck, options.holdMs].some((one) => one !== undefined))
+    return false;
   const { sticky, passesTls, hidesHost, outage } = options;
   return sticky === undefined && passesTls !== true && hidesHost !== true && outage === undefined && stripped === "/";
 }

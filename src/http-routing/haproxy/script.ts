@@ -22,7 +22,15 @@ export function scriptText(own: ReadonlyMap<string, Backend>, callSocket: string
   const chains = [...own].flatMap(([name, { chain }]) =>
     chain === undefined ? [] : [[name, chain.middlewares.map(forScript)]],
   );
-  const settings = { waitMs, calls: callsForScript(callSocket), chains: Object.fromEntries(chains) };
+  const holds = [...own].flatMap(([name, { options }]) =>
+    options.holdMs === undefined ? [] : [[name, options.holdMs]],
+  );
+  const settings = {
+    waitMs,
+    holdMs: Object.fromEntries(holds),
+    calls: callsForScript(callSocket),
+    chains: Object.fromEntries(chains),
+  };
   actions ??= actionFiles.map((name) => `${loaded(name)}(settings)\n`).join("");
   return `local settings = ${luaValue(settings)}\n${actions}`;
 }

@@ -71,6 +71,14 @@ describe("tasks behind HAProxy", { skip: hasNoHaproxy }, () => {
     assert.deepEqual(await requested, new Set(["next"]));
   });
 
+  world("with weft.http.hold a request waits longer than 5 s", async ({ proxy, haproxy, start }) => {
+    await haproxy.serve(servedBy({ [name]: [] }, { holdMs: 60_000 }), never);
+    const requested = answering(proxy, 2);
+    await sleep(6000);
+    await haproxy.serve(servedBy({ [name]: [await start("next")] }, { holdMs: 60_000 }), never);
+    assert.deepEqual(await requested, new Set(["next"]));
+  });
+
   world("those that end without a word cost no request", async ({ proxy, haproxy, start }) => {
     const [one, two, three] = [await start("one"), await start("two"), await start("three")];
     await haproxy.serve(servedBy({ [name]: [one, two, three] }), never);

@@ -1,3 +1,4 @@
+import { getOwn } from "../../base/records.ts";
 import type { EntryOptions, Stickiness } from "../model.ts";
 import { LabelError, parseDuration, parseFlag, parseTarget, parseToken, refuseUnknown } from "./values.ts";
 import { headerLabels, middlewareLabels } from "./weft-middlewares.ts";
@@ -9,17 +10,29 @@ export const plainLabel = `${prefix}plain`;
 const protocolLabel = `${prefix}protocol`;
 export const drainLabel = `${prefix}drain`;
 const healthLabel = `${prefix}health`;
+const holdLabel = `${prefix}hold`;
 export const ruleLabel = `${prefix}rule`;
 export const priorityLabel = `${prefix}priority`;
-const known = ["sticky", "tls", "plain", "protocol", "drain", "health", "rule", "priority", ...middlewareLabels];
+const known = [
+  "sticky",
+  "tls",
+  "plain",
+  "protocol",
+  "drain",
+  "health",
+  "hold",
+  "rule",
+  "priority",
+  ...middlewareLabels,
+];
 const healthCheck = { method: "GET", headers: [], intervalMs: 5000, timeoutMs: 5000 };
-const maxDrainMs = 24 * 3_600_000;
 
 /** Reads Weft's own labels. They add to the labels that give the service its routes, and win over them. */
 export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryOptions {
   const isForHeader = (label: string) => Object.values(headerLabels).some((one) => label.startsWith(one));
   refuseUnknown(Object.fromEntries(Object.entries(labels).filter(([label]) => !isForHeader(label))), prefix, known);
   const health = labels[healthLabel];
+  const holdMs = readDurationMs(labels, { label: holdLabel, max: "5m" });
   const sticky = labels[stickyLabel];
   const protocol = labels[protocolLabel] ?? "http1";
   if (protocol !== "http1" && protocol !== "h2c") {
@@ -33,6 +46,7 @@ export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryO
     ...(protocol === "h2c" && { protocol }),
     ...(parseFlag(plainLabel, labels[plainLabel]) && { isPlain: true }),
     ...(health !== undefined && { healthCheck: { ...healthCheck, path: parseTarget(healthLabel, health) } }),
+    ...(holdMs !== undefined && { holdMs }),
   };
 }
 
@@ -42,11 +56,18 @@ export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryO
  * @throws for anything but a time up to a day.
  */
 export function readDrainMs(labels: Readonly<Record<string, string>>): number | undefined {
-  const text = labels[drainLabel];
+  return readDurationMs(labels, { label: drainLabel, max: "24h" });
+}
+
+function readDurationMs(
+  labels: Readonly<Record<string, string>>,
+  { label, max }: { readonly label: string; readonly max: string },
+): number | undefined {
+  const text = getOwn(labels, label);
   if (text === undefined) return undefined;
-  const ms = parseDuration(drainLabel, text);
-  if (ms <= maxDrainMs) return ms;
-  throw new LabelError(drainLabel, `${JSON.stringify(text)} is more than 24h`);
+  const ms = parseDuration(label, text);
+  if (ms <= parseDuration(label, max)) return ms;
+  throw new LabelError(label, `${JSON.stringify(text)} is more than ${max}`);
 }
 
 /** Like `readDrainMs`, but ignores an invalid label: a task's service may have been accepted with any text. */

@@ -3,8 +3,10 @@
 local settings = ...
 
 local function await_task(txn)
+  local backend = txn:get_var("txn.to")
+  local limit = settings.holdMs[backend] or settings.waitMs
   local waited, pause = 0, 20
-  while waited < settings.waitMs and txn.c:nbsrv(txn:get_var("txn.to")) == 0 do
+  while waited < limit and txn.c:nbsrv(backend) == 0 do
     core.msleep(pause)
     waited = waited + pause
     pause = math.min(pause * 2, 200)

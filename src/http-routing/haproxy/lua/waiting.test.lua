@@ -1,8 +1,8 @@
 local testing = ...
 local test, equal = testing.test, testing.equal
 
-local function waited_ms(ready_at_ms)
-  local proxy = testing.start("waiting.lua", { waitMs = 5000 })
+local function waited_ms(ready_at_ms, hold_ms)
+  local proxy = testing.start("waiting.lua", { waitMs = 5000, holdMs = hold_ms or {} })
   local function nbsrv(backend) return backend == "site" and proxy.ms >= ready_at_ms and 1 or 0 end
   proxy.actions.await_task(testing.transaction({}, { nbsrv = nbsrv }))
   return proxy.ms
@@ -22,4 +22,9 @@ end)
 test("a request stops waiting after the limit", function()
   local ms = waited_ms(math.huge)
   assert(ms >= 5000 and ms <= 5200, ms)
+end)
+
+test("a backend's own limit holds only its requests", function()
+  local own, other = waited_ms(math.huge, { site = 60000 }), waited_ms(math.huge, { other = 60000 })
+  assert(own >= 60000 and own <= 60200 and other <= 5200, own .. " " .. other)
 end)
