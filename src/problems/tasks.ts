@@ -5,6 +5,7 @@ export type Condition = "running" | "starting" | "stopping" | "failed" | "lost" 
 
 const startingStates = ["new", "pending", "assigned", "accepted", "preparing", "ready", "starting"];
 const failedStates = ["failed", "rejected", "orphaned"];
+const maxCommandMs = 3_600_000;
 
 function conditionOf(task: TaskFacts, node: NodeFacts | undefined): Condition {
   const isWanted = task.desired === "running" || task.desired === "ready" || task.desired === "complete";
@@ -79,5 +80,19 @@ export function countTasks(
   const running = current.filter(({ condition }) => condition === "running").length;
   // A service on every node has no wanted number, so it is the number of its current tasks.
   const given = current.filter(({ condition }) => condition !== "stopping" && condition !== "lost").length;
-  return { running, wanted: service.replicas ?? given };
+  if (service.mode !== "replicated") return { running, wanted: service.replicas ?? given };
+  const slots = Map.groupBy(tasks.history.get(service.id) ?? [], ({ name }) => name);
+  const finished = [...slots.values()].filter(hasFinished).length;
+  return { running, wanted: Math.max((service.replicas ?? given) - finished, 0) };
+}
+
+/**
+ * Whether the slot ran a command once, as with `restart: "no"`. A server can exit with 0 too, but it has then run for
+ * long, or its earlier tasks were shut down.
+ * @param slot the newest task first.
+ */
+function hasFinished(slot: readonly PlacedTask[]): boolean {
+  const newest = slot[0]?.task;
+  if (newest?.state !== "complete" || newest.desired === "remove") return false;
+  return newest.sinceMs - newest.createdMs < maxCommandMs && !slot.some(({ task }) => task.state === "shutdown");
 }

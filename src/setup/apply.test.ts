@@ -23,7 +23,11 @@ const services = (RunningTasks: number) => ({
     { Spec: { Name: "web", Mode: { Replicated: {} } }, ServiceStatus: { RunningTasks, DesiredTasks: 2 } },
   ],
 });
+const tasks = (State: string) => ({
+  [`/tasks?filters=${encodeURIComponent('{"service":["web"]}')}`]: [{ Slot: 1, Status: { State } }],
+});
 const healthy = {
+  ...tasks("failed"),
   "/info": { Swarm: swarm },
   "/weft/doctor": { findings: [] },
   ...version("0.10.0"),
@@ -116,4 +120,10 @@ test("a service that lacked one task must not lose another", async () => {
 
 test("a second run does not go on while the service that stopped the first lacks tasks", async () => {
   assert.deepEqual((await upgrade(services(1), services(1), "0.10.0")).installed, []);
+});
+
+test("a command that has run to its end does not stop a second run, but a server that ends stops the first", async () => {
+  const finished = { ...services(1), ...tasks("complete") };
+  assert.deepEqual((await upgrade(finished, finished, "0.10.0")).installed, ["a", "b"]);
+  assert.deepEqual((await upgrade({}, finished)).installed, ["a"]);
 });

@@ -25,6 +25,12 @@ interface Service {
   readonly ServiceStatus: { readonly RunningTasks: number; readonly DesiredTasks: number };
 }
 
+interface Task {
+  readonly CreatedAt: string;
+  readonly Slot?: number;
+  readonly Status: { readonly State: string };
+}
+
 const timeoutMs = 90_000;
 /** These take about 15 s, in which new managers usually get their votes. */
 const silentAttempts = 10;
@@ -98,7 +104,21 @@ export async function findIncompleteServices(
   manager: Remote,
   minTasks: (service: string) => number = () => Number.POSITIVE_INFINITY,
 ): Promise<readonly string[]> {
-  return [...(await readServices(manager))]
-    .filter(([name, { RunningTasks, DesiredTasks }]) => RunningTasks < Math.min(DesiredTasks, minTasks(name)))
-    .map(([name]) => `the service ${name} lacks tasks: see ${shell`docker service ps ${name}`}`);
+  const lines: string[] = [];
+  for (const [name, { RunningTasks, DesiredTasks }] of await readServices(manager)) {
+    if (RunningTasks >= Math.min(DesiredTasks, minTasks(name))) continue;
+    // A number of tasks that ran before must run again, however they have ended.
+    if (Number.isFinite(minTasks(name)) || RunningTasks + (await countFinished(manager, name)) < DesiredTasks)
+      lines.push(`the service ${name} lacks tasks: see ${shell`docker service ps ${name}`}`);
+  }
+  return lines;
+}
+
+/** The slots whose command has succeeded and is not restarted, as with `restart: "no"`. */
+async function countFinished(manager: Remote, service: string): Promise<number> {
+  const filters = encodeURIComponent(JSON.stringify({ service: [service] }));
+  const tasks = await manager.call<readonly Task[]>(`/tasks?filters=${filters}`);
+  const inOrder = tasks.toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
+  const newest = new Map(inOrder.flatMap((task) => (task.Slot ? [[task.Slot, task]] : [])));
+  return [...newest.values()].filter(({ Status }) => Status.State === "complete").length;
 }

@@ -463,3 +463,19 @@ test("an update that cancels an overwrite pauses when its tasks fail", async () 
   const { world, id } = await cancelOverwrite({}, withImage("bad"));
   assert.equal(world.service(id).updateStatus?.state, PAUSED);
 });
+
+test("without restarts, exit status 0 fails the update of a server, but not that of a command that runs once", async () => {
+  const updateAfter = async (state: TaskState) => {
+    const world = await ServiceWorld.open({ nodes: 1 });
+    world.fate = (task) => (imageOf(task) === "v1" ? state : TaskState.COMPLETE);
+    const restart = restartPolicy({ condition: RestartPolicy_RestartCondition.NONE });
+    const id = await world.createService("web", { replicas: 1, task: { restart } });
+    await world.run(1000);
+    await world.updateService(id, withImage("v2"));
+    await world.run(10_000);
+    return world.service(id).updateStatus?.state;
+  };
+  assert.equal(await updateAfter(TaskState.RUNNING), PAUSED);
+  assert.equal(await updateAfter(TaskState.COMPLETE), COMPLETED);
+  assert.equal(await updateAfter(TaskState.FAILED), COMPLETED);
+});

@@ -6,6 +6,7 @@ import { madeIn } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
+  RestartPolicy_RestartCondition,
   TaskState,
   type UpdateConfig,
   UpdateConfig_FailureAction,
@@ -122,7 +123,16 @@ function progressOf(view: ServiceView, slot: Slot, pace: Pace): Progress | undef
   }
   const sinceMs = view.memory.runningSinceMs(first.id);
   const doneMs = typeof sinceMs === "number" ? sinceMs : stateSinceMs(first);
-  return { doneMs, failed: hasEndedItself(first) && endedEarly(view, first, pace) ? first : undefined };
+  const before = slot.tasks.findLast((task) => !isOwn(view, task));
+  const hasFailed = hasEndedItself(first) && endedEarly(view, first, pace) && !isExpectedEnd(first, before);
+  return { doneMs, failed: hasFailed ? first : undefined };
+}
+
+/** A command that runs once may succeed. Where the update had to stop the task before it, the service is a server. */
+function isExpectedEnd(task: Task, before: Task | undefined): boolean {
+  const condition = task.spec?.restart?.condition ?? RestartPolicy_RestartCondition.ANY;
+  if (condition === RestartPolicy_RestartCondition.ANY || stateOf(task) !== TaskState.COMPLETE) return false;
+  return before !== undefined && hasEndedItself(before);
 }
 
 function endedEarly(view: ServiceView, task: Task, { monitorMs }: Pace): boolean {

@@ -45,6 +45,15 @@ test("a command names a node by its id, because the node chose its name", () => 
   );
 });
 
+test("a command that has run once is no problem, but a server that has exited with 0 is", () => {
+  const services = [serviceOf("s1", "web", 1)];
+  const ended = (State: string, ageSeconds: number) =>
+    taskOf(State, 1, { CreatedAt: ago(ageSeconds), DesiredState: "shutdown", Status: { State, Timestamp: ago(30) } });
+  assert.deepEqual(problemsOf({ services, tasks: [ended("complete", 60)] }), []);
+  for (const tasks of [[ended("complete", 3700)], [ended("complete", 60), ended("shutdown", 90)]])
+    assert.match(problemsOf({ services, tasks }).join(), /^trouble: web is not running/);
+});
+
 test("a task that waits says for what", () => {
   const waiting = taskOf("a", 1, {
     CreatedAt: ago(16),
