@@ -1,6 +1,6 @@
 // Reads the kernel's tables of sockets: /proc/net/tcp, udp and their twins for IPv6.
 import { readdir, readFile, readlink } from "node:fs/promises";
-import { type IpAddress, ipFromBytes } from "./ip.ts";
+import { type IpAddress, ipFromBytes, isLoopback } from "./ip.ts";
 
 export interface SocketAddress {
   readonly address: IpAddress;
@@ -23,6 +23,17 @@ const waitingStates = new Set(["0A", "07"]);
 export async function readSockets(protocol: string, pid: number | "self" = "self"): Promise<readonly SocketRow[]> {
   const read = (name: string) => readFile(`/proc/${pid}/net/${name}`, "utf8").catch(() => "");
   return (await Promise.all([read(protocol), read(`${protocol}6`)])).flatMap(parseSockets);
+}
+
+/** The addresses at which a process's network namespace listens for TCP. */
+export async function readListeners(pid: number): Promise<readonly SocketAddress[]> {
+  return (await readSockets("tcp", pid)).filter(({ isWaiting }) => isWaiting).map(({ local }) => local);
+}
+
+/** The ports of the listeners that other hosts and containers can reach, in order. */
+export function reachablePorts(listeners: readonly SocketAddress[]): readonly number[] {
+  const ports = listeners.filter(({ address }) => !isLoopback(address)).map(({ port }) => port);
+  return [...new Set(ports)].sort((a, b) => a - b);
 }
 
 /** Pure. */

@@ -1,4 +1,5 @@
 import { nearestName } from "../base/nearest-name.ts";
+import { readyPortLabel, readyPortOf } from "../base/ready-port.ts";
 import { getOwn } from "../base/records.ts";
 import { confiningLabels } from "../network/mod.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
@@ -20,9 +21,11 @@ export const serviceLabels = {
   image: localImageLabel.name,
   ipv6: "weft.ipv6",
   outdatedRun: "weft.outdated-run",
+  readyPort: readyPortLabel,
   rebalance: "weft.rebalance",
   remoteCommands: "weft.remote-commands",
   resolve: "weft.resolve",
+  rollback: "weft.rollback",
   startAfter: "weft.start-after",
   volumes: "weft.volumes",
 } as const;
@@ -63,6 +66,7 @@ const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.rebalance]: ["auto"],
   [serviceLabels.remoteCommands]: ["true", "false"],
   [serviceLabels.resolve]: ["always", "ready"],
+  [serviceLabels.rollback]: ["skip"],
 };
 
 /** The labels of nodes, with their values. */
@@ -82,7 +86,11 @@ interface KnownLabels {
 /** One warning for each misspelt name or value. Such labels are accepted, because Docker accepts any. */
 export function labelWarnings(labels: Labels): string[] {
   const prefixes = [...Object.values(labelFamilies), "weft.http.", "weft.allow.", "weft.policy"];
-  return misspellings(labels, { names: Object.values(serviceLabels), prefixes, values });
+  const warnings = misspellings(labels, { names: Object.values(serviceLabels), prefixes, values });
+  const port = getOwn(labels, readyPortLabel);
+  if (port !== undefined && readyPortOf(labels) === undefined)
+    warnings.push(`label ${readyPortLabel} has no effect: ${JSON.stringify(port)} is not a port number`);
+  return warnings;
 }
 
 /** The same for the labels of a node. */

@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { open, readFile } from "node:fs/promises";
 import type { Clock } from "../../base/clock.ts";
 import { formatCidr } from "../../base/ip.ts";
+import { readListeners } from "../../base/socket-table.ts";
 import { type ContainerList, type ContainerRecord, healthName } from "../../engine/mod.ts";
 import type { Gossip } from "../../gossip/mod.ts";
 import type { Kernel } from "../../kernel/mod.ts";
@@ -17,7 +18,6 @@ import {
 } from "../../network/mod.ts";
 import type { Swarm } from "../../swarm/mod.ts";
 import { netstatValue } from "../host/read.ts";
-import { readListeners } from "./listeners.ts";
 import type { DescribedContainer, HostDescription } from "./responses.ts";
 
 export interface DescribeOptions {

@@ -3,7 +3,8 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
-import { readConnectionsTo, readListeners } from "./listeners.ts";
+import { readListeners } from "../../base/socket-table.ts";
+import { readConnectionsTo } from "./listeners.ts";
 
 test("finds a listener, and counts the connections to it from sockets of both families", async () => {
   // Other tests use 127.0.0.1, and their ended connections would count.

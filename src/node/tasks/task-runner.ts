@@ -5,6 +5,7 @@ import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { readyPortOf } from "../../base/ready-port.ts";
 import { type ContainerRecord, isProbed, lostExit, volumeWarnings } from "../../engine/mod.ts";
 import { endedWithHost, stoppedByUser } from "../../problems/mod.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
@@ -19,6 +20,7 @@ import {
 import { findContainer, removeContainer, startContainer, stopContainer } from "./container-actions.ts";
 import { ensureTaskImage } from "./prepare-task.ts";
 import { untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
+import { untilListening } from "./readiness.ts";
 import type { RunnerContext, RunnerEngine } from "./runner-context.ts";
 import { taskContainer } from "./task-container.ts";
 import { fetchContents, updateContents } from "./task-contents.ts";
@@ -277,12 +279,19 @@ export class TaskRunner {
     const exited = containers.wait(containerId, "not-running", signal);
     exited.catch(() => {});
     const started = containers.find(containerId);
-    if (isProbed(started) && started.sandboxId !== undefined && this.#status.state < TaskState.RUNNING) {
+    const readyPort =
+      this.#status.state < TaskState.RUNNING ? readyPortOf(this.#task.serviceAnnotations?.labels) : undefined;
+    if (
+      (isProbed(started) || readyPort !== undefined) &&
+      started.sandboxId !== undefined &&
+      this.#status.state < TaskState.RUNNING
+    ) {
       await this.#context.networks().introduce(started.sandboxId);
     }
     const isHealthy = isProbed(started)
       ? await withSignal(Promise.race([health.settled, exited.then(() => false)]), signal)
       : true;
+    if (readyPort !== undefined) await this.#awaitPort(readyPort, () => containers.find(containerId), signal);
     const running = containers.find(containerId);
     if (isHealthy && running.state.kind === "running") {
       if (running.sandboxId !== undefined) await this.#context.networks().activate(running.sandboxId);
@@ -298,6 +307,16 @@ export class TaskRunner {
     }
     const exitCode = await withSignal(exited, signal);
     await this.#finish(findContainer(containers, this.#task.id), exitCode);
+  }
+
+  async #awaitPort(port: number, container: () => ContainerRecord, signal: AbortSignal): Promise<void> {
+    const pid = () => {
+      const { state } = container();
+      return state.kind === "running" ? state.pid : undefined;
+    };
+    const onWaiting = (err: string) => this.#advance(TaskState.STARTING, "starting", { err });
+    const remark = await untilListening(port, { pid, onWaiting, clock: this.#context.clock }, signal);
+    if (remark !== undefined) this.#remarks.push(remark);
   }
 
   /** For a container from before the restart: marks its networks as used when the manager has sent them. */
