@@ -524,6 +524,34 @@ paths:
                   - capabilities
         default:
           $ref: "#/components/responses/Error"
+  /weft/deploy/ports:
+    get:
+      operationId: getDeployPorts
+      summary: List the TCP ports on which a task listens
+      parameters:
+        - in: query
+          name: task
+          required: true
+          schema:
+            type: string
+            description: A task's ID.
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  ports:
+                    type: array
+                    items:
+                      type: number
+                    description: Without those on loopback addresses.
+                required:
+                  - ports
+        default:
+          $ref: "#/components/responses/Error"
   /weft/logs:
     get:
       operationId: getLogs

@@ -38,7 +38,7 @@ const rollbackCommand: Command = {
   name: "rollback",
   summary: "Deploy an earlier release of a Compose project again, without a build",
   details: `Run it in the project directory, or anywhere with --project-name. It is checked like a deployment, and becomes a new
-release. The data in volumes does not go back.`,
+release. The data in volumes does not go back. Jobs with the label weft.rollback=skip are left out.`,
   takes: [
     { name: "RELEASE", about: "a number from weft releases (default: the one before the newest)", isOptional: true },
   ],
@@ -69,9 +69,7 @@ release. The data in volumes does not go back.`,
     );
     const swarm = await deploy.observeSwarm(api, name);
     const stack = await deploy.checkReleasedFolders(api, deploy.stackOfRelease(release.content, swarm), swarm);
-    const selected = new Set(
-      stack.services.flatMap(({ name, spec }) => (has("no-jobs") && deploy.isJob(spec) ? [] : name)),
-    );
+    const selected = deploy.selectForRollback(stack, { swarm, skipsJobs: has("no-jobs") });
     const part = deploy.selectServices(stack, selected);
     refuse(name, [...part.refusals, ...deploy.checkStack(part, swarm)]);
     const images = new Map(release.content.images);
@@ -83,9 +81,19 @@ release. The data in volumes does not go back.`,
       shouldPrune: has("prune"),
     });
     const deployment = { ...prepared, unmounts: prepared.unmounts.map(deploy.withRollbackObjection) };
-    if (!has("json")) report(`Returning to release ${release.number}`);
+    const skipped = stack.services.flatMap((service) => (selected.has(service.name) ? [] : service.name));
+    if (!has("json")) {
+      report(`Returning to release ${release.number}`);
+      if (skipped.length > 0) report(`Left as they are: ${skipped.join(", ")}`);
+    }
     const origin = { commit: release.origin.commit, note: `rollback to ${release.number}` };
-    await deployRelease({ api, given, whole: stack, deployment, origin, before, isRollback: true }, signal);
+    try {
+      await deployRelease({ api, given, whole: stack, deployment, origin, before, isRollback: true }, signal);
+    } catch (cause) {
+      if (!(cause instanceof deploy.ServiceFailure)) throw cause;
+      const advice = deploy.adviseOnFailedJob(cause.service, { stack, swarm, release: release.number });
+      throw new Error(`${cause.message}${advice}`, { cause });
+    }
     return 0;
   },
 };

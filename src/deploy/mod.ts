@@ -30,5 +30,6 @@ export {
   stackOfRelease,
   withRollbackObjection,
 } from "./releases/releases.ts";
-export { rollOut } from "./rollout/roll-out.ts";
-export { isJob, type Stack, swarmName } from "./stack/model.ts";
+export { adviseOnFailedJob, selectForRollback } from "./releases/rollback-jobs.ts";
+export { rollOut, ServiceFailure } from "./rollout/roll-out.ts";
+export { type Stack, swarmName } from "./stack/model.ts";

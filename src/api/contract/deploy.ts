@@ -31,6 +31,11 @@ export const deployOperations = {
     summary: "List the features that all managers support",
     response: z.object({ capabilities: z.array(z.string()).describe("`weft run` needs `one-off`.") }),
   },
+  "GET /weft/deploy/ports": {
+    summary: "List the TCP ports on which a task listens",
+    query: z.object({ task: z.string().describe("A task's ID.") }),
+    response: z.object({ ports: z.array(z.number()).describe("Without those on loopback addresses.") }),
+  },
   "GET /weft/logs": {
     summary: "Stream the output of a stack's services",
     stream: "lines",

@@ -1,7 +1,10 @@
 import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../base/errors.ts";
+import { parseIp } from "../../base/ip.ts";
+import { reachablePorts } from "../../base/socket-table.ts";
 import { parseRegistryAuth } from "../../engine/mod.ts";
 import { hasCapability } from "../../swarm/mod.ts";
+import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import type { Call, Reply, Route } from "../call.ts";
@@ -12,6 +15,7 @@ import { parseServiceSpec } from "../parse/service.ts";
 import { jsonRoute, streamRoute } from "./contract-route.ts";
 
 const measureMs = 20_000;
+const describeMs = 5000;
 
 /** The routes that `weft deploy` needs besides Docker's API. */
 export const weftDeployRoutes: readonly Route[] = [
@@ -19,6 +23,7 @@ export const weftDeployRoutes: readonly Route[] = [
   jsonRoute("GET /weft/deploy/image", lookUpImage),
   jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
   jsonRoute("GET /weft/deploy/capabilities", listCapabilities),
+  jsonRoute("GET /weft/deploy/ports", listPorts),
   jsonRoute("GET /weft/deploy/volume", measureVolume),
   streamRoute("POST /weft/deploy/content", { handle: compareContent }),
 ];
@@ -53,6 +58,15 @@ async function listCapabilities(_call: Call, { swarm }: ApiModules) {
   const managers = (await swarm.nodes()).filter(({ role }) => role === NodeRole.MANAGER);
   const [first = [], ...others] = managers.map(({ description }) => description?.weftCapabilities ?? []);
   return { capabilities: first.filter((name) => others.every((list) => list.includes(name))) };
+}
+
+async function listPorts({ query, gone }: Call, { swarm }: ApiModules) {
+  const { nodeId, status } = await swarm.control().findTask(query.text("task"));
+  if (status?.runtimeStatus.case !== "container") return { ports: [] };
+  const term = status.runtimeStatus.value.containerId;
+  const { container } = await swarm.nodeClient(DoctorCalls, nodeId).describe({ term }, gone, { timeoutMs: describeMs });
+  const listeners = (container?.listeners ?? []).map(({ address, port }) => ({ address: parseIp(address), port }));
+  return { ports: reachablePorts(listeners) };
 }
 
 async function measureVolume({ query, gone }: Call, { swarm }: ApiModules) {

@@ -63,6 +63,11 @@ export function findService({ services }: Pick<StackState, "services">, name: st
   return services.find(({ Spec }) => Spec.Name === name);
 }
 
+export function tasksOf(state: StackState, name: string): readonly Task[] {
+  const id = findService(state, name)?.ID;
+  return state.tasks.filter(({ ServiceID }) => ServiceID === id);
+}
+
 /** The manager's list has the volumes of removed services, but not those of global ones. */
 export function knownVolumesOf({ services, volumes }: SwarmState): ReadonlySet<string> {
   const mounted = services.flatMap(({ Spec }) => mountsOf(Spec.TaskTemplate).flatMap(({ Source }) => Source ?? []));

@@ -1,6 +1,7 @@
 import { isJob } from "../stack/model.ts";
 import { hasSameTasks } from "./differences.ts";
 import type { Node, Service, Task } from "./docker-api.ts";
+import { findService, type StackState, tasksOf } from "./observe.ts";
 
 export type Progress =
   | { readonly kind: "ready"; readonly text: string }
@@ -43,14 +44,15 @@ export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored 
   const isMoving = (task: Task) => isUpdated && update?.State === "updating" && mayMove(service, [task]);
   const current = own.filter((task) => isCurrent(task, service) && !isMoving(task));
   const slots = [...Map.groupBy(current, ({ Slot, NodeID }) => Slot ?? NodeID).values()];
-  const isRunning = ({ DesiredState, Status }: Task) => DesiredState === "running" && Status.State === "running";
   const isDone = (task: Task) => (task.Status.State === "complete" && mayComplete) || (isRunning(task) && !isJob(spec));
   const { done = [], open = [] } = Object.groupBy(slots, (slot) => (slot.some(isDone) ? "done" : "open"));
   const wanted = wantedTasks(service, slots.length);
   const hasOutdated = !isJob(spec) && own.some((task) => !current.includes(task) && task.Status.State === "running");
   const count = `${done.length}/${wanted}`;
-  if (done.length >= wanted && !hasOutdated)
-    return { kind: "ready", text: isJob(spec) ? "complete" : `${count} running` };
+  if (done.length >= wanted && !hasOutdated) {
+    const isComplete = isJob(spec) || (wanted > 0 && !current.some(isRunning));
+    return { kind: "ready", text: isComplete ? "complete" : `${count} running` };
+  }
 
   const failures = open.map((slot) => slot.filter(hasFailed)).sort((a, b) => b.length - a.length)[0] ?? [];
   const failure = failures.at(-1);
@@ -66,6 +68,20 @@ export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored 
   const isUnderWay =
     failure === undefined && current.some(({ Status }) => ["starting", "running"].includes(Status.State));
   return { kind: "starting", isUnderWay, text: detail === undefined ? count : `${count}, ${detail}`, task };
+}
+
+export function isRunning({ DesiredState, Status }: Task): boolean {
+  return DesiredState === "running" && Status.State === "running";
+}
+
+/** Whether the service's command runs to its end and is not restarted. Servers may have `restart: "no"` too. */
+export function isOneShot(state: StackState, name: string): boolean {
+  const { Condition: restart = "any" } = findService(state, name)?.Spec.TaskTemplate.RestartPolicy ?? {};
+  const states = tasksOf(state, name).map(({ Status }) => Status.State);
+  // A server's tasks run until an update shuts them down.
+  return (
+    restart !== "any" && states.includes("complete") && !states.includes("running") && !states.includes("shutdown")
+  );
 }
 
 /** Whether a task runs without one of the constraints. The manager either adds it to the task, or replaces the task. */

@@ -1,15 +1,17 @@
 // Starts each service's change when its dependencies are ready, and waits until all services are.
 
 import type { DockerApi, Service } from "../observe/docker-api.ts";
-import { findService, observeStack } from "../observe/observe.ts";
+import { findService, observeStack, tasksOf } from "../observe/observe.ts";
 import { mayMove, type Progress, progressOf } from "../observe/progress.ts";
 import { watchChanges } from "../observe/watch.ts";
-import { isJob } from "../stack/model.ts";
+import { hasHealthCheck, isJob } from "../stack/model.ts";
 import { nextSteps, type PlannedStep, type Problem } from "./next-steps.ts";
+import type { StartMonitor } from "./start-monitor.ts";
 
 export interface Step extends PlannedStep {
   /** Undefined if the service does not change. It returns why the change could not be made, if so. */
   readonly apply: (() => Promise<string | undefined>) | undefined;
+  readonly monitor?: StartMonitor | undefined;
 }
 
 export interface ConvergeOptions {
@@ -21,10 +23,18 @@ export interface ConvergeOptions {
 
 type Outcome =
   | { readonly kind: "done"; readonly unrelated: readonly Problem[] }
-  | { readonly kind: "failed"; readonly failure: Problem; readonly failed: ReadonlySet<string> };
+  | {
+      readonly kind: "failed";
+      readonly failure: Problem;
+      readonly failed: ReadonlySet<string>;
+      /** These include the services that are only slow. */
+      readonly unready: readonly string[];
+    };
 
 /** A task without a health check counts as healthy when it has run this long, as for `docker service create`. */
 const stableMs = 5000;
+/** No event says that a task listens, or that its health check has failed once more. */
+const examineMs = 1000;
 
 export async function converge(
   steps: readonly Step[],
@@ -43,13 +53,17 @@ export async function converge(
   const stableAt = new Map<string, number>();
   for (; ; state = await observeStack(api, stack)) {
     const progress = new Map<string, Progress>();
+    let isPending = false;
     for (const step of steps.filter((one) => !waiting.has(one))) {
       const service = findService(state, step.name);
       if (service === undefined) {
         const failure = { name: step.name, reason: "it was removed", task: undefined };
-        return { kind: "failed", failure, failed: new Set() };
+        return { kind: "failed", failure, failed: new Set(), unready: [] };
       }
-      const now = progressOf(service, { ...state, isUpdated: step.apply !== undefined, ignored });
+      const stated = progressOf(service, { ...state, isUpdated: step.apply !== undefined, ignored });
+      const examined = await step.monitor?.examine(stated, tasksOf(state, step.name));
+      const now = examined?.progress ?? stated;
+      isPending ||= examined?.isPending === true;
       progress.set(step.name, now);
       const isQuiet = step.apply === undefined && now.kind === "ready" && !reported.has(step.name);
       if (!isQuiet && reported.get(step.name) !== now.text) report(`${step.name}: ${now.text}`);
@@ -62,15 +76,21 @@ export async function converge(
         stableAt.set(step.name, performance.now() + stableMs);
       }
     }
-    const { due, failure, failed, unrelated } = nextSteps(steps, { progress, isLate: performance.now() >= deadline });
-    if (failure !== undefined) return { kind: "failed", failure, failed };
+    const isLate = performance.now() >= deadline;
+    const { due, failure, failed, unrelated } = nextSteps(steps, { progress, isLate });
+    const unready = [...progress].flatMap(([name, { kind }]) => (kind === "ready" ? [] : name));
+    if (failure !== undefined) return { kind: "failed", failure, failed, unready };
     for (const step of due) {
       const reason = await step.apply?.();
       if (reason !== undefined)
-        return { kind: "failed", failure: { name: step.name, reason, task: undefined }, failed };
+        return { kind: "failed", failure: { name: step.name, reason, task: undefined }, failed, unready };
       waiting.delete(step);
     }
     if (due.length > 0) continue;
+    if (isPending && !isLate) {
+      await changes.next(examineMs, signal);
+      continue;
+    }
     const awaited = [...stableAt].filter(([name]) => !unrelated.some((one) => one.name === name));
     const doneAt = Math.max(0, ...awaited.map(([, time]) => time));
     if (waiting.size === 0 && performance.now() >= doneAt) return { kind: "done", unrelated };
@@ -79,6 +99,5 @@ export async function converge(
 }
 
 function provesItself({ Spec: spec }: Service): boolean {
-  const [test = "NONE"] = spec.TaskTemplate.ContainerSpec.Healthcheck?.Test ?? [];
-  return isJob(spec) || test !== "NONE";
+  return isJob(spec) || hasHealthCheck(spec.TaskTemplate);
 }

@@ -1,11 +1,14 @@
 // Applies a plan: first networks, secrets and configs, then the services in the order of their dependencies.
+import { systemClock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { compareCopies, noFiles } from "../folders/folder-copies.ts";
 import { replacingImages, withOverwrite } from "../folders/folder-users.ts";
 import type { Containers } from "../observe/containers.ts";
 import type { DockerApi } from "../observe/docker-api.ts";
-import { findService, observeSwarm } from "../observe/observe.ts";
+import { findService, observeStack, observeSwarm, tasksOf } from "../observe/observe.ts";
+import { isOneShot } from "../observe/progress.ts";
+import { taskProbes } from "../observe/task-probes.ts";
 import { planHandovers, prerequisitesOf } from "../plan/handovers.ts";
 import { rollbackSpec } from "../plan/image-volumes.ts";
 import { withConstraints } from "../plan/placement.ts";
@@ -16,8 +19,10 @@ import { withDynamicRange } from "../stack/networks.ts";
 import { awaitRoutes, type RouteSources } from "./await-routes.ts";
 import { type ConvergeOptions, converge, type Step } from "./converge.ts";
 import { describeFailure } from "./describe-failure.ts";
+import { describeOutages } from "./outages.ts";
 import { putService } from "./put-service.ts";
-import { type Applied, failedByRoutes, planRollback, type Undo } from "./rollback.ts";
+import { type Applied, planRollback, safeToUndo, type Undo } from "./rollback.ts";
+import { StartMonitor } from "./start-monitor.ts";
 
 export interface RollOutOptions extends Deployment, Omit<ConvergeOptions, "stack"> {
   readonly changes: readonly Change[];
@@ -27,6 +32,16 @@ export interface RollOutOptions extends Deployment, Omit<ConvergeOptions, "stack
   readonly routes?: RouteSources;
   /** Called when all changes are made, even if unchanged services have failed. */
   readonly onDeployed?: () => Promise<void>;
+}
+
+export class ServiceFailure extends EngineError {
+  /** Its name in the swarm. */
+  readonly service: string;
+
+  constructor(service: string, outcome: string) {
+    super("conflict", `the deployment failed at ${service}; ${outcome}`);
+    this.service = service;
+  }
 }
 
 /**
@@ -56,7 +71,8 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     applied.push({ name, before: findService(swarm, name)?.Spec, after: undefined });
     report(`${name}: removed`);
   };
-  const apply = async (next: ServiceSpec) => {
+  const apply = async (next: ServiceSpec, monitor: StartMonitor) => {
+    await monitor.observePredecessor(tasksOf(swarm, next.Name));
     for (const { from, to } of handovers) if (to === next.Name) await prune(from);
     const deployed = findService(swarm, next.Name)?.Spec;
     const before = deployed && rollbackSpec(deployed, { next, containers });
@@ -65,7 +81,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
       const refusal = await putService(spec, context, signal);
       if (refusal !== undefined) return refusal;
     }
-    applied.push({ name: next.Name, before, after: next });
+    applied.push({ name: next.Name, before, after: next, isOneShot: isOneShot(swarm, next.Name) });
     return undefined;
   };
   const unconstrained: ServiceSpec[] = [];
@@ -78,28 +94,43 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     const next = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } };
     const first = service.firstConstraints && withConstraints(next, service.firstConstraints);
     if (action && first && !isJob(next)) unconstrained.push(next);
+    const monitor = new StartMonitor(next, {
+      probes: taskProbes(api, spec.Name),
+      clock: systemClock,
+      report: (text) => report(`${spec.Name}: ${text}`),
+    });
     return {
       name: spec.Name,
       dependencies: prerequisites.get(spec.Name) ?? [],
       strictDependencies: service.strictDependencies.map((name) => swarmName(stack.name, name)),
       isChanged: action === "create" || action === "update",
-      apply: action && (() => apply(withOverwrite(first ?? next, stack.overwritingImages))),
+      apply: action && (() => apply(withOverwrite(first ?? next, stack.overwritingImages), monitor)),
+      monitor: action && monitor,
     };
   });
   const result = await converge(steps, context, signal);
   for (const problem of result.kind === "failed" ? [result.failure] : result.unrelated) {
     for (const line of await describeFailure(api, problem)) report(line);
   }
-  const undo = async (failed: ReadonlySet<string>) => {
+  const undo = async (failed: ReadonlySet<string>, unserved: readonly string[] = []) => {
     const outcome = options.shouldRollBack
-      ? await rollBack(planRollback(applied, { failed, handovers, prerequisites }), context, signal)
+      ? await rollBack(
+          planRollback(applied, { failed, handovers, prerequisites }),
+          { ...context, forward: steps },
+          signal,
+        )
       : "nothing was rolled back; weft rollback returns to the last release";
     const changed = options.shouldRollBack ? await describeChangedFolders(api, applied, stack.name) : "";
     await removeUnusedFiles(api, stack.name);
-    return `${outcome}${changed}`;
+    const release = releasesIn(swarm.files.config, stack.name).findLast(({ isDeployed }) => isDeployed)?.number;
+    const now = await observeStack(api, stack.name);
+    const outages = describeOutages(applied, { stack: stack.name, before: swarm, now, release, unserved });
+    return { outcome: `${outcome}${changed}`, outages };
   };
-  if (result.kind === "failed")
-    throw new EngineError("conflict", `the deployment failed at ${result.failure.name}; ${await undo(result.failed)}`);
+  if (result.kind === "failed") {
+    const { outcome, outages } = await undo(result.failed.union(safeToUndo(applied, result.unready)));
+    throw new ServiceFailure(result.failure.name, `${outcome}${outages}`);
+  }
   for (const spec of unconstrained) {
     const refusal = await putService(spec, context, signal);
     if (refusal !== undefined)
@@ -112,8 +143,8 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
       ? { faults: "", regressed: [] }
       : await awaitRoutes({ ...options, ...routes, services: steps.map(({ name }) => name) }, signal);
   if (regressed.length > 0) {
-    const outcome = await undo(failedByRoutes(applied, regressed));
-    throw new EngineError("conflict", `the deployment failed at these routes; ${outcome}:${faults}`);
+    const { outcome, outages } = await undo(safeToUndo(applied, regressed), regressed);
+    throw new EngineError("conflict", `the deployment failed at these routes; ${outcome}:${faults}${outages}`);
   }
   await options.onDeployed?.();
   await removeUnusedFiles(api, stack.name);
@@ -126,7 +157,11 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
 }
 
 /** @returns a sentence about the result. */
-async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal: AbortSignal): Promise<string> {
+async function rollBack(
+  plan: readonly Undo[],
+  options: ConvergeOptions & { readonly forward: readonly Step[] },
+  signal: AbortSignal,
+): Promise<string> {
   const { api, report } = options;
   if (plan.length === 0) return "no service was changed";
   report("Rolling back");
@@ -145,7 +180,9 @@ async function rollBack(plan: readonly Undo[], options: ConvergeOptions, signal:
         const refusal =
           holder === undefined ? await putService(undo.spec, options, signal) : `${holder} has replaced it`;
         if (refusal !== undefined) throw new EngineError("conflict", refusal);
-        steps.push({ name, dependencies: [], strictDependencies: [], isChanged: true, apply: async () => undefined });
+        const monitor = options.forward.find((step) => step.name === name)?.monitor?.forRollback(undo.spec);
+        const apply = async () => undefined;
+        steps.push({ name, dependencies: [], strictDependencies: [], isChanged: true, apply, monitor });
       }
     } catch (error) {
       signal.throwIfAborted();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stackOf } from "../testing.ts";
-import { type Applied, failedByRoutes, planRollback } from "./rollback.ts";
+import { type Applied, planRollback, safeToUndo } from "./rollback.ts";
 
 const [db, web, job] = stackOf({
   services: {
@@ -58,7 +58,7 @@ test("a restore names only its own successors, and a dependency is undone if it 
   ]);
 });
 
-test("a broken route undoes the labels of a service with data, but not its image", () => {
+test("a service with data that does not serve goes back, unless its image has changed", () => {
   const before = db ?? assert.fail();
   const { TaskTemplate: template } = before;
   const relabelled = { ...before, Labels: { "com.docker.lb.port": "81" } };
@@ -67,10 +67,12 @@ test("a broken route undoes the labels of a service with data, but not its image
     TaskTemplate: { ...template, ContainerSpec: { ...template.ContainerSpec, Image: "b" } },
   };
   const failedWith = (after: Applied["after"], regressed = "db") => [
-    ...failedByRoutes([{ name: "db", before, after }], [regressed]),
+    ...safeToUndo([{ name: "db", before, after }], [regressed]),
   ];
   assert.deepEqual(failedWith(relabelled), ["db"]);
   assert.deepEqual(failedWith(relabelled, "web"), []);
+  const ContainerSpec = { ...template.ContainerSpec, Healthcheck: { Test: ["CMD", "false"] } };
+  assert.deepEqual(failedWith({ ...before, TaskTemplate: { ...template, ContainerSpec } }), ["db"]);
   assert.deepEqual(failedWith(upgraded), []);
   assert.deepEqual(failedWith(undefined), []);
 });

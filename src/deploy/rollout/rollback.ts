@@ -1,6 +1,6 @@
 // Decides what a failed deployment undoes. Pure.
 
-import { hasSameTasks } from "../observe/differences.ts";
+import { differences } from "../observe/differences.ts";
 import type { Handover } from "../plan/handovers.ts";
 import { holdsUnsharedData, isJob, type ServiceSpec } from "../stack/model.ts";
 
@@ -9,6 +9,8 @@ export interface Applied {
   readonly name: string;
   readonly before: ServiceSpec | undefined;
   readonly after: ServiceSpec | undefined;
+  /** Whether its earlier command had run to its end, although it is no job. */
+  readonly isOneShot?: boolean;
 }
 
 export type Undo =
@@ -39,13 +41,14 @@ export function planRollback(
 ): readonly Undo[] {
   const left = new Map<string, string>();
   const needed = new Map<string, string>();
-  return applied.toReversed().map(({ name, before, after }): Undo => {
+  return applied.toReversed().map(({ name, before, after, isOneShot }): Undo => {
     const given = handovers.filter(({ from }) => from === name);
     const handover = given.find(({ to }) => left.has(to));
     const isSound = after !== undefined && !failed.has(name);
     if (handover !== undefined) left.set(name, `${handover.to} has its ${handover.resource}`);
     // To restore a job would run it again.
-    else if (before === undefined ? isSound && isJob(after) : isJob(before)) left.set(name, "a job is not undone");
+    else if (before === undefined ? isSound && isJob(after) : isJob(before) || isOneShot)
+      left.set(name, "a job is not undone");
     else if (isSound && holdsUnsharedData(after)) left.set(name, "it has data, and has not failed");
     else if (isSound && before === undefined && needed.has(name)) left.set(name, `${needed.get(name)} depends on it`);
     const reason = left.get(name);
@@ -58,11 +61,16 @@ export function planRollback(
   });
 }
 
-/** A service whose route broke counts as failed only if it kept its tasks, because new ones may have converted data. */
-export function failedByRoutes(applied: readonly Applied[], regressed: readonly string[]): ReadonlySet<string> {
-  const failed = applied.filter(
-    ({ name, before, after }) =>
-      regressed.includes(name) && before && after && hasSameTasks(before.TaskTemplate, after.TaskTemplate),
+/** Picks those that can go back like failed ones, from services that do not serve but have not failed. */
+export function safeToUndo(applied: readonly Applied[], names: readonly string[]): ReadonlySet<string> {
+  const safe = applied.filter(
+    (one) => names.includes(one.name) && one.before && one.after && !mayHaveUpgradedData(one),
   );
-  return new Set(failed.map(({ name }) => name));
+  return new Set(safe.map(({ name }) => name));
+}
+
+/** Another image may convert the files, and with other mounts a task may be initialising a volume. */
+export function mayHaveUpgradedData({ before, after }: Applied): boolean {
+  if (before === undefined || after === undefined || !holdsUnsharedData(after)) return false;
+  return differences(before.TaskTemplate, after.TaskTemplate).some((field) => field === "Image" || field === "Mounts");
 }

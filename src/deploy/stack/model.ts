@@ -236,3 +236,8 @@ export function isSharedVolume({ Type, Source = "" }: Mount, labels: Labels): bo
 export function holdsUnsharedData({ TaskTemplate, Labels }: ServiceSpec): boolean {
   return mountsOf(TaskTemplate).some((mount) => holdsData(mount) && !isSharedVolume(mount, Labels));
 }
+
+/** An image's own check is not known here. */
+export function hasHealthCheck({ ContainerSpec }: TaskTemplate): boolean {
+  return (ContainerSpec.Healthcheck?.Test?.[0] ?? "NONE") !== "NONE";
+}

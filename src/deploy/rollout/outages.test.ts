@@ -1,0 +1,31 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { stackOf, swarmOf } from "../testing.ts";
+import { describeOutages } from "./outages.ts";
+
+const running = (command: string) => swarmOf(stackOf({ services: { web: { image: "a", command: [command] } } }));
+const down = (command: string) => ({ ...running(command), tasks: [] });
+const applied = [
+  { name: "shop_web", before: running("old").services[0]?.Spec, after: running("new").services[0]?.Spec },
+];
+const describe = (more: Partial<Parameters<typeof describeOutages>[1]>) =>
+  describeOutages(applied, {
+    stack: "shop",
+    before: running("old"),
+    now: down("new"),
+    release: 7,
+    unserved: [],
+    ...more,
+  });
+
+test("a service that is left down is named with a command that leads to a spec that has run", () => {
+  assert.match(describe({}), /shop_web is down. Bring it back with: docker service rollback shop_web$/);
+  assert.match(describe({ before: down("old") }), /with: weft rollback -p shop --no-jobs 7$/);
+  assert.match(describe({ now: down("old") }), /so is its earlier version/);
+});
+
+test("a service that runs is down only if it has kept the spec that broke its route", () => {
+  assert.equal(describe({ now: running("new") }), "");
+  assert.equal(describe({ now: running("old"), unserved: ["shop_web"] }), "");
+  assert.match(describe({ now: running("new"), unserved: ["shop_web"] }), /docker service rollback/);
+});

@@ -1,0 +1,38 @@
+// Names the services that a failed deployment leaves down. Pure.
+import { shell } from "../../base/foreign-text.ts";
+import { differences } from "../observe/differences.ts";
+import { findService, type StackState, tasksOf } from "../observe/observe.ts";
+import { isRunning } from "../observe/progress.ts";
+import { isJob } from "../stack/model.ts";
+import { type Applied, mayHaveUpgradedData } from "./rollback.ts";
+
+interface Aftermath {
+  readonly stack: string;
+  readonly before: StackState;
+  readonly now: StackState;
+  /** The number of the last complete release. */
+  readonly release: number | undefined;
+  /** The services whose routes the deployment has broken. */
+  readonly unserved: readonly string[];
+}
+
+/** @returns a line for each, after a line break, with the command that brings it back. */
+export function describeOutages(applied: readonly Applied[], aftermath: Aftermath): string {
+  const { stack, before, now, release, unserved } = aftermath;
+  const lines = applied.flatMap((change) => {
+    const { name } = change;
+    const spec = findService(now, name)?.Spec;
+    if (spec === undefined || change.before === undefined || change.isOneShot) return [];
+    if (isJob(spec) || spec.Mode.Replicated?.Replicas === 0) return [];
+    const isRestored = differences(spec, change.before).length === 0;
+    if (tasksOf(now, name).some(isRunning) && (isRestored || !unserved.includes(name))) return [];
+    const proviso = mayHaveUpgradedData(change) ? "Unless the new task has upgraded its files, bring" : "Bring";
+    const advise = (command: string) => `${name} is down. ${proviso} it back with: ${command}`;
+    const hasRun = tasksOf(before, name).some(isRunning);
+    if (hasRun && !isRestored) return advise(shell`docker service rollback ${name}`);
+    // After two failed deployments, the previous spec is broken too.
+    if (!hasRun && release !== undefined) return advise(shell`weft rollback -p ${stack} --no-jobs ${String(release)}`);
+    return `${name} is down, and so is its earlier version. See why with: ${shell`docker service ps --no-trunc ${name}`}`;
+  });
+  return lines.map((line) => `\n  ${line}`).join("");
+}
