@@ -12,6 +12,7 @@ export const firstTier: readonly string[] = [
   "simulation/data-histories",
   "simulation/gossip-cluster",
   "simulation/gossip-liar",
+  "integration/deploy/shop-sample",
   "conformance/walkthrough",
   "integration/network/connectivity-sample",
   "integration/daemon/live-restore",
@@ -43,6 +44,8 @@ export const slowUnitFiles: readonly string[] = [
 /** Integration files that keep a processor busy. Fewer others run beside them (tools/test-runner/jobs.ts). */
 export const heavyFiles: readonly string[] = [
   "integration/cluster-store/consul-and-etcd",
+  "integration/deploy/shop-months",
+  "integration/deploy/shop-releases",
   "integration/engine/builds/against-dockerd",
   "integration/manager/quorum/five-managers",
   "integration/policy/random-stacks",
@@ -75,6 +78,7 @@ export const longFiles: readonly string[] = [
   "integration/api/client-libraries",
   "integration/api/remote-tasks",
   "integration/store/older-data",
+  "integration/deploy/shop-sample",
   "conformance/walkthrough",
   "integration/network/connectivity-sample",
   "integration/daemon/live-restore",
@@ -147,6 +151,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "daemon/no-secrets-in-output": ["node", "manager", "swarm"],
   deploy: ["cli", "node/images", "api/routes/remote-tasks"],
   "deploy/folders": ["engine/files", "engine/volumes", "node/tasks"],
+  "deploy/mistakes": ["http-routing/haproxy", "manager/orchestrator", "problems"],
+  "deploy/shop-sample": ["http-routing", "node/tasks", "swarm-backup"],
   doctor: ["cli"],
   "engine/builds": ["api/buildkit", "engine/dockerfile"],
   "engine/files": ["engine/volumes", "kernel/files"],

@@ -18,10 +18,9 @@ services:
 
   web:
     <<: *app
-    healthcheck:
-      test: grep -q ':1F40 00000000:0000' /proc/net/tcp # it listens on port 8000
-      start_interval: 1s
-      start_period: 5m
+    labels:
+      weft.ready-port: "8000" # a new task gets requests only when it listens
+      weft.volumes: share # the old task keeps the uploads until then
     volumes:
       - uploads:/uploads
     depends_on:
@@ -31,6 +30,8 @@ services:
   worker:
     <<: *app
     command: python3 worker.py
+    labels:
+      weft.volumes: share
     volumes:
       - uploads:/uploads
     depends_on:
@@ -40,6 +41,8 @@ services:
   migrate:
     <<: *app
     command: python3 -m alembic upgrade head
+    labels:
+      weft.rollback: skip # an old Alembic fails on a newer database
     depends_on:
       db: { condition: service_healthy }
 

@@ -2,7 +2,6 @@
 import { cp, readFile, writeFile } from "node:fs/promises";
 import { parseDocument } from "yaml";
 import { cacheDirectory, home } from "../../src/base/installation.ts";
-import type { TestLab } from "../support/lab.ts";
 import { postgresArchive } from "../support/postgres-image.ts";
 import { postgresChanges } from "../support/shop-project.ts";
 
@@ -75,7 +74,7 @@ export async function checkOut(directory: string): Promise<Checkout> {
 }
 
 /** Gives a host the images of tools/shop-images, with the names, commands and stop signals of the official ones. */
-export async function loadBaseImages(lab: TestLab, host: number): Promise<void> {
+export async function loadBaseImages(docker: (...words: readonly string[]) => Promise<unknown>): Promise<void> {
   const made = `${cacheDirectory}/tools/shop`;
   const imports = [
     [`${made}/python.tar`, "debian:12-slim"],
@@ -83,5 +82,5 @@ export async function loadBaseImages(lab: TestLab, host: number): Promise<void> 
     ["-c", 'CMD ["nginx", "-g", "daemon off;"]', "-c", "STOPSIGNAL SIGQUIT", `${made}/nginx.tar`, "nginx:1.28"],
     [...postgresChanges, await postgresArchive(), "postgres:15"],
   ];
-  await Promise.all(imports.map((words) => lab.ok(host, "import", ...words)));
+  await Promise.all(imports.map((words) => docker("import", ...words)));
 }

@@ -56,13 +56,21 @@ export async function runScenario(t: TestContext, { name, hosts, steps }: Scenar
 }
 
 async function runStep(t: TestContext, shop: Shop, step: Step): Promise<void> {
-  const { sent, failures, slowestMs } = await shop.visitor.during(async (tally) => {
+  const tally = await shop.visitor.during(async (tally) => {
     await step.run(shop, tally);
     await untilWeftAgrees(shop, "served");
   });
   const missing = await shop.visitor.findMissing();
-  const counts = `${failures.length} of ${sent} requests failed, the slowest took ${slowestMs} ms`;
-  t.diagnostic(`${counts}; ${missing.length} of ${shop.visitor.ledger.size} orders are missing`);
+  const counts = formatCounts(tally, { missing: missing.length, orders: shop.visitor.ledger.size });
+  t.diagnostic(counts);
   assert.deepEqual(missing, []);
-  if (step.outage === undefined) assert.equal(failures.length, 0, [counts, ...failures.slice(0, 20)].join("\n"));
+  if (step.outage === undefined)
+    assert.equal(tally.failures.length, 0, [counts, ...tally.failures.slice(0, 20)].join("\n"));
+}
+
+export function formatCounts(
+  { sent, failures, slowestMs }: Tally,
+  { missing, orders }: { readonly missing: number; readonly orders: number },
+): string {
+  return `${failures.length} of ${sent} requests failed, the slowest took ${slowestMs} ms; ${missing} of ${orders} orders are missing`;
 }

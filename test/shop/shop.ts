@@ -39,7 +39,7 @@ export interface Shop {
 
 /** Nothing is deployed yet. */
 export async function openShop(lab: TestLab, resources: AsyncDisposableStack): Promise<Shop> {
-  await loadBaseImages(lab, 1);
+  await loadBaseImages((...words) => lab.ok(1, ...words));
   const checkout = await checkOut(`${lab.lab.dataDirectory}/shop`);
   const plugins = resources.use(await openPlugins());
   const entries = lab.hosts.map(({ address }) => `http://${address}`);

@@ -4,7 +4,6 @@ import type { Client, Reply } from "./client.ts";
 import { Ledger, type StoredOrder } from "./ledger.ts";
 
 export const shopHost = "shop.example.com";
-const requestsPerSecond = Number(process.env["SHOP_RATE"] ?? 5);
 
 export interface Tally {
   sent: number;
@@ -57,6 +56,7 @@ export class Visitor {
   }
 
   async #visitUntil(tally: Tally, signal: AbortSignal): Promise<void> {
+    const requestsPerSecond = Number(process.env["SHOP_RATE"] ?? 5);
     const visits: Promise<void>[] = [];
     for (let dueMs = performance.now(); !signal.aborted; dueMs += 1000 / requestsPerSecond) {
       await sleep(Math.max(0, dueMs - performance.now()));
