@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../base/errors.ts";
-import { accountSecretName, choiceOf, settingsOfProxy, thumbprintOf } from "../http-routing/mod.ts";
+import { accountSecretName, parseAccountLabels, settingsOfProxy, thumbprintOf } from "../http-routing/mod.ts";
 import { isTrusted } from "../swarm/mod.ts";
 import { NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
@@ -27,7 +27,12 @@ async function inForce({ modules }: ApiFixture, name = "weft-http") {
   const account = (await services.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
   const { thumbprint = "", ...settings } = settingsOfProxy({ spec: task });
   const constraints = task.placement?.constraints.slice(2);
-  return { settings, constraints, thumbprint, authority: account && choiceOf(account) };
+  return {
+    settings,
+    constraints,
+    thumbprint,
+    authority: parseAccountLabels(account?.spec?.annotations?.labels ?? {}).choice,
+  };
 }
 
 const ca = "https://ca.test/dir";

@@ -54,3 +54,12 @@ function levelsOf(text: string): number {
   }
   return max;
 }
+
+/** Returns undefined for text that is not JSON. */
+export function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,10 +1,10 @@
+import type { Secret } from "../wire/gen/swarm_objects_pb.ts";
 import { asServed, type ProxyCertificate } from "./certificates.ts";
 import { secretsOf } from "./labels/certificate.ts";
 import type { RoutedService } from "./model.ts";
 import { isCertificate } from "./node-messages.ts";
-import { isOrdered } from "./orders/account.ts";
+import { parseCertificateLabels } from "./orders/account.ts";
 import { readStored } from "./orders/orders.ts";
-import type { OrdersControl } from "./orders/swarm.ts";
 import { routeTable } from "./table.ts";
 
 /** A certificate without its key, as users may see it. */
@@ -19,7 +19,7 @@ export class KnownCertificates {
    * served. Only for managers.
    */
   async refresh(
-    control: Pick<OrdersControl, "secrets" | "secretData">,
+    control: { secrets(): Promise<readonly Secret[]>; secretData(id: string): Promise<{ reveal(): Uint8Array }> },
     services: readonly RoutedService[],
   ): Promise<readonly KnownCertificate[]> {
     const { named } = routeTable(services);
@@ -29,8 +29,8 @@ export class KnownCertificates {
       if (known !== undefined) return [id, known] as const;
       const parts = await Promise.all(secretsOf(id).map((part) => control.secretData(part)));
       const data = Buffer.from(parts.map((part) => new TextDecoder().decode(part.reveal())).join("\n"));
-      const secret = labelled.get(id);
-      const stored = readStored({ id, data, isOrdered: secret !== undefined && isOrdered(secret) });
+      const isOrdered = parseCertificateLabels(labelled.get(id)?.spec?.annotations?.labels)?.isOrdered === true;
+      const stored = readStored({ id, data, isOrdered });
       return [id, stored.map(({ pem: _secret, ...rest }) => rest)] as const;
     });
     this.#read = new Map(await Promise.all(read));

@@ -11,24 +11,14 @@ export { KnownCertificates } from "./known-certificates.ts";
 export { drainLabel, drainMsOf } from "./labels/weft.ts";
 export type { RoutedService } from "./model.ts";
 export { entryMessage } from "./node-messages.ts";
-export {
-  type AuthorityChoice,
-  accountSecret,
-  accountSecretName,
-  authorities,
-  choiceOf,
-  choiceOfService,
-  failuresOf,
-  withBinding,
-  withChoice,
-} from "./orders/account.ts";
+export * from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
 export { orderCertificate } from "./orders/authority.ts";
 export { resolveAddresses } from "./orders/dns-changes.ts";
+export { parseDnsCredentials } from "./orders/dns-credentials.ts";
 export { checkProvider } from "./orders/lego.ts";
-export { type OrdersOptions, runOrders } from "./orders/orders.ts";
+export { type OrdersOptions, type OrdersSwarm, runOrders } from "./orders/orders.ts";
 export { readRenewalWindows } from "./orders/renewal-info.ts";
-export { ordersSwarm, readDnsCredentials } from "./orders/swarm.ts";
 export { type Owner, ownerOf, type RoutingState, readAccess } from "./protection/access.ts";
 export { preloadAccess } from "./protection/access-cache.ts";
 export { type FormerProtection, isSuspended, protectionOf } from "./protection/former-protection.ts";
@@ -62,7 +52,7 @@ export { type RouteRefusal, type RouteReport, refusedRoutes, reportRoutes } from
 export { httpsOnlyHosts, type RouteEffect, routeEffects } from "./route-changes.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { countsOf, type RouteTraffic, statusClasses, sumTraffic } from "./route-traffic.ts";
-export { isRouted, readService, type SwarmFacts } from "./service.ts";
+export { isRouted, namesSecrets, readService, type SwarmFacts } from "./service.ts";
 export { affectsRoutes } from "./service-links.ts";
 export { swarmFacts } from "./swarm-facts.ts";
 export { routeTable } from "./table.ts";

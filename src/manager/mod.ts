@@ -8,6 +8,7 @@ export type { Manager } from "./control/manager.ts";
 export { createSwarm } from "./control/new-swarm.ts";
 export { wantedIssuerOf } from "./control/signer.ts";
 export { checkFirstClusterSpec } from "./control/validation/cluster-spec.ts";
+export { referencesOfService } from "./control/validation/references.ts";
 export { checkServiceSpec } from "./control/validation/service-spec.ts";
 export { leaderHandlers } from "./leader-handlers.ts";
 export { LocalManager } from "./local-manager.ts";

@@ -7,10 +7,11 @@ import { silentLog } from "../base/log.ts";
 import { Scope } from "../base/scope.ts";
 import { Secret } from "../base/secret.ts";
 import { virtualTime } from "../base/testing-clock.ts";
+import type { ServiceControl } from "../swarm/mod.ts";
 import { type Secret as SecretObject, SecretSchema } from "../wire/gen/swarm_objects_pb.ts";
 import { type LeaderOptions, sendProblems } from "./leader.ts";
 import type { Format } from "./model.ts";
-import { createReceiver, listReceivers, type SecretStore } from "./receivers.ts";
+import { createReceiver, listReceivers } from "./receivers.ts";
 import { survey } from "./testing.ts";
 
 /** A manager in virtual time. The receiver `hung` never responds, and neither do the nodes. */
@@ -18,7 +19,7 @@ function setUp(t: TestContext) {
   const { clock, timers, advanceInTurns } = virtualTime();
   const world = { isWritable: true, found: ["a"], writes: 0, changed: () => {} };
   const secrets = new Map<string, SecretObject>();
-  const store: SecretStore = {
+  const fake: Partial<ServiceControl> = {
     secrets: async () => [...secrets.values()],
     findSecret: async (id) => secrets.get(id) ?? Promise.reject(new EngineError("not-found", id)),
     secretData: async () => new Secret(new Uint8Array()),
@@ -35,6 +36,7 @@ function setUp(t: TestContext) {
     },
     removeSecret: async (id) => void secrets.delete(id),
   };
+  const store = fake as ServiceControl;
   const sent: string[] = [];
   const hang = (signal: AbortSignal) => withSignal(new Promise<never>(() => {}), signal);
   const options: LeaderOptions = {

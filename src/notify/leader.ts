@@ -3,13 +3,14 @@ import type { Log } from "../base/log.ts";
 import { Scope } from "../base/scope.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { Doctor, Survey } from "../doctor/mod.ts";
+import type { ServiceControl } from "../swarm/mod.ts";
 import type { DeliveryFailure } from "./deliver.ts";
 import type { Message } from "./model.ts";
-import { type Receiver, readRecord, type SecretStore, writeRecord } from "./receivers.ts";
+import { type Receiver, writeRecord } from "./receivers.ts";
 import { Sender } from "./sender.ts";
 
 export interface LeaderOptions {
-  readonly store: SecretStore;
+  readonly store: ServiceControl;
   /** @throws {EngineError} if this manager's records are out of date. */
   readonly receivers: (signal: AbortSignal) => Promise<readonly Receiver[]>;
   /** Calls the listener when a secret has changed. */
@@ -85,7 +86,7 @@ class Senders implements AsyncDisposable {
     const log = this.#options.log.child({ receiver: receiver.name });
     const sender = new Sender({
       isHeartbeat: receiver.format === "heartbeat",
-      record: await readRecord(store, receiver),
+      record: receiver.record,
       maySend: async (signal) => (await receivers(signal)).some(({ id }) => id === receiver.id),
       send: (message, signal) => send(receiver, message, signal),
       save: (record) => writeRecord(store, receiver, record),

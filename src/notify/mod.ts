@@ -4,4 +4,4 @@
  * got, are secrets of the swarm.
  */
 export { type Notifications, type NotificationsOptions, openNotifications } from "./notifications.ts";
-export { receiverNameOf } from "./receivers.ts";
+export { receiverKind } from "./receivers.ts";

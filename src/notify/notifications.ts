@@ -3,12 +3,12 @@ import { EngineError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { ProxyEnvironment } from "../base/proxy-variables.ts";
 import type { Secret } from "../base/secret.ts";
-import { hasCapability, type Swarm } from "../swarm/mod.ts";
+import { hasCapability, readSecretText, type Swarm } from "../swarm/mod.ts";
 import { deliver } from "./deliver.ts";
 import { type Envelope, payloadOf } from "./formats.ts";
 import { type LeaderOptions, sendProblems } from "./leader.ts";
 import { type Format, isReceiverName, parseTarget } from "./model.ts";
-import { createReceiver, listReceivers, type Receiver, readRecord, readUrl } from "./receivers.ts";
+import { createReceiver, listReceivers, type Receiver } from "./receivers.ts";
 
 /** The commands for receivers. They work on every manager, and throw `EngineError`s that never have a URL. */
 export interface Notifications {
@@ -54,7 +54,7 @@ export function openNotifications(options: NotificationsOptions): Notifications 
   ) => {
     const origin = { swarm: swarm.info().cluster?.id ?? "", sender: options.hostname, time: clock.wall() };
     const payload = payloadOf(receiver.format, { ...content, ...origin });
-    const url = await readUrl(swarm.control(), receiver);
+    const url = await readSecretText(swarm.control(), receiver.id);
     return await deliver({ url, payload, environment: options.environment(), clock }, signal);
   };
   const receivers = async (signal: AbortSignal) => {
@@ -77,7 +77,7 @@ export function openNotifications(options: NotificationsOptions): Notifications 
       const known = await receivers(signal);
       const target = parseTarget(request.url, request.format);
       for (const other of known) {
-        if (!(await readUrl(swarm.control(), other)).equals(target.url)) continue;
+        if (!(await readSecretText(swarm.control(), other.id)).equals(target.url)) continue;
         throw new EngineError(
           "conflict",
           `cannot add a receiver: ${other.name} has this URL; to change it, ${removal(other)}`,
@@ -87,13 +87,7 @@ export function openNotifications(options: NotificationsOptions): Notifications 
       await createReceiver(swarm.control(), { ...target, name });
       return { name, format: target.format, openProblems: 0, error: "" };
     },
-    list: async (signal) => {
-      const statusOf = async (receiver: Receiver) => {
-        const { sent, error } = await readRecord(swarm.control(), receiver);
-        return { name: receiver.name, format: receiver.format, openProblems: sent.length, error };
-      };
-      return await Promise.all((await receivers(signal)).map(statusOf));
-    },
+    list: async (signal) => (await receivers(signal)).map(statusOf),
     remove: async (name, signal) => await swarm.control().removeSecret(named(await receivers(signal), name).id),
     test: async (name, signal) => {
       const known = await receivers(signal);
@@ -114,6 +108,10 @@ export function openNotifications(options: NotificationsOptions): Notifications 
         ),
     [Symbol.asyncDispose]: () => job[Symbol.asyncDispose](),
   };
+}
+
+function statusOf({ name, format, record }: Receiver): ReceiverStatus {
+  return { name, format, openProblems: record.sent.length, error: record.error };
 }
 
 /** The errors do not quote a name, because a user may have given the URL in its place. */

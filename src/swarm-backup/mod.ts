@@ -7,4 +7,5 @@
 export type { Report } from "./deps.ts";
 export { Repository } from "./repository.ts";
 export { Restic } from "./restic.ts";
+export { repositoryKind } from "./settings.ts";
 export { openSwarmBackups, type SwarmBackups } from "./swarm-backups.ts";

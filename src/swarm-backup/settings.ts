@@ -1,6 +1,5 @@
 // Switches backups on and off, and keeps the repository with its credentials in a secret of the swarm.
 
-import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { EngineError, hasCode } from "../base/errors.ts";
 import { formatGoDuration } from "../base/go-values.ts";
@@ -10,12 +9,14 @@ import {
   type BackupSettings,
   backupSettingsKind,
   backupSettingsName,
-  managersOnlyLabel,
+  createSecretRecord,
+  listRecords,
   maxIntervalMs,
   minIntervalMs,
   parseJson,
+  type RecordKind,
+  readSecretText,
 } from "../swarm/mod.ts";
-import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { type Catalogue, readCatalogueInTurns } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
 import { lastKeepDaysOf, newestEpochOf, withoutSuperseded } from "./epochs.ts";
@@ -33,6 +34,19 @@ const defaults = { intervalMs: 3_600_000, keepDays: 30 };
 /** A node can try passwords quickly, because it knows one that is derived from this one. */
 const minPasswordLength = 24;
 const maxClockErrorMs = 86_400_000;
+const secretPrefix = "weft-backups-";
+
+/** The repository with its password and credentials. The settings name the one that counts. */
+export const repositoryKind: RecordKind<object> = {
+  type: "secret",
+  isForManagersOnly: true,
+  parse: ({ name }) => (name.startsWith(secretPrefix) ? {} : undefined),
+  async useOf({ type, name }, _repositories, control) {
+    const [settings] = await control.resources(backupSettingsKind);
+    const isUsed = type === "secret" && settings?.value.secret === name && settings.value.mode !== "off";
+    return isUsed ? { by: "the swarm's backups", remedy: "first run weft backups disable" } : undefined;
+  },
+};
 
 /** @throws {EngineError} `conflict` if backups were never enabled. */
 export async function readOverview({ swarm }: SwarmBackupDeps): Promise<BackupOverview> {
@@ -49,7 +63,7 @@ export async function readRepository({ swarm }: SwarmBackupDeps, { secret }: Bac
     const remedy = "run weft backups enable REPOSITORY --password-file FILE";
     throw new EngineError("not-found", `the secret ${secret} with the repository's password was removed: ${remedy}`);
   }
-  const text = Buffer.from((await control.secretData(found.id)).reveal()).toString();
+  const text = (await readSecretText(control, found.id)).reveal();
   return new Repository(z.record(z.string(), z.string()).parse(parseJson(text)));
 }
 
@@ -181,14 +195,11 @@ export async function storeRepository(
   settings: Omit<BackupSettings, "secret" | "sinceMs">,
 ): Promise<void> {
   const control = deps.swarm.control();
-  const name = `weft-backups-${newSwarmId(deps.random).slice(0, 8)}`;
-  const data = Buffer.from(JSON.stringify(repository.reveal()));
+  const name = `${secretPrefix}${newSwarmId(deps.random).slice(0, 8)}`;
   const before = (await control.backups())?.settings.secret;
-  await control.createSecret(
-    create(SecretSpecSchema, { annotations: { name, labels: { [managersOnlyLabel]: "true" } }, data }),
-  );
+  await createSecretRecord(control, repositoryKind, { name, text: JSON.stringify(repository.reveal()) });
   await putSettings(deps, { ...settings, secret: name });
-  for (const { id } of (await control.secrets()).filter(({ spec }) => spec?.annotations?.name === before)) {
+  for (const { id } of (await listRecords(control, repositoryKind)).filter((one) => one.name === before)) {
     await control
       .removeSecret(id)
       .catch((error: unknown) => deps.log.warn("cannot remove a former secret of backups", { error }));

@@ -2,6 +2,8 @@
  * Nodes and managers share this: the swarm's objects, certificates and join tokens, and connections between the two. It
  * also contains the interfaces by which other modules see a swarm.
  */
+
+export { parseJson } from "../base/json.ts";
 export {
   type Channel,
   channelTo,
@@ -24,6 +26,7 @@ export {
   proxySettingsOf,
   restoreProxies,
 } from "./http-proxies/enable.ts";
+export { ordersSwarm } from "./http-proxies/orders.ts";
 export {
   type PendingChange,
   pendingChanges,
@@ -35,6 +38,10 @@ export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
 export { type Inventory, readInventory } from "./read-inventory.ts";
+export { httpKinds } from "./records/http.ts";
+export * from "./records/kind.ts";
+export { loginKind } from "./records/logins.ts";
+export { releaseKind } from "./records/releases.ts";
 export {
   type BackupResult,
   type BackupSettings,
@@ -48,7 +55,6 @@ export { type FloatingAddress, floatingAddressKind } from "./resources/floating-
 export {
   decodeResources,
   type EncodedResource,
-  parseJson,
   type Resource,
   type ResourceKind,
 } from "./resources/kind.ts";
@@ -78,7 +84,6 @@ export {
   unsupportedNodesWarning,
 } from "./state/edge-labels.ts";
 export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";
-export { managersOnlyLabel } from "./state/managers-only.ts";
 export type { LostHosts } from "./state/objects.ts";
 export { ObjectStore } from "./state/objects.ts";
 export { effectiveNameOf, isOneOff } from "./state/one-off.ts";

@@ -1,13 +1,11 @@
-import { shell } from "../../base/foreign-text.ts";
-import { receiverNameOf } from "../../notify/mod.ts";
-import { backupSettingsKind } from "../../swarm/mod.ts";
+import { recordObjectOf } from "../../swarm/mod.ts";
 import type { Config, Secret } from "../../wire/gen/swarm_objects_pb.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
 import { parseConfigSpec, parseSecretSpec } from "../parse/secret.ts";
 import { parseObjectVersion } from "../parse/swarm.ts";
+import { checkUnused } from "../records.ts";
 import { configJson, secretJson } from "../shapes/secret.ts";
 
 /** The endpoints for secrets and configs, which are files for a service's tasks. */
@@ -55,16 +53,7 @@ async function updateSecret(call: Call, modules: ApiModules): Promise<Reply> {
 async function removeSecret(call: Call, modules: ApiModules): Promise<Reply> {
   const control = modules.swarm.control();
   const secret = await control.findSecret(idOf(call));
-  const name = secret.spec?.annotations?.name ?? "";
-  // Users remove all secrets in one command, and rely on the refusal for those that are in use.
-  const receiver = receiverNameOf(secret);
-  if (receiver !== undefined) {
-    throw invalid(`secret '${name}' is in use by notifications: remove it with ${shell`weft notify rm ${receiver}`}`);
-  }
-  const backups = await control.resources(backupSettingsKind);
-  if (backups.some(({ value }) => value.secret === name && value.mode !== "off")) {
-    throw invalid(`secret '${name}' is in use by the swarm's backups: first run weft backups disable`);
-  }
+  await checkUnused(control, recordObjectOf("secret", secret), idOf(call));
   await control.removeSecret(secret.id);
   return empty();
 }
@@ -98,7 +87,9 @@ async function updateConfig(call: Call, modules: ApiModules): Promise<Reply> {
 
 async function removeConfig(call: Call, modules: ApiModules): Promise<Reply> {
   const control = modules.swarm.control();
-  await control.removeConfig((await control.findConfig(idOf(call))).id);
+  const config = await control.findConfig(idOf(call));
+  await checkUnused(control, recordObjectOf("config", config), idOf(call));
+  await control.removeConfig(config.id);
   return empty();
 }
 

@@ -5,7 +5,6 @@ import {
   HttpProxy,
   type OrdersOptions,
   orderCertificate,
-  ordersSwarm,
   type ReceivedRoutes,
   readRenewalWindows,
   resolveAddresses,
@@ -14,6 +13,7 @@ import {
 import type { Kernel } from "../../kernel/mod.ts";
 import type { NetworkModule } from "../../network/mod.ts";
 import type { OpenSwarm } from "../../node/mod.ts";
+import { ordersSwarm } from "../../swarm/mod.ts";
 import type { ModuleContext } from "./context.ts";
 
 /** Opens the proxy for HTTP requests to services, and on managers what orders its certificates. */
@@ -51,16 +51,6 @@ export function openHttpRouting(
       log: log("http"),
     }),
   );
-  const ordering = ordersSwarm({
-    control: () => swarm.control(),
-    nodes: () => swarm.nodes(),
-    networkOf: async () => {
-      const known = new Map((await network.networks.list()).map(({ id, spec }) => [id, spec]));
-      return (id) => known.get(id);
-    },
-    onChange: (listener) => swarm.changes(listener),
-    nowMs: () => clock.wall().getTime(),
-  });
   const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
   const order: OrdersOptions["order"] = (account, request, signal) =>
     orderCertificate(
@@ -70,10 +60,10 @@ export function openHttpRouting(
     );
   const renewalWindows: OrdersOptions["renewalWindows"] = (account, ids, signal) =>
     readRenewalWindows(account, { ids, environment: environment() }, signal);
+  const orders = { order, renewalWindows, resolve: resolveAddresses, clock, log: log("http") };
+  const sources = { swarm, networks: network.networks, clock };
   stack.use(
-    swarm.leaderJobs.add("certificates", (until) =>
-      runOrders({ swarm: ordering, order, renewalWindows, resolve: resolveAddresses, clock, log: log("http") }, until),
-    ),
+    swarm.leaderJobs.add("certificates", (term) => runOrders({ ...orders, swarm: ordersSwarm(sources) }, term)),
   );
   return { proxies, [Symbol.asyncDispose]: () => stack.disposeAsync() };
 }

@@ -1,17 +1,10 @@
 // Stores releases as configs of their stack. The caller holds the stack's lock.
 
+import { expiredReleases, releaseLabels } from "../../base/release-record.ts";
 import { type DockerApi, type StoredFile, withFilters } from "../observe/docker-api.ts";
 import type { Change } from "../plan/plan.ts";
 import { stackLabel } from "../stack/model.ts";
-import {
-  deployedLabel,
-  encodeRelease,
-  expiredReleases,
-  type Origin,
-  type Release,
-  type ReleaseContent,
-  releasesIn,
-} from "./releases.ts";
+import { encodeRelease, type Origin, type Release, type ReleaseContent, releasesIn } from "./releases.ts";
 
 export async function listReleases(api: DockerApi, stack: string): Promise<readonly Release[]> {
   const path = withFilters("/configs", { label: [`${stackLabel}=${stack}`] });
@@ -42,7 +35,7 @@ export async function beginRelease(
   await removeExpired();
   return async () => {
     const { Version } = await api.call<{ readonly Version: { readonly Index: number } }>("GET", `/configs/${ID}`);
-    const Labels = { ...spec.Labels, [deployedLabel]: "true" };
+    const Labels = { ...spec.Labels, [releaseLabels.deployed]: "true" };
     await api.call("POST", `/configs/${ID}/update?version=${Version.Index}`, { ...spec, Labels });
     await removeExpired();
   };

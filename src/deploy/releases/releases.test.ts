@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { expiredReleases, releaseLabels } from "../../base/release-record.ts";
 import { volumeImagesOf } from "../folders/folder-users.ts";
 import type { StoredFile } from "../observe/docker-api.ts";
 import { withPlacement } from "../plan/placement.ts";
@@ -10,9 +11,7 @@ import { mountsOf, type Stack, withContentImage, withMounts } from "../stack/mod
 import { stackOf, swarmOf } from "../testing.ts";
 import {
   chooseRelease,
-  deployedLabel,
   encodeRelease,
-  expiredReleases,
   releaseContentOf,
   releasesIn,
   stackOfRelease,
@@ -44,7 +43,10 @@ function record(
   const swarm = { ...swarmOf(), services, files: { secret: [], config: earlier } };
   const origin = { by: "ann", commit: "1a2b3c4", note: "" };
   const Spec = encodeRelease(releaseContentOf(whole, { stack, images, swarm }), { number, origin });
-  return { ID: String(number), Spec: { ...Spec, Labels: { ...Spec.Labels, [deployedLabel]: String(isDeployed) } } };
+  return {
+    ID: String(number),
+    Spec: { ...Spec, Labels: { ...Spec.Labels, [releaseLabels.deployed]: String(isDeployed) } },
+  };
 }
 
 const history = (states: string) =>

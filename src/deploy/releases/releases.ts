@@ -1,9 +1,10 @@
 // A release is a stack as it was translated, with its exact images. It lacks what depends on the swarm, such as adopted
 // volumes and nodes, so that a rollback is planned and checked like any deployment. Pure.
-import { gunzipSync, gzipSync } from "node:zlib";
+import { gzipSync } from "node:zlib";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
+import { decodeRelease, parseReleaseLabels, releaseLabels } from "../../base/release-record.ts";
 import type { Finding } from "../compose/model.ts";
 import { volumeImagesOf } from "../folders/folder-users.ts";
 import type { StoredFile } from "../observe/docker-api.ts";
@@ -21,12 +22,6 @@ import {
   withMounts,
 } from "../stack/model.ts";
 
-const keptReleases = 5;
-const numberLabel = "weft.release";
-/** Set when the rollout has succeeded. */
-export const deployedLabel = "weft.release.deployed";
-/** Managers read these two: the ids of the manager's images that the release needs, and of those that were built. */
-const [imagesLabel, builtLabel] = ["weft.release.images", "weft.release.built"];
 const maxRecordBytes = 64 * 1024 * 1024;
 
 export interface ReleaseContent {
@@ -62,21 +57,13 @@ export interface Release {
 export function releasesIn(configs: readonly StoredFile[], stack: string): readonly Release[] {
   return configs
     .flatMap(({ ID: id, CreatedAt: createdAt = "", Spec: { Labels, Data = "" } }) => {
-      const number = Number(getOwn(Labels, numberLabel));
-      if (getOwn(Labels, stackLabel) !== stack || !Number.isSafeInteger(number)) return [];
-      const { origin = { by: "", commit: "", note: "unreadable" }, content } = decodeRecord(Data) ?? {};
-      return { id, number, createdAt, isDeployed: getOwn(Labels, deployedLabel) === "true", origin, content };
+      const state = parseReleaseLabels(Labels ?? {});
+      if (getOwn(Labels, stackLabel) !== stack || state === undefined) return [];
+      const record = recordSchema.safeParse(decodeRelease(Buffer.from(Data, "base64"), maxRecordBytes)).data;
+      const { origin = { by: "", commit: "", note: "unreadable" }, content } = record ?? {};
+      return { id, createdAt, ...state, origin, content };
     })
     .sort((a, b) => a.number - b.number);
-}
-
-function decodeRecord(data: string) {
-  try {
-    const text = gunzipSync(Buffer.from(data, "base64"), { maxOutputLength: maxRecordBytes }).toString();
-    return recordSchema.parse(JSON.parse(text));
-  } catch {
-    return undefined;
-  }
 }
 
 /** The spec of the config that stores a release. */
@@ -96,9 +83,9 @@ export function encodeRelease(
     Name: swarmName(name, `weft-release-${number}`),
     Labels: {
       [stackLabel]: name,
-      [numberLabel]: String(number),
-      [imagesLabel]: idsOf(local),
-      [builtLabel]: idsOf(built),
+      [releaseLabels.number]: String(number),
+      [releaseLabels.images]: idsOf(local),
+      [releaseLabels.built]: idsOf(built),
     },
     Data: gzipSync(JSON.stringify({ version: 1, origin, content })).toString("base64"),
   };
@@ -155,12 +142,6 @@ export function releaseContentOf(
       return reference === undefined ? [] : [[name, { reference, platform, volumes }] as const];
     }),
   };
-}
-
-/** All but the last five that were deployed, and the newest, from which the numbers go on. */
-export function expiredReleases(releases: readonly Release[]): readonly Release[] {
-  const kept = releases.filter(({ isDeployed }) => isDeployed).slice(-keptReleases);
-  return releases.slice(0, -1).filter((release) => !kept.includes(release));
 }
 
 /**

@@ -1,8 +1,8 @@
-import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { parseJson } from "../../base/json.ts";
 import { Secret } from "../../base/secret.ts";
-import type { Secret as SecretObject, Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { type SecretSpec, SecretSpecSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { countField, messageOf } from "../../wire/json/fields.ts";
 import { certificateLabel } from "../node-messages.ts";
 import type { AcmeAccount } from "./authority.ts";
@@ -61,20 +61,20 @@ const failureMessage = messageOf<Failure>({
   addresses: z.array(z.string()).exactOptional(),
 });
 
-/** @param keyPem the account's key. A binding may follow it, see `withBinding`. */
-export function accountSecret(choice: AuthorityChoice, keyPem: string): SecretSpec {
-  return create(SecretSpecSchema, {
-    annotations: {
-      name: accountSecretName,
-      labels: { [accountLabel]: JSON.stringify(z.encode(choiceMessage, choice)) },
-    },
-    data: new TextEncoder().encode(keyPem),
-  });
+type Labels = Readonly<Record<string, string>>;
+
+/** Leaves out what users have damaged. */
+export function parseAccountLabels(labels: Labels) {
+  const failures = new Map<string, Failure>();
+  for (const [label, text] of Object.entries(labels).filter(([one]) => one.startsWith(failurePrefix))) {
+    const failure = failureMessage.safeParse(parseJson(text)).data;
+    if (failure !== undefined) failures.set(label.slice(failurePrefix.length), failure);
+  }
+  return { choice: choiceMessage.safeParse(parseJson(labels[accountLabel] ?? "")).data, failures };
 }
 
-export function choiceOf({ spec }: SecretObject): AuthorityChoice | undefined {
-  const text = spec?.annotations?.labels[accountLabel];
-  return text === undefined ? undefined : choiceMessage.parse(JSON.parse(text));
+export function accountLabels(choice: AuthorityChoice): Labels {
+  return { [accountLabel]: JSON.stringify(z.encode(choiceMessage, choice)) };
 }
 
 /** The proxies' service with the choice in a label, so that both change in one write. */
@@ -86,11 +86,7 @@ export function withChoice(spec: ServiceSpec, choice: AuthorityChoice | undefine
 
 /** Reads the label of `withChoice`. Earlier releases do not write it, and users may have damaged it. */
 export function choiceOfService({ spec }: Service): AuthorityChoice | undefined {
-  try {
-    return choiceMessage.parse(JSON.parse(spec?.annotations?.labels[serviceChoiceLabel] ?? ""));
-  } catch {
-    return undefined;
-  }
+  return choiceMessage.safeParse(parseJson(spec?.annotations?.labels[serviceChoiceLabel] ?? "")).data;
 }
 
 const bindingLine = /^binding: (\S+) (\S+)$/m;
@@ -103,63 +99,32 @@ export function withBinding(keyPem: string, { keyId, macKey }: { readonly keyId:
   return `${keyPem}binding: ${keyId} ${macKey}\n`;
 }
 
-export function accountOf(choice: AuthorityChoice, key: Uint8Array) {
+export function accountOf(choice: AuthorityChoice, keyPem: Secret<string>) {
   const { directoryUrl, email, rootPem, dnsProgram, challenge } = choice;
-  const text = new TextDecoder().decode(key);
-  const [, keyId, macKey] = bindingLine.exec(text) ?? [];
+  const [, keyId, macKey] = bindingLine.exec(keyPem.reveal()) ?? [];
   const binding = keyId === undefined || macKey === undefined ? undefined : { keyId, macKey: new Secret(macKey) };
-  const account: AcmeAccount = {
-    directoryUrl,
-    email,
-    rootPem,
-    dnsProgram,
-    challenge,
-    keyPem: new Secret(text),
-    binding,
-  };
+  const account: AcmeAccount = { directoryUrl, email, rootPem, dnsProgram, challenge, keyPem, binding };
   const isPublic = Object.values<string>(authorities).includes(directoryUrl);
   return { ...account, isPublic, isTrial: directoryUrl === authorities.staging };
 }
 
-export function failuresOf({ spec }: SecretObject): ReadonlyMap<string, Failure> {
-  const labels = Object.entries(spec?.annotations?.labels ?? {});
-  return new Map(
-    labels.flatMap(([label, text]) =>
-      label.startsWith(failurePrefix)
-        ? [[label.slice(failurePrefix.length), failureMessage.parse(JSON.parse(text))] as const]
-        : [],
-    ),
-  );
-}
-
-/** The account's secret with another failure of a name. Undefined removes the name's failure. */
-export function withFailure({ spec }: SecretObject, name: string, failure: Failure | undefined): SecretSpec {
-  const { [`${failurePrefix}${name}`]: _before, ...labels } = spec?.annotations?.labels ?? {};
+/** The account's labels with another failure of a name. Undefined removes the name's failure. */
+export function withFailure(labels: Labels, name: string, failure: Failure | undefined): Labels {
+  const { [`${failurePrefix}${name}`]: _before, ...others } = labels;
   const noted = failure && { [`${failurePrefix}${name}`]: JSON.stringify(z.encode(failureMessage, failure)) };
-  return create(SecretSpecSchema, { annotations: { name: accountSecretName, labels: { ...labels, ...noted } } });
+  return { ...others, ...noted };
 }
 
-/** @param options.nowMs makes the secret's name unique, since the earlier certificate still exists. */
-export function orderedCertificate(options: {
-  readonly name: string;
-  readonly pem: string;
-  readonly nowMs: number;
-  readonly isTrial: boolean;
-}): SecretSpec {
-  const { name, pem, nowMs, isTrial } = options;
-  return create(SecretSpecSchema, {
-    annotations: {
-      name: `weft-http-${name.slice(0, 40).replace(/[^a-z0-9.-]/g, "-")}-${nowMs.toString(36)}`,
-      labels: { [certificateLabel]: name, [orderedLabel]: "true", ...(isTrial && { [trialLabel]: "true" }) },
-    },
-    data: new TextEncoder().encode(pem),
-  });
+/** The name and labels of its secret. The time makes the name unique, since the earlier certificate still exists. */
+export function orderedCertificate(host: string, order: { readonly nowMs: number; readonly isTrial: boolean }) {
+  return {
+    name: `weft-http-${host.slice(0, 40).replace(/[^a-z0-9.-]/g, "-")}-${order.nowMs.toString(36)}`,
+    labels: { [certificateLabel]: host, [orderedLabel]: "true", ...(order.isTrial && { [trialLabel]: "true" }) },
+  };
 }
 
-export function isOrdered({ spec }: SecretObject): boolean {
-  return spec?.annotations?.labels[orderedLabel] === "true";
-}
-
-export function isTrial({ spec }: SecretObject): boolean {
-  return spec?.annotations?.labels[trialLabel] === "true";
+/** Undefined for the labels of another secret. */
+export function parseCertificateLabels(labels: Labels = {}) {
+  if (labels[certificateLabel] === undefined) return undefined;
+  return { isOrdered: labels[orderedLabel] === "true", isTrial: labels[trialLabel] === "true" };
 }

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { test } from "node:test";
+import { Secret } from "../../base/secret.ts";
 import { freePort } from "../../base/testing-port.ts";
 import { accountOf } from "./account.ts";
 import { newAccountKey } from "./account-key.ts";
@@ -17,7 +18,7 @@ test("a refusal of one name keeps the authority's Retry-After", async () => {
     response.end(JSON.stringify(isPost ? problem : { newOrder: url }));
   });
   await once(server.listen(port, "127.0.0.1"), "listening");
-  const account = accountOf({ directoryUrl: url, rootPem: undefined, email: "" }, Buffer.from(newAccountKey()));
+  const account = accountOf({ directoryUrl: url, rootPem: undefined, email: "" }, new Secret(newAccountKey()));
   const client = new AcmeClient({ ...account, binding: undefined, environment: {} });
   const never = new AbortController().signal;
   try {

@@ -5,6 +5,7 @@ import { randomBytes } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { test } from "node:test";
+import { Secret } from "../../base/secret.ts";
 import { freePort } from "../../base/testing-port.ts";
 import { readCertificate } from "../certificates.ts";
 import { hasNoHaproxy, isListening, startTestProxy } from "../haproxy/testing.ts";
@@ -43,7 +44,7 @@ test("an authority asks the proxy and gives a certificate", { skip }, async () =
   const served = { table, tasksOf: () => [], nameOf: () => "a", certificates: [], hasAllCertificates: true };
   await haproxy.serve(served, never);
   const choice = { directoryUrl, rootPem, email: "ops@a.example" };
-  const accountWith = (data: string) => accountOf(choice, new TextEncoder().encode(data));
+  const accountWith = (data: string) => accountOf(choice, new Secret(data));
   const account = accountWith(withBinding(key, { keyId: "customer-1", macKey }));
 
   const nodes = [{ address: "127.0.0.1", port: proxy.port }];

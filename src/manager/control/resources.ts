@@ -1,10 +1,12 @@
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
+import { parseJson } from "../../base/json.ts";
 import { backupResultKind, backupSettingsKind, missingDataKind } from "../../swarm/resources/backups.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
-import { type EncodedResource, parseJson, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
+import { type EncodedResource, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
 import { peerKind } from "../../swarm/resources/peer.ts";
 import { policyLockKind } from "../../swarm/resources/policy.ts";
+import { readResource } from "../../swarm/resources/stored.ts";
 import { writeResource } from "../../swarm/resources/write.ts";
 import type { Draft } from "../../swarm/state/objects.ts";
 import { admitFloatingAddress, checkAddressIsUnused } from "./edge-checks.ts";
@@ -49,8 +51,7 @@ export function putResource(draft: Draft, request: EncodedResource, known = rule
   const parsed = kind.schema.safeParse(parseJson(request.json));
   if (!parsed.success)
     throw new EngineError("invalid", `invalid ${kind.noun} ${name}: ${z.prettifyError(parsed.error)}`);
-  const id = resourceId(kind.name, name);
-  const existing = kind.schema.safeParse(parseJson(draft.get("resource", id)?.spec?.json ?? "")).data;
+  const existing = readResource(draft, kind, name);
   const json = JSON.stringify(rule.admit(draft, { name, value: parsed.data, existing }));
   writeResource(draft, { kind: kind.name, name, json });
   return json;

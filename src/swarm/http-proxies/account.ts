@@ -1,23 +1,22 @@
 import { isDeepStrictEqual } from "node:util";
-import { create } from "@bufbuild/protobuf";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import {
   type AuthorityChoice,
-  accountSecret,
+  accountLabels,
   accountSecretName,
   authorities,
   checkProvider,
-  choiceOf,
   choiceOfService,
   newAccountKey,
-  readDnsCredentials,
+  parseDnsCredentials,
   thumbprintOf,
   withBinding,
 } from "../../http-routing/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { SecretSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
-import type { ServiceChanges, ServiceRecords } from "../swarm.ts";
+import { accountKind } from "../records/http.ts";
+import { createSecretRecord, listRecords, readSecretText, relabelSecret } from "../records/kind.ts";
+import type { ServiceControl } from "../swarm.ts";
 
 /** The user's choice of a certificate authority. A missing field keeps its value. */
 export interface AuthorityRequest {
@@ -49,7 +48,7 @@ type GivenAuthority = AuthorityRequest | null | undefined;
  * secret is written after it, and may be missing or outdated after an interruption.
  */
 export async function chooseAccount(
-  control: ServiceRecords & ServiceChanges,
+  control: ServiceControl,
   options: { readonly cluster: string; readonly given: GivenAuthority; readonly service: Service | undefined },
 ): Promise<ChosenAccount> {
   const { cluster, given, service } = options;
@@ -57,8 +56,8 @@ export async function chooseAccount(
     const reason = "all sets of proxies share the certificate authority: set it without --cluster";
     throw new EngineError("invalid", reason);
   }
-  const account = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === accountSecretName);
-  const before = account && choiceOf(account);
+  const [account] = await listRecords(control, accountKind);
+  const before = account?.choice;
   const choice = cluster === "" ? changedChoice(service && (choiceOfService(service) ?? before), given) : undefined;
   if (given?.dnsProvider) {
     checkProvider(given.dnsProvider, process.env);
@@ -67,14 +66,11 @@ export async function chooseAccount(
   const binding = given?.binding;
   const isKept = cluster !== "" || (before?.directoryUrl === choice?.directoryUrl && binding === undefined);
   if (account !== undefined && isKept) {
-    const key = new TextDecoder().decode((await control.secretData(account.id)).reveal());
+    const key = (await readSecretText(control, account.id)).reveal();
     // The update removes the failures, so whoever has corrected a cause need not wait for the next attempt.
     const isSame = choice === undefined || (given === undefined && isDeepStrictEqual(before, choice));
     const update = async () => {
-      if (isSame) return;
-      const { annotations } = accountSecret(choice, key);
-      const spec = create(SecretSpecSchema, { annotations });
-      await control.updateSecret(account.id, account.meta?.version?.index ?? 0n, spec);
+      if (!isSame) await relabelSecret(control, account.id, () => accountLabels(choice));
     };
     return { choice, thumbprint: thumbprintOf(key), store: update };
   }
@@ -83,9 +79,19 @@ export async function chooseAccount(
   const replace = async () => {
     if (account !== undefined) await control.removeSecret(account.id);
     crashPoint("http.account-removed");
-    if (choice !== undefined && key !== undefined) await control.createSecret(accountSecret(choice, key));
+    if (choice === undefined || key === undefined) return;
+    const record = { name: accountSecretName, labels: accountLabels(choice), text: key };
+    await createSecretRecord(control, accountKind, record);
   };
   return { choice, thumbprint: key === undefined ? undefined : thumbprintOf(key), store: replace };
+}
+
+/** @throws {EngineError} if the secret is missing or invalid. */
+export async function readDnsCredentials(control: ServiceControl, name: string): Promise<ReadonlyMap<string, string>> {
+  const secret = (await control.secrets()).find(({ spec }) => spec?.annotations?.name === name);
+  if (secret !== undefined) return parseDnsCredentials(name, (await control.secretData(secret.id)).reveal());
+  const remedy = `docker secret create ${name} FILE`;
+  throw new EngineError("not-found", `the secret ${name} with the DNS credentials does not exist: ${remedy}`);
 }
 
 function changedChoice(before: AuthorityChoice | undefined, given: GivenAuthority): AuthorityChoice | undefined {

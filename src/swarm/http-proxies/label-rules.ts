@@ -19,6 +19,7 @@ import {
 } from "../../http-routing/mod.ts";
 import type { Config, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ConfigSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
+import { savedRulesLabel } from "../records/http.ts";
 import type { ServiceChanges, ServiceRecords } from "../swarm.ts";
 
 /** The objects of the swarm in which Traefik's settings are. */
@@ -135,11 +136,8 @@ function nameOf({ spec }: Service): string {
   return spec?.annotations?.name ?? "";
 }
 
-/** It marks the config with the rules of a set that is disabled. */
-const savedLabel = "weft.http.rules-of";
-
 function savedConfigs(configs: readonly Config[], cluster: string): readonly Config[] {
-  return configs.filter(({ spec }) => spec?.annotations?.labels[savedLabel] === proxyServiceName(cluster));
+  return configs.filter(({ spec }) => spec?.annotations?.labels[savedRulesLabel] === proxyServiceName(cluster));
 }
 
 /** Saves Traefik's settings before a set's service is removed. Traefik may be gone when the set is enabled again. */
@@ -148,7 +146,7 @@ export async function saveRules(control: ServiceRecords & ServiceChanges, servic
   if (settings === undefined || rules === undefined || !isFromTraefik(rules.traefik)) return;
   await removeSavedRules(control, settings.cluster);
   const name = proxyServiceName(settings.cluster);
-  const annotations = { name: `${name}-traefik`, labels: { [savedLabel]: name } };
+  const annotations = { name: `${name}-traefik`, labels: { [savedRulesLabel]: name } };
   await control.createConfig(create(ConfigSpecSchema, { annotations, data: Buffer.from(encodeRules(rules)) }));
 }
 

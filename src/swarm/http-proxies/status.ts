@@ -1,8 +1,6 @@
 // The state of all routes, for `weft http status` and the doctor.
 import type { Clock } from "../../base/clock.ts";
 import {
-  accountSecretName,
-  failuresOf,
   KnownCertificates,
   type NodeProxyReport,
   type Observations,
@@ -16,6 +14,8 @@ import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { HttpCalls } from "../../wire/gen/node_http_pb.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { accountKind } from "../records/http.ts";
+import { listRecords } from "../records/kind.ts";
 import type { Swarm } from "../swarm.ts";
 import { isProxyService, proxySettingsOf } from "./enable.ts";
 import { type RoutingObjects, routingFacts } from "./plan.ts";
@@ -32,7 +32,7 @@ const callTimeoutMs = 2000;
 
 export async function readRouteStatus(sources: StatusSources, signal: AbortSignal): Promise<readonly RouteReport[]> {
   const { swarm, objects, clock, refusal } = sources;
-  const { services, secrets } = objects;
+  const { services } = objects;
   const up = (await swarm.nodes()).filter(({ status }) => status?.state === NodeStatus_State.READY);
   const nodeNames = new Map(up.map(({ id, description }) => [id, description?.hostname || id]));
   const running = Map.groupBy(
@@ -44,7 +44,7 @@ export async function readRouteStatus(sources: StatusSources, signal: AbortSigna
   const facts = routingFacts(objects);
   const proxies = services.filter(isProxyService).map(proxySettingsOf);
   const read = services.flatMap((service) => readService(service, facts, proxies)?.service ?? []);
-  const account = secrets.find(({ spec }) => spec?.annotations?.name === accountSecretName);
+  const [account] = await listRecords(swarm.control(), accountKind);
   return reportRoutes(services, {
     facts,
     refusal,
@@ -52,7 +52,7 @@ export async function readRouteStatus(sources: StatusSources, signal: AbortSigna
     seen: await observe({ ...sources, running, nodeNames }, signal),
     certificates: {
       known: await new KnownCertificates().refresh(swarm.control(), read),
-      failures: account && failuresOf(account),
+      failures: account?.failures,
       nowMs: clock.wall().getTime(),
     },
   });

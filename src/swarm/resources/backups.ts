@@ -2,7 +2,8 @@
 import { createHash } from "node:crypto";
 import * as z from "zod";
 import type { View } from "../state/objects.ts";
-import { parseJson, type ResourceKind, resourceId } from "./kind.ts";
+import type { ResourceKind } from "./kind.ts";
+import { readResource } from "./stored.ts";
 
 const settings = z.object({
   /** Backups are `held` if another swarm may be writing to the repository. Restores work in every mode. */
@@ -58,7 +59,7 @@ export const missingDataKind: ResourceKind<z.infer<typeof missingData>> = {
 };
 
 export function missingDataOf(view: Pick<View, "get">, service: string): readonly string[] {
-  return read(view, missingDataKind, service)?.sources ?? [];
+  return readResource(view, missingDataKind, service)?.sources ?? [];
 }
 
 /** The identity tells unrelated volumes of one name apart. It is hashed because names of resources are short. */
@@ -67,16 +68,11 @@ export function resultNameOf(volume: string, identityId: string): string {
 }
 
 export function backupSettingsOf(view: Pick<View, "get">): BackupSettings | undefined {
-  return read(view, backupSettingsKind, backupSettingsName);
+  return readResource(view, backupSettingsKind, backupSettingsName);
 }
 
 /** Undefined until there was an attempt with the current repository. */
 export function backupResultOf(view: Pick<View, "get">, name: string): BackupResult | undefined {
-  const found = read(view, backupResultKind, name);
+  const found = readResource(view, backupResultKind, name);
   return found?.repositoryId === backupSettingsOf(view)?.repositoryId ? found : undefined;
-}
-
-function read<T>(view: Pick<View, "get">, kind: ResourceKind<T>, name: string): T | undefined {
-  const json = view.get("resource", resourceId(kind.name, name))?.spec?.json;
-  return json === undefined ? undefined : kind.schema.safeParse(parseJson(json)).data;
 }

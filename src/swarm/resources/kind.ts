@@ -1,4 +1,5 @@
 import type * as z from "zod";
+import { parseJson } from "../../base/json.ts";
 import type { WeftResource } from "../../wire/gen/swarm_objects_pb.ts";
 
 /**
@@ -43,13 +44,4 @@ export function decodeResources<T>(kind: ResourceKind<T>, all: Iterable<EncodedR
       return parsed.success ? [{ name, value: parsed.data }] : [];
     })
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-}
-
-/** Returns undefined for text that is not JSON. */
-export function parseJson(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch {
-    return undefined;
-  }
 }

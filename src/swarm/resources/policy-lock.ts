@@ -16,8 +16,9 @@ import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Draft, View } from "../state/objects.ts";
 import { withPolicyOf, workloadIn } from "../state/policy.ts";
 import { routeImpact, routingObjectsIn, type ServiceEdit } from "../state/route-openings.ts";
-import { parseJson, resourceId } from "./kind.ts";
+import { resourceId } from "./kind.ts";
 import { type PolicyLock, policyLockKind } from "./policy.ts";
+import { readResource } from "./stored.ts";
 import { writeResource } from "./write.ts";
 
 type Member = Pick<Identity, "name" | "stack">;
@@ -28,7 +29,7 @@ export function lockNameOf({ stack, name }: Member): string {
 
 export function lockOf(view: Pick<View, "get">, identity: Member): PolicyLock | undefined {
   const stored = view.get("resource", resourceId(policyLockKind.name, lockNameOf(identity)));
-  return stored && (policyLockKind.schema.safeParse(parseJson(stored.spec?.json ?? "")).data ?? { removed: [] });
+  return stored && (readResource(view, policyLockKind, lockNameOf(identity)) ?? { removed: [] });
 }
 
 /**

@@ -2,13 +2,13 @@
 // resource for each image, and nodes remove only those that such a record calls expired.
 import * as z from "zod";
 import { getOwn } from "../../base/records.ts";
+import { releaseLabels } from "../../base/release-record.ts";
 import type { Config } from "../../wire/gen/swarm_objects_pb.ts";
 import { localImagesOf } from "../state/local-image.ts";
 import type { View } from "../state/objects.ts";
 import type { Resource, ResourceKind } from "./kind.ts";
 import { resourcesOf } from "./stored.ts";
 
-const [imagesLabel, builtLabel] = ["weft.release.images", "weft.release.built"];
 /** A node that is away while more images expire keeps the oldest of them. */
 const maxExpired = 200;
 
@@ -25,12 +25,12 @@ export type ReleaseImage = z.infer<typeof schema>;
 export const releaseImageKind: ResourceKind<ReleaseImage> = { name: "release-image", noun: "image", schema };
 
 export function isRelease(config: Config | undefined): boolean {
-  return idsIn(config, imagesLabel).length > 0;
+  return idsIn(config, releaseLabels.images).length > 0;
 }
 
 /** The ids of the images that managers keep and copy from each other. */
 export function keptImagesOf(view: View): ReadonlySet<string> {
-  const released = view.list("config").flatMap((config) => idsIn(config, imagesLabel));
+  const released = view.list("config").flatMap((config) => idsIn(config, releaseLabels.images));
   return new Set([...view.list("service").flatMap(localImagesOf), ...released]);
 }
 
@@ -38,7 +38,8 @@ export function keptImagesOf(view: View): ReadonlySet<string> {
 export function planReleaseImages(view: View): readonly Resource<ReleaseImage>[] {
   const known = new Map(resourcesOf(view, releaseImageKind).map(({ name, value }) => [name, value]));
   const idsOf = (label: string) => new Set(view.list("config").flatMap((config) => idsIn(config, label)));
-  const [released, built] = [idsOf(imagesLabel), idsOf(builtLabel)];
+  const released = idsOf(releaseLabels.images);
+  const built = idsOf(releaseLabels.built);
   if (known.size + released.size === 0) return [];
   const kept = keptImagesOf(view);
   const next = Math.max(0, ...known.values().map(({ expiry = 0 }) => expiry)) + 1;

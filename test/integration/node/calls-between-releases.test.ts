@@ -1,19 +1,17 @@
 // Everything for which a manager calls nodes, in swarms where some hosts run release 0.2.0.
 import assert from "node:assert/strict";
-import { mkdtempDisposableSync } from "node:fs";
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { pathOf } from "../../../src/api/contract/mod.ts";
-import { home } from "../../../src/base/installation.ts";
 import { upgradeAtDaemon } from "../../../src/cli/daemon.ts";
 import { openWeft } from "../../../src/cli/weft-api.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { must } from "../../support/doctor.ts";
 import { assertRefused, taskNamespace, webService, weftOk, weftOn } from "../../support/edge.ts";
 import "../../support/etcd.ts";
-import { command, eventually, restart, succeeds, type TestLab, withLab } from "../../support/lab.ts";
+import { unpackRelease } from "../../support/earlier-release.ts";
+import { eventually, restart, succeeds, type TestLab, withLab } from "../../support/lab.ts";
 
 const release = "23c88544";
 
@@ -54,10 +52,7 @@ test("the leader runs this release", { timeout: 900_000 }, async (t) => {
 
 /** Hosts 1 and 2 are managers. `client` runs on host 2, and `web` on host 3. */
 async function withOldSwarm(name: string, body: (lab: TestLab) => Promise<void>): Promise<void> {
-  using tree = mkdtempDisposableSync(join(tmpdir(), "weft-release-"));
-  const unpack =
-    'git -C "$0" archive "$1" package.json src tools | tar -x -C "$2"; ln -s "$0"/{node_modules,.weft} "$2"';
-  await must(command(["bash", "-eo", "pipefail", "-c", unpack, home, release, tree.path]));
+  using tree = await unpackRelease(release);
   process.env["WEFTD_PROGRAM"] = join(tree.path, "src/daemon/main.ts");
   const prepared = async (lab: TestLab) => {
     await formSwarm(lab);

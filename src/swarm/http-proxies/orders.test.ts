@@ -1,22 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { EngineError } from "../../base/errors.ts";
+import { systemClock } from "../../base/clock.ts";
 import { Secret as SecretValue } from "../../base/secret.ts";
+import { type AuthorityChoice, accountLabels, authorities } from "../../http-routing/mod.ts";
 import { type Secret, SecretSchema } from "../../wire/gen/swarm_objects_pb.ts";
-import { type AuthorityChoice, accountSecret, authorities } from "./account.ts";
-import { type OrdersControl, ordersSwarm } from "./swarm.ts";
+import type { ServiceControl } from "../swarm.ts";
+import { ordersSwarm } from "./orders.ts";
 
 /** A swarm with an account and no services. */
 function swarmWith(choice: AuthorityChoice) {
-  const secrets: Secret[] = [create(SecretSchema, { id: "account", spec: accountSecret(choice, "key") })];
-  const find = (term: string) => {
-    const found = secrets.find(({ id, spec }) => id === term || spec?.annotations?.name === term);
-    if (found === undefined) throw new EngineError("not-found", term);
-    return found;
-  };
-  const control: OrdersControl = {
-    services: async () => [],
+  const account = { annotations: { name: "weft-http-account", labels: accountLabels(choice) } };
+  const secrets: Secret[] = [create(SecretSchema, { id: "account", spec: account })];
+  const find = (term: string) => secrets.find(({ id }) => id === term) ?? assert.fail(term);
+  const control: Partial<ServiceControl> = {
     secrets: async () => secrets,
     findSecret: async (term) => find(term),
     secretData: async (id) => new SecretValue(find(id).spec?.data ?? new Uint8Array()),
@@ -34,11 +31,9 @@ function swarmWith(choice: AuthorityChoice) {
     },
   };
   return ordersSwarm({
-    control: () => control,
-    nodes: async () => [],
-    networkOf: async () => () => undefined,
-    onChange: () => ({ [Symbol.dispose]: () => {} }),
-    nowMs: () => 0,
+    swarm: { control: () => control as ServiceControl, nodes: async () => [], changes: () => new DisposableStack() },
+    networks: { list: async () => [], localIdsOfPredefined: () => new Map() },
+    clock: systemClock,
   });
 }
 

@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { type TestContext, test } from "node:test";
+import { gzipSync } from "node:zlib";
+import { needsProgram } from "../base/testing-programs.ts";
+import { openFixture } from "./fixture.ts";
+
+type Type = "secret" | "config";
+
+async function openManager(t: TestContext) {
+  const api = await openFixture();
+  t.after(() => api[Symbol.asyncDispose]());
+  const post = async (path: string, body: object) => {
+    const { status, text } = await api.request("POST", path, body);
+    assert.ok(status < 300, text);
+  };
+  await post("/swarm/init", { ListenAddr: "0.0.0.0:2377" });
+  const list = (type: Type) => api.modules.swarm.services[`${type}s`]();
+  const remove = async (path: string) => (await api.request("DELETE", path)).text;
+  return {
+    post,
+    remove,
+    add: (type: Type, Name: string, Labels = {}, data: Buffer = Buffer.from("x")) =>
+      post(`/${type}s/create`, { Name, Labels, Data: data.toString("base64") }),
+    addService: (Name: string, Labels: object) =>
+      post("/services/create", { Name, Labels, TaskTemplate: { ContainerSpec: { Image: "toolbox" } } }),
+    /** Removes each by its id, and returns the names of those that stay. */
+    async removeAll(type: Type) {
+      for (const { id } of [...(await list(type))]) await remove(`/${type}s/${id}`);
+      return (await list(type)).map(({ spec }) => spec?.annotations?.name).join(" ");
+    },
+  };
+}
+
+test("the account, its certificates, logins and receivers stay until their features end", async (t) => {
+  const { post, add, remove, removeAll } = await openManager(t);
+  await post("/weft/http/enable", { authority: { directoryUrl: "https://ca.test/dir" } });
+  await add("secret", "ordered", { "weft.http.cert": "a.example", "weft.http.ordered": "true" });
+  await add("secret", "login", { "weft.registry": "registry.example" });
+  await add("secret", "weft-notify-ops", { "weft.notify.format": "webhook" });
+  await add("secret", "unused");
+  assert.equal(await removeAll("secret"), "weft-http-account ordered login weft-notify-ops");
+  assert.match(await remove("/secrets/login"), /weft registry logout registry.example/);
+  assert.match(await remove("/secrets/ordered"), /is in use by automatic certificates: .*--ca none/);
+  await post("/weft/http/enable", { authority: null });
+  assert.equal(await removeAll("secret"), "login weft-notify-ops");
+});
+
+test("a user's secret that HTTPS needs is only removed by its name", needsProgram("openssl"), async (t) => {
+  const { post, add, addService, remove, removeAll } = await openManager(t);
+  await post("/weft/http/enable", {});
+  const request = "req -x509 -newkey ed25519 -nodes -keyout - -subj /CN=a -addext subjectAltName=DNS:a.example -days";
+  for (const days of ["10", "90", "20"]) {
+    const pem = execFileSync("openssl", [...request.split(" "), days], { stdio: "pipe" });
+    await add("secret", `for-${days}`, { "weft.http.cert": "" }, pem);
+  }
+  const choice = { directoryUrl: "", dnsProvider: { name: "exec", secret: "dns", resolvers: [] } };
+  await add("secret", "weft-http-account", { "weft.http.account": JSON.stringify(choice) });
+  for (const name of ["dns", "named"]) await add("secret", name);
+  await addService("web", { "com.docker.lb.hosts": "b.example", "com.docker.lb.ssl_cert": "named" });
+  assert.equal(await removeAll("secret"), "for-90 weft-http-account dns named");
+  for (const name of ["for-90", "dns", "named"]) assert.equal(await remove(`/secrets/${name}`), "");
+});
+
+test("five releases and the newest stay with their secrets, until the stack has no services", async (t) => {
+  const { add, addService, remove, removeAll } = await openManager(t);
+  const stack = { "com.docker.stack.namespace": "shop" };
+  await addService("shop_web", stack);
+  await add("secret", "external");
+  for (const number of [8, 1, 2, 3, 4, 5, 6, 7]) {
+    const services = [{ secrets: [{ name: `s${number}` }, { name: "external" }], configs: [] }];
+    const data = number === 5 ? Buffer.from("damaged") : gzipSync(JSON.stringify({ content: { stack: { services } } }));
+    const labels = { ...stack, "weft.release": `${number}`, "weft.release.deployed": `${number % 4 !== 0}` };
+    await add("config", `r${number}`, labels, data);
+    await add("secret", `s${number}`, stack);
+  }
+  assert.equal(await removeAll("secret"), "external s8 s2 s3 s6 s7");
+  assert.equal(await removeAll("config"), "r8 r2 r3 r5 r6 r7");
+  assert.match(await remove("/secrets/s2"), /in use by release 2 of shop/);
+  assert.equal(await remove("/secrets/external"), "");
+  await remove("/services/shop_web");
+  assert.equal(await removeAll("secret"), "");
+  assert.equal(await removeAll("config"), "");
+});

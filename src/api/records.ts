@@ -1,0 +1,36 @@
+// Users remove all secrets or configs in one command, and rely on the refusal for those that are in use. The manager that
+// gets the request decides: the leader cannot tell it from a feature's own removal if an earlier release has forwarded it.
+import { shell } from "../base/foreign-text.ts";
+import { referencesOfService } from "../manager/mod.ts";
+import { receiverKind } from "../notify/mod.ts";
+import {
+  httpKinds,
+  listRecords,
+  loginKind,
+  type RecordKind,
+  type RecordObject,
+  releaseKind,
+  type ServiceControl,
+  stackLabel,
+} from "../swarm/mod.ts";
+import { repositoryKind } from "../swarm-backup/mod.ts";
+import { invalid } from "./errors.ts";
+
+const kinds: readonly RecordKind<unknown>[] = [receiverKind, repositoryKind, loginKind, ...httpKinds, releaseKind];
+
+/** @param term the name or id in the user's request. @throws {EngineError} if one of Weft's features needs the target. */
+export async function checkUnused(control: ServiceControl, target: RecordObject, term: string): Promise<void> {
+  const { type, id, name, labels } = target;
+  const specs = (await control.services()).map(({ spec }) => spec);
+  // The leader refuses these in Docker's words.
+  if (specs.some((spec) => referencesOfService(spec, type).some((one) => one.id === id))) return;
+  // `docker stack rm` removes the services first.
+  const stack = labels[stackLabel];
+  if (stack !== undefined && !specs.some((spec) => spec?.annotations?.labels[stackLabel] === stack)) return;
+  for (const kind of kinds) {
+    const use = await kind.useOf(target, await listRecords(control, kind), control);
+    if (use === undefined || (use.remedy === undefined && term === name)) continue;
+    const { by, remedy = shell`to remove it anyway, give its name: docker ${type} rm ${name}` } = use;
+    throw invalid(`${type} '${name}' is in use by ${by}: ${remedy}`);
+  }
+}

@@ -1,0 +1,35 @@
+// The stored form of a release of `weft deploy`: a config, which clients write and managers read.
+import { gunzipSync } from "node:zlib";
+
+export const releaseLabels = {
+  number: "weft.release",
+  /** Set when the rollout has succeeded. */
+  deployed: "weft.release.deployed",
+  /** The ids of the manager's images that the release needs, and of those that were built. */
+  images: "weft.release.images",
+  built: "weft.release.built",
+} as const;
+
+/** Clients of 0.4.0 fail if a manager keeps more. */
+const keptReleases = 5;
+
+/** Undefined for the labels of another config. */
+export function parseReleaseLabels(labels: Readonly<Record<string, string>>) {
+  const number = Number(labels[releaseLabels.number]);
+  return Number.isSafeInteger(number) ? { number, isDeployed: labels[releaseLabels.deployed] === "true" } : undefined;
+}
+
+/** Undefined if the data is damaged or too large. */
+export function decodeRelease(data: Uint8Array, maxBytes: number): unknown {
+  try {
+    return JSON.parse(gunzipSync(data, { maxOutputLength: maxBytes }).toString());
+  } catch {
+    return undefined;
+  }
+}
+
+/** All but the last five that were deployed, and the newest, from which the numbers go on. The oldest comes first. */
+export function expiredReleases<T extends { readonly isDeployed: boolean }>(releases: readonly T[]): readonly T[] {
+  const kept = releases.filter(({ isDeployed }) => isDeployed).slice(-keptReleases);
+  return releases.slice(0, -1).filter((release) => !kept.includes(release));
+}
