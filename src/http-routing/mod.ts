@@ -10,7 +10,6 @@ export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/s
 export { KnownCertificates } from "./known-certificates.ts";
 export { drainLabel, drainMsOf } from "./labels/weft.ts";
 export type { RoutedService } from "./model.ts";
-export { entryMessage } from "./node-messages.ts";
 export * from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
 export { orderCertificate } from "./orders/authority.ts";
@@ -19,20 +18,22 @@ export { parseDnsCredentials } from "./orders/dns-credentials.ts";
 export { checkProvider } from "./orders/lego.ts";
 export { type OrdersOptions, type OrdersSwarm, runOrders } from "./orders/orders.ts";
 export { readRenewalWindows } from "./orders/renewal-info.ts";
-export { type Owner, ownerOf, type RoutingState, readAccess } from "./protection/access.ts";
-export { preloadAccess } from "./protection/access-cache.ts";
-export { type FormerProtection, isSuspended, protectionOf } from "./protection/former-protection.ts";
-export { guardKinds } from "./protection/guards.ts";
+export { type AccessChange, type Owner, ownerOf, type RoutingState, readAccess } from "./protection/access.ts";
+export { preloadAccess, readAllAccess } from "./protection/access-cache.ts";
 export { ignoredRouters, misspeltSignIns } from "./protection/ineffective-labels.ts";
+export {
+  isSuspended,
+  lockedRouteSchema,
+  lockedServiceOf,
+  lockedServiceSchema,
+  type RouteLock,
+  withGivenUpRoutes,
+} from "./protection/locked-routes.ts";
 export {
   describeRouteOpening,
   findOpenings,
-  findSuspensions,
-  findWithdrawals,
   type Opening,
-  type Suspension,
 } from "./protection/openings.ts";
-export { type PastRoute, type Withdrawal, withWithdrawal } from "./protection/route-history.ts";
 export { foreignAliasWarnings, withBoundAliases } from "./protection/sign-in-aliases.ts";
 export { HttpProxy } from "./proxy.ts";
 export { withSupervisor } from "./proxy-container.ts";

@@ -71,7 +71,7 @@ export {
   wireGuardKeyField,
 } from "./resources/peer.ts";
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
-export { formerGuards, lockNameOf } from "./resources/policy-lock.ts";
+export { lockNameOf } from "./resources/policy-lock.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";

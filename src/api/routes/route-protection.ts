@@ -14,7 +14,6 @@ import {
 import type { ServiceChange } from "../../policy/mod.ts";
 import {
   type EditedSwarm,
-  formerGuards,
   lockNameOf,
   policyLockKind,
   readRoutingObjects,
@@ -63,8 +62,7 @@ export async function previewOpenings(call: Call, modules: ApiModules) {
     {
       ...swarm,
       networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
-      formerly: (owner) => formerGuards(locks.get(lockNameOf(owner)), owner),
-      history: (owner) => locks.get(lockNameOf(owner))?.history ?? [],
+      lockOf: (owner) => locks.get(lockNameOf(owner)),
     },
     [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))],
   );

@@ -2,7 +2,7 @@
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { stackOf } from "../labels/target.ts";
 import type { ForwardAuth } from "../middlewares.ts";
-import { type Entry, hasTasks, type Redirect } from "../model.ts";
+import { type Entry, hasTasks, type Redirect, routesOf } from "../model.ts";
 import { type ReadService, readService, type SwarmFacts } from "../service.ts";
 import { servingOf } from "../serving.ts";
 import { entriesOf } from "../table.ts";
@@ -49,12 +49,27 @@ export interface RequestedGuards {
 
 export interface ServiceAccess {
   readonly service: Service;
+  readonly owner: Owner;
   readonly cluster: string;
   readonly routes: readonly RouteAccess[];
   readonly redirects: readonly Redirect[];
   /** The routes that are not served because of their labels. */
   readonly faulty: readonly string[];
   readonly requested: readonly RequestedGuards[];
+}
+
+/** A removed service has no `next`. */
+export interface AccessChange {
+  readonly old: ServiceAccess;
+  readonly next: ServiceAccess | undefined;
+}
+
+export function servedRoutes(access: ServiceAccess | undefined): readonly RouteAccess[] {
+  return access?.routes.filter(({ isServed }) => isServed) ?? [];
+}
+
+export function coversPath(entry: Entry, path: string): boolean {
+  return routesOf("", entry).some((prefix) => `${path}/`.startsWith(prefix));
 }
 
 export function ownerOf({ spec }: Service): Owner {
@@ -81,17 +96,19 @@ export function readAccess(service: Service, state: RoutingState, consumed = new
     guards: requestedGuards(labels, { ...router, names: { definitionOf } }),
   }));
   const requested = ofRouters.length > 0 ? ofRouters : [{ router: "", guards: requestedGuards(labels) }];
+  const owner = ownerOf(service);
   return {
     service,
+    owner,
     cluster: read?.service.cluster ?? "",
     redirects: read?.service.redirects ?? [],
-    routes: read === undefined ? [] : routesOf(read, { owner: ownerOf(service), requested, state }),
+    routes: read === undefined ? [] : accessOfRoutes(read, { owner, requested, state }),
     faulty: read?.faults.map(({ route }) => route) ?? [],
     requested,
   };
 }
 
-function routesOf(
+function accessOfRoutes(
   { service }: ReadService,
   context: Pick<ServiceAccess, "requested"> & { readonly owner: Owner; readonly state: RoutingState },
 ): readonly RouteAccess[] {

@@ -1,22 +1,19 @@
 // Decides whether a change opens a route. Warnings, events, locks and the plan of a deployment all use this.
+// It compares who gets each request, and who reaches each service's tasks, with the state before and with the lock.
 import { isDeepStrictEqual } from "node:util";
-import { valueFor } from "../../base/groups.ts";
-import { namesCovering, routesOf } from "../model.ts";
-import { isSameStack, type Owner, ownerOf, type RouteAccess, type RoutingState, type ServiceAccess } from "./access.ts";
-import { readAllAccess } from "./access-cache.ts";
-import { type FormerProtection, isSuspended, protectionOf, restoredRoutes } from "./former-protection.ts";
+import { coversPath, isSameStack, type Owner, type RouteAccess, type ServiceAccess, servedRoutes } from "./access.ts";
 import { type Guard, lostGuards } from "./guards.ts";
-import { diversionsOf } from "./redirects.ts";
-import { isSameService, type Rerouting, reroutingsOf } from "./rerouting.ts";
 import {
+  isSuspended,
   matchKey,
   matchKeys,
-  type PastRoute,
-  servedRoutes,
-  type Withdrawal,
+  type RouteLock,
+  restoredRoutes,
+  restoredService,
   wasBeside,
-  withdrawalOf,
-} from "./route-history.ts";
+} from "./locked-routes.ts";
+import { diversionsOf } from "./redirects.ts";
+import { byHost, isSameService, type Rerouting, reroutings, reroutingsOf } from "./rerouting.ts";
 
 /** A route that has lost protection, or whose requests another stack has taken. */
 export interface Opening {
@@ -33,148 +30,92 @@ export function describeRouteOpening({ route, owner, effect }: Opening): string 
 }
 
 interface StateChange {
-  readonly before: RoutingState;
-  readonly after: RoutingState;
-  /** The protection that a service had before it was removed or suspended, if that is known. */
-  readonly formerly: (owner: Owner) => FormerProtection | undefined;
-  /** The routes that the service's stack has given up, if they are known. */
-  readonly history?: ((owner: Owner) => readonly PastRoute[]) | undefined;
-}
-
-type RoutesOn = (host: string) => readonly RouteAccess[];
-
-export interface Suspension {
-  readonly owner: Owner;
-  /** Undefined if nothing protected the service. */
-  readonly protection: FormerProtection | undefined;
-}
-
-/** The services that a change suspends. Pure. */
-export function findSuspensions(change: Omit<StateChange, "formerly">): readonly Suspension[] {
-  const after = readAllAccess(change.after);
-  return [...readAllAccess(change.before)].flatMap(([name, old]) => {
-    const next = after.get(name);
-    const isBegun = next !== undefined && next !== old && isSuspended(next) && !isSuspended(old);
-    return isBegun ? { owner: ownerOf(old.service), protection: protectionOf(old) } : [];
-  });
-}
-
-/** The services that give up a route in a change. Pure. */
-export function findWithdrawals(change: Omit<StateChange, "formerly">): readonly Withdrawal[] {
-  const after = readAllAccess(change.after);
-  return [...readAllAccess(change.before)].flatMap(([name, old]) => withdrawalOf(old, after.get(name)) ?? []);
-}
-
-/** Pure. */
-export function findOpenings(change: StateChange): readonly Opening[] {
-  const [before, after] = [readAllAccess(change.before), readAllAccess(change.after)];
-  const ofRequests = reroutingsOf(before, after)
-    .filter((one) => !isSignInPage(one, after))
-    .flatMap((one) => openedByRerouting(one) ?? []);
-  const changed = [...after].filter(([name, next]) => before.get(name) !== next);
-  const [formerlyOn, routesOn] = [routesByHost(before), routesByHost(after)];
-  const ofServices = changed.flatMap(([name, next]) => {
-    const old = before.get(name);
-    if (ofRequests.some(({ owner }) => owner.name === name)) return [];
-    const opened = old === undefined ? [] : openedInService(old, next);
-    if (opened.length > 0 || (old !== undefined && !isSuspended(old))) return opened;
-    const former = change.formerly(ownerOf(next.service));
-    return former === undefined ? [] : openedOnReturn(former, { old, next, routesOn });
-  });
-  const ofHistory = changed.flatMap(([name, next]) => {
-    if (ofServices.some(({ owner }) => owner.name === name)) return [];
-    const history = change.history?.(ownerOf(next.service)) ?? [];
-    return openedInHistory(history, { old: before.get(name), next, formerlyOn, routesOn });
-  });
-  const ofRedirects = changed
-    .flatMap(([name, next]) => diversionsOf({ old: before.get(name), next }, routesOn))
-    .map(({ route, from, by }) => ({ route, owner: from.owner, effect: `loses requests to ${by}` }));
-  const all = [...ofRequests, ...ofServices, ...ofHistory, ...ofRedirects];
-  return [...new Map(all.map((one) => [describeRouteOpening(one), one])).values()];
-}
-
-/** Makes its index on first use. */
-function routesByHost(all: ReadonlyMap<string, ServiceAccess>): RoutesOn {
-  let index: Map<string, RouteAccess[]> | undefined;
-  return (host) => {
-    if (index === undefined) {
-      index = new Map();
-      for (const route of all.values().flatMap(({ routes }) => routes))
-        for (const name of route.entry.hosts) valueFor(index, name, () => []).push(route);
-    }
-    return index.get(host) ?? [];
-  };
+  /** All services, by their names. */
+  readonly before: ReadonlyMap<string, ServiceAccess>;
+  readonly after: ReadonlyMap<string, ServiceAccess>;
+  readonly lockOf?: ((owner: Owner) => RouteLock | undefined) | undefined;
 }
 
 interface ServiceChange {
   readonly old: ServiceAccess | undefined;
   readonly next: ServiceAccess;
-  /** The routes of all services after the change. */
-  readonly routesOn: RoutesOn;
+  /** The routes of all services before and after the change. */
+  readonly formerlyOn: ReturnType<typeof byHost>;
+  readonly routesOn: ReturnType<typeof byHost>;
 }
 
-/** The requests of former routes that the service now gets. Those that other services get are left out. */
-function inheritedRequests(former: readonly RouteAccess[], { next, routesOn }: ServiceChange): readonly Rerouting[] {
-  const hosts = new Set(next.routes.flatMap(({ entry }) => entry.hosts.flatMap(namesCovering)));
-  const present = [...new Set([...hosts].flatMap(routesOn))];
-  return reroutingsOf(new Map([["", { routes: former }]]), new Map([["", { routes: present }]])).filter(({ to }) =>
-    next.routes.includes(to.route),
-  );
+/** Pure. */
+export function findOpenings({ before, after, lockOf }: StateChange): readonly Opening[] {
+  const ofRequests = reroutingsOf(before, after).flatMap((one) => (isSignInPage(one, after) ? [] : checkRequests(one)));
+  const indexes = { formerlyOn: lazyByHost(before), routesOn: lazyByHost(after) };
+  const ofServices = [...after].flatMap(([name, next]) => {
+    const change = { old: before.get(name), next, ...indexes };
+    if (change.old === next) return [];
+    const lock = lockOf?.(next.owner);
+    let found = ofRequests.some(({ owner }) => owner.name === name) ? [] : checkService(change, lock);
+    if (found.length === 0 && lock !== undefined) found = checkLockedRoutes(change, lock);
+    return [...found, ...diversionsOf(change, indexes.routesOn)];
+  });
+  return [...new Map([...ofRequests, ...ofServices].map((one) => [describeRouteOpening(one), one])).values()];
 }
 
-/** Compares the routes that a service gains with the protected ones that any service of its stack has given up. */
-function openedInHistory(
-  history: readonly PastRoute[],
-  change: ServiceChange & { readonly formerlyOn: RoutesOn },
-): readonly Opening[] {
+function lazyByHost(all: ReadonlyMap<string, ServiceAccess>): ReturnType<typeof byHost> {
+  let routesOn: ReturnType<typeof byHost> | undefined;
+  return (host) => {
+    routesOn ??= byHost([...all.values()].flatMap(({ routes }) => routes));
+    return routesOn(host);
+  };
+}
+
+/** The requests of stored routes that the service now gets. */
+function inheritedRequests(stored: readonly RouteAccess[], { next, routesOn }: ServiceChange): readonly Rerouting[] {
+  const present = [...new Set([...hostsOf(next)].flatMap(routesOn))].filter(({ cluster }) => cluster === next.cluster);
+  return [...reroutings(stored, present)].filter(({ to }) => next.routes.includes(to.route));
+}
+
+/** Compares the routes that a service gains with the hosts and paths that its lock protects. */
+function checkLockedRoutes(change: ServiceChange, { history }: RouteLock): readonly Opening[] {
   const { old, next, formerlyOn } = change;
-  if (history.length === 0) return [];
   const gained = matchKeys(servedRoutes(next)).difference(matchKeys(servedRoutes(old)));
-  if (gained.size === 0) return [];
-  const { cluster } = next;
-  const { name, stack } = ownerOf(next.service);
-  const hosts = new Set(next.routes.flatMap(({ entry }) => entry.hosts));
-  const related = history.filter((one) => one.cluster === cluster && one.entry.hosts.some((host) => hosts.has(host)));
+  const hosts = hostsOf(next);
+  const locked = history.filter((one) => one.cluster === next.cluster && one.entry.hosts.some((at) => hosts.has(at)));
+  if (gained.size === 0 || locked.length === 0) return [];
   // A route that is back is compared like all present ones.
-  const back = matchKeys(
-    [...hosts].flatMap(formerlyOn).filter(({ isServed, guards }) => isServed && guards.length > 0),
-  );
-  return [...Map.groupBy(related, ({ service }) => service)].flatMap(([service, routes]) => {
+  const back = matchKeys([...hosts].flatMap(formerlyOn).filter((one) => one.isServed && one.guards.length > 0));
+  return [...Map.groupBy(locked, ({ service }) => service)].flatMap(([service, routes]) => {
     if (routes.every(({ guards }) => guards.length === 0)) return [];
-    const former = restoredRoutes(routes, { owner: { name: service, stack }, cluster });
-    return inheritedRequests(former, change).flatMap((rerouting) => {
-      const {
-        host,
-        from: { route: from },
-        to: { route: to },
-      } = rerouting;
-      const isNew = from.entry.hosts.includes(host) && to.entry.hosts.includes(host) && gained.has(matchKey(to, host));
-      if (!isNew || back.has(matchKey(from, host)) || wasBeside(related, { host, from, to })) return [];
-      const lost = weakening(from, to);
-      if (lost === undefined) return [];
-      const effect = service === name ? lost : `${lost}, because ${name} gets its requests`;
-      return { route: routeNameOf(rerouting), owner: from.owner, effect };
+    return inheritedRequests(restoredRoutes(routes, next.owner.stack), change).flatMap((rerouting) => {
+      const { host, from, to } = rerouting;
+      const isNew = from.width === 0 && to.width === 0 && gained.has(matchKey(to.route, host));
+      if (!isNew || back.has(matchKey(from.route, host)) || wasBeside(locked, rerouting)) return [];
+      const lost = weakening(from.route, to.route);
+      const reason = service === next.owner.name ? "" : `, because ${next.owner.name} gets its requests`;
+      return openingOf(rerouting, lost && `${lost}${reason}`);
     });
   });
 }
 
-/** Compares a service that is created again, or is served again, with the protection that it had. */
-function openedOnReturn(former: FormerProtection, change: ServiceChange): readonly Opening[] {
+/** Finds what no single request shows: tasks that are exposed by a new name, or by a route that was not served. */
+function checkService(change: ServiceChange, lock: RouteLock | undefined): readonly Opening[] {
   const { old, next } = change;
-  const owner = ownerOf(next.service);
-  const { routers, signIns } = former;
-  const routes = old?.routes ?? [];
-  const lost = openedInLabels({ owner, requested: routers, routes }, next);
-  const returned = next.routes.filter(({ isServed, key }) => isServed && !routes.some((one) => one.key === key));
-  if (old !== undefined && returned.length === 0) return [];
-  if (lost.length > 0) return lost;
-  const moved = returned.flatMap((route) => {
-    const effect = signInChange({ owner, signIns }, route);
-    return effect === undefined ? [] : { route: nameOf(route), owner, effect };
-  });
-  const before = { ...next, routes: restoredRoutes(former.routes, { owner, cluster: next.cluster }) };
-  const ofRequests = inheritedRequests(before.routes, change).flatMap((one) => openedByRerouting(one) ?? []);
-  return [...moved, ...(ofRequests.length > 0 ? ofRequests : exposedTasks(before, next))];
+  if (old !== undefined) {
+    let found = exposedTasks(old, next);
+    if (found.length === 0 && !isComparable(old, next)) found = droppedLabels(old, next);
+    const gainsRoute = servedRoutes(next).some(({ key }) => !old.routes.some((one) => one.key === key));
+    if (found.length > 0 || !isSuspended(old) || !gainsRoute) return found;
+  }
+  const former = lock && restoredService(lock, next);
+  if (former === undefined) return [];
+  let found = droppedLabels(former, next);
+  if (found.length === 0) found = inheritedRequests(former.routes, change).flatMap(checkRequests);
+  return found.length > 0 ? found : exposedTasks(former, next);
+}
+
+/** Whether the routes show all that the labels have changed. */
+function isComparable(old: ServiceAccess, next: ServiceAccess): boolean {
+  const namesOf = ({ routes }: ServiceAccess) => new Set(routes.map(nameOf));
+  if (old.faulty.length + next.faulty.length === 0 && namesOf(next).isSubsetOf(namesOf(old))) return true;
+  return isDeepStrictEqual(old.service.spec?.annotations?.labels, next.service.spec?.annotations?.labels);
 }
 
 /** A sign-in service needs a path of its own below the site, such as `/oauth2`. */
@@ -184,15 +125,14 @@ function isSignInPage({ from, to }: Rerouting, after: ReadonlyMap<string, Servic
   return signIns.some(({ name }) => name === to.route.owner.name);
 }
 
-function openedByRerouting(rerouting: Rerouting): Opening | undefined {
+function checkRequests(rerouting: Rerouting): readonly Opening[] {
   const { from, to } = rerouting;
-  const effect = isSameService(from, to) ? weakening(from.route, to.route) : transfer(rerouting);
-  return effect === undefined ? undefined : { route: routeNameOf(rerouting), owner: from.route.owner, effect };
+  return openingOf(rerouting, isSameService(from, to) ? weakening(from.route, to.route) : transfer(rerouting));
 }
 
-function routeNameOf({ host, from, to }: Rerouting): string {
+function openingOf({ host, from, to }: Rerouting, effect: string | undefined): readonly Opening[] {
   const [path] = [from, to].map(({ route }) => route.entry.path).sort((a, b) => b.length - a.length);
-  return `${host}${path}`;
+  return effect === undefined ? [] : [{ route: `${host}${path}`, owner: from.route.owner, effect }];
 }
 
 /** How a route of a service protects less than one that it had. */
@@ -200,21 +140,15 @@ function weakening(old: RouteAccess, next: RouteAccess): string | undefined {
   if (!old.isServed || !next.isServed) return undefined;
   const lost = lostGuards(old.guards, next.guards);
   if (lost.length > 0) return loses(lost);
-  return signInChange({ owner: old.owner, signIns: old.signIns.map(({ name }) => name) }, next);
-}
-
-function signInChange(
-  { owner, signIns }: Pick<FormerProtection, "signIns"> & { readonly owner: Owner },
-  next: RouteAccess,
-): string | undefined {
-  const [former] = signIns;
-  const foreign = next.signIns.find((one) => !isSameStack(one, owner) && !signIns.includes(one.name));
-  return former && foreign && `gets its sign-in from ${foreign.name} instead of ${former}`;
+  const former = old.signIns.map(({ name }) => name);
+  const foreign = next.signIns.find((one) => !isSameStack(one, old.owner) && !former.includes(one.name));
+  return former[0] && foreign && `gets its sign-in from ${foreign.name} instead of ${former[0]}`;
 }
 
 /** Describes what is wrong with requests that go to another service than before. */
 function transfer({ from, to, isContested }: Rerouting): string | undefined {
-  const [old, next] = [from.route, to.route];
+  const old = from.route;
+  const next = to.route;
   // A wildcard is for the names that no other service has, so these come and go.
   if (to.width < from.width || (to.width > from.width && !isContested)) return undefined;
   const lost = next.isServed ? lostGuards(old.guards, next.guards) : [];
@@ -227,56 +161,31 @@ function transfer({ from, to, isContested }: Rerouting): string | undefined {
   return isSubpath || isCanary || onlyRedirected || isToHttps ? undefined : `loses requests to ${next.owner.name}`;
 }
 
-/** Finds what no single request shows: tasks that are exposed by a new name, or by a route that was not served. */
-function openedInService(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
-  const owner = ownerOf(old.service);
-  const exposed = exposedTasks(old, next);
-  const labelsOf = ({ service }: ServiceAccess) => service.spec?.annotations?.labels;
-  const namesOf = ({ routes }: ServiceAccess) => new Set(routes.map(nameOf));
-  const isComparable = old.faulty.length + next.faulty.length === 0 && namesOf(next).isSubsetOf(namesOf(old));
-  if (exposed.length > 0 || isComparable || isDeepStrictEqual(labelsOf(old), labelsOf(next))) return exposed;
-  return openedInLabels({ owner, requested: old.requested, routes: old.routes }, next);
-}
-
 /** Finds routes that protect less than all earlier ones of the service, and new names that lack a protected path. */
 function exposedTasks(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
-  const owner = ownerOf(old.service);
-  const served = old.routes.filter(({ isServed }) => isServed);
-  const exposed = next.routes.flatMap((route) => {
-    const effects = served.map((one) => weakening(one, route));
-    const [effect] = effects;
-    return effect === undefined || effects.includes(undefined) ? [] : { route: nameOf(route), owner, effect };
+  const ifAllWeaken = (route: string, [effect, ...others]: readonly (string | undefined)[]) =>
+    effect === undefined || others.includes(undefined) ? [] : { route, owner: old.owner, effect };
+  const served = servedRoutes(old);
+  const exposed = next.routes.flatMap((to) => {
+    const effects = served.map((from) => weakening(from, to));
+    return ifAllWeaken(nameOf(to), effects);
   });
-  return exposed.length > 0 ? exposed : openedUnderNewNames(old, next);
-}
-
-/** Finds protected paths that an open route of the same tasks serves under a name that it has gained. */
-function openedUnderNewNames(old: ServiceAccess, next: ServiceAccess): readonly Opening[] {
-  const hostsOf = ({ routes }: ServiceAccess) => new Set(routes.flatMap(({ entry }) => entry.hosts));
+  if (exposed.length > 0) return exposed;
   const added = [...hostsOf(next).difference(hostsOf(old))];
-  const guarded = old.routes.filter(
-    ({ isServed, guards, entry }) => isServed && guards.length > 0 && entry.path !== "/",
-  );
-  return guarded.flatMap((from) => {
+  return served.flatMap((from) => {
     const { path, port } = from.entry;
-    const around = next.routes.filter(
-      ({ isServed, entry }) => isServed && routesOf("", entry).some((prefix) => `${path}/`.startsWith(prefix)),
-    );
+    if (from.guards.length === 0 || path === "/") return [];
+    const around = servedRoutes(next).filter(({ entry }) => coversPath(entry, path));
     return added.flatMap((host) => {
-      const effects = around
-        .filter(({ entry }) => entry.hosts.includes(host))
-        .map((to) => (to.entry.port === port ? weakening(from, to) : undefined));
-      const [effect] = effects;
-      const isOpen = effect !== undefined && !effects.includes(undefined);
-      return isOpen ? { route: `${host}${path}`, owner: from.owner, effect } : [];
+      const onHost = around.filter(({ entry }) => entry.hosts.includes(host));
+      const effects = onHost.map((to) => (to.entry.port === port ? weakening(from, to) : undefined));
+      return ifAllWeaken(`${host}${path}`, effects);
     });
   });
 }
 
-function openedInLabels(
-  { owner, requested, routes }: Pick<ServiceAccess, "requested" | "routes"> & { readonly owner: Owner },
-  next: ServiceAccess,
-): readonly Opening[] {
+/** Finds guards that the labels of a router have stopped requesting. */
+function droppedLabels({ owner, requested, routes }: ServiceAccess, next: ServiceAccess): readonly Opening[] {
   const lost = next.requested.flatMap(({ router, guards }) => {
     const same = requested.filter((one) => one.router === router);
     const gone = requested.filter((one) => !next.requested.some((other) => other.router === one.router));
@@ -286,6 +195,10 @@ function openedInLabels(
   const changed = lacking.filter(({ key }) => !routes.some((one) => one.key === key));
   const [route] = [...changed.map(nameOf), ...next.faulty, ...lacking.map(nameOf)];
   return route === undefined || lost.length === 0 ? [] : [{ route, owner, effect: loses([...new Set(lost)]) }];
+}
+
+function hostsOf({ routes }: ServiceAccess): ReadonlySet<string> {
+  return new Set(routes.flatMap(({ entry }) => entry.hosts));
 }
 
 function nameOf({ entry }: RouteAccess): string {

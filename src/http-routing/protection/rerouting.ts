@@ -59,21 +59,26 @@ function routesOnlyIn(one: AllAccess, other: AllAccess): readonly RouteAccess[] 
 }
 
 /** Compares the routes of one set of proxies. */
-function* reroutings(before: readonly RouteAccess[], after: readonly RouteAccess[]): Iterable<Rerouting> {
+export function* reroutings(before: readonly RouteAccess[], after: readonly RouteAccess[]): Iterable<Rerouting> {
   const keysOf = (routes: readonly RouteAccess[]) => new Set(routes.map(({ key }) => key));
   const changedKeys = keysOf(before).symmetricDifference(keysOf(after));
   const all = [...before, ...after];
-  const [formerOn, presentOn] = [byHost(before), byHost(after)];
+  const formerOn = byHost(before);
+  const presentOn = byHost(after);
   const changedOn = byHost(all.filter(({ key }) => changedKeys.has(key)));
   for (const host of new Set(all.flatMap(hostsIn))) {
     const changed = changedOn(host);
     if (changed.length === 0) continue;
-    const [former, present] = [formerOn(host), presentOn(host)];
-    const [changedAt, formerAt, presentAt] = [byPath(changed), byPath(former), byPath(present)];
+    const former = formerOn(host);
+    const present = presentOn(host);
+    const changedAt = byPath(changed);
+    const formerAt = byPath(former);
+    const presentAt = byPath(present);
     const compared = new Set<string>();
     for (const sample of samplesOf(host, [...former, ...present])) {
       if (changedAt(sample).length === 0) continue;
-      const [old, next] = [formerAt(sample), presentAt(sample)];
+      const old = formerAt(sample);
+      const next = presentAt(sample);
       const outcome = [old, next].map((side) => side.map(({ route, rank }) => `${rank}${route.key}`)).join("\n");
       if (!compared.has(outcome)) yield* pairsOf(host, { old, next }, changedKeys);
       compared.add(outcome);
@@ -81,7 +86,8 @@ function* reroutings(before: readonly RouteAccess[], after: readonly RouteAccess
   }
 }
 
-function byHost(routes: readonly RouteAccess[]): (host: string) => readonly RouteAccess[] {
+/** Finds the routes for a host, with those of wildcards. */
+export function byHost(routes: readonly RouteAccess[]): (host: string) => readonly RouteAccess[] {
   const index = new Map<string, RouteAccess[]>();
   for (const route of routes) for (const host of route.entry.hosts) valueFor(index, host, () => []).push(route);
   return (host) => [...new Set(namesCovering(host).flatMap((name) => index.get(name) ?? []))];
@@ -200,14 +206,14 @@ export function isSameService(one: Candidate, other: Candidate): boolean {
 
 const conditionKeys = new WeakMap<Condition, string>();
 
-function keyOf(condition: Condition): string {
+export function conditionKey(condition: Condition): string {
   const { subject, name, test, values, isNegated } = condition;
   return valueFor(conditionKeys, condition, () => JSON.stringify([subject, name, test, values, isNegated === true]));
 }
 
 function excludeEachOther(one: Condition, other: Condition): boolean {
   if (one.isNegated !== other.isNegated)
-    return keyOf({ ...one, isNegated: true }) === keyOf({ ...other, isNegated: true });
+    return conditionKey({ ...one, isNegated: true }) === conditionKey({ ...other, isNegated: true });
   if (one.isNegated === true || one.subject !== other.subject) return false;
   if (one.subject === "method") return !one.values.some((method) => other.values.includes(method));
   const mayOverlap = (a: string) => other.values.some((b) => maySpellSameHost(literalEnds(a), literalEnds(b)));
@@ -215,8 +221,8 @@ function excludeEachOther(one: Condition, other: Condition): boolean {
 }
 
 function matching(all: readonly Candidate[], assumed: readonly Condition[]): readonly Candidate[] {
-  const keys = new Set(assumed.map(keyOf));
-  return all.filter(({ undecided }) => undecided.every((one) => keys.has(keyOf(one))));
+  const keys = new Set(assumed.map(conditionKey));
+  return all.filter(({ undecided }) => undecided.every((one) => keys.has(conditionKey(one))));
 }
 
 /** The routes that share a request for which only the assumed conditions are true. */

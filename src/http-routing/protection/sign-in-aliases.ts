@@ -1,6 +1,6 @@
 // Several stacks may have a service with the same alias. None of them may inherit the sign-in of another's routes.
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { type Owner, ownerOf, type RoutingState, type ServiceAccess } from "./access.ts";
+import type { Owner, RoutingState, ServiceAccess } from "./access.ts";
 import { readAllAccess } from "./access-cache.ts";
 
 /**
@@ -32,7 +32,7 @@ export function aliasStacksOf(access: ServiceAccess): Readonly<Record<string, st
 /** One warning for each alias that leads to the sign-in of another stack. */
 export function foreignAliasWarnings(access: ServiceAccess): readonly string[] {
   const warnings = aliasedSignIns(access)
-    .filter(({ name, calledAs, stack }) => name.toLowerCase() !== calledAs && stack !== ownerOf(access.service).stack)
+    .filter(({ name, calledAs, stack }) => name.toLowerCase() !== calledAs && stack !== access.owner.stack)
     .map(
       ({ calledAs, name }) => `the sign-in ${calledAs} is ${name} of another stack: if you mean that one, use its name`,
     );

@@ -89,8 +89,7 @@ describe("the lock of a stack", () => {
         spec: kept,
         violation: undefined,
         callers: [],
-        suspensions: [],
-        withdrawals: [],
+        changes: [],
       });
       assert.deepEqual(rollbackTarget(draft, closed, spec(from("web"))).spec, spec(from("web")));
     }));

@@ -1,14 +1,13 @@
 import { EngineError } from "../../base/errors.ts";
-import { isSuspended, protectionOf, readAccess } from "../../http-routing/mod.ts";
+import { isSuspended, lockedServiceOf, readAccess } from "../../http-routing/mod.ts";
 import { closedSides, type Participant } from "../../network/mod.ts";
 import {
-  addToLock,
   applyRouteVerdict,
-  formerGuards,
   lockNameOf,
   lockOf,
   lockViolation,
   routeVerdict,
+  writeLock,
 } from "../../swarm/resources/policy-lock.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { workloadIn } from "../../swarm/state/policy.ts";
@@ -38,7 +37,8 @@ export function recordRemoval(draft: Draft, service: Service): void {
   const lock = lockOf(draft, identity);
   if (lock === undefined) return;
   const access = readAccess(service, routingState(routingObjectsIn(draft)));
-  const protection = (isSuspended(access) ? formerGuards(lock, identity) : undefined) ?? protectionOf(access);
-  const entry = { name: identity.name, closed: closedSides(workload), ...protection };
-  addToLock(draft, { name: lockNameOf(identity), lock }, [entry]);
+  const earlier = lock.removed.find(({ name, routers }) => name === identity.name && routers !== undefined);
+  const protection = earlier !== undefined && isSuspended(access) ? earlier : lockedServiceOf(access);
+  const removed = [...lock.removed, { ...protection, closed: closedSides(workload) }];
+  writeLock(draft, lockNameOf(identity), { ...lock, removed });
 }

@@ -8,6 +8,7 @@ import {
   describeRouteOpening,
   findOpenings,
   proxyService,
+  readAllAccess,
   readService,
   routeTable,
   withRules,
@@ -77,7 +78,7 @@ function uncachedOpenings(before: Service | undefined, after: Service | undefine
       all.map((one) => clone(ServiceSchema, one)),
     );
   };
-  return findOpenings({ before: stateAt("before"), after: stateAt("after"), formerly: () => undefined });
+  return findOpenings({ before: readAllAccess(stateAt("before")), after: readAllAccess(stateAt("after")) });
 }
 
 const requests = ["a.example", "b.example"].flatMap((host) =>

@@ -4,18 +4,17 @@ import { shell } from "../../base/foreign-text.ts";
 import { valueFor } from "../../base/groups.ts";
 import {
   describeRouteOpening,
-  type FormerProtection,
+  isSuspended,
+  lockedServiceOf,
   type Owner,
-  type Suspension,
-  type Withdrawal,
-  withWithdrawal,
+  withGivenUpRoutes,
 } from "../../http-routing/mod.ts";
 import { closedSides, describeOpening, type Identity, openedSides, type Participant } from "../../network/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Draft, View } from "../state/objects.ts";
 import { withPolicyOf, workloadIn } from "../state/policy.ts";
-import { routeImpact, routingObjectsIn, type ServiceEdit } from "../state/route-openings.ts";
+import { type RouteImpact, routeImpact, routingObjectsIn, type ServiceEdit } from "../state/route-openings.ts";
 import { resourceId } from "./kind.ts";
 import { type PolicyLock, policyLockKind } from "./policy.ts";
 import { readResource } from "./stored.ts";
@@ -29,7 +28,7 @@ export function lockNameOf({ stack, name }: Member): string {
 
 export function lockOf(view: Pick<View, "get">, identity: Member): PolicyLock | undefined {
   const stored = view.get("resource", resourceId(policyLockKind.name, lockNameOf(identity)));
-  return stored && (readResource(view, policyLockKind, lockNameOf(identity)) ?? { removed: [] });
+  return stored && (readResource(view, policyLockKind, lockNameOf(identity)) ?? { removed: [], history: [] });
 }
 
 /**
@@ -53,31 +52,16 @@ export function lockViolation(
   return opened.length === 0 ? undefined : refusal(`open ${describeOpening(identity.name, opened)}`);
 }
 
-/** The protection of the routes of a service that was removed or suspended under the lock. */
-export function formerGuards(
-  lock: PolicyLock | undefined,
-  { name }: Pick<Owner, "name">,
-): FormerProtection | undefined {
-  const { routers, signIns = [], aliasStacks = {}, routes = [] } = lock?.removed.find((one) => one.name === name) ?? {};
-  return routers && { routers, signIns, aliasStacks, routes };
-}
-
-interface RouteVerdict {
+interface RouteVerdict extends Omit<RouteImpact, "openings"> {
   /** Why a lock forbids the edit; undefined if none does. */
   readonly violation: string | undefined;
-  /** The services that must be written with it. */
-  readonly callers: readonly Service[];
-  readonly suspensions: readonly Suspension[];
-  readonly withdrawals: readonly Withdrawal[];
 }
 
 /** The lock that counts is that of the stack which has the route, whichever service changes. */
 export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
   const locks = new Map<string, PolicyLock | undefined>();
   const lockFor = (owner: Owner) => valueFor(locks, lockNameOf(owner), () => lockOf(view, owner));
-  const formerly = (owner: Owner) => formerGuards(lockFor(owner), owner);
-  const history = (owner: Owner) => lockFor(owner)?.history ?? [];
-  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), formerly, history }, [edit]);
+  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), lockOf: lockFor }, [edit]);
   const opening = openings.find(({ owner }) => lockFor(owner) !== undefined);
   if (opening === undefined) return { violation: undefined, ...writes };
   const name = lockNameOf(opening.owner);
@@ -92,35 +76,25 @@ const maxRemoved = 1000;
 const maxRoutesLength = 256 * 1024;
 
 /** Writes what must be stored with a change of a service, so that later changes open no route. */
-export function applyRouteVerdict(draft: Draft, { callers, suspensions, withdrawals }: RouteVerdict): void {
+export function applyRouteVerdict(draft: Draft, { callers, changes }: RouteVerdict): void {
   for (const caller of callers) draft.put("service", caller);
-  for (const [name, ofStack] of Map.groupBy(suspensions, ({ owner }) => lockNameOf(owner))) {
-    const lock = ofStack[0] && lockOf(draft, ofStack[0].owner);
-    const entries = ofStack
-      .filter(({ owner, protection }) => (protection ?? formerGuards(lock, owner)) !== undefined)
-      .map(({ owner, protection }) => ({ name: owner.name, closed: [], ...protection }));
-    if (lock !== undefined && entries.length > 0) addToLock(draft, { name, lock }, entries);
-  }
-  for (const [name, ofStack] of Map.groupBy(withdrawals, ({ owner }) => lockNameOf(owner))) {
-    const lock = ofStack[0] && lockOf(draft, ofStack[0].owner);
-    if (lock !== undefined)
-      writeLock(draft, name, { ...lock, history: ofStack.reduce(withWithdrawal, lock.history ?? []) });
+  for (const [name, ofStack] of Map.groupBy(changes, ({ old }) => lockNameOf(old.owner))) {
+    const lock = lockOf(draft, { name, stack: "" });
+    if (lock === undefined) continue;
+    const history = ofStack.reduce(withGivenUpRoutes, lock.history);
+    const suspended = ofStack
+      .filter(({ old, next }) => next !== undefined && isSuspended(next) && !isSuspended(old))
+      .map(({ old }) => ({ ...lockedServiceOf(old), closed: [] }))
+      .filter((one) => one.routers !== undefined || lock.removed.some((earlier) => earlier.name === one.name));
+    if (history !== lock.history || suspended.length > 0)
+      writeLock(draft, name, { history, removed: [...lock.removed, ...suspended] });
   }
 }
 
-/** Replaces the entries with the same names. */
-export function addToLock(
-  draft: Draft,
-  { name, lock }: { readonly name: string; readonly lock: PolicyLock },
-  entries: PolicyLock["removed"],
-): void {
-  const names = new Set(entries.map((one) => one.name));
-  writeLock(draft, name, { ...lock, removed: [...lock.removed.filter((one) => !names.has(one.name)), ...entries] });
-}
-
-/** Leaves out what exceeds the limits: the oldest first, and open routes before protected ones. */
-function writeLock(draft: Draft, name: string, { removed, history = [] }: PolicyLock): void {
-  const last = removed.slice(-maxRemoved);
+/** Keeps each service's last entry. Beyond the limits the oldest go first, and open routes before protected ones. */
+export function writeLock(draft: Draft, name: string, { removed, history }: PolicyLock): void {
+  const newest = new Map(removed.map((one) => [one.name, one]));
+  const last = removed.filter((one) => newest.get(one.name) === one).slice(-maxRemoved);
   const whole = lastThatFit(last.filter(({ routers }) => routers !== undefined));
   const routes = lastThatFit(history.toSorted((a, b) => Math.sign(a.guards.length) - Math.sign(b.guards.length)));
   const next: PolicyLock = {

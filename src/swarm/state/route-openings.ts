@@ -1,20 +1,17 @@
 // Finds out what changes of services do to the protection of HTTP routes.
 import {
+  type AccessChange,
   affectsRoutes,
-  type FormerProtection,
   findOpenings,
-  findSuspensions,
-  findWithdrawals,
   isRouted,
   type Opening,
   type Owner,
   ownerOf,
-  type PastRoute,
+  type RouteLock,
   type RoutingState,
-  type Suspension,
+  readAllAccess,
   type SwarmObjects,
   swarmFacts,
-  type Withdrawal,
   withBoundAliases,
 } from "../../http-routing/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -30,8 +27,7 @@ export interface ServiceEdit {
 
 /** A swarm in which the edits may or may not have been made. */
 export type EditedSwarm = Pick<SwarmObjects, "services" | "secrets" | "networkOf"> & {
-  readonly formerly?: (owner: Owner) => FormerProtection | undefined;
-  readonly history?: (owner: Owner) => readonly PastRoute[];
+  readonly lockOf?: (owner: Owner) => RouteLock | undefined;
 };
 
 export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects {
@@ -65,20 +61,21 @@ export function servicesAt(
   return [...all.values()].filter((one) => one !== undefined);
 }
 
-interface RouteImpact {
+export interface RouteImpact {
   readonly openings: readonly Opening[];
-  readonly suspensions: readonly Suspension[];
-  readonly withdrawals: readonly Withdrawal[];
+  /** The existing services whose routes may have changed. */
+  readonly changes: readonly AccessChange[];
   /** The services that must be written with the edits, so that their sign-in stays in its stack. */
   readonly callers: readonly Service[];
 }
 
-const noImpact: RouteImpact = { openings: [], suspensions: [], withdrawals: [], callers: [] };
+const noImpact: RouteImpact = { openings: [], changes: [], callers: [] };
 
 /** A service that is created again looks for its sign-in in the same stack as before. Undefined for all others. */
-function withFormerAliases({ formerly }: EditedSwarm, { before, after }: ServiceEdit): Service | undefined {
+function withFormerAliases({ lockOf }: EditedSwarm, { before, after }: ServiceEdit): Service | undefined {
   if (before !== undefined || after === undefined) return undefined;
-  const weftAliasStacks = formerly?.(ownerOf(after))?.aliasStacks ?? {};
+  const owner = ownerOf(after);
+  const weftAliasStacks = lockOf?.(owner)?.removed.find(({ name }) => name === owner.name)?.aliasStacks ?? {};
   return Object.keys(weftAliasStacks).length === 0 ? undefined : { ...after, weftAliasStacks };
 }
 
@@ -101,11 +98,11 @@ export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): 
     const weftAliasStacks = aliases.get(one.id);
     return weftAliasStacks === undefined ? one : { ...one, weftAliasStacks };
   });
-  const after = routingState(swarm, next);
+  const access = { before: readAllAccess(before), after: readAllAccess(routingState(swarm, next)) };
+  const pairs = Array.from(access.before, ([name, old]) => ({ old, next: access.after.get(name) }));
   return {
-    openings: findOpenings({ before, after, formerly: (owner) => swarm.formerly?.(owner), history: swarm.history }),
-    suspensions: findSuspensions({ before, after }),
-    withdrawals: findWithdrawals({ before, after }),
+    openings: findOpenings({ ...access, lockOf: swarm.lockOf }),
+    changes: pairs.filter((one) => one.old !== one.next),
     callers: next.filter(({ id }) => aliases.has(id)),
   };
 }

@@ -1,0 +1,144 @@
+// A route can lose its protection in two changes, of which the first only closes it. So a lock stores the routes that its
+// stack has stopped serving. Managers of 0.4.0 read and write the same fields.
+import * as z from "zod";
+import { isProtected } from "../middlewares.ts";
+import { entryMessage } from "../node-messages.ts";
+import { type AccessChange, coversPath, type RouteAccess, type ServiceAccess, servedRoutes } from "./access.ts";
+import { guardKinds } from "./guards.ts";
+import { conditionKey, type Rerouting } from "./rerouting.ts";
+import { aliasStacksOf } from "./sign-in-aliases.ts";
+
+const guards = z.array(z.enum(guardKinds)).readonly();
+/** The names of sign-in services. */
+const signIns = z.array(z.string()).readonly();
+/** The entry lacks its middlewares, which can hold credentials. A protected route wins at the same priority. */
+const storedRoute = z.object({ entry: entryMessage, isServed: z.boolean(), isProtected: z.boolean(), guards });
+
+/** Protects a host and path, whichever service of the stack serves it next. */
+export const lockedRouteSchema = storedRoute.extend({ service: z.string(), cluster: z.string(), signIns });
+type LockedRoute = z.infer<typeof lockedRouteSchema>;
+
+/** Protects the tasks of a removed or suspended service, whichever host and path it gets next. */
+export const lockedServiceSchema = z.object({
+  name: z.string(),
+  /** Undefined if nothing protected it. */
+  routers: z
+    .array(z.object({ router: z.string(), guards }))
+    .readonly()
+    .optional(),
+  signIns: signIns.optional(),
+  /** The stack of each sign-in that it called by an alias. */
+  aliasStacks: z.record(z.string(), z.string()).optional(),
+  routes: z.array(storedRoute).readonly().optional(),
+});
+type LockedService = z.infer<typeof lockedServiceSchema>;
+
+export interface RouteLock {
+  readonly removed: readonly LockedService[];
+  readonly history: readonly LockedRoute[];
+}
+
+/** Whether the service has no served route, or lacks a middleware. Its labels then do not show what protected it. */
+export function isSuspended(access: ServiceAccess): boolean {
+  return servedRoutes(access).length === 0 || access.requested.some((one) => one.guards.includes("unknown middleware"));
+}
+
+export function lockedServiceOf(access: ServiceAccess): LockedService {
+  const { owner, requested: routers } = access;
+  if (routers.every((one) => one.guards.length === 0)) return { name: owner.name };
+  const routes = access.routes.map(lockedRouteOf);
+  const called = new Set(routes.flatMap((route) => route.signIns));
+  return { name: owner.name, routers, routes, signIns: [...called], aliasStacks: aliasStacksOf(access) };
+}
+
+function lockedRouteOf(route: RouteAccess): LockedRoute {
+  const { middlewares, options, ...match } = route.entry;
+  const { isPlain, passesTls } = options;
+  return {
+    entry: { ...match, options: { ...(isPlain && { isPlain }), ...(passesTls && { passesTls }) } },
+    isServed: route.isServed,
+    isProtected: isProtected(middlewares),
+    guards: route.guards,
+    service: route.owner.name,
+    cluster: route.cluster,
+    signIns: route.signIns.map(({ name }) => name),
+  };
+}
+
+/** Stored routes in the form of present ones, so that they are compared alike. */
+export function restoredRoutes(routes: readonly LockedRoute[], stack: string): readonly RouteAccess[] {
+  return routes.map((route, index) => ({
+    ...route,
+    key: `former ${index}`,
+    owner: { name: route.service, stack },
+    id: "",
+    createdMs: 0,
+    entry: route.isProtected ? { ...route.entry, middlewares: [{ kind: "closed" }] } : route.entry,
+    signIns: route.signIns.map((name) => ({ name, stack: "", calledAs: name })),
+  }));
+}
+
+/** The service as it was before it was removed or suspended. Undefined if nothing protected it. */
+export function restoredService({ removed }: RouteLock, next: ServiceAccess): ServiceAccess | undefined {
+  const { owner, cluster } = next;
+  const stored = removed.find(({ name }) => name === owner.name);
+  if (stored?.routers === undefined) return undefined;
+  const routes = stored.routes?.map((one) => ({ ...one, service: owner.name, cluster, signIns: stored.signIns ?? [] }));
+  return { ...next, requested: stored.routers, routes: restoredRoutes(routes ?? [], owner.stack) };
+}
+
+type Route = Pick<RouteAccess, "cluster" | "entry">;
+
+/** The same for routes that match the same requests for this host. */
+export function matchKey({ cluster, entry }: Route, host: string): string {
+  return JSON.stringify([cluster, host, entry.path, entry.isPartial, entry.conditions?.map(conditionKey)]);
+}
+
+export function matchKeys(routes: readonly Route[]): ReadonlySet<string> {
+  return new Set(routes.flatMap((route) => route.entry.hosts.map((host) => matchKey(route, host))));
+}
+
+/**
+ * Adds all routes of a service that gives up one of them. They replace those with the same match, but an open route never
+ * replaces a protected one. The open paths that the service or its predecessor had below a protected route are forgotten.
+ */
+export function withGivenUpRoutes(
+  history: readonly LockedRoute[],
+  { old, next }: AccessChange,
+): readonly LockedRoute[] {
+  const routes = servedRoutes(old).map(lockedRouteOf);
+  const allKeys = matchKeys(routes);
+  if (allKeys.isSubsetOf(matchKeys(servedRoutes(next)))) return history;
+  const guarded = routes.filter((one) => one.guards.length > 0);
+  const guardedKeys = matchKeys(guarded);
+  const replaced = history.filter((route) => !matchKeys([route]).isDisjointFrom(allKeys));
+  const predecessors = new Set([old.owner.name, ...replaced.map(({ service }) => service)]);
+  const isBelowGuard = ({ entry: { path } }: LockedRoute, host: string) =>
+    guarded.some(({ entry }) => entry.hosts.includes(host) && coversPath(entry, path));
+  const isOutdated = (route: LockedRoute, host: string) =>
+    route.guards.length > 0
+      ? guardedKeys.has(matchKey(route, host))
+      : allKeys.has(matchKey(route, host)) || (predecessors.has(route.service) && isBelowGuard(route, host));
+  const kept = history.flatMap((route) => {
+    const hosts = route.entry.hosts.filter((host) => !isOutdated(route, host));
+    return hosts.length === 0 ? [] : { ...route, entry: { ...route.entry, hosts } };
+  });
+  return [...kept, ...routes];
+}
+
+/**
+ * Whether another service had the route `to` beside the protected route `from`, such as a site around `/admin`. The
+ * services of a stack are created in any order, so it may return first.
+ */
+export function wasBeside(history: readonly LockedRoute[], { host, from, to }: Rerouting): boolean {
+  const { path, conditions = [] } = from.route.entry;
+  if (path === to.route.entry.path && conditions.every(({ subject }) => subject === "client")) return false;
+  return history.some(
+    (one) =>
+      one.service !== from.route.owner.name &&
+      one.guards.every((guard) => to.route.guards.includes(guard)) &&
+      one.entry.priority === to.route.entry.priority &&
+      one.entry.hosts.includes(host) &&
+      matchKey(one, host) === matchKey(to.route, host),
+  );
+}
