@@ -1,3 +1,4 @@
+import { schedulesCommand } from "./schedules.ts";
 import type { Installation } from "../base/installation.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { addressCommands } from "./address.ts";
@@ -56,6 +57,7 @@ export const sections: readonly Section[] = [
       logsCommand,
       execCommand,
       runCommand,
+      schedulesCommand,
       drainCommand,
       rebalanceCommand,
       ...volumeCommands,

@@ -33,6 +33,8 @@ const capabilities = [
   "notifications",
   /** Saves kept volumes to a restic repository, and restores them. */
   "backups",
+  /** Runs jobs with `weft.schedule` at their times as the leader. */
+  "schedules",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -26,6 +26,8 @@ export const serviceLabels = {
   remoteCommands: "weft.remote-commands",
   resolve: "weft.resolve",
   rollback: "weft.rollback",
+  schedule: "weft.schedule",
+  scheduleTimezone: "weft.schedule.timezone",
   startAfter: "weft.start-after",
   volumes: "weft.volumes",
 } as const;

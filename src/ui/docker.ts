@@ -103,10 +103,14 @@ export interface DockerService {
     readonly Ports?: readonly DockerPort[] | null;
     readonly VirtualIPs?: readonly { readonly NetworkID?: string; readonly Addr?: string }[] | null;
   };
+  readonly JobStatus?: {
+    readonly LastExecution?: string;
+    readonly WeftSchedule?: { readonly NextExecution: string; readonly State: string };
+  };
   readonly UpdateStatus?: { readonly State?: string; readonly Message?: string };
 }
 
-export function serviceView({ ID, CreatedAt, Spec, Endpoint, UpdateStatus }: DockerService): ServiceView {
+export function serviceView({ ID, CreatedAt, Spec, Endpoint, JobStatus, UpdateStatus }: DockerService): ServiceView {
   const template = Spec?.TaskTemplate;
   const virtual = (Endpoint?.VirtualIPs ?? []).map(({ NetworkID = "", Addr = "" }) => placeOf(NetworkID, Addr));
   // A service whose name leads to its tasks' addresses has networks, but no address of its own there.
@@ -122,6 +126,14 @@ export function serviceView({ ID, CreatedAt, Spec, Endpoint, UpdateStatus }: Doc
     ports: (Endpoint?.Ports ?? []).map(portView),
     networks: [...virtual, ...named],
     ...edgeLabelsOf(Spec?.Labels ?? {}),
+    ...(JobStatus?.WeftSchedule && {
+      schedule: {
+        text: `${Spec?.Labels?.["weft.schedule"]} (${Spec?.Labels?.["weft.schedule.timezone"] ?? "UTC"})`,
+        state: JobStatus.WeftSchedule.State,
+        lastMs: msOf(JobStatus.LastExecution),
+        nextMs: msOf(JobStatus.WeftSchedule.NextExecution),
+      },
+    }),
     update: UpdateStatus?.State ?? "",
     updateMessage: UpdateStatus?.Message ?? "",
     startPeriodMs: (template?.ContainerSpec?.Healthcheck?.StartPeriod ?? 0) / 1e6,

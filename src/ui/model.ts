@@ -58,6 +58,8 @@ export interface ServiceView extends ServiceFacts {
   readonly address?: string | undefined;
   readonly affinity?: string | undefined;
   readonly egress?: string | undefined;
+  /** `lastMs` is 0 before the first run. */
+  readonly schedule?: { readonly text: string; readonly state: string; readonly lastMs: number; readonly nextMs: number };
   readonly createdMs: number;
 }
 

@@ -1,3 +1,4 @@
+import { type WeftSchedule, WeftSchedule_ResultSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { withoutMissing, withoutZero } from "../../base/go-json.ts";
 import type { Endpoint, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type EndpointSpec, EndpointSpec_ResolutionMode, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -39,8 +40,14 @@ export function serviceJson(service: Service, running?: ServiceTasks): Json {
         : {
             JobIteration: versionJson(service.jobStatus.jobIteration),
             LastExecution: time(service.jobStatus.lastExecution),
+            ...(service.jobStatus.weftSchedule && { WeftSchedule: scheduleJson(service.jobStatus.weftSchedule) }),
           },
   });
+}
+
+function scheduleJson({ nextRunMs, isRunning, result }: WeftSchedule): Json {
+  const state = isRunning ? "running" : WeftSchedule_ResultSchema.value[result]?.name.toLowerCase();
+  return { NextExecution: new Date(nextRunMs).toISOString(), State: state ?? "none" };
 }
 
 export function serviceSpecJson(spec: ServiceSpec | undefined): Json {

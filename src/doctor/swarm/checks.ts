@@ -1,3 +1,4 @@
+import { schedulesCheck } from "./schedules.ts";
 import { messageOf } from "../../base/errors.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
@@ -18,6 +19,7 @@ export const swarmChecks: readonly SwarmCheck[] = [
   httpRoutesCheck,
   workloadCheck,
   namesCheck,
+  schedulesCheck,
   backupsCheck,
 ];
 

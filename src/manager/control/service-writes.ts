@@ -1,5 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { changedJobStatus } from "../orchestrator/schedules.ts";
+import { checkScheduleLabels } from "../orchestrator/schedule-labels.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -24,7 +26,6 @@ import {
   type ServiceSpec,
 } from "../../wire/gen/swarm_specs_pb.ts";
 import {
-  JobStatusSchema,
   UpdateStatus_UpdateState,
   UpdateStatusSchema,
   VersionSchema,
@@ -71,7 +72,7 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
     ? draft.list("service").find((one) => nameOf(one) === effectiveNameOf(spec.annotations))
     : undefined;
   checkLock(draft, original && workloadIn(draft, original), workloadIn(draft, service));
-  draft.put("service", isJob(spec) ? { ...service, jobStatus: jobStatus(0n, now) } : service);
+  draft.put("service", isJob(spec) ? { ...service, jobStatus: changedJobStatus(draft, { spec, nowMs: now.getTime() }) } : service);
   protectRoutes(draft, { id });
 }
 
@@ -118,8 +119,9 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   const written = { ...next, spec: nextSpec };
   if (!isJob(update.spec)) draft.put("service", written);
   else {
-    const iteration = (service.jobStatus?.jobIteration?.index ?? 0n) + 1n;
-    draft.put("service", { ...written, jobStatus: jobStatus(iteration, update.now) });
+    const isForced = update.rollback === "" && (spec.task?.forceUpdate ?? 0n) > (service.spec?.task?.forceUpdate ?? 0n);
+const change = { before: service, spec: nextSpec, isForced, nowMs: update.now.getTime() };
+    draft.put("service", { ...written, jobStatus: changedJobStatus(draft, change) });
   }
   protectRoutes(draft, { id: service.id, before: service });
 }
@@ -148,6 +150,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
     checkSharing(draft, spec, serviceId);
     checkBackupLabels(spec);
     checkAtMostOneLabel(spec, draft);
+    checkScheduleLabels(spec, draft);
     checkNamedPorts(spec.annotations);
     checkEdgeLabels(draft, spec, serviceId);
   } catch (error) {
@@ -233,11 +236,4 @@ export function withCredentials(spec: ServiceSpec, service: Service, from: "spec
 
 export function isJob(spec: ServiceSpec): boolean {
   return spec.mode.case === "replicatedJob" || spec.mode.case === "globalJob";
-}
-
-function jobStatus(iteration: bigint, now: Date) {
-  return create(JobStatusSchema, {
-    jobIteration: { index: iteration },
-    lastExecution: timestampFromDate(now),
-  });
 }

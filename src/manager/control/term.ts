@@ -1,3 +1,4 @@
+import { skipMissedRuns } from "../orchestrator/schedules.ts";
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
@@ -101,6 +102,7 @@ export class Term implements LeaderDependencies, Disposable {
     await options.objects.afterRestore(async (lost) => {
       await options.objects.write(holdBackups);
       if (lost !== undefined) await recoverServices(options.objects, { nodeId: options.nodeId, lost });
+      await options.objects.write(skipMissedRuns);
       await this.volumes.awaitReports();
     });
     await this.dispatcher.start();

@@ -1,5 +1,5 @@
 import type { Cluster, Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import type { Placement, TaskState, UpdateStatus } from "../../wire/gen/swarm_types_pb.ts";
+import type { JobStatus, Placement, TaskState, UpdateStatus } from "../../wire/gen/swarm_types_pb.ts";
 
 /** Everything that decisions about a service may read. */
 export interface ServiceView {
@@ -50,6 +50,7 @@ export type Step =
   /** Shows on the task why it waits. */
   | { readonly kind: "explain"; readonly task: Task; readonly reason: string }
   | { readonly kind: "status"; readonly status: UpdateStatus }
+  | { readonly kind: "job-status"; readonly status: JobStatus }
   /** Returns to the previous spec. */
   | { readonly kind: "rollback"; readonly status: UpdateStatus };
 

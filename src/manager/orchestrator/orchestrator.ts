@@ -1,3 +1,4 @@
+import { planRuns } from "./schedules.ts";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
@@ -354,6 +355,9 @@ export class Orchestrator implements Disposable {
       case "status":
         if (service !== undefined) draft.put("service", { ...service, updateStatus: step.status });
         return;
+      case "job-status":
+        if (service !== undefined) draft.put("service", { ...service, jobStatus: step.status });
+        return;
       case "rollback": {
         if (service?.previousSpec === undefined) return;
         const { previousSpec, previousSpecVersion, specVersion: _version, ...rest } = service;
@@ -403,7 +407,7 @@ export class Orchestrator implements Disposable {
 
 /** The slot or node that the step is about. */
 function slotOf(step: Step | undefined): string | undefined {
-  if (step === undefined || step.kind === "status" || step.kind === "rollback") return undefined;
+  if (step === undefined || "status" in step) return undefined;
   return slotKey(step.kind === "create" ? step : step.task);
 }
 
@@ -415,9 +419,9 @@ function planOf(view: ServiceView): Plan {
     case "global":
       return planGlobal(view);
     case "replicatedJob":
-      return planReplicatedJob(view);
+      return planRuns(view, planReplicatedJob);
     case "globalJob":
-      return planGlobalJob(view);
+      return planRuns(view, planGlobalJob);
   }
 }
 

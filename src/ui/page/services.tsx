@@ -87,6 +87,16 @@ export function NetworkLinks({ ids, index }: { readonly ids: readonly string[]; 
   );
 }
 
+function scheduleRows({ schedule }: ServiceView, nowMs: number): readonly (readonly [string, string])[] {
+  if (schedule === undefined) return [];
+  const { text, state, lastMs, nextMs } = schedule;
+  return [
+    ["Schedule", text],
+    ["Last run", lastMs === 0 ? "never" : `${duration(nowMs - lastMs)} ago${state === "none" ? "" : `, ${state}`}`],
+    ["Next run", nextMs > nowMs ? `in ${duration(nextMs - nowMs)}` : `due for ${duration(nowMs - nextMs)}`],
+  ];
+}
+
 export function Service({
   service,
   index,
@@ -120,6 +130,7 @@ export function Service({
           ["Egress", service.egress],
           ["Affinity", service.affinity],
           ["Stack", service.stack],
+          ...scheduleRows(service, nowMs),
           [
             "Networks",
             addresses.length === 0

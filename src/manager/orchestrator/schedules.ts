@@ -1,0 +1,110 @@
+// A job with `weft.schedule` gets tasks only during a run:
+//
+//   idle --- it is due, and no task is left ---> running --- no task is left or will follow ---> idle
+//
+// One write begins the run and stores the next due time, so neither a new leader nor a clock that is set back repeats it.
+import { isDeepStrictEqual } from "node:util";
+import { create } from "@bufbuild/protobuf";
+import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import type { Draft } from "../../swarm/state/objects.ts";
+import { isLive, stateOf } from "../../swarm/state/tasks.ts";
+import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import {
+  type JobStatus,
+  JobStatusSchema,
+  WeftSchedule_Result as Result,
+  TaskState,
+  WeftScheduleSchema,
+} from "../../wire/gen/swarm_types_pb.ts";
+import { isDirty } from "./dirty.ts";
+import { firstOf, nothing, type Plan, type ServiceView } from "./model.ts";
+import { hasEndedUnasked } from "./restarts.ts";
+import { nextDueMs, scheduleOf } from "./schedule-labels.ts";
+import { isLost, isOfThisRun, isWanted, slotsOf } from "./slots.ts";
+
+/** Timers do not follow a clock that is set, or a host that was suspended. */
+const maxWaitMs = 60_000;
+
+/** Plans a job. Without a schedule it has only the run that its last change has begun. */
+export function planRuns(view: ServiceView, planRun: (view: ServiceView) => Plan): Plan {
+  const { service, tasks, nowMs } = view;
+  const { jobStatus } = service;
+  const schedule = scheduleOf(service.spec);
+  if (schedule === undefined || jobStatus?.weftSchedule === undefined) return planRun(view);
+  const state = jobStatus.weftSchedule;
+  const hasTasks = tasks.some((task) => isUnfinished(task) && !isLost(view, task));
+  if (state.isRunning) {
+    const plan = firstOf(
+      () => planOutdated(view),
+      () => planRun(view),
+    );
+    if (hasTasks || plan.steps.length > 0 || plan.recheckMs !== undefined) return plan;
+    return statusPlan({ ...jobStatus, weftSchedule: { ...state, isRunning: false, result: resultOf(view) } });
+  }
+  if (hasTasks) return nothing;
+  if (nowMs < state.nextRunMs) return { steps: [], recheckMs: Math.min(state.nextRunMs, nowMs + maxWaitMs) };
+  const weftSchedule = { ...state, isRunning: true, nextRunMs: nextDueMs(schedule, nowMs) };
+  return statusPlan({ ...nextRun(jobStatus, nowMs), weftSchedule });
+}
+
+/** A task that fits no node would hold up all later runs, also after the service was corrected. */
+function planOutdated(view: ServiceView): Plan {
+  const outdated = view.tasks.filter(
+    (task) => isWanted(task) && stateOf(task) < TaskState.ASSIGNED && isDirty(view, task),
+  );
+  return { steps: outdated.map((task) => ({ kind: "desire", task, state: TaskState.REMOVE })), recheckMs: undefined };
+}
+
+function isUnfinished(task: Task): boolean {
+  return isLive(task) && (isWanted(task) || stateOf(task) >= TaskState.ASSIGNED);
+}
+
+function resultOf(view: ServiceView): Result {
+  const tasks = view.tasks.filter((task) => isOfThisRun(view, task));
+  const incomplete = slotsOf({ tasks }).filter((slot) => !slot.tasks.map(stateOf).includes(TaskState.COMPLETE));
+  if (incomplete.some((slot) => slot.tasks.some(hasEndedUnasked))) return Result.FAILED;
+  if (incomplete.length > 0) return Result.INTERRUPTED;
+  return tasks.length > 0 ? Result.COMPLETE : Result.NONE;
+}
+
+function statusPlan(status: JobStatus): Plan {
+  return { steps: [{ kind: "job-status", status }], recheckMs: undefined };
+}
+
+function nextRun(previous: JobStatus | undefined, nowMs: number): JobStatus {
+  const index = previous === undefined ? 0n : (previous.jobIteration?.index ?? 0n) + 1n;
+  return create(JobStatusSchema, { jobIteration: { index }, lastExecution: timestampFromMs(nowMs) });
+}
+
+interface JobChange {
+  readonly before?: Service;
+  readonly spec: ServiceSpec;
+  /** Set by `docker service update --force`. */
+  readonly isForced?: boolean;
+  readonly nowMs: number;
+}
+
+/** The status of a job that a user creates or changes. Without a schedule, each change begins a run. */
+export function changedJobStatus(draft: Draft, { before, spec, isForced, nowMs }: JobChange): JobStatus {
+  const schedule = scheduleOf(spec);
+  if (schedule === undefined) return nextRun(before?.jobStatus, nowMs);
+  const status = before?.jobStatus ?? create(JobStatusSchema, { jobIteration: {} });
+  const hasTasks = before !== undefined && draft.tasksOf("service", before.id).some(isUnfinished);
+  const state = status.weftSchedule ?? create(WeftScheduleSchema, { isRunning: hasTasks });
+  if (isForced) return { ...status, weftSchedule: { ...state, nextRunMs: nowMs } };
+  if (status.weftSchedule !== undefined && isDeepStrictEqual(schedule, scheduleOf(before?.spec))) return status;
+  const lastMs = status.lastExecution === undefined ? 0 : timestampMs(status.lastExecution);
+  return { ...status, weftSchedule: { ...state, nextRunMs: nextDueMs(schedule, Math.max(nowMs, lastMs)) } };
+}
+
+/** Records from a backup do not show which runs have happened since, so none is made up for. */
+export function skipMissedRuns(draft: Draft): void {
+  for (const service of draft.list("service")) {
+    const { jobStatus } = service;
+    const schedule = scheduleOf(service.spec);
+    if (schedule === undefined || jobStatus?.weftSchedule === undefined) continue;
+    const weftSchedule = { ...jobStatus.weftSchedule, nextRunMs: nextDueMs(schedule, draft.nowMs) };
+    draft.put("service", { ...service, jobStatus: { ...jobStatus, weftSchedule } });
+  }
+}
