@@ -5,7 +5,8 @@ import { print, table } from "./output.ts";
 interface Service {
   readonly Spec: { readonly Name: string; readonly Labels: Readonly<Record<string, string>> };
   readonly JobStatus?: {
-    readonly LastExecution?: string;
+    /** In the year 1 before the first run. */
+    readonly LastExecution: string;
     readonly WeftSchedule?: { readonly NextExecution: string; readonly State: string };
   };
 }
@@ -38,7 +39,7 @@ function jobOf({ Spec, JobStatus }: Service) {
     name: Spec.Name,
     schedule: Spec.Labels["weft.schedule"] ?? "",
     timezone: Spec.Labels["weft.schedule.timezone"] ?? "UTC",
-    lastRun: JobStatus.LastExecution ?? null,
+    lastRun: Date.parse(JobStatus.LastExecution) > 0 ? JobStatus.LastExecution : null,
     state: JobStatus.WeftSchedule.State,
     nextRun: JobStatus.WeftSchedule.NextExecution,
   };

@@ -130,7 +130,7 @@ export function serviceView({ ID, CreatedAt, Spec, Endpoint, JobStatus, UpdateSt
       schedule: {
         text: `${Spec?.Labels?.["weft.schedule"]} (${Spec?.Labels?.["weft.schedule.timezone"] ?? "UTC"})`,
         state: JobStatus.WeftSchedule.State,
-        lastMs: msOf(JobStatus.LastExecution),
+        lastMs: Math.max(0, msOf(JobStatus.LastExecution)),
         nextMs: msOf(JobStatus.WeftSchedule.NextExecution),
       },
     }),

@@ -135,6 +135,7 @@ test("a failed run, a lost one and a wrong clock are reported until a forced run
   let forceUpdate = 0n;
   const repair = async (problem: RegExp) => {
     assert.match(problems(), problem);
+    await pass(1000);
     await deploy({ task: { forceUpdate: ++forceUpdate } });
     await finish();
     assert.equal(problems(), "");

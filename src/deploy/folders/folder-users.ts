@@ -1,4 +1,5 @@
 // Finds the services that write to a folder's volume, and the files that they expect there. Pure.
+import { isScheduled } from "../stack/schedule.ts";
 import { type ContentComparison, overwriteLabel } from "../../base/content-manifest.ts";
 import { findService, type StackState, type SwarmState } from "../observe/observe.ts";
 import {
@@ -51,6 +52,7 @@ export function expectedImages(
 ): ReadonlyMap<string, readonly string[]> {
   const uses = services
     .filter(({ spec: { Mode } }) => (Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions) !== 0)
+    .filter(({ spec }) => !isScheduled(spec))
     .flatMap(({ spec }) => {
       const deployed = findService(swarm, spec.Name);
       // After an interrupted deployment, tasks may still run with an earlier image than their service's.

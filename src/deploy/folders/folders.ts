@@ -1,4 +1,5 @@
 // Brings the project's folders to the manager as images, from which nodes fill their volumes.
+import { managersSupport } from "../observe/capabilities.ts";
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { type ContentManifest, contentLabel, withMounted } from "../../base/content-manifest.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
@@ -94,7 +95,7 @@ export async function sendFolders(api: DockerApi, stack: Stack, options: SendOpt
   const refusals: Finding[] = overwrite
     .filter((path) => all.every((folder) => folder.volume === undefined || pathsIn(folder, [path]).length === 0))
     .map((path) => ({ owner: "--overwrite", key: path, text: "it is not in a folder that is sent to a volume" }));
-  if (all.length > 0 && !(await isSupported(api))) {
+  if (all.length > 0 && !(await managersSupport(api, "mount-content"))) {
     const text = "all managers must run this release to send writable folders, large folders and large files";
     refusals.push({ owner: `folder ${all[0]?.relative}`, key: "volumes", text });
   }
@@ -121,16 +122,6 @@ export async function sendFolders(api: DockerApi, stack: Stack, options: SendOpt
       ...planned.flatMap(({ folder, plan }) => plan.notes.map((text) => findingOf(folder, text))),
     ],
   };
-}
-
-async function isSupported(api: DockerApi): Promise<boolean> {
-  try {
-    const response = await api.call<ResponseOf<"GET /weft/deploy/capabilities">>("GET", "/weft/deploy/capabilities");
-    return response.capabilities.includes("mount-content");
-  } catch (error) {
-    if (hasCode(error, "unsupported")) return false;
-    throw error;
-  }
 }
 
 /** @param mounts those of one folder. */

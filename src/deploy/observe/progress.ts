@@ -1,3 +1,4 @@
+import { isScheduled } from "../stack/schedule.ts";
 import { isJob } from "../stack/model.ts";
 import { hasSameTasks } from "./differences.ts";
 import type { Node, Service, Task } from "./docker-api.ts";
@@ -25,6 +26,7 @@ const maxFailuresInSlot = 3;
 /** Says how far a service is with its current spec. Pure. */
 export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored }: Observation): Progress {
   const { Spec: spec, UpdateStatus: update } = service;
+  if (isScheduled(spec)) return { kind: "ready", text: "scheduled" };
   // A task on a node that is down keeps the state that it last reported.
   const down = new Set(nodes.flatMap(({ ID, Status }) => (Status?.State === "down" ? ID : [])));
   const own = tasks

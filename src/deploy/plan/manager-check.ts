@@ -1,3 +1,5 @@
+import { managersSupport } from "../observe/capabilities.ts";
+import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
@@ -12,6 +14,12 @@ type Plan = Deployment & { readonly swarm: SwarmState; readonly changes: readonl
 /** Lets the manager try all writes of the plan, without making them. */
 export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readonly Finding[]> {
   const { stack, swarm, changes } = plan;
+  const scheduled = stack.services.filter(({ spec }) => isScheduled(spec));
+  // An earlier manager would accept the label, and run the job at once.
+  if (scheduled.length > 0 && !(await managersSupport(api, "schedules"))) {
+    const text = "a manager would ignore it: upgrade all managers first";
+    return scheduled.map(({ name }) => ({ owner: `service ${name}`, key: scheduleLabel, text }));
+  }
   const isPlanned = (kind: Change["kind"], name: string) =>
     changes.some((one) => one.kind === kind && one.name === name);
   const handovers = planHandovers(stack, swarm.services);

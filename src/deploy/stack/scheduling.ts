@@ -6,10 +6,10 @@ export function replicasOf({ deploy, scale }: ComposeService): number {
   return deploy?.replicas ?? scale ?? 1;
 }
 
-/** @param options.isAwaited whether another service waits for it to complete. */
-export function modeOf(service: ComposeService, { isAwaited }: { readonly isAwaited: boolean }): ServiceSpec["Mode"] {
+/** @param options.completes whether it is a job, whatever its mode says. */
+export function modeOf(service: ComposeService, { completes }: { readonly completes: boolean }): ServiceSpec["Mode"] {
   const { mode = "replicated" } = service.deploy ?? {};
-  const isJob = isAwaited || mode.endsWith("-job");
+  const isJob = completes || mode.endsWith("-job");
   if (mode.startsWith("global")) return isJob ? { GlobalJob: {} } : { Global: {} };
   const count = replicasOf(service);
   return isJob

@@ -1,3 +1,4 @@
+import { isScheduled, scheduleLabel } from "./schedule.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Finding, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
@@ -78,7 +79,11 @@ function translateService(
   const isAwaited = project.services
     .values()
     .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
-  const Mode = modeOf(service, { isAwaited });
+  const hasSchedule = isScheduled({ Labels: { ...service.labels, ...deploy.labels } });
+  if (hasSchedule && isAwaited) {
+    refuse(scheduleLabel, "a deployment does not run it, so no service can wait for it: remove it from depends_on");
+  }
+  const Mode = modeOf(service, { completes: isAwaited || hasSchedule });
   const { mounts, secrets, configs, projectMounts } = translateMounts(named, translation);
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
   const Ports = translatePorts({ serviceName, service }, translation);
@@ -156,7 +161,7 @@ function translateService(
     strictDependencies: dependencies.flatMap(([other, { condition, required }]) =>
       condition === "service_started" || required === false ? [] : other,
     ),
-    restartsWith: dependencies.flatMap(([other, { restart }]) => (restart === true && !isLinked(other) ? other : [])),
+    restartsWith: dependencies.flatMap(([other, { restart }]) => (restart === true && !isLinked(other) && !hasSchedule ? other : [])),
     isBoundToHost,
   };
 }

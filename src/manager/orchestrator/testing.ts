@@ -136,6 +136,7 @@ export class ServiceWorld {
     this.orchestrator[Symbol.dispose]();
     this.#placing?.[Symbol.dispose]();
     await this.rest();
+    this.objects[Symbol.dispose]();
     this.objects = await ObjectStore.load({ store: this.#store, seal, clock: this.clock });
     this.orchestrator = this.#newOrchestrator();
     this.#begin();
