@@ -112,6 +112,70 @@ paths:
                 properties: {}
         default:
           $ref: "#/components/responses/Error"
+  /weft/http/addresses:
+    get:
+      operationId: getHttpAddresses
+      summary: List the public addresses of the working HTTP proxies
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  program:
+                    type: string
+                    description: The leader runs it when they change. Empty for none.
+                  nodes:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        node:
+                          type: string
+                        addresses:
+                          type: array
+                          items:
+                            type: string
+                        problem:
+                          type: string
+                          description: Why it has none.
+                      required:
+                        - node
+                        - addresses
+                        - problem
+                required:
+                  - program
+                  - nodes
+        default:
+          $ref: "#/components/responses/Error"
+    post:
+      operationId: postHttpAddresses
+      summary: Run a program with these addresses, now and whenever they change
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                program:
+                  type: string
+                  description: An absolute path on every manager; empty for none.
+              required:
+                - program
+              additionalProperties: false
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties: {}
+        default:
+          $ref: "#/components/responses/Error"
   /weft/backup:
     post:
       operationId: postBackup

@@ -51,6 +51,7 @@ export function fakeModules(settings: Partial<ApiSettings> = {}): FakeModules {
       connect: inMemoryOnly,
       peers: { add: inMemoryOnly, remove: inMemoryOnly, list: async () => [] },
       addresses: { add: inMemoryOnly, remove: inMemoryOnly, list: () => [] },
+      proxyAddresses: { status: inMemoryOnly, setProgram: inMemoryOnly },
     },
     flows: { query: async () => ({ flows: [], missingNodes: [] }), follow: async () => {} },
     policy: {

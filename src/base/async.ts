@@ -165,3 +165,9 @@ function waitersOf<T>(promise: Promise<T>): Set<Waiter<T>> {
   );
   return waiters;
 }
+
+/** Resolves when the signal aborts. */
+export function aborted(signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve();
+  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
+}

@@ -1,4 +1,3 @@
-import { schedulesCommand } from "./schedules.ts";
 import type { Installation } from "../base/installation.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { addressCommands } from "./address.ts";
@@ -18,6 +17,7 @@ import { flowsCommand } from "./flows.ts";
 import { forwardCommand } from "./forward.ts";
 import { hostCommands } from "./host.ts";
 import { httpCommands } from "./http.ts";
+import { httpAddressesCommand } from "./http-addresses.ts";
 import { labCommands } from "./lab.ts";
 import { logsCommand } from "./logs.ts";
 import { notifyCommands } from "./notify.ts";
@@ -29,6 +29,7 @@ import { registryCommands } from "./registry.ts";
 import { releaseCommands } from "./releases.ts";
 import { rotateKeysCommand } from "./rotate-keys.ts";
 import { runCommand } from "./run.ts";
+import { schedulesCommand } from "./schedules.ts";
 import { scriptCommands } from "./scripts.ts";
 import { setupCommand } from "./setup.ts";
 import { takeOverCommand } from "./take-over.ts";
@@ -66,7 +67,7 @@ export const sections: readonly Section[] = [
       ...registryCommands,
     ],
   },
-  { title: "Publish services", commands: [...httpCommands, ...addressCommands] },
+  { title: "Publish services", commands: [...httpCommands, httpAddressesCommand, ...addressCommands] },
   { title: "Protect traffic", commands: [...policyCommands, flowsCommand, rotateKeysCommand] },
   { title: "Connect hosts and laptops", commands: [...underlayCommands, forwardCommand, ...peerCommands] },
   { title: "Try Weft on one machine", commands: [...demoCommands, ...labCommands] },

@@ -1,6 +1,7 @@
 import { writeFile } from "node:fs/promises";
 import { flushCompileCache } from "node:module";
 import { join } from "node:path";
+import { aborted } from "../base/async.ts";
 import { systemClock } from "../base/clock.ts";
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
@@ -204,11 +205,6 @@ function onFatalErrors(log: Log): void {
   };
   process.on("uncaughtException", fail);
   process.on("unhandledRejection", fail);
-}
-
-function aborted(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return Promise.resolve();
-  return new Promise((resolve) => signal.addEventListener("abort", () => resolve(), { once: true }));
 }
 
 function say(text: string): number {

@@ -1,3 +1,4 @@
+import { access, constants } from "node:fs/promises";
 import type { Socket } from "node:net";
 import { type IpAddress, parseCidr } from "../base/ip.ts";
 import type { HostKernel } from "../kernel/mod.ts";
@@ -14,11 +15,13 @@ import { type ForwardTarget, findHere, locate } from "./forward/locate.ts";
 import { nearNodesOf } from "./near-nodes.ts";
 import { Gateway, type GatewayDeps } from "./peers/gateway.ts";
 import { Peers, type PeersDeps } from "./peers/peers.ts";
+import { ProxyAddresses } from "./proxy-addresses/proxy-addresses.ts";
 
 /** The interface for the API. */
 export interface EdgeApi {
   readonly peers: Pick<Peers, "add" | "remove" | "list">;
   readonly addresses: Pick<AddressControl, "add" | "remove" | "list">;
+  readonly proxyAddresses: Pick<ProxyAddresses, "status" | "setProgram">;
   /** Finds the container that `weft forward` connects to. @throws {EngineError} that says why there is none. */
   locate(term: string, signal: AbortSignal): Promise<ForwardTarget>;
   /** Opens a connection to its TCP port. The caller closes it. */
@@ -77,10 +80,13 @@ export async function openEdge(deps: EdgeDeps): Promise<Edge> {
   const gateway = stack.use(new Gateway({ ...deps, resolvers: edgeNetworks.resolvers }));
   await gateway.recover();
   const addresses = new AddressControl({ ...deps, floating });
+  const proxyAddresses = new ProxyAddresses(deps);
+  stack.use(swarm.leaderJobs.add("proxy addresses", (signal) => proxyAddresses.run(signal)));
   const owned = stack.move();
   return {
     peers: new Peers(deps, gateway),
     addresses,
+    proxyAddresses,
     locate: (term, signal) => locate(deps, term, signal),
     connect: (request, signal) => connectTo(deps, request, signal),
     handlers: edgeHandlers(deps, gateway),
@@ -99,14 +105,16 @@ export async function openEdge(deps: EdgeDeps): Promise<Edge> {
 
 function edgeHandlers(deps: EdgeDeps, gateway: Gateway): NodeHandlers<typeof EdgeCalls> {
   const { swarm, kernel, clock } = deps;
+  const ownAddresses = () => {
+    const floating = swarm.resources.list(floatingAddressKind).map(({ value }) => value.address);
+    return hostEndpoints(kernel.links("host"), parseCidr("0.0.0.0/32")).filter((one) => !floating.includes(one));
+  };
   return {
     findContainer: ({ term }) => findHere(deps, term),
     connectBack: (request, signal) => connectBack(deps, request, signal).then(() => ({})),
-    async offerGateway() {
-      const floating = swarm.resources.list(floatingAddressKind).map(({ value }) => value.address);
-      const all = hostEndpoints(kernel.links("host"), parseCidr("0.0.0.0/32"));
-      return { publicKey: await gateway.publicKey(), addresses: all.filter((one) => !floating.includes(one)) };
-    },
+    offerGateway: async () => ({ publicKey: await gateway.publicKey(), addresses: ownAddresses() }),
+    listAddresses: async () => ({ addresses: ownAddresses() }),
+    checkProgram: ({ path }) => access(path, constants.X_OK).then(() => ({})),
     async getPeerState({ id, goal }) {
       // After a time-out the state says what is missing.
       if (goal === "open" || goal === "removed") await gateway.waitFor(id, goal, clock.timeout(waitMs)).catch(() => {});

@@ -42,6 +42,7 @@ export { httpKinds } from "./records/http.ts";
 export * from "./records/kind.ts";
 export { loginKind } from "./records/logins.ts";
 export { releaseKind } from "./records/releases.ts";
+export { addressProgramKind } from "./resources/address-program.ts";
 export {
   type BackupResult,
   type BackupSettings,
@@ -74,7 +75,7 @@ export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
 export { lockNameOf } from "./resources/policy-lock.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
-export { allowsRemoteCommands, labelWarnings, stackLabel } from "./service-labels.ts";
+export { allowsRemoteCommands, labelWarnings, publicAddressLabel, stackLabel } from "./service-labels.ts";
 export { networksOfService } from "./state/claims.ts";
 export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export {
@@ -95,6 +96,7 @@ export {
 } from "./state/policy.ts";
 export { stackOf } from "./state/releases.ts";
 export { type EditedSwarm, routeImpact, routingState } from "./state/route-openings.ts";
+export { isShuttingDown } from "./state/shutting-down.ts";
 export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";

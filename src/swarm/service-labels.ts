@@ -45,6 +45,9 @@ export const labelFamilies = {
 /** The label of a node that says whether it relays for hosts without a direct path. */
 export const relayLabel = "weft.relay";
 
+/** The label of a node with the addresses at which visitors reach it. */
+export const publicAddressLabel = "weft.public-address";
+
 /** The label that `docker stack deploy` puts on everything that it creates. */
 export const stackLabel = "com.docker.stack.namespace";
 
@@ -97,7 +100,11 @@ export function labelWarnings(labels: Labels): string[] {
 
 /** The same for the labels of a node. */
 export function nodeLabelWarnings(labels: Labels): string[] {
-  return misspellings(labels, { names: Object.keys(nodeLabelValues), prefixes: [], values: nodeLabelValues });
+  return misspellings(labels, {
+    names: [...Object.keys(nodeLabelValues), publicAddressLabel],
+    prefixes: [],
+    values: nodeLabelValues,
+  });
 }
 
 function misspellings(labels: Labels, { names, prefixes, values }: KnownLabels): string[] {

@@ -59,7 +59,12 @@ export interface ServiceView extends ServiceFacts {
   readonly affinity?: string | undefined;
   readonly egress?: string | undefined;
   /** `lastMs` is 0 before the first run. */
-  readonly schedule?: { readonly text: string; readonly state: string; readonly lastMs: number; readonly nextMs: number };
+  readonly schedule?: {
+    readonly text: string;
+    readonly state: string;
+    readonly lastMs: number;
+    readonly nextMs: number;
+  };
   readonly createdMs: number;
 }
 

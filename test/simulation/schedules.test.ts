@@ -27,7 +27,8 @@ async function openJob(schedule: string, { timezone = "UTC", seed = 1 } = {}) {
   const runs: { readonly at: Date; readonly image: string }[] = [];
   world.watch = (changes) => {
     for (const { kind, before, after } of changes) {
-      if (kind === "task" && before === undefined && after) runs.push({ at: world.clock.wall(), image: imageOf(after) });
+      if (kind === "task" && before === undefined && after)
+        runs.push({ at: world.clock.wall(), image: imageOf(after) });
     }
   };
   const deploy = async (options: ServiceOptions = {}) => {
@@ -94,7 +95,10 @@ for (const [seed, timezone, hour] of [
     const dateOf = (time: string) => time.slice(0, 10);
     assert.deepEqual(times.map(dateOf), days.map(dateOf));
     // In a repeated hour, a late run may show an earlier minute.
-    assert.deepEqual(times.filter((time) => time.slice(11) < `0${hour}:00` || time.slice(11) > "08:00"), []);
+    assert.deepEqual(
+      times.filter((time) => time.slice(11) < `0${hour}:00` || time.slice(11) > "08:00"),
+      [],
+    );
     assert.ok(world.tasks(id).length <= 5);
   });
 }
@@ -111,7 +115,10 @@ for (const mode of ["replicatedJob", "globalJob"] as const) {
     await finish();
     await finish();
     await deploy({ mode, replicas: 3 });
-    assert.deepEqual(runs.map(({ at }) => at.toISOString().slice(11, 19)), ["01:00:00", "05:05:01"]);
+    assert.deepEqual(
+      runs.map(({ at }) => at.toISOString().slice(11, 19)),
+      ["01:00:00", "05:05:01"],
+    );
     assert.equal(problems(), "");
   });
 }

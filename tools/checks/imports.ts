@@ -115,7 +115,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
     ...["drivers", "firewall", "flows", "plugins"],
   ],
   node: ["images", "volumes", "underlay", "agent", "tasks", "peers"],
-  edge: ["forward", "peers", "floating"],
+  edge: ["forward", "peers", "floating", "proxy-addresses"],
   "take-over": ["swarm", "formats"],
   swarm: ["calls", "http-proxies", "records", "volumes", "resources", "templates", "state", "ca", "tokens"],
 };

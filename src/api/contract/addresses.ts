@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { addAddressBody, removeAddressBody } from "./bodies.ts";
+import { addAddressBody, addressProgramBody, removeAddressBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const addressStatus = namedObject("AddressStatus", {
@@ -27,6 +27,24 @@ export const addressOperations = {
   "POST /weft/addresses/remove": {
     summary: "Remove a floating address",
     body: removeAddressBody,
+    response: z.object({}),
+  },
+  "GET /weft/http/addresses": {
+    summary: "List the public addresses of the working HTTP proxies",
+    response: z.object({
+      program: z.string().describe("The leader runs it when they change. Empty for none."),
+      nodes: z.array(
+        z.object({
+          node: z.string(),
+          addresses: z.array(z.string()),
+          problem: z.string().describe("Why it has none."),
+        }),
+      ),
+    }),
+  },
+  "POST /weft/http/addresses": {
+    summary: "Run a program with these addresses, now and whenever they change",
+    body: addressProgramBody,
     response: z.object({}),
   },
 } satisfies Operations;

@@ -23,6 +23,10 @@ export const addAddressBody = z.object({
   link: z.string().optional(),
   program: z.string().optional(),
 });
+export const addressProgramBody = z.strictObject({
+  program: z.string().describe("An absolute path on every manager; empty for none."),
+});
+
 export const removeAddressBody = z.object({ address: z.string() });
 
 export const backupBody = z.strictObject({

@@ -1,9 +1,9 @@
 import type { Route } from "../call.ts";
-import { addAddressBody, removeAddressBody } from "../contract/bodies.ts";
+import { addAddressBody, addressProgramBody, removeAddressBody } from "../contract/bodies.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { jsonRoute } from "./contract-route.ts";
 
-/** Weft's own API for `weft address`. Every node lists the addresses; only managers change them. */
+/** Weft's own API for `weft address` and `weft http addresses`. Workers only list the floating addresses. */
 export const weftAddressRoutes: readonly Route[] = [
   jsonRoute("GET /weft/addresses", async (_call, { edge }) => edge.addresses.list()),
   jsonRoute(
@@ -13,6 +13,12 @@ export const weftAddressRoutes: readonly Route[] = [
   ),
   jsonRoute("POST /weft/addresses/remove", async (call, { edge }) => {
     await edge.addresses.remove(decodeBody(removeAddressBody, await call.json(), "address").address);
+    return {};
+  }),
+  jsonRoute("GET /weft/http/addresses", ({ signal }, { edge }) => edge.proxyAddresses.status(signal)),
+  jsonRoute("POST /weft/http/addresses", async (call, { edge }) => {
+    const { program } = decodeBody(addressProgramBody, await call.json(), "program");
+    await edge.proxyAddresses.setProgram(program, call.signal);
     return {};
   }),
 ];

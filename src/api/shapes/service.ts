@@ -1,4 +1,3 @@
-import { type WeftSchedule, WeftSchedule_ResultSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { withoutMissing, withoutZero } from "../../base/go-json.ts";
 import type { Endpoint, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type EndpointSpec, EndpointSpec_ResolutionMode, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
@@ -12,6 +11,8 @@ import {
   UpdateConfig_UpdateOrder,
   type UpdateStatus,
   UpdateStatus_UpdateState,
+  type WeftSchedule,
+  WeftSchedule_ResultSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { annotationsJson, type Json, metaJson, nanoseconds, time, versionJson } from "./swarm-fields.ts";
 import { attachmentsJson, taskSpecJson } from "./task-spec.ts";

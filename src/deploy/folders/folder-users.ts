@@ -1,5 +1,5 @@
 // Finds the services that write to a folder's volume, and the files that they expect there. Pure.
-import { isScheduled } from "../stack/schedule.ts";
+
 import { type ContentComparison, overwriteLabel } from "../../base/content-manifest.ts";
 import { findService, type StackState, type SwarmState } from "../observe/observe.ts";
 import {
@@ -11,6 +11,7 @@ import {
   type TaskTemplate,
 } from "../stack/model.ts";
 import { contentSuffix } from "../stack/project-paths.ts";
+import { isScheduled } from "../stack/schedule.ts";
 
 /**
  * The services whose tasks may still write to the volume when another task starts on it. A single task is not among them,

@@ -1,11 +1,11 @@
 // Brings the project's folders to the manager as images, from which nodes fill their volumes.
-import { managersSupport } from "../observe/capabilities.ts";
-import type { ResponseOf } from "../../api/contract/mod.ts";
+
 import { type ContentManifest, contentLabel, withMounted } from "../../base/content-manifest.ts";
-import { EngineError, hasCode } from "../../base/errors.ts";
+import { EngineError } from "../../base/errors.ts";
 import { type LocalEntry, packContent, readLocalContent } from "../compose/local-content.ts";
 import { readLocalPath } from "../compose/local-paths.ts";
 import type { Finding, Project } from "../compose/model.ts";
+import { managersSupport } from "../observe/capabilities.ts";
 import { type DockerApi, orRefusal, withFilters } from "../observe/docker-api.ts";
 import { findService, knownVolumesOf, observeSwarm, type SwarmState } from "../observe/observe.ts";
 import {

@@ -11,4 +11,3 @@ export async function managersSupport(api: DockerApi, capability: string): Promi
     throw error;
   }
 }
-

@@ -1,5 +1,5 @@
-import { isScheduled } from "../stack/schedule.ts";
 import { isJob } from "../stack/model.ts";
+import { isScheduled } from "../stack/schedule.ts";
 import { hasSameTasks } from "./differences.ts";
 import type { Node, Service, Task } from "./docker-api.ts";
 import { findService, type StackState, tasksOf } from "./observe.ts";

@@ -1,11 +1,11 @@
-import { managersSupport } from "../observe/capabilities.ts";
-import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
+import { managersSupport } from "../observe/capabilities.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import type { SwarmState } from "../observe/observe.ts";
 import type { ServiceSpec, StackService } from "../stack/model.ts";
+import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
 import { addressLabelPattern, planHandovers, prerequisitesOf } from "./handovers.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 

@@ -1,4 +1,3 @@
-import { isScheduled, scheduleLabel } from "./schedule.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Finding, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
@@ -17,6 +16,7 @@ import {
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
 import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
+import { isScheduled, scheduleLabel } from "./schedule.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
 import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
@@ -161,7 +161,9 @@ function translateService(
     strictDependencies: dependencies.flatMap(([other, { condition, required }]) =>
       condition === "service_started" || required === false ? [] : other,
     ),
-    restartsWith: dependencies.flatMap(([other, { restart }]) => (restart === true && !isLinked(other) && !hasSchedule ? other : [])),
+    restartsWith: dependencies.flatMap(([other, { restart }]) =>
+      restart === true && !isLinked(other) && !hasSchedule ? other : [],
+    ),
     isBoundToHost,
   };
 }

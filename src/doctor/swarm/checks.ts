@@ -1,4 +1,3 @@
-import { schedulesCheck } from "./schedules.ts";
 import { messageOf } from "../../base/errors.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
@@ -7,6 +6,7 @@ import { httpRoutesCheck } from "./http-routes.ts";
 import { leaderJobsCheck } from "./leader-jobs.ts";
 import { namesCheck } from "./names.ts";
 import { nodesCheck } from "./nodes.ts";
+import { schedulesCheck } from "./schedules.ts";
 import { serviceVolumesCheck } from "./service-volumes.ts";
 import { workloadCheck } from "./workloads.ts";
 

@@ -46,7 +46,8 @@ function problemOf({ id, spec, jobStatus }: Service, tasks: readonly Task[], now
     const reason = isRunning ? `, but ${lastRun} has not ended` : "";
     return missed(`it was due at ${new Date(nextRunMs).toISOString()}${reason}`, inspect);
   }
-  if (lastMs - nowMs > overdueMs) return missed(`${lastRun} is in the future: a manager's clock is or was wrong`, runNow);
+  if (lastMs - nowMs > overdueMs)
+    return missed(`${lastRun} is in the future: a manager's clock is or was wrong`, runNow);
   if (result === WeftSchedule_Result.INTERRUPTED) return missed("a node was lost or drained during its run", runNow);
   return undefined;
 }

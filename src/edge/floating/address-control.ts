@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { type IpAddress, tryParseIp } from "../../base/ip.ts";
 import { type FloatingAddress, floatingAddressKind, type Swarm, unsupportedNodesWarning } from "../../swarm/mod.ts";
-import { programTimeoutMs } from "./binding.ts";
+import { programTimeoutMs } from "../operator-program.ts";
 import { hasAddress, holderOf, ownAddressProblem } from "./election.ts";
 import type { FloatingAddresses } from "./floating-addresses.ts";
 

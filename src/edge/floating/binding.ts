@@ -1,10 +1,7 @@
 import * as z from "zod";
 import type { Clock } from "../../base/clock.ts";
-import { messageOf } from "../../base/errors.ts";
-import { allVisible } from "../../base/foreign-text.ts";
 import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import { runInGroup } from "../../base/process-group.ts";
 import type { Kernel, KernelObject, LinkInfo } from "../../kernel/mod.ts";
 import { Collection, type Seal, type Store } from "../../store/mod.ts";
 import { addressObject, handoverTable } from "./desired.ts";
@@ -32,7 +29,6 @@ export interface BindingDeps {
 const announcementsMs = [100, 400, 1000, 5000] as const;
 const handoverMs = 60_000;
 export const loopback = "lo";
-export const programTimeoutMs = 60_000;
 
 /** One floating address in this host's kernel. Disposing it leaves the address where it is. */
 export class Binding implements Disposable {
@@ -85,25 +81,6 @@ export class Binding implements Disposable {
   /** Lets the previous holder's connections go on for a while. */
   handOverFrom(from: Parameters<typeof handoverTable>[1], signal: AbortSignal): Promise<void> {
     return this.#setHandover([handoverTable(this.#address, from)], signal);
-  }
-
-  /** Runs the operator's program. @returns why it has failed; undefined if it has not. */
-  async runProgram(program: string, hostname: string, signal: AbortSignal): Promise<string | undefined> {
-    const env = { PATH: process.env["PATH"] ?? "/usr/sbin:/usr/bin:/sbin:/bin", WEFT_NODE: hostname };
-    const late = AbortSignal.timeout(programTimeoutMs);
-    try {
-      const { status, stderr } = await runInGroup(
-        [program, this.#address],
-        { env, cwd: "/" },
-        AbortSignal.any([signal, late]),
-      );
-      if (status === 0) return undefined;
-      const lastLine = allVisible(stderr.trim().split("\n").at(-1) ?? "");
-      return `${program} ended with ${status}${lastLine === "" ? "" : `: ${lastLine}`}`;
-    } catch (error) {
-      if (late.aborted) return `${program} did not finish within ${programTimeoutMs / 1000} s`;
-      return `${program} ended with ${(error as NodeJS.ErrnoException).code ?? messageOf(error)}`;
-    }
   }
 
   [Symbol.dispose](): void {

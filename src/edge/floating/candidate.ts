@@ -6,6 +6,7 @@ import { Wakeup } from "../../base/wakeup.ts";
 import type { LinkInfo, RouteInfo } from "../../kernel/mod.ts";
 import type { Collection } from "../../store/mod.ts";
 import type { FloatingAddress, HostProbe, NodeEntry } from "../../swarm/mod.ts";
+import { runProgram } from "../operator-program.ts";
 import { Binding, type BindingDeps, type BindingRecord, loopback } from "./binding.ts";
 import { type CandidateState, claimOf, type Held, standby, type Vacant } from "./candidate-state.ts";
 import type { Claims } from "./claims.ts";
@@ -289,7 +290,7 @@ export class Candidate {
     held.running = running;
     const until = AbortSignal.any([signal, running.signal]);
     // The promise never rejects.
-    void this.#binding.runProgram(program, this.#deps.hostname, until).then((problem) => {
+    void runProgram([program, this.spec.address], this.#deps.hostname, until).then((problem) => {
       if (until.aborted) return;
       if (problem !== undefined) return this.#fail(problem);
       held.running = undefined;

@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { parseJson } from "../../base/json.ts";
+import { addressProgramKind } from "../../swarm/resources/address-program.ts";
 import { backupResultKind, backupSettingsKind, missingDataKind } from "../../swarm/resources/backups.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, type ResourceKind, resourceId } from "../../swarm/resources/kind.ts";
@@ -33,6 +34,7 @@ const rules: readonly KindRule[] = [
   ruleFor(backupSettingsKind, { admit: (_draft, { value }) => value }),
   ruleFor(backupResultKind, { admit: (_draft, { value }) => value }),
   ruleFor(missingDataKind, { admit: (_draft, { value }) => value }),
+  ruleFor(addressProgramKind, { admit: (_draft, { value }) => value }),
   ruleFor(peerKind, { admit: admitPeer }),
   ruleFor(floatingAddressKind, { admit: admitFloatingAddress, checkRemoval: checkAddressIsUnused }),
 ];

@@ -1,7 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { changedJobStatus } from "../orchestrator/schedules.ts";
-import { checkScheduleLabels } from "../orchestrator/schedule-labels.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -25,12 +23,10 @@ import {
   EndpointSpecSchema,
   type ServiceSpec,
 } from "../../wire/gen/swarm_specs_pb.ts";
-import {
-  UpdateStatus_UpdateState,
-  UpdateStatusSchema,
-  VersionSchema,
-} from "../../wire/gen/swarm_types_pb.ts";
+import { UpdateStatus_UpdateState, UpdateStatusSchema, VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
 import { drainTimeoutMs } from "../orchestrator/drain-timeout.ts";
+import { checkScheduleLabels } from "../orchestrator/schedule-labels.ts";
+import { changedJobStatus } from "../orchestrator/schedules.ts";
 import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
 import { checkEdgeLabels } from "./edge-checks.ts";
 import { withFixedAddresses } from "./fixed-addresses.ts";
@@ -72,7 +68,10 @@ export function createService(draft: Draft, { id, local, now, ...request }: Serv
     ? draft.list("service").find((one) => nameOf(one) === effectiveNameOf(spec.annotations))
     : undefined;
   checkLock(draft, original && workloadIn(draft, original), workloadIn(draft, service));
-  draft.put("service", isJob(spec) ? { ...service, jobStatus: changedJobStatus(draft, { spec, nowMs: now.getTime() }) } : service);
+  draft.put(
+    "service",
+    isJob(spec) ? { ...service, jobStatus: changedJobStatus(draft, { spec, nowMs: now.getTime() }) } : service,
+  );
   protectRoutes(draft, { id });
 }
 
@@ -120,7 +119,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   if (!isJob(update.spec)) draft.put("service", written);
   else {
     const isForced = update.rollback === "" && (spec.task?.forceUpdate ?? 0n) > (service.spec?.task?.forceUpdate ?? 0n);
-const change = { before: service, spec: nextSpec, isForced, nowMs: update.now.getTime() };
+    const change = { before: service, spec: nextSpec, isForced, nowMs: update.now.getTime() };
     draft.put("service", { ...written, jobStatus: changedJobStatus(draft, change) });
   }
   protectRoutes(draft, { id: service.id, before: service });

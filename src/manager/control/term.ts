@@ -1,4 +1,3 @@
-import { skipMissedRuns } from "../orchestrator/schedules.ts";
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
@@ -20,6 +19,7 @@ import { Dispatcher } from "../dispatcher/dispatcher.ts";
 import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
 import { Orchestrator } from "../orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
+import { skipMissedRuns } from "../orchestrator/schedules.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
 import { VolumeMover } from "../volumes/moves/mover.ts";
 import { holdBackups } from "../volumes/restores/hold-backups.ts";

@@ -1,4 +1,3 @@
-import { planRuns } from "./schedules.ts";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { isolate } from "../../base/isolate.ts";
@@ -25,6 +24,7 @@ import { type ClusterView, Rebalances, reportOf } from "./rebalances.ts";
 import { planReplicated } from "./replicated.ts";
 import { planResourceRelease } from "./resource-release.ts";
 import { RestartHistory } from "./restart-history.ts";
+import { planRuns } from "./schedules.ts";
 import { showFailure } from "./show-failure.ts";
 import { isJob, isOpen, slotKey } from "./slots.ts";
 import { isFirstHere, reasonOf, stillAwaited } from "./start-order.ts";

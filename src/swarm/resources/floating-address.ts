@@ -2,6 +2,11 @@ import * as z from "zod";
 import { ipField } from "../../wire/json/fields.ts";
 import type { ResourceKind } from "./kind.ts";
 
+export const programField = z
+  .string()
+  .max(1000)
+  .regex(/^\/[^\p{Cc}]+$/u, "expected an absolute path");
+
 const schema = z.object({
   address: ipField,
   /** The interface that gets the address. By default it is the one whose subnet contains the address. */
@@ -10,11 +15,7 @@ const schema = z.object({
     .regex(/^[\w.@-]{1,15}$/, "expected the name of an interface")
     .optional(),
   /** The program that a node runs when it takes the address. Only nodes that have it can hold the address. */
-  program: z
-    .string()
-    .max(1000)
-    .regex(/^\/[^\p{Cc}]+$/u, "expected an absolute path")
-    .optional(),
+  program: programField.optional(),
 });
 
 /** An address that one node of the swarm holds. The nodes decide among themselves which one. */

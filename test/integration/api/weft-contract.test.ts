@@ -89,6 +89,8 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       await call("POST /weft/addresses", { body });
       await call("GET /weft/addresses", {});
       await call("POST /weft/addresses/remove", { body });
+      await call("POST /weft/http/addresses", { body: { program: "" } });
+      await call("GET /weft/http/addresses", {});
       await call("POST /weft/peers", {
         body: { name: "alice", networks: ["net"], publicKey: randomBytes(32).toString("base64") },
       });

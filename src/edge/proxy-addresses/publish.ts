@@ -1,0 +1,38 @@
+import type { Clock } from "../../base/clock.ts";
+
+// docs/public-addresses.md states these times.
+const removeAfterMs = 10_000;
+const addAfterMs = 30_000;
+const intervalMs = 5000;
+
+interface PublishOptions {
+  /** The addresses that work now. */
+  readonly observe: () => Promise<readonly string[]>;
+  readonly publish: (addresses: readonly string[]) => Promise<void>;
+  readonly clock: Clock;
+}
+
+/**
+ * Publishes the addresses at the start, and whenever they have changed for some time; never an empty set. Each address
+ * has its own delay, so that one that comes and goes holds up no other. Ends only with an error or the signal.
+ */
+export async function publishChanges({ observe, publish, clock }: PublishOptions, signal: AbortSignal): Promise<void> {
+  let published: ReadonlySet<string> = new Set();
+  /** Since when each address has worked without being published, or the reverse. */
+  let changedAt = new Map<string, number>();
+  // Nodes need this time to connect to a new leader.
+  await clock.sleep(removeAfterMs, signal);
+  for (; ; await clock.sleep(intervalMs, signal)) {
+    const working = new Set(await observe());
+    const now = clock.now();
+    changedAt = new Map([...working.symmetricDifference(published)].map((one) => [one, changedAt.get(one) ?? now]));
+    const due = [...changedAt].filter(([one, at]) => now - at >= (working.has(one) ? addAfterMs : removeAfterMs));
+    const settled = published.symmetricDifference(new Map(due));
+    const next = settled.size > 0 ? settled : working;
+    const changes = next.symmetricDifference(published);
+    if (working.size === 0 || changes.size === 0) continue;
+    await publish([...next].sort((a, b) => a.localeCompare(b)));
+    published = next;
+    for (const address of changes) changedAt.delete(address);
+  }
+}
