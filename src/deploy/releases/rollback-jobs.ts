@@ -1,9 +1,11 @@
 // Decides which jobs of an earlier release `weft rollback` runs. Pure.
+
 import { shell } from "../../base/foreign-text.ts";
 import { getOwn } from "../../base/records.ts";
 import { findService, type StackState } from "../observe/observe.ts";
 import { isOneShot } from "../observe/progress.ts";
 import { isJob, type ServiceSpec, type Stack } from "../stack/model.ts";
+import { isScheduled } from "../stack/schedule.ts";
 
 const rollbackLabel = "weft.rollback";
 
@@ -32,5 +34,5 @@ export function adviseOnFailedJob(
 }
 
 function runsOnce(spec: ServiceSpec, swarm: StackState): boolean {
-  return isJob(spec) || isOneShot(swarm, spec.Name);
+  return !isScheduled(spec) && (isJob(spec) || isOneShot(swarm, spec.Name));
 }

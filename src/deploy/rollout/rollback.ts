@@ -3,6 +3,7 @@
 import { differences } from "../observe/differences.ts";
 import type { Handover } from "../plan/handovers.ts";
 import { holdsUnsharedData, isJob, type ServiceSpec } from "../stack/model.ts";
+import { isScheduled } from "../stack/schedule.ts";
 
 /** A change of one service. A spec is undefined where the service does not exist. */
 export interface Applied {
@@ -45,11 +46,12 @@ export function planRollback(
     const given = handovers.filter(({ from }) => from === name);
     const handover = given.find(({ to }) => left.has(to));
     const isSound = after !== undefined && !failed.has(name);
+    const runsLater = [before, after].every((spec) => spec === undefined || isScheduled(spec));
+    const runsOnce = before === undefined ? isSound && isJob(after) : isJob(before) || isOneShot;
     if (handover !== undefined) left.set(name, `${handover.to} has its ${handover.resource}`);
     // To restore a job would run it again.
-    else if (before === undefined ? isSound && isJob(after) : isJob(before) || isOneShot)
-      left.set(name, "a job is not undone");
-    else if (isSound && holdsUnsharedData(after)) left.set(name, "it has data, and has not failed");
+    else if (runsOnce && !runsLater) left.set(name, "a job is not undone");
+    else if (isSound && holdsUnsharedData(after) && !runsLater) left.set(name, "it has data, and has not failed");
     else if (isSound && before === undefined && needed.has(name)) left.set(name, `${needed.get(name)} depends on it`);
     const reason = left.get(name);
     if (reason === undefined)

@@ -98,6 +98,23 @@ test("a service that crashes has one problem, whether or not a task runs at the 
   assert.equal(service(...crashes).causes[0]?.subject, service(TaskState.RUNNING, ...crashes).causes[0]?.subject);
 });
 
+test("a reboot that ends many tasks is no failure of their service", () => {
+  const status = { state: TaskState.FAILED, message: "ended with its host" };
+  const tasks = [1n, 2n, 3n].flatMap((slot) => [
+    create(TaskSchema, {
+      serviceId: "s1",
+      slot,
+      desiredState: TaskState.RUNNING,
+      status: { state: TaskState.RUNNING },
+    }),
+    create(TaskSchema, { serviceId: "s1", slot, desiredState: TaskState.SHUTDOWN, status }),
+  ]);
+  assert.deepEqual(
+    findServiceProblems({ nodes: [], services: [create(ServiceSchema, { id: "s1" })], tasks }, 0).causes,
+    [],
+  );
+});
+
 test("a problem is undecided while its facts are missing", () => {
   for (const [before, now] of [
     [node(DOWN), node(UNKNOWN)],
