@@ -17,14 +17,17 @@ test("what hosts of other releases look for keeps its name", () => {
     "policy-updates",
     "local-images",
     "task-calls",
+    "permanent-names",
     "volume-moves",
     "prepared-moves",
     "volume-identity",
     "at-most-one",
+    "shared-volumes",
     "one-off",
     "mount-content",
     "notifications",
     "backups",
+    "schedules",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

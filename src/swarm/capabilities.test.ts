@@ -16,14 +16,17 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "policy-updates",
     "local-images",
     "task-calls",
+    "permanent-names",
     "volume-moves",
     "prepared-moves",
     "volume-identity",
     "at-most-one",
+    "shared-volumes",
     "one-off",
     "mount-content",
     "notifications",
     "backups",
+    "schedules",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);
