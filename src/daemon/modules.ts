@@ -250,6 +250,9 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     openNotifications({ swarm, doctor, environment, clock, hostname: hostname(), log: log("notify") }),
   );
 
+  // The node closes after the engine and the networks, so its tasks must stop using them first.
+  stack.defer(() => swarm.releaseTasks());
+
   const owned = stack.move();
   return {
     containers,

@@ -28,6 +28,7 @@ export const causes = {
   WEFT213: "something drops connections to a port",
   WEFT215: "containers on the same host cannot reach each other",
   WEFT216: "network policy denies the connection",
+  WEFT217: "a running container's network could not be recovered",
   WEFT301: "strict reverse path filtering drops packets",
   WEFT302: "IP forwarding is off",
   WEFT303: "the host's firewall drops packets within a bridge",

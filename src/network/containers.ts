@@ -26,11 +26,10 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
    * path.
    */
   prepareSandbox(sandboxId: string, mode: SandboxRequest["mode"]): Promise<string>;
-  /**
-   * Builds or rebuilds all of a container's networking. Idempotent, and also used for recovery after a crash. If it
-   * rejects, it has removed everything that it made.
-   */
+  /** Builds or rebuilds all of a container's networking. Idempotent. If it rejects, it has removed everything that it made. */
   openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox>;
+  /** Takes over a running container's networking after a restart. A failure is retried until the sandbox is closed. */
+  recoverSandbox(request: SandboxRequest): Promise<void>;
   /** Removes endpoints, names, ports, namespace. Idempotent; unknown ids are fine. */
   closeSandbox(sandboxId: string, signal: AbortSignal): Promise<void>;
   sandbox(sandboxId: string): Sandbox | undefined;
@@ -55,7 +54,7 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
   yieldControl(sandboxId: string, signal: AbortSignal): Promise<void>;
   /** `docker rename`: updates names and hosts files. */
   rename(sandboxId: string, containerName: string): Promise<void>;
-  /** Called at the start, after `openSandbox` for every living container: removes what dead processes left behind. */
+  /** Called at the start, after `recoverSandbox` for every living container: removes what dead processes left behind. */
   recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
@@ -105,6 +104,10 @@ export class HostContainers implements ContainerNetworks {
   openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox> {
     const { meter, sandboxes } = this.#deps;
     return this.#reapingIfItFails(timed(meter, "network.allocate", () => sandboxes.open(request, signal)));
+  }
+
+  recoverSandbox(request: SandboxRequest): Promise<void> {
+    return this.#deps.sandboxes.recover(request);
   }
 
   async closeSandbox(sandboxId: string, signal: AbortSignal): Promise<void> {

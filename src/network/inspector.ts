@@ -45,6 +45,8 @@ export interface NetworkInspector {
     | undefined;
   /** The data path addresses of the hosts that do not reply to this node's regular probes. */
   blockedHosts(): readonly IpAddress[];
+  /** The running containers whose networks could not be set up again after a restart of weftd. */
+  unrecovered(): readonly { readonly container: string; readonly reason: string }[];
   tableUsage(): Promise<readonly TableUsage[]>;
   /** The host's servers for outside names. */
   outsideServers(): readonly NameServer[];
@@ -68,6 +70,7 @@ interface ExaminerDeps {
   readonly remotePeers: OverlayDriver["remotePeers"];
   readonly direct: OverlayDriver["direct"];
   readonly blockedHosts: NetworkInspector["blockedHosts"];
+  readonly unrecovered: NetworkInspector["unrecovered"];
   readonly netnsDirectory: string;
   readonly sandbox: (id: string) => Pick<Sandbox, "netnsPath"> | undefined;
   readonly clock: Clock;
@@ -83,6 +86,7 @@ const knownToAll = "1.0.0.127.in-addr.arpa";
 export function openInspector(deps: ExaminerDeps): NetworkInspector {
   const { kernel, catalogue, remotePeers, netnsDirectory, sandbox } = deps;
   return {
+    unrecovered: deps.unrecovered,
     pathTo: (networkId, address) => {
       const network = catalogue.network(networkId);
       if (network?.spec.driver !== "overlay" || catalogue.endpointsOn(networkId).length === 0) return undefined;

@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, mkdtempDisposable, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { EngineError } from "../base/errors.ts";
 import { formatCidr, parseCidr, parseIp } from "../base/ip.ts";
+import { openFakeKernel } from "../kernel/mod.ts";
 import { type Change, MemoryStore } from "../store/mod.ts";
 import { noSwarm, openFakeNetworks } from "./fake.ts";
 import type { Network, SwarmNetwork } from "./model.ts";
@@ -135,6 +136,62 @@ test("a network that is taken back while the disk is full goes when there is spa
     },
     { store, swarm: () => fake.swarm, peerTable: fake.peers },
   );
+});
+
+test("a container that starts while weftd stops leaves the overlay to the others", async (t) => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "wn-networks-"));
+  const request = requests(directory.path);
+  const kernel = openFakeKernel();
+  const fake = fakeSwarm(() => module);
+  const module: NetworkModule = await openFakeNetworks(
+    { kernel, swarm: () => fake.swarm, peerTable: fake.peers },
+    signal,
+  );
+  await module.containers.openSandbox(request("web", "ov"), signal);
+  const reconcile = t.mock.method(kernel, "reconcile");
+  t.mock.method(fake.swarm, "attach", async () => {
+    await module[Symbol.asyncDispose]();
+    return { attachmentId: "late", networkId: fake.overlay.id, addresses: [parseCidr("10.0.1.9/24")] };
+  });
+  const late = request("late", "ov");
+  await Promise.allSettled([module.containers.openSandbox(late, signal)]);
+  await module.containers.closeSandbox(late.sandboxId, signal);
+  const removed = reconcile.mock.calls.flatMap(({ arguments: [unit, objects] }) => (objects.length === 0 ? unit : []));
+  assert.ok(removed.includes(`sandbox/${late.sandboxId}`));
+  assert.ok(!removed.includes(`network/${fake.overlay.id}`));
+  await assert.rejects(module.containers.openSandbox(request("later", "ov"), signal), /weftd is stopping/);
+});
+
+test("a failed recovery removes nothing, is reported, and is retried, also on a full disk", async (t) => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "wn-networks-"));
+  const request = requests(directory.path)("web", "ov");
+  const fake = fakeSwarm(() => first);
+  const options = { store: new MemoryStore(), swarm: () => fake.swarm, peerTable: fake.peers };
+  const first: NetworkModule = await openFakeNetworks(options, signal);
+  await first.containers.openSandbox(request, signal);
+  await first[Symbol.asyncDispose]();
+
+  const kernel = openFakeKernel();
+  await using second = await openFakeNetworks({ ...options, kernel }, signal);
+  t.mock.method(options.store, "commit", () => Promise.reject(new Error("the disk is full")));
+  const reconcile = kernel.reconcile.bind(kernel);
+  const refusing = t.mock.method(kernel, "reconcile", (...call: Parameters<typeof reconcile>) =>
+    call[0].startsWith("endpoint/") ? Promise.reject(new Error("the device is busy")) : reconcile(...call),
+  );
+  await second.containers.recoverSandbox(request);
+  assert.deepEqual(second.examiner.unrecovered(), [{ container: "web", reason: "the device is busy" }]);
+  await new Promise(setImmediate);
+  assert.deepEqual(
+    refusing.mock.calls.filter(({ arguments: [, objects] }) => objects.length === 0),
+    [],
+  );
+  refusing.mock.restore();
+  const named = Promise.withResolvers<RemoteName>();
+  t.mock.method(fake.peers, "publishName", (_: string, name: RemoteName) => named.resolve(name));
+  await second.containers.recovered(new Set([request.sandboxId]), signal);
+  assert.equal((await named.promise).address, "10.0.1.4");
+  await new Promise(setImmediate);
+  assert.deepEqual([second.examiner.unrecovered(), fake.detached], [[], []]);
 });
 
 test("after a start others learn that a draining task gets nothing new once no table of before is kept", async () => {

@@ -32,7 +32,7 @@ export interface NetworkModule extends AsyncDisposable {
 }
 
 /**
- * Loads the networks that the store knows and creates the predefined ones. Then call `openSandbox` for each living
+ * Loads the networks that the store knows and creates the predefined ones. Then call `recoverSandbox` for each living
  * container, and `recovered`. Disposing leaves the kernel as it is, so containers continue.
  */
 export async function openNetworks(options: NetworksOptions, signal: AbortSignal): Promise<NetworkModule> {
@@ -96,6 +96,7 @@ function hostObjects(options: NetworksOptions, { hasIpv6 }: Components): readonl
 }
 
 async function close(components: Components): Promise<void> {
+  components.sandboxes.stop();
   components.recovery[Symbol.dispose]();
   await components.shared.stopReaping();
   components.dataPath[Symbol.dispose]();

@@ -117,6 +117,7 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
     policy,
     onPeer: (network, endpointId, peer) => dataPath.setPeer(network, endpointId, peer),
     peers: peerTable,
+    hasStoredEndpoints: (id) => catalogue.endpointsOn(id).length > 0,
     inherited,
     swarm,
     netnsDirectory,
@@ -400,6 +401,7 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     netnsDirectory,
     remotePeers: (networkId) => overlay.remotePeers(networkId),
     direct: overlay.direct,
+    unrecovered: () => sandboxes.unrecovered(),
     blockedHosts: () => earlier.dataPath.blockedHosts(),
     sandbox: (id) => sandboxes.sandbox(id),
   });

@@ -32,6 +32,8 @@ export interface OpenSwarm extends Swarm {
   resume(signal: AbortSignal): Promise<void>;
   /** Gets the image of a task that is about to move here. @throws {EngineError} if the task could not start. */
   prepareTask(task: Task, signal: AbortSignal): Promise<void>;
+  /** Leaves this node's service tasks as they are, for the next weftd. */
+  releaseTasks(): void;
   /** Stops this node's service tasks because the host shuts down. Their manager replaces them. */
   stopTasks(signal: AbortSignal): Promise<void>;
   /** Comes before `stopTasks`. Resolves when the tasks that can run on other nodes do so. */

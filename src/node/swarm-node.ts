@@ -327,6 +327,10 @@ export class SwarmNode implements Swarm {
     await this.#member.runtime.node?.agent.announceShutdown(signal);
   }
 
+  releaseTasks(): void {
+    this.#member.runtime.node?.tasks.release();
+  }
+
   async stopTasks(signal: AbortSignal): Promise<void> {
     await this.#member.runtime.node?.tasks.stopWithHost(signal);
   }

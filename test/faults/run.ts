@@ -4,7 +4,7 @@
 // request may fail.
 
 import { randomInt } from "node:crypto";
-import { cpSync } from "node:fs";
+import { mkdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -12,7 +12,7 @@ import { seededRandom } from "../../src/base/random.ts";
 import { callDocker } from "../support/call-docker.ts";
 import { openEdges } from "./edges.ts";
 import "../support/etcd.ts";
-import { eventually, type TestLab, withLab } from "../support/lab.ts";
+import { eventually, readLabState, type TestLab, withLab } from "../support/lab.ts";
 import { votersOf } from "../support/managers.ts";
 import { watchReplacements } from "../support/replacements.ts";
 import { DeployedProject } from "./deployed-project.ts";
@@ -199,8 +199,10 @@ await withLab(
   async (lab) => {
     await play(lab).catch((error: Error) => tell("the round comes to its end", [String(error.stack)]));
     if (total.failed === 0) return;
-    for (const { logFile, hostname } of lab.hosts) cpSync(logFile, `${logs}/${hostname}.log`);
-    print(`      # the hosts' logs are in ${logs}`);
+    mkdirSync(logs, { recursive: true });
+    for (const [name, text] of Object.entries(await readLabState(lab.lab, hosts)))
+      writeFileSync(`${logs}/${name}`, text);
+    print(`      # the hosts' logs and state are in ${logs}`);
   },
   isSoak ? { flags: [metricsFlag] } : { hasDataNetwork: true, prepare: async (lab) => makeDisks(lab, hosts) },
 );

@@ -124,7 +124,7 @@ function wrongBalancers(world: ClusterWorld, host: SimulatedHost, places: readon
   });
 }
 
-function meshOf(host: SimulatedHost): readonly string[] {
+export function meshOf(host: SimulatedHost): readonly string[] {
   return slotsOf(host, `${host.execRoot}/netns/ingress_sbox`, { family: "ip", name: meshTableName }, "learntSlots");
 }
 

@@ -402,7 +402,7 @@ export class SimulatedHost {
 
   /** Recovers like the engine: takes over living containers, then removes what belongs to nobody. */
   async #recover({ room, swarm }: Life): Promise<void> {
-    for (const request of this.containers.values()) await room.containers.openSandbox(request, never);
+    for (const request of this.containers.values()) await room.containers.recoverSandbox(request);
     const living = [...this.containers.values()].map(({ sandboxId }) => sandboxId);
     await room.containers.recovered(new Set(living), never);
     const endpoints = living.flatMap((id) => room.containers.sandbox(id)?.endpoints ?? []);

@@ -70,6 +70,9 @@ export class BareNetworks {
         writeFileSync(join(request.filesDirectory, "resolv.conf"), "nameserver 127.0.0.11\n");
         return this.#sandbox(request.sandboxId);
       },
+      recoverSandbox: async (request: SandboxRequest): Promise<void> => {
+        await this.asNetworks().openSandbox(request, new AbortController().signal);
+      },
       closeSandbox: async (id: string) => {
         this.closed.push(id);
         this.#live.delete(id);

@@ -3,12 +3,12 @@
 /** Prints each command above its output. The time limit is for a daemon that hangs. */
 const defineShow = 'show() { echo; echo "# $*"; timeout 20 "$@" 2>&1; }';
 
-/** The rules, links and routes of the script's own network namespace, and of those of the host's networks and containers. */
+/** The rules, links, routes and connections of the script's own network namespace, and of those of the host's networks and containers. */
 export function kernelStateScript(execRoot: string): string {
   return `set +e; ${defineShow}
     for namespace in /proc/self/ns/net '${execRoot}'/netns/*; do
       [ -e "$namespace" ] || continue
-      for words in 'nft list ruleset' 'ip -d -s address' 'ip rule' 'ip route show table all' 'ip neighbour' 'bridge fdb'; do
+      for words in 'nft list ruleset' 'ip -d -s address' 'ip rule' 'ip route show table all' 'ip neighbour' 'bridge fdb' 'ss -tnoi' 'grep -m 2000 -v TIME_WAIT /proc/net/nf_conntrack'; do
         show nsenter --net="$namespace" $words
       done
     done; true`;

@@ -3,7 +3,7 @@ import { getOwn } from "../../base/records.ts";
 import type { CauseCode } from "../causes.ts";
 import { advise, commandLine, type Remedy, run } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
-import { containersCheck } from "./containers.ts";
+import { containersCheck, recoveryCheck } from "./containers.ts";
 import { diskCheck } from "./disk.ts";
 import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
@@ -209,6 +209,7 @@ export const hostChecks: readonly HostCheck[] = [
   peerCheck,
   ...edgeChecks,
   containersCheck,
+  recoveryCheck,
 ];
 
 function table(

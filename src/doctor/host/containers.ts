@@ -1,6 +1,7 @@
 import type { ContainerRecord } from "../../engine/mod.ts";
 import { type ContainerFacts, findWorkloadProblems } from "../../problems/mod.ts";
 import { commandLine } from "../remedy.ts";
+import { advise, run } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
 
 /** Reports what the dashboard shows about the containers that are no tasks. */
@@ -11,6 +12,19 @@ export const containersCheck: HostCheck = {
     findWorkloadProblems({ containers, nodes: [], services: [], history: new Map(), current: new Map() }, 0).map(
       ({ code, severity, what, evidence, command }) =>
         cause(code, severity, { what, evidence, remedy: commandLine(command) }),
+    ),
+};
+
+export const recoveryCheck: HostCheck = {
+  name: "recovery",
+  seen: ({ unrecovered }) => `${unrecovered.length} containers wait for their networks`,
+  find: ([, { unrecovered }]) =>
+    unrecovered.map(({ container, reason }) =>
+      cause("WEFT217", "error", {
+        what: `The container ${container} has not got its network back since weftd started`,
+        evidence: [reason],
+        remedy: advise`remove that cause, and weftd's next attempt succeeds. Or run: ${run`docker restart ${container}`}`,
+      }),
     ),
 };
 

@@ -31,7 +31,7 @@ export interface ReadOptions {
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
-  readonly examiner: Pick<NetworkInspector, "claims" | "blockedHosts" | "tableUsage" | "outsideServers">;
+  readonly examiner: Pick<NetworkInspector, "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers">;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */
@@ -96,6 +96,7 @@ export async function readHost(
     runtimes,
     programs: readPrograms(runtimes.find(({ name }) => name === "containerd")?.pid, options.crun()),
     blockedHosts: options.examiner.blockedHosts(),
+    unrecovered: options.examiner.unrecovered(),
     tries: undefined,
     containers: options.containers
       .list()

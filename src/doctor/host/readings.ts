@@ -12,6 +12,8 @@ import type { HostLoad } from "./load.ts";
 export interface HostReadings {
   readonly node: string;
   readonly swarm: SwarmReadings;
+  /** The running containers whose networks could not be set up again after a restart of weftd. */
+  readonly unrecovered: readonly { readonly container: string; readonly reason: string }[];
   /** The containers that are no tasks of services. */
   readonly containers: readonly ContainerFacts[];
   /** Missing if the swarm has no WireGuard tunnels. */

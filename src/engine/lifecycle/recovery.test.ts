@@ -59,7 +59,6 @@ test("recover() removes what this data root left half made, and nothing of anoth
 
 test("a weftd that is stopped while it starts leaves the networks of running containers as they are", async () => {
   const stop = new AbortController();
-  const opened: boolean[] = [];
   const running = {
     id: "one",
     record: { state: { kind: "running", pid: 0 }, sandboxId: "one", spec: { host: { links: [] } } },
@@ -75,9 +74,8 @@ test("a weftd that is stopped while it starts leaves the networks of running con
     directory: { all: () => [running], get: () => running },
     lifecycle: { adoptStreams() {}, async adopt() {}, follow() {} },
     networks: {
-      async openSandbox(_: unknown, signal: AbortSignal) {
+      async recoverSandbox() {
         stop.abort(new Error("weftd stops"));
-        opened.push(signal.aborted);
       },
       recovered: () => assert.fail("nothing may be taken for dead"),
     },
@@ -88,5 +86,4 @@ test("a weftd that is stopped while it starts leaves the networks of running con
   await assert.rejects(recover(context as unknown as Parameters<typeof recover>[0], stop.signal), {
     message: "weftd stops",
   });
-  assert.deepEqual(opened, [false]);
 });

@@ -65,12 +65,8 @@ export async function recover(context: RecoveryContext, signal: AbortSignal): Pr
   return toStart;
 }
 
-/**
- * Opens the sandbox of a running container. This is not cancelled when weftd stops, because a sandbox that cannot be
- * opened is removed.
- */
-function recoverSandbox({ networks, sandboxRequest }: RecoveryContext, container: LiveContainer): Promise<unknown> {
-  return networks.openSandbox(sandboxRequest(container), new AbortController().signal);
+function recoverSandbox({ networks, sandboxRequest }: RecoveryContext, container: LiveContainer): Promise<void> {
+  return networks.recoverSandbox(sandboxRequest(container));
 }
 
 /** Takes over the sandbox of a stopped container if others use it, and closes it otherwise. */
@@ -122,14 +118,11 @@ async function recoverOne(
       lifecycle.adoptStreams(container, "runs");
       const run = container.beginRun();
       await lifecycle.adopt(container, decision);
-      if (container.record.sandboxOwner === undefined) {
-        try {
-          await recoverSandbox(context, container);
-        } catch (error) {
-          context.log.error("a container has lost its network until it restarts", { container: container.id, error });
-        }
+      try {
+        if (container.record.sandboxOwner === undefined) await recoverSandbox(context, container);
+      } finally {
+        lifecycle.follow(container, run);
       }
-      lifecycle.follow(container, run);
       return;
     }
   }

@@ -1,10 +1,10 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
-import type { Kernel, Netns } from "../../kernel/mod.ts";
+import type { Kernel, Netns, Translation } from "../../kernel/mod.ts";
 import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
 import { addressesOf, byReplySource, type Flush, keepingFlows, resetConnections } from "../services/flush-flows.ts";
-import type { ServiceState } from "../services/service-table.ts";
+import type { Backend, ServiceState } from "../services/service-table.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { MeshSandbox } from "./desired.ts";
 import { ipv6Uplink } from "./ipv6-uplink.ts";
@@ -33,8 +33,8 @@ export class MeshFlows implements Disposable {
   /** The sandbox's addresses to which the host forwards clients. */
   readonly #entryAddresses: readonly IpAddress[];
   readonly #programmed: () => Promise<void>;
-  /** The addresses of the backends that keep their flows, by service. */
-  readonly #backends = new Map<string, ReadonlySet<IpAddress>>();
+  /** The backends that keep their flows, by service and address. */
+  readonly #backends = new Map<string, ReadonlyMap<IpAddress, Backend>>();
   #pending: Pending | undefined;
   /** The last call of `cutPending`. What changes during a search shares the next one. */
   #cutting = Promise.resolve();
@@ -50,15 +50,19 @@ export class MeshFlows implements Disposable {
 
   /** Ends UDP flows and unanswered connections to backends that are gone, so that they are balanced again. */
   changed({ serviceId, backends }: ServiceState): void {
-    const now = new Set(keepingFlows(backends).flatMap(({ address, ipv6 }) => (ipv6 ? [address, ipv6] : address)));
-    const lost = this.#backends.get(serviceId)?.difference(now) ?? [];
+    const now = new Map<IpAddress, Backend>();
+    for (const backend of keepingFlows(backends)) {
+      now.set(backend.address, backend);
+      if (backend.ipv6 !== undefined) now.set(backend.ipv6, backend);
+    }
+    const lost = new Set(this.#backends.get(serviceId)?.keys()).difference(now);
     if (now.size === 0) this.#backends.delete(serviceId);
     else this.#backends.set(serviceId, now);
     for (const backend of lost) this.#schedule().backends.add(backend);
   }
 
-  /** Resets TCP connections to a task that is gone, unless another task has its address by now. */
-  abandoned(task: RemoteName): void {
+  /** Resets TCP connections to a task that is gone, unless another task has its address and port by now. */
+  abandoned(task: Pick<RemoteName, "address" | "ipv6">): void {
     for (const address of addressesOf(task)) this.#schedule().abandoned.add(address);
   }
 
@@ -88,7 +92,7 @@ export class MeshFlows implements Disposable {
   async cutForgotten(): Promise<void> {
     await this.#flush({
       isOriginalAddress: (ip) => this.#entryAddresses.includes(ip),
-      isReplySource: (ip) => !this.#isBackend(ip),
+      isTranslation: (flow) => !this.#isServed(flow),
       isHalfOpen: true,
     });
   }
@@ -114,11 +118,14 @@ export class MeshFlows implements Disposable {
         await this.#flush({ protocol: "udp", originalPorts: untranslated, replySource });
     }
     for (const match of byReplySource(backends)) await this.#flush({ ...match, isHalfOpen: true });
-    await resetConnections(this.#flush, abandoned, (ip) => this.#isBackend(ip));
+    await resetConnections(this.#flush, abandoned, (flow) => this.#isServed(flow));
   }
 
-  #isBackend(ip: IpAddress): boolean {
-    return this.#backends.values().some((addresses) => addresses.has(ip));
+  /** A task drops packets for ports that it does not publish, so their clients would never be reset. */
+  #isServed({ backend, port }: Translation): boolean {
+    const hasPort = (task: Backend | undefined) =>
+      task?.ingressPorts.some(({ publishedPort }) => publishedPort === port);
+    return this.#backends.values().some((byAddress) => hasPort(byAddress.get(backend)));
   }
 
   readonly #flush: Flush = (match) =>

@@ -5,7 +5,13 @@ import { EngineError } from "../../base/errors.ts";
 import { type IpAddress, parseCidr, parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { manualTimers } from "../../base/testing-clock.ts";
-import { type FakeKernel, type Kernel, type KernelObject, openFakeKernel } from "../../kernel/mod.ts";
+import {
+  type ConntrackMatch,
+  type FakeKernel,
+  type Kernel,
+  type KernelObject,
+  openFakeKernel,
+} from "../../kernel/mod.ts";
 import { hostTable } from "../firewall/host-table.ts";
 import { InheritedState } from "../inherited-state.ts";
 import type { ServicePort } from "../model.ts";
@@ -15,6 +21,7 @@ import type { OverlayPeer, PeerTable, RemoteName } from "../swarm.ts";
 import { testEndpoint, testNetwork, testRequest } from "../testing.ts";
 import { balancePort, type MeshSandbox } from "./desired.ts";
 import { RoutingMesh } from "./mesh.ts";
+import { MeshFlows } from "./flows.ts";
 import { PortOwners } from "./port-owners.ts";
 import { meshTaskOf, taskObjects } from "./task-desired.ts";
 import { MeshTasks } from "./tasks.ts";
@@ -374,6 +381,21 @@ test("UDP flows that began before a port was published end also if the kernel re
   await advanceInTurns(3000);
   await mesh.settle();
   assert.deepEqual(searched(), new Set(["host", { path: sandbox.path }]));
+});
+
+test("a connection to a lost task is reset although another service's task has got its address", async () => {
+  const matches: ConntrackMatch[] = [];
+  const kernel = { links: () => [], flushConntrack: async (_: unknown, match: ConntrackMatch) => matches.push(match) };
+  using flows = new MeshFlows({ kernel, log: silentLog }, sandbox, async () => {});
+  const services = new ServiceTable();
+  services.watch("n", (service) => flows.changed(service));
+  const lost = record("a", "10.0.0.5");
+  flows.abandoned(lost);
+  services.set("n", "b", record("b", "10.0.0.5", { ingressPorts: [{ ...http, publishedPort: 9090 }] }));
+  await flows.cutPending();
+  const isReset = (port: number) =>
+    matches.some((match) => match.isTranslation?.({ address: sandbox.uplink.address, port, backend: lost.address }));
+  assert.deepEqual([8080, 9090].map(isReset), [true, false]);
 });
 
 test("while an update changes the ports, each leads to the tasks that have it", async () => {

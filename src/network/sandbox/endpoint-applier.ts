@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { messageOf, runAll } from "../../base/errors.ts";
@@ -70,13 +71,16 @@ export class EndpointApplier implements Disposable {
     const changed = next.filter(({ endpoint }) => !isSame(live.applied.get(endpoint.id), endpoint));
     const isNew = live.applied.size === 0 && next.every(({ endpoint }) => live.fresh.has(endpoint.id));
     const isTakenOver = live.applied.size === 0 && stored.length > 0;
-    await catalogue.saveEndpoints(changed.map(({ endpoint }) => endpoint));
+    // Recovery writes only what differs, so that it works on a full disk.
+    const isStored = (endpoint: Endpoint) =>
+      isTakenOver && !live.fresh.has(endpoint.id) && stored.some((one) => isSameRecord(one, endpoint));
+    await catalogue.saveEndpoints(changed.map(({ endpoint }) => endpoint).filter((one) => !isStored(one)));
     crashPoint("endpoint.store");
     const files = containerFiles(this.#deps, { request: live.request, attached: next });
     await this.#deps.policy.enter(next.map(({ endpoint }) => endpoint));
     await this.leave({ live, endpoints: removed }, signal);
     if (live.request.mode === "private") {
-      if (live.objects === undefined) await this.#reconcile(live, namespaceObjects(live.path), signal);
+      await this.claimNamespace(live, signal);
       const [plain, publishing] = [
         changed.filter(({ endpoint }) => endpoint.ports.length === 0),
         changed.filter(({ endpoint }) => endpoint.ports.length > 0),
@@ -112,6 +116,11 @@ export class EndpointApplier implements Disposable {
       this.#names.announce(a, next);
       if (live.fresh.delete(a.endpoint.id)) this.#greet(live, a);
     }
+  }
+
+  async claimNamespace(live: LiveSandbox, signal: AbortSignal): Promise<void> {
+    if (live.request.mode !== "private" || live.objects !== undefined) return;
+    await this.#reconcile(live, namespaceObjects(live.path), signal);
   }
 
   /** Applies the sandbox's own objects again, after its request has changed. */
@@ -255,6 +264,11 @@ function balanced({ id, path }: LiveSandbox, attached: readonly Attached[]): Bal
 
 function udpPortsOf(endpoint: Endpoint | undefined): readonly number[] {
   return (endpoint?.ports ?? []).filter(({ protocol }) => protocol === "udp").map(({ hostPort }) => hostPort);
+}
+
+/** Compares as the store does, which keeps neither the order of fields nor undefined ones. */
+function isSameRecord(a: Endpoint, b: Endpoint): boolean {
+  return isDeepStrictEqual(JSON.parse(JSON.stringify(a)), JSON.parse(JSON.stringify(b)));
 }
 
 function isSame(a: Endpoint | undefined, b: Endpoint): boolean {

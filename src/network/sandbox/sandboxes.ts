@@ -22,6 +22,7 @@ import type { SandboxEndpoints } from "./endpoints.ts";
 import type { Attached } from "./gateway.ts";
 import { attachedOf, isImplicitGateway, type LiveSandbox, newLiveSandbox, withOwner } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
+import { RecoveryRetries } from "./recovery-retries.ts";
 
 interface SandboxesDeps
   extends Pick<
@@ -58,7 +59,9 @@ export class Sandboxes {
   readonly #mutex = new KeyedMutex();
   /** Brings services' settings into the sandboxes of their running tasks. */
   readonly #reconfiguring: KeyedLoop<string>;
+  readonly #recoveries: RecoveryRetries;
   readonly #listening = new DisposableStack();
+  #isStopping = false;
 
   constructor(deps: SandboxesDeps, steps: EndpointSteps) {
     this.#deps = deps;
@@ -66,6 +69,10 @@ export class Sandboxes {
     this.#attachments = steps.attachments;
     this.#endpoints = steps.endpoints;
     this.#applier = steps.applier;
+    this.#recoveries = new RecoveryRetries({
+      ...deps,
+      attempt: (live, signal) => this.#mutex.run(live.id, () => this.#recover(live, signal)),
+    });
     this.#reconfiguring = new KeyedLoop({
       clock: deps.clock,
       apply: (id, signal) => this.#mutex.run(id, () => this.#reconfigure(id, signal)),
@@ -115,11 +122,7 @@ export class Sandboxes {
       const live = this.#enter(request, "container");
       live.request = request;
       try {
-        // Without a default bridge, a container that names no other network has none.
-        const isNoBridge = (term: string) => this.#deps.config.bridgeDisabled && term === "bridge";
-        const requested = request.endpoints.filter(({ network }) => !isNoBridge(network));
-        const resolved = await this.#attachments.resolveAll(live, requested, signal);
-        await this.#applier.settle(live, await this.#endpoints.plan(live, resolved, signal), signal);
+        await this.#build(live, signal);
         return this.#show(live);
       } catch (error) {
         // A sandbox that already existed stays unchanged.
@@ -131,6 +134,36 @@ export class Sandboxes {
         throw error;
       }
     });
+  }
+
+  /** Takes over the sandbox of a running container. A failure undoes nothing, and is retried. */
+  recover(request: SandboxRequest): Promise<void> {
+    return this.#recoveries.start(this.#enter(request, "container"));
+  }
+
+  unrecovered(): ReturnType<RecoveryRetries["failed"]> {
+    return this.#recoveries.failed();
+  }
+
+  async #recover(live: LiveSandbox, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    // The sweep after recovery would remove an unclaimed namespace, and the container could not be found again.
+    await this.#applier.claimNamespace(live, signal);
+    try {
+      await this.#build(live, signal);
+    } catch (error) {
+      const used = new Set(this.#deps.catalogue.endpointsOf(live.id).map(({ attachmentId }) => attachmentId));
+      for (const id of live.attachments.difference(used)) await this.#attachments.detach(live, id);
+      throw error;
+    }
+  }
+
+  async #build(live: LiveSandbox, signal: AbortSignal): Promise<void> {
+    // Without a default bridge, a container that names no other network has none.
+    const isNoBridge = (term: string) => this.#deps.config.bridgeDisabled && term === "bridge";
+    const requested = live.request.endpoints.filter(({ network }) => !isNoBridge(network));
+    const resolved = await this.#attachments.resolveAll(live, requested, signal);
+    await this.#applier.settle(live, await this.#endpoints.plan(live, resolved, signal), signal);
   }
 
   /** Opens this node's own endpoint on a swarm network. On ingress it also has a way to the outside. */
@@ -165,6 +198,7 @@ export class Sandboxes {
   }
 
   close(sandboxId: string, signal: AbortSignal): Promise<void> {
+    this.#recoveries.cancel(sandboxId);
     return this.#mutex.run(sandboxId, () => this.#close(sandboxId, signal));
   }
 
@@ -320,6 +354,12 @@ export class Sandboxes {
     await freed.deliver();
   }
 
+  /** Refuses to open sandboxes from now on, because the parts that they need are about to close. */
+  stop(): void {
+    this.#isStopping = true;
+    this.#recoveries[Symbol.dispose]();
+  }
+
   /**
    * Stops the resolvers; their sockets wait for the next weftd. The kernel keeps everything, so containers continue.
    */
@@ -350,6 +390,7 @@ export class Sandboxes {
   }
 
   #enter(request: SandboxRequest, kind: LiveSandbox["kind"]): LiveSandbox {
+    if (this.#isStopping) throw new EngineError("unavailable", "weftd is stopping");
     const found = this.#live.get(request.sandboxId);
     if (found !== undefined) return found;
     const path = request.mode === "host" ? hostPath() : this.pathOf(request.sandboxId);

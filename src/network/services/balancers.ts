@@ -296,7 +296,7 @@ export class Balancers implements AsyncDisposable {
       await flushFlows(flush, cuts);
       if (hasStaleFlows) await flush({ isHalfOpen: true, isTranslation: (flow) => this.#isStale(client, flow) });
     }
-    await resetConnections(flush, resets, (ip) => this.#isBackend(client, ip));
+    await resetConnections(flush, resets, ({ backend }) => this.#isBackend(client, backend));
   }
 
   /** The result never rejects. */

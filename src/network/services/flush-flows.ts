@@ -1,10 +1,10 @@
 import type { IpAddress } from "../../base/ip.ts";
-import type { Kernel } from "../../kernel/mod.ts";
+import type { ConntrackMatch, Translation } from "../../kernel/mod.ts";
 import type { RemoteName } from "../swarm.ts";
 import type { Backend } from "./service-table.ts";
 
 /** Deletes the matching entries of one namespace's connection tracking. */
-export type Flush = (match: Parameters<Kernel["flushConntrack"]>[1]) => Promise<unknown>;
+export type Flush = (match: ConntrackMatch) => Promise<unknown>;
 
 /** Up to this many backends, the kernel filters the connection table for each. For more it is read once. */
 const maxFilteredDumps = 4;
@@ -38,22 +38,19 @@ export function byReplySource(backends: ReadonlySet<IpAddress>) {
  * Ends translated TCP connections to tasks that are gone, which will never close them. Sockets in this namespace
  * fail at once. Other clients are reset by whoever gets their next packet.
  *
- * @param isBackend whether another task has the address by now. That can change during the search.
+ * @param isServed whether another task has the address by now, and takes such connections. That can change during the search.
  */
 export async function resetConnections(
   flush: Flush,
   tasks: ReadonlySet<IpAddress>,
-  isBackend: (ip: IpAddress) => boolean,
+  isServed: (connection: Translation) => boolean,
 ): Promise<void> {
-  const gone = new Set([...tasks].filter((ip) => !isBackend(ip)));
-  const isOriginalAddress = (ip: IpAddress) => !gone.has(ip);
-  const isReplySource = (ip: IpAddress) => gone.has(ip) && !isBackend(ip);
-  for (const match of byReplySource(gone)) {
-    await flush({ ...match, protocol: "tcp", isOriginalAddress, isReplySource, abortsSockets: true });
-  }
+  const isTranslation = (connection: Translation) => !tasks.has(connection.address) && !isServed(connection);
+  for (const match of byReplySource(tasks))
+    await flush({ ...match, protocol: "tcp", isTranslation, abortsSockets: true });
 }
 
 /** A task's addresses in both families. */
-export function addressesOf({ address, ipv6 }: RemoteName): readonly IpAddress[] {
+export function addressesOf({ address, ipv6 }: Pick<RemoteName, "address" | "ipv6">): readonly IpAddress[] {
   return ipv6 === undefined ? [address] : [address, ipv6.address];
 }

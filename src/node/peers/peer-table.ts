@@ -165,13 +165,19 @@ class GossipPeerTable implements NodePeerTable {
     });
   }
 
-  watchAbandoned(networkId: string, listener: (name: RemoteName) => void): Disposable {
+  watchAbandoned(networkId: string, listener: (endpoint: Pick<RemoteName, "endpointId" | "address" | "ipv6">) => void): Disposable {
     const report = (isGone: (name: RemoteName) => boolean) => (record: RemoteRecord) => {
       const name = record.networkId === networkId && record.table === nameTable ? this.#decodedName(record) : undefined;
       if (name !== undefined && isGone(name)) listener(name);
     };
     const stack = new DisposableStack();
     stack.use(this.#records.abandoned.listen(report(() => true)));
+    // A name that was hidden when this daemon restarted is forgotten, so only its peer record is left to end.
+    const reportPeer = (record: RemoteRecord) => {
+      const peer = record.networkId === networkId && record.table === peerTable ? this.#decodedPeer(record) : undefined;
+      if (peer?.owner?.kind === "service") listener({ endpointId: peer.endpointId, address: peer.address.address });
+    };
+    stack.use(this.#records.abandoned.listen(reportPeer));
     // Weft withdraws a task's name when it removes the task's interface. dockerd may do so earlier.
     stack.use(this.#records.withdrawn.listen(report(({ isWeft, serviceId }) => isWeft && serviceId !== "")));
     return stack;

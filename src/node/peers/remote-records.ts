@@ -184,6 +184,7 @@ export class RemoteRecords {
     table.live.delete(key);
     if (facts === undefined || host === undefined) {
       this.#emit(record, undefined);
+      this.abandoned.emit(record);
       return undefined;
     }
     const retained: Retained = { ...facts, record, host, state: "answering" };

@@ -95,6 +95,7 @@ export class ServiceTasks {
   /** The messages that came while an earlier one was stored, as one. */
   #queued: AssignmentsMessage | undefined;
   #taking: Promise<void> = Promise.resolve();
+  readonly #released = new AbortController();
   #isSwept = false;
   #isLeaving = false;
   readonly #ended = new Condition();
@@ -153,6 +154,11 @@ export class ServiceTasks {
     this.#isLeaving = true;
     await withSignal(Promise.all([this.#ready, this.#taking]), signal);
     await withSignal(Promise.all([...this.#runners.values()].map((runner) => runner.stopWithHost())), signal);
+  }
+
+  /** Leaves the tasks as they are, for the next weftd. */
+  release(): void {
+    this.#released.abort(new Error("weftd is stopping"));
   }
 
   /** Called when the node stays after all. Ask the manager for its tasks again. */
@@ -260,7 +266,8 @@ export class ServiceTasks {
     const { scope, records, log, onEnd } = this.#options;
     const { id } = runner.task;
     this.#runners.set(id, runner);
-    scope.run(`task-${id}`, async (signal) => {
+    scope.run(`task-${id}`, async (closed) => {
+      const signal = AbortSignal.any([closed, this.#released.signal]);
       try {
         await runner.run(signal);
         // This does not wait for the store's response, which may be an error. A later assignment is another run.

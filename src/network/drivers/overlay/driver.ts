@@ -41,6 +41,7 @@ export interface OverlayDeps {
   readonly policy?: OverlayPolicy;
   /** Called when a remote endpoint comes or changes; with undefined when it goes, or its network does. */
   readonly onPeer?: (network: Network, endpointId: string, peer: OverlayPeer | undefined) => void;
+  readonly hasStoredEndpoints?: (networkId: string) => boolean;
   readonly inherited: Pick<InheritedState, "whenSweepable">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath" | "hasTunnels">;
   /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
@@ -80,6 +81,8 @@ interface Installed {
   readonly announcing: Map<string, Disposable>;
   /** Records of this host's endpoints, as published but without `hostMac`. */
   readonly published: Map<string, OverlayPeer>;
+  /** Set during recovery, while running containers may use the namespace although they have not joined again. */
+  awaitsEndpoints: boolean;
   /** Whether this process has created its namespace. */
   isUp: boolean;
   /** The local end of its tunnels while peers are programmed. After an interrupted change it stays undefined. */
@@ -135,6 +138,11 @@ class Overlays implements OverlayDriver {
   }
 
   async recovered(): Promise<void> {
+    for (const [id, installed] of this.#installed) {
+      if (!installed.awaitsEndpoints) continue;
+      installed.awaitsEndpoints = false;
+      await this.#mutex.run(id, () => this.#takeDownIfUnused(installed, this.#closed.signal));
+    }
     await this.#encryption.recovered();
     await this.direct.recovered();
   }
@@ -230,6 +238,7 @@ class Overlays implements OverlayDriver {
       watch,
       announcing: new Map(),
       published: new Map(),
+      awaitsEndpoints: !this.#encryption.isRecovered && this.#deps.hasStoredEndpoints?.(network.id) === true,
       isUp: false,
       dataPath: undefined,
       sweeping,
@@ -323,7 +332,7 @@ class Overlays implements OverlayDriver {
         crashPoint("overlay.endpoint");
       } catch (error) {
         // A failed endpoint must not keep an unused namespace.
-        if (installed.peers.localCount === 0) await this.#takeDown(installed, signal);
+        await this.#takeDownIfUnused(installed, signal);
         throw error;
       }
       // The endpoint is announced at once, because other hosts are waiting for it.
@@ -352,7 +361,7 @@ class Overlays implements OverlayDriver {
       installed.announcing.get(endpoint.id)?.[Symbol.dispose]();
       installed.announcing.delete(endpoint.id);
       this.#mark(installed, installed.peers.deleteLocal(endpoint.id));
-      if (installed.peers.localCount === 0) await this.#takeDown(installed, signal);
+      await this.#takeDownIfUnused(installed, signal);
     });
   }
 
@@ -406,10 +415,11 @@ class Overlays implements OverlayDriver {
     await installed.security?.stop();
   }
 
-  /**
-   * Removes the network's objects, but only a namespace that this process has created. During recovery an endpoint may
-   * leave before another has joined, and the namespace still belongs to that one. What is left is swept later.
-   */
+  async #takeDownIfUnused(installed: Installed, signal: AbortSignal): Promise<void> {
+    if (installed.peers.localCount === 0 && !installed.awaitsEndpoints) await this.#takeDown(installed, signal);
+  }
+
+  /** Removes the network's objects, but only a namespace that this process has brought up. What is left is swept later. */
   async #takeDown(installed: Installed, signal: AbortSignal): Promise<void> {
     if (!installed.isUp) return;
     const { kernel, netnsDirectory } = this.#deps;
@@ -461,6 +471,7 @@ class Overlays implements OverlayDriver {
     throw new EngineError("unavailable", message);
   }
 
+  /** The networks stay known: a container that is just starting or ending must not count as the last one on them. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new Error("closed"));
     for (const installed of this.#installed.values()) {
@@ -471,7 +482,6 @@ class Overlays implements OverlayDriver {
     }
     await this.direct[Symbol.asyncDispose]();
     await this.#encryption[Symbol.asyncDispose]();
-    this.#installed.clear();
   }
 }
 
