@@ -1,9 +1,9 @@
 import querystring from "node:querystring";
 
 /** The arguments of ssh for `ssh://USER@HOST:PORT`, as the docker command passes them. A command may follow. */
-export function sshArguments({ hostname, port, username }: URL): readonly string[] {
+export function sshArguments({ hostname, port, username }: URL, connectSeconds = 30): readonly string[] {
   return [
-    ...["-o", "ConnectTimeout=30", "-T"],
+    ...["-o", `ConnectTimeout=${connectSeconds}`, "-T"],
     ...(username === "" ? [] : ["-l", querystring.unescape(username)]),
     ...(port === "" ? [] : ["-p", port]),
     ...["--", hostname.replace(/^\[(.*)\]$/, "$1")],

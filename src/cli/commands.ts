@@ -5,6 +5,7 @@ import { backupCommands } from "./backup.ts";
 import { swarmBackupCommands, volumeRestoreCommand } from "./backups.ts";
 import { bugReportCommand } from "./bugreport.ts";
 import { type Command, columns, quotedWord } from "./command.ts";
+import { connectCommand } from "./connect.ts";
 import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
 import { demoCommands } from "./demo.ts";
@@ -43,7 +44,7 @@ interface Section {
 
 /** The commands by what an operator wants to do, in the order of `weft help`. */
 export const sections: readonly Section[] = [
-  { title: "Set up servers", commands: [setupCommand] },
+  { title: "Set up servers", commands: [setupCommand, connectCommand] },
   { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { title: "Back up a swarm", commands: swarmBackupCommands },
   { title: "Back up a host", commands: backupCommands },

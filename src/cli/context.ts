@@ -10,11 +10,25 @@ import { getOwn } from "../base/records.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
+/** The swarm behind a context of `weft setup` or `weft connect`. */
+export interface KnownSwarm {
+  readonly context: string;
+  readonly id: string;
+  /** As `ssh://USER@HOST`. The context's own host is one of them. */
+  readonly managers: readonly string[];
+}
+
+/** The description is the only field of a context that the docker command lets others set. */
+export function describeSwarm({ id, managers }: Omit<KnownSwarm, "context">): string {
+  return `Weft swarm ${id}: ${managers.join(" ")}`;
+}
+
 /** The address of a daemon as the user has configured it. */
 export interface DaemonAddress {
   readonly address: string;
   /** The setting that the address comes from, for messages. */
   readonly source: string;
+  readonly swarm?: KnownSwarm;
   readonly tls?: {
     /** The directory of `ca.pem`, `cert.pem` and `key.pem`. */
     readonly directory: string;
@@ -58,7 +72,12 @@ function named(name: string, environment: Environment): DaemonAddress | undefine
   const directory = join(contexts, "tls", id, "docker");
   const tls = { directory, isVerified: isTrusted !== true, hasOwnAuthority: existsSync(join(directory, "ca.pem")) };
   const isTls = existsSync(directory) || isTrusted === true;
-  return { address, source: `the host of the context "${name}"`, ...(isTls && { tls }) };
+  const { Description: description } = objectAt(found, "Metadata");
+  const [, swarmId = "", list = ""] =
+    /^Weft swarm (\w+): (.*)$/.exec(typeof description === "string" ? description : "") ?? [];
+  const managers = list.split(" ").filter((url) => url.startsWith("ssh://"));
+  const swarm = managers.includes(address) && { context: name, id: swarmId, managers };
+  return { address, source: `the host of the context "${name}"`, ...(swarm && { swarm }), ...(isTls && { tls }) };
 }
 
 function directoryOf(environment: Environment): string {

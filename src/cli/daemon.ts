@@ -5,10 +5,13 @@ import { pipeline } from "node:stream/promises";
 import { setTimeout } from "node:timers/promises";
 import { EngineError, messageOf, toErrorCode } from "../base/errors.ts";
 import { allVisible, visible } from "../base/foreign-text.ts";
+import { valueFor } from "../base/groups.ts";
 import { installation } from "../base/installation.ts";
 import { parseJsonObject } from "../base/json.ts";
+import { chooseManager, type ManagerInfo } from "./choose-manager.ts";
 import type { Environment } from "./context.ts";
 import { type Endpoint, endpointOf } from "./endpoint.ts";
+import { withSharedLogins } from "./ssh-sharing.ts";
 
 export const responseTimeoutMs = 30_000;
 const retryMs = 100;
@@ -44,7 +47,51 @@ export async function sendToDaemon(
   environment: Environment,
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
-  return await sendToEndpoint(wanted, endpointOf(environment), signal);
+  const endpoint = await reach(wanted, environment, signal);
+  return await forgettingLogin(environment, sendToEndpoint(wanted, endpoint, signal));
+}
+
+/** These save or replace the state of one host, so no other may stand in for it. */
+const hostStatePaths = /^\/weft\/(backup|restore)\b/;
+
+/** The daemon that this process has logged in to, by the configured one. */
+const logins = new Map<string, Promise<Endpoint>>();
+
+/** Finds the daemon for a request. Over ssh one request goes first, so that the others can share its login. */
+async function reach(
+  wanted: Pick<DaemonRequest, "path" | "timeoutMs">,
+  environment: Environment,
+  signal: AbortSignal,
+): Promise<Endpoint> {
+  const own = endpointOf(environment);
+  if (!own.name.startsWith("ssh://") || hostStatePaths.test(wanted.path)) return own;
+  const timeoutMs = wanted.timeoutMs || 2 * responseTimeoutMs;
+  const get = (path: string, at: Endpoint) => sendToEndpoint({ path, timeoutMs }, at, signal);
+  const readInfo = async (at: Endpoint) => (await responseOf(await get("/info", at))) as ManagerInfo;
+  const logIn = async () => {
+    const { swarm } = own;
+    if (swarm !== undefined && swarm.managers.length > 1) return await chooseManager(own, { swarm, readInfo }, signal);
+    await textOf(await get("/_ping", own));
+    return own;
+  };
+  return await forgettingLogin(environment, valueFor(logins, own.name, logIn));
+}
+
+/** After a failure the next request looks for a manager again. The failed one is not repeated, because it may have run. */
+async function forgettingLogin<Result>(environment: Environment, request: Promise<Result>): Promise<Result> {
+  try {
+    return await request;
+  } catch (error) {
+    if (!(error instanceof EngineError) || error.code === "unavailable") logins.delete(endpointOf(environment).name);
+    throw error;
+  }
+}
+
+/** The environment in which the docker command uses the same manager and the same login as this process. */
+export async function dockerEnvironment(environment: Environment, signal: AbortSignal): Promise<Environment> {
+  const { name } = await reach({ path: "/build" }, environment, signal);
+  const other = name !== endpointOf(environment).name && { DOCKER_HOST: name, DOCKER_CONTEXT: undefined };
+  return withSharedLogins({ ...environment, ...other });
 }
 
 export async function sendToEndpoint(
@@ -64,14 +111,14 @@ export async function sendToEndpoint(
  * Sends a POST that turns its connection into a byte stream, as `docker attach` does. `signal` also closes the stream.
  * @throws {EngineError} with the daemon's message.
  */
-export function upgradeAtDaemon(
+export async function upgradeAtDaemon(
   path: string,
   environment: Environment,
   signal: AbortSignal,
   json?: object,
 ): Promise<Socket> {
-  const endpoint = endpointOf(environment);
-  return new Promise((resolve, reject) => {
+  const endpoint = await reach({ path }, environment, signal);
+  const upgrading = new Promise<Socket>((resolve, reject) => {
     const body = json === undefined ? "" : JSON.stringify(json);
     const type = json && { "content-type": "application/json" };
     const headers = { connection: "Upgrade", upgrade: "tcp", "content-length": Buffer.byteLength(body), ...type };
@@ -86,6 +133,7 @@ export function upgradeAtDaemon(
     request.on("error", (error) => reject(unreachable(endpoint, error)));
     request.end(body);
   });
+  return await forgettingLogin(environment, upgrading);
 }
 
 function unreachable(endpoint: Endpoint, cause: unknown): EngineError {
@@ -167,7 +215,9 @@ export async function restartOf(
   const end = performance.now() + timeoutMs;
   for (;;) {
     try {
-      await callDaemon("/info", environment, signal);
+      await textOf(
+        await sendToEndpoint({ path: "/info", timeoutMs: responseTimeoutMs }, endpointOf(environment), signal),
+      );
       return;
     } catch (error) {
       if (signal.aborted || performance.now() > end) throw error;

@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { visible } from "../base/foreign-text.ts";
 import type { ComposeOptions, DockerApi } from "../deploy/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
+import { dockerEnvironment } from "./daemon.ts";
 import { dockerApi } from "./docker-api.ts";
 import { endpointOf } from "./endpoint.ts";
 import { partsOf } from "./option-values.ts";
@@ -48,7 +49,8 @@ export async function openProject(given: ParsedArguments, named: readonly string
     async build(services: readonly string[], { isLocked }: { readonly isLocked: boolean }) {
       if (services.length === 0) return;
       await using _lock = isLocked ? undefined : await lockStack(project.name, reportToStderr, signal);
-      await deploy.buildImages(services, compose, signal);
+      const environment = await dockerEnvironment(compose.environment, signal);
+      await deploy.buildImages(services, { ...compose, environment }, signal);
     },
     async translate(api: DockerApi, { isOneOff = false } = {}) {
       const swarm = await deploy.observeSwarm(api, project.name);

@@ -7,7 +7,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { rootCertificates } from "node:tls";
 import { needsProgram } from "../base/testing-programs.ts";
-import { callDaemon, sendToDaemon } from "./daemon.ts";
+import { describeSwarm } from "./context.ts";
+import { callDaemon, dockerEnvironment, sendToDaemon } from "./daemon.ts";
 import { endpointOf } from "./endpoint.ts";
 
 const { signal } = new AbortController();
@@ -67,7 +68,10 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
     // This script takes the place of ssh and of the docker command on the other host.
     const ssh = join(directory, "ssh");
     const relay = `const s = require("net").connect("${socket}"); process.stdin.pipe(s).pipe(process.stdout)`;
-    await writeFile(ssh, `#!/bin/sh\necho "$@" >'${directory}/said'\nexec '${process.execPath}' -e '${relay}'\n`);
+    await writeFile(
+      ssh,
+      `#!/bin/sh\n[ "$1" != -G ] || exit 0\necho "$@" >'${directory}/said'\nexec '${process.execPath}' -e '${relay}'\n`,
+    );
     await chmod(ssh, 0o755);
     const { PATH } = process.env;
     process.env["PATH"] = `${directory}:${PATH}`;
@@ -77,7 +81,7 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
       const output = "-l me -p 2222 -- host1 docker --host 'unix:///run/it'\\''s;id/$x.sock' system dial-stdio\n";
       assert.equal((await readFile(`${directory}/said`, "utf8")).replace(/^.*-T /, ""), output);
       const other = { DOCKER_HOST: "ssh://me@host2" };
-      await writeFile(ssh, "#!/bin/sh\nexec sleep 600\n");
+      await writeFile(ssh, '#!/bin/sh\n[ "$1" = -G ] || exec sleep 600\n');
       await assert.rejects(sendToDaemon({ path: "/info", timeoutMs: 50 }, other, signal), /no answer in 0.05 s/);
       await writeFile(ssh, "#!/bin/sh\nexit 255\n");
       await assert.rejects(callDaemon("/info", other, signal), /Cannot reach weftd at ssh:\/\/me@host2: ssh exited/);
@@ -88,3 +92,41 @@ test("a daemon is reached by ssh, through the docker command over there", () =>
       server.close();
     }
   }));
+
+test("another manager of the same swarm stands in for the context's host", needsProgram("docker"), (t) =>
+  withDirectory(async (directory) => {
+    await using stack = new AsyncDisposableStack();
+    for (const [Name, ID] of [
+      ["reused", "staging"],
+      ["alive", "shop"],
+    ]) {
+      const info = JSON.stringify({ Name, Swarm: { ControlAvailable: true, Cluster: { ID } } });
+      const server = stack.use(createServer((_, response) => response.end(info)));
+      await new Promise<void>((resolve) => server.listen(`${directory}/${Name}`, resolve));
+    }
+    const relay = 'process.stdin.pipe(require("net").connect(process.argv[1])).pipe(process.stdout)';
+    const script = `[ "$1" != -G ] || exit 0; until [ "$1" = -- ]; do shift; done
+      cd '${directory}'; [ -e "$2" ] && exec '${process.execPath}' -e '${relay}' "./$2"`;
+    await writeFile(`${directory}/ssh`, `#!/bin/sh\n${script}`, { mode: 0o755 });
+    const { PATH } = process.env;
+    process.env["PATH"] = `${directory}:${PATH}`;
+    stack.defer(() => void Object.assign(process.env, { PATH }));
+    const description = describeSwarm({ id: "shop", managers: ["ssh://dead", "ssh://reused", "ssh://alive"] });
+    const environment = { DOCKER_CONFIG: directory, DOCKER_CONTEXT: "shop" };
+    const run = (line: string) =>
+      execFileSync("sh", ["-c", line], { env: { PATH, DOCKER_CONFIG: directory }, stdio: "pipe" });
+    run(`docker context create shop --docker host=ssh://dead --description '${description}'`);
+
+    const warnings = t.mock.method(process.stderr, "write", () => true);
+    const responses = await Promise.all([1, 2].map(() => callDaemon("/info", environment, signal)));
+    assert.partialDeepStrictEqual(responses, [{ Name: "alive" }, { Name: "alive" }]);
+    assert.equal((await dockerEnvironment(environment, signal))["DOCKER_HOST"], "ssh://alive");
+    assert.equal(warnings.mock.callCount(), 1);
+    await assert.rejects(callDaemon("/weft/restore", environment, signal), /Cannot reach weftd at ssh:\/\/dead/);
+
+    run(String(warnings.mock.calls[0]?.arguments[0]).replace(/.* run: /, ""));
+    assert.partialDeepStrictEqual(endpointOf(environment), { name: "ssh://alive", swarm: { id: "shop" } });
+    run("docker context update shop --docker host=ssh://unrelated");
+    assert.equal(endpointOf(environment).swarm, undefined);
+  }),
+);

@@ -6,11 +6,13 @@ import { join } from "node:path";
 import querystring from "node:querystring";
 import type { SecureContextOptions } from "node:tls";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { valueFor } from "../base/groups.ts";
 import { installation } from "../base/installation.ts";
 import { quoteForShell, sshArguments } from "../base/ssh.ts";
 import { hostPaths, permittedSocket } from "../host/socket/mod.ts";
 import { CommandSocket } from "./command-socket.ts";
-import { contextIn, currentContext, type DaemonAddress, type Environment } from "./context.ts";
+import { contextIn, currentContext, type DaemonAddress, type Environment, type KnownSwarm } from "./context.ts";
+import { sharingOptions } from "./ssh-sharing.ts";
 
 /** The address of a daemon, and how to connect to it. */
 export interface Endpoint {
@@ -18,6 +20,7 @@ export interface Endpoint {
   readonly name: string;
   /** The path of a unix socket or a named pipe. */
   readonly socketPath?: string;
+  readonly swarm?: KnownSwarm | undefined;
   /** Sends a request. The connection stays open until either side ends it. */
   readonly request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void) => ClientRequest;
 }
@@ -55,11 +58,11 @@ function addressInVariables(environment: Environment): DaemonAddress | undefined
   return { address, source: "DOCKER_HOST", ...(isTls && { tls }) };
 }
 
-function endpointAt({ address, source, tls }: DaemonAddress): Endpoint {
+export function endpointAt({ address, source, tls, swarm }: DaemonAddress): Endpoint {
   const [, path] = /^(?:unix|npipe):\/\/(.*)$/.exec(address) ?? [];
   if (path !== undefined) return socketAt(path);
   const url = URL.canParse(address) ? new URL(address) : undefined;
-  if (url?.protocol === "ssh:" && url.hostname !== "" && url.password === "") return overSsh(url);
+  if (url?.protocol === "ssh:" && url.hostname !== "" && url.password === "") return overSsh(url, swarm);
   if (url?.protocol !== "tcp:") {
     const known = "unix://PATH, tcp://HOST:PORT or ssh://USER@HOST";
     throw new EngineError("invalid", `${source} is "${address}": expected ${known}`);
@@ -81,22 +84,43 @@ function withoutBrackets(hostname: string): string {
 }
 
 /** Connects by ssh as the docker command does: the docker command on the other host connects to its daemon. */
-function overSsh(url: URL): Endpoint {
+function overSsh(url: URL, swarm: KnownSwarm | undefined): Endpoint {
   const path = querystring.unescape(url.pathname);
   const socket = path.length > 1 ? ["--host", quoteForShell(`unix://${path}`)] : [];
-  return sshEndpoint(url.href, [...sshArguments(url), "docker", ...socket, "system", "dial-stdio"]);
+  const login = sshArguments(url, (swarm?.managers.length ?? 0) > 1 ? failoverSeconds : undefined);
+  const args = [...login, "docker", ...socket, "system", "dial-stdio"];
+  return { ...sshEndpoint(url.href, args, () => sharingOptions(login)), swarm };
 }
 
-/** Each connection is a login, so a command's requests to one address share the idle ones. */
-const sshAgents = new Map<string, http.Agent>();
+/** How long ssh tries to connect to a manager if there are others. */
+const failoverSeconds = 10;
+
+/** A command's requests to one address share the idle connections. */
+const sshAgents = new Map<string, Readonly<Record<"calls" | "streams", http.Agent>>>();
 
 /** A daemon that is at the input and output of ssh with these arguments. */
-export function sshEndpoint(name: string, args: readonly string[]): Endpoint {
-  const key = JSON.stringify(args);
-  const agent = sshAgents.get(key) ?? new http.Agent({ keepAlive: true });
-  sshAgents.set(key, agent);
+export function sshEndpoint(
+  name: string,
+  args: readonly string[],
+  findOptions: () => readonly string[] = () => [],
+): Endpoint {
+  const agentsOf = () =>
+    valueFor(sshAgents, JSON.stringify(args), () => {
+      const all = [...findOptions(), ...args];
+      // sshd allows ten sessions for a login, and a build needs several. Streams cannot wait for each other.
+      return { calls: sshAgent(all, { maxSockets: 3 }), streams: sshAgent(all, { maxFreeSockets: 1 }) };
+    });
+  return {
+    name,
+    request: (wanted, onResponse) =>
+      http.request({ ...wanted, agent: agentsOf()[wanted.timeout ? "calls" : "streams"] }, onResponse),
+  };
+}
+
+function sshAgent(args: readonly string[], limits: http.AgentOptions): http.Agent {
+  const agent = new http.Agent({ keepAlive: true, ...limits });
   agent.createConnection = () => new CommandSocket("ssh", args);
-  return { name, request: (wanted, onResponse) => http.request({ ...wanted, agent }, onResponse) };
+  return agent;
 }
 
 const socketAt = (socketPath: string) => ({ ...plain(socketPath, { socketPath }), socketPath });

@@ -1,15 +1,26 @@
-// The docker context by which this computer reaches the swarm after `weft setup`.
+// The docker context by which this computer reaches the swarm after `weft setup` or `weft connect`.
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { hasCode, messageOf } from "../base/errors.ts";
 import type { Target } from "../setup/mod.ts";
-import { contextIn } from "./context.ts";
+import type { Command } from "./command.ts";
+import { contextIn, currentContext, describeSwarm } from "./context.ts";
 import { callDaemon } from "./daemon.ts";
 import { endpointOf } from "./endpoint.ts";
+
+export const contextOption = {
+  context: {
+    value: "NAME",
+    about: "the docker context to create (default: weft- and the first host)",
+    takes: { expected: "two or more letters, digits or _.+-", fits: (text) => /^[^\W_][\w.+-]+$/.test(text) },
+  },
+} satisfies Command["options"];
 
 export interface SwarmContext {
   readonly name: string;
   readonly url: string;
+  /** The hosts that it knows now, beginning with its own. */
+  readonly managers: readonly string[];
   readonly state: "exists" | "missing" | "without-docker";
 }
 
@@ -27,15 +38,29 @@ function succeeds(...args: readonly string[]): Promise<boolean> {
 /** @throws if a context of that name leads to none of the hosts. */
 export async function observeContext(
   [first, ...others]: readonly [Target, ...Target[]],
-  name = `weft-${first.name.replace(/[^\w.-]+/g, "-")}`,
+  name = defaultName(first),
 ): Promise<SwarmContext> {
   try {
-    const url = contextIn({ ...process.env, DOCKER_CONTEXT: name })?.address ?? "this computer";
-    if ([first, ...others].some((target) => target.url === url)) return { name, url, state: "exists" };
+    const { address: url = "this computer", swarm } = contextIn({ ...process.env, DOCKER_CONTEXT: name }) ?? {};
+    const managers = [...new Set([url, ...(swarm?.managers ?? [])])];
+    const named = managers.find((known) => [first, ...others].some((target) => target.url === known));
+    if (named !== undefined) return { name, url: named, managers, state: "exists" };
     throw new Error(`the docker context ${name} exists, and leads to ${url}: choose another name with --context`);
   } catch (error) {
     if (!hasCode(error, "not-found")) throw error;
-    return { name, url: first.url, state: (await succeeds("--version")) ? "missing" : "without-docker" };
+    return { name, url: first.url, managers: [], state: (await succeeds("--version")) ? "missing" : "without-docker" };
+  }
+}
+
+/** The current context stays in use when its first server has died and another manager is named first. */
+function defaultName({ name, url }: Target): string {
+  const fresh = `weft-${name.replace(/[^\w.-]+/g, "-")}`;
+  try {
+    const swarm = currentContext(process.env)?.swarm;
+    return swarm?.managers.includes(url) ? swarm.context : fresh;
+  } catch (error) {
+    if (hasCode(error, "not-found")) return fresh;
+    throw error;
   }
 }
 
@@ -47,9 +72,33 @@ export function checkUnused({ name, state }: SwarmContext): void {
   );
 }
 
-export async function createContext({ name, url }: SwarmContext): Promise<void> {
-  await docker("context", "create", name, "--description", "A Weft swarm", "--docker", `host=${url}`);
-  await docker("context", "use", name);
+/** The row of the plan; undefined if the context stays as it is. */
+export function describeChange(
+  { name, url, state, managers: known }: SwarmContext,
+  managers: readonly string[],
+): string | undefined {
+  if (state === "missing") return `create the docker context ${name}, and use it`;
+  if (state === "without-docker" || (known[0] === url && managers.every((one) => known.includes(one))))
+    return undefined;
+  return `point the docker context ${name} at ${[...new Set([url, ...managers])].join(", ")}`;
+}
+
+/** Adds the managers to those that the context knows. A new context becomes the current one. */
+export async function saveContext(
+  { name, url, state, managers: known }: SwarmContext,
+  { id, managers }: { readonly id: string; readonly managers: readonly string[] },
+): Promise<void> {
+  const description = describeSwarm({ id, managers: [...new Set([url, ...managers, ...known])] });
+  await docker(
+    "context",
+    state === "exists" ? "update" : "create",
+    name,
+    "--description",
+    description,
+    "--docker",
+    `host=${url}`,
+  );
+  if (state !== "exists") await docker("context", "use", name);
 }
 
 /** The assignment that a command needs in front of it to reach the swarm; empty if it goes there anyway. */

@@ -8,7 +8,15 @@ import { formatFinding } from "./doctor-report.ts";
 import { sshEndpoint } from "./endpoint.ts";
 import { settingsOf } from "./http.ts";
 import { print, printLine, table, warn } from "./output.ts";
-import { checkUnused, createContext, findClientProblems, observeContext, variableFor } from "./setup-context.ts";
+import {
+  checkUnused,
+  contextOption,
+  describeChange,
+  findClientProblems,
+  observeContext,
+  saveContext,
+  variableFor,
+} from "./setup-context.ts";
 import { withTermination } from "./termination.ts";
 import { noTimeout } from "./weft-api.ts";
 
@@ -34,11 +42,7 @@ For an existing swarm, name one of its managers first. Users other than root nee
     "ca-root": { value: "FILE", about: "the root certificate for connecting to it", requires: ["ca"] },
     packages: { value: "DIRECTORY", about: "the files of a release, or of 'weft package' (default dist)" },
     reinstall: { about: "also upgrade hosts that have the packages' version, as for a new build" },
-    context: {
-      value: "NAME",
-      about: "the docker context to create (default: weft- and the first host)",
-      takes: { expected: "two or more letters, digits or _.+-", fits: (text) => /^[^\W_][\w.+-]+$/.test(text) },
-    },
+    ...contextOption,
     "dry-run": { about: "show the plan; change nothing" },
     json: { about: "print JSON", requires: ["dry-run"] },
     yes: { short: "y", about: "do not ask before applying the plan" },
@@ -69,11 +73,12 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
     remotes.set(await setup.observeHost(remote, packages), remote);
   }
   const swarm = await setup.observeSwarm(manager, firstHost);
-  const { steps, notes, warnings } = setup.planSetup({ hosts: [...remotes.keys()], swarm }, wanted);
+  const { steps, notes, warnings, managers } = setup.planSetup({ hosts: [...remotes.keys()], swarm }, wanted);
   if (swarm === undefined) checkUnused(context);
 
   const rows = steps.map(setup.describeStep);
-  if (context.state === "missing") rows.push(["here", `create the docker context ${context.name}, and use it`]);
+  const contextChange = describeChange(context, managers);
+  if (contextChange !== undefined) rows.push(["here", contextChange]);
   printPlan({ rows, notes }, given);
   if (rows.length > 0 || has("dry-run")) for (const warning of warnings) warn(warning);
   if (has("dry-run")) return 0;
@@ -84,7 +89,9 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
     const onStep = (step: setup.Step) =>
       printLine(`[${steps.indexOf(step) + 1}/${steps.length}] ${setup.describeStep(step).join(": ")}`);
     await setup.applySteps(steps, { ...options, onStep }, signal);
-    if (context.state === "missing") await createContext(context);
+    if (contextChange !== undefined) {
+      await saveContext(context, { id: (await manager.call<{ ID: string }>("/swarm")).ID, managers });
+    }
     await runDoctor([...remotes.values()], options, signal);
     if (has("email")) await setup.awaitProxies(options, signal);
   } catch (cause) {

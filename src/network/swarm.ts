@@ -129,7 +129,10 @@ export interface PeerTable {
    * Reports endpoints that will never close the connections that they still have: those of a lost host, and tasks of
    * any Weft node that have ended, whose last packets may have been lost.
    */
-  watchAbandoned?(networkId: string, listener: (endpoint: Pick<RemoteName, "endpointId" | "address" | "ipv6">) => void): Disposable;
+  watchAbandoned?(
+    networkId: string,
+    listener: (endpoint: Pick<RemoteName, "endpointId" | "address" | "ipv6">) => void,
+  ): Disposable;
   peers(networkId: string): readonly { readonly name: string; readonly address: IpAddress }[];
   /** compat: with a cluster store, `network inspect` shows the containers of all hosts. */
   containers?(networkId: string): readonly (OverlayPeer & { readonly name: string })[];

@@ -37,6 +37,10 @@ export function swarmAddressOf({ engine }: Host): IpAddress | undefined {
   return engine.kind === "running" ? tryParseIp(engine.swarm.NodeAddr) : undefined;
 }
 
+export function hasIpv4({ addresses }: Host): boolean {
+  return addresses.some(({ link }) => !localLinks.test(link));
+}
+
 export function publicAddressOf({ addresses }: Host): IpAddress | undefined {
   return addresses.find(({ link, address }) => !localLinks.test(link) && !isPrivate(address))?.address;
 }

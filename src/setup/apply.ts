@@ -2,6 +2,7 @@ import { assertNever, EngineError, invariant, messageOf } from "../base/errors.t
 import { visible } from "../base/foreign-text.ts";
 import { quoteForShell } from "../base/ssh.ts";
 import { listenAddressOf } from "./addresses.ts";
+import { checkAuthority } from "./authority.ts";
 import { awaitHealthy, type HealthOptions, readServices } from "./health.ts";
 import type { Host, PackageFile, Remote, Step, SwarmNode } from "./model.ts";
 import { daemonJsonPath, observeDaemon } from "./observe.ts";
@@ -74,6 +75,7 @@ async function applyStep(step: Step, options: ApplyOptions, signal: AbortSignal)
     case "join":
       return await join(remote, { ...step, manager });
     case "enable-http":
+      await checkAuthority(remote, step.settings);
       return await remote.call("/weft/http/enable", { ...step.settings, wait: true });
     default:
       return assertNever(step);

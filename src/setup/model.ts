@@ -35,6 +35,7 @@ export interface PackageFile {
 
 export interface Host extends Target {
   readonly bootId: string;
+  readonly hostname: string;
   readonly engine: Engine;
   readonly package: PackageFile;
   /** The user who logs in, unless that is root or a member of the group docker. */
@@ -92,6 +93,11 @@ export interface Member {
   readonly node: SwarmNode | undefined;
 }
 
+/** The body of `POST /weft/http/enable`, as far as setup reads it. */
+export interface HttpSettings {
+  readonly authority?: { readonly directoryUrl?: string; readonly email?: string; readonly rootPem?: string } | null;
+}
+
 /** `host` is the one that changes. For changes of the swarm it is the first. */
 export type Step = { readonly host: Host } & (
   | { readonly kind: "upgrade"; readonly from: string }
@@ -109,5 +115,5 @@ export type Step = { readonly host: Host } & (
   | { readonly kind: "enable-tunnels" }
   | { readonly kind: "promote"; readonly nodeId: string }
   | { readonly kind: "join"; readonly role: Role; readonly address: IpAddress | undefined }
-  | { readonly kind: "enable-http"; readonly settings: object }
+  | { readonly kind: "enable-http"; readonly settings: HttpSettings }
 );

@@ -22,6 +22,7 @@ command -v ip >/dev/null || { echo "the ip command is missing: install iproute2"
 umask 077
 flock --wait 300 ${installLock} true || { echo "an earlier installation still runs: see /var/tmp/weft-setup.*/log" >&2; exit 1; }
 echo boot $(cat /proc/sys/kernel/random/boot_id)
+echo hostname $(uname -n)
 if systemctl --quiet is-active weftd.service; then echo engine running
 elif command -v dockerd >/dev/null || [ -e /snap/docker/current ]; then echo engine docker
 elif [ -e /usr/lib/weft/package.json ]; then echo engine stopped
@@ -58,6 +59,7 @@ export function parseFacts(output: string) {
     Number(link !== defaultLink) + Number(address !== source);
   return {
     bootId: all(/^boot (\S+)/gm)[0]?.[0] ?? "",
+    hostname: all(/^hostname (\S+)/gm)[0]?.[0] ?? "",
     engineKind: oneOf("engine", ["running", "docker", "stopped", "unpackaged", "uninstalled"]) ?? ("none" as const),
     userWithoutAccess: all(/^user (.+)/gm)[0]?.[0],
     addresses: all(/^address \d+: (\S+)\s+inet ([\d.]+)/gm)

@@ -60,3 +60,6 @@ async function runInCopy(
   const input = Readable.from(names).flatMap((name: string) => createReadStream(join(directory, name)));
   return await remote.run([enter, ...receive, script].join("; "), input);
 }
+
+/** The beginning of a script that runs the package's Node. Its arguments may use `$home`. */
+export const packagedNode = 'home=/usr/lib/weft; . $home/tools/package/node.sh; exec "$node"';

@@ -133,7 +133,7 @@ const refused: readonly (readonly [Partial<Host>, RegExp])[] = [
   [{ engine: running({ LocalNodeState: "active", ControlAvailable: true }) }, /name h4 first; otherwise leave it out$/],
   [
     bareHost("h4=10.0.0.2", ["eth0 10.0.0.2/24"]),
-    /h4 has the address 10.0.0.2 of h2: .*docker node demote h2; docker node rm h2/,
+    /h4 has the address 10.0.0.2 of h2: .*docker -H ssh:..h1 node demote h2; docker -H ssh:..h1 node rm h2/,
   ],
   [bareHost("h4", ["eth0 203.0.113.4/24"]), /the swarm uses the private address 10.0.0.1/],
 ];
@@ -170,7 +170,34 @@ test("a dead manager must be removed first, and its replacement then joins as a 
   const dead = { ...nodeOf("h3", "manager"), Status: { State: "down" } };
   assert.throws(
     () => run(withNodes(swarm.nodes.with(2, dead))),
-    /h3 is down: .*docker node demote h3; docker node rm h3/,
+    /h3 is down: .*docker -H ssh:..h1 node demote h3; docker -H ssh:..h1 node rm h3/,
   );
   assert.equal(run(withNodes(swarm.nodes.slice(0, 2))).swarm?.nodes[2]?.Spec.Role, "manager");
+});
+
+test("the user gets access to every manager, and the client knows them", () => {
+  const hosts = bare(4).hosts.map((host) => ({ ...host, userWithoutAccess: "me" }));
+  const { steps, managers } = planSetup({ hosts, swarm: undefined }, wanted);
+  assert.deepEqual(managers, ["ssh://h1", "ssh://h2", "ssh://h3"]);
+  assert.deepEqual(
+    steps.flatMap(({ kind, host }) => (kind === "grant-access" ? host.url : [])),
+    managers,
+  );
+});
+
+test("equal host names, a host without IPv4 and an example's email address are refused", () => {
+  assert.throws(
+    () => planSetup(withHost(bare(3), "h3", { hostname: "h1" }), wanted),
+    /h3 has the host name "h1", as h1 does/,
+  );
+  assert.throws(() => planSetup(withHost(bare(1), "h1", { addresses: [] }), wanted), /h1 has no IPv4 address[^=]*$/);
+  const plan = (authority: { email: string; directoryUrl?: string }) =>
+    planSetup(bare(1), { ...wanted, http: { authority } });
+  assert.throws(() => plan({ email: "me@example.com" }), /Let's Encrypt rejects the address me@example.com/);
+  for (const authority of [
+    { email: "me@my-example.com" },
+    { email: "me@example.com", directoryUrl: "https://ca.test/dir" },
+  ]) {
+    assert.equal(plan(authority).steps.at(-1)?.kind, "enable-http");
+  }
 });

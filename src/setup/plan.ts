@@ -4,12 +4,20 @@ import { shell } from "../base/foreign-text.ts";
 import { type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
 import { parseJsonObject } from "../base/json.ts";
 import { chooseAddresses, publicAddressOf, swarmAddressOf } from "./addresses.ts";
-import { defaultPorts, type Host, type Member, nodeName, type Step, type SwarmPorts } from "./model.ts";
+import {
+  defaultPorts,
+  type Host,
+  type HttpSettings,
+  type Member,
+  nodeName,
+  type Step,
+  type SwarmPorts,
+} from "./model.ts";
 import { compareVersions, nodeOf, type Observed, refusalOf } from "./refusals.ts";
 
 export interface Wanted {
-  /** The body of `POST /weft/http/enable`; undefined leaves HTTP routing as it is. */
-  readonly http: object | undefined;
+  /** Undefined leaves HTTP routing as it is. */
+  readonly http: HttpSettings | undefined;
   /** Whether packages of the installed version count as newer. */
   readonly shouldReinstall: boolean;
 }
@@ -17,6 +25,8 @@ export interface Wanted {
 export interface Plan {
   readonly steps: readonly Step[];
   readonly notes: readonly string[];
+  /** The named hosts that are managers after the steps, as `ssh://USER@HOST`. */
+  readonly managers: readonly string[];
   /** The risks that remain after the steps. */
   readonly warnings: readonly string[];
 }
@@ -43,8 +53,10 @@ export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted)
 
   const upgrades = planUpgrades(observed, { shouldReinstall });
   const steps = [...upgrades, ...newHosts.flatMap(planInstall)];
-  const user = first.userWithoutAccess;
-  if (user !== undefined) steps.push({ kind: "grant-access", host: first, user });
+  const managers = hosts.filter((host) => members.some((member) => member.host === host && member.role === "manager"));
+  for (const host of managers) {
+    if (host.userWithoutAccess !== undefined) steps.push({ kind: "grant-access", host, user: host.userWithoutAccess });
+  }
   if (newHosts.length > 0 && members.length > 1)
     steps.push({ kind: "check-ports", host: first, members, ports, present: swarm?.ports });
   if (swarm === undefined) steps.push({ kind: "init", host: first, address });
@@ -63,9 +75,17 @@ export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted)
         `HTTP routing would give the certificates' keys to ${unnamed}: name them too, or leave out --email`,
       );
     }
+    checkEmail(http);
     steps.push({ kind: "enable-http", host: first, settings: http });
   }
-  return { steps, notes, warnings: warningsOf(members, ports) };
+  return { steps, notes, managers: managers.map(({ url }) => url), warnings: warningsOf(members, ports) };
+}
+
+function checkEmail({ authority }: HttpSettings): void {
+  const { email = "", directoryUrl = "staging" } = authority ?? {};
+  const isLetsEncrypt = /^staging$|\.letsencrypt\.org\//.test(directoryUrl);
+  if (!isLetsEncrypt || !/@example\.(com|net|org)$|\.(example|invalid|local|localhost|test)$/i.test(email)) return;
+  throw refusal(`Let's Encrypt rejects the address ${email}: give your own with --email`);
 }
 
 /** For a swarm without tunnels. Setup does not change how its present nodes are connected. */
@@ -118,7 +138,7 @@ function membersOf(first: Host, { hosts, swarm }: Observed): readonly Member[] {
   const newHosts = hosts.filter((host) => nodeOf(host, swarm) === undefined);
   if (newHosts.length === 0) return present;
   const lost = present.find(({ role, node }) => role === "manager" && node?.Status.State === "down");
-  if (lost) throw refusal(`the manager ${lost.name} is down: start it, or ${replacementAdvice(lost)}`);
+  if (lost) throw refusal(`the manager ${lost.name} is down: start it, or ${replacementAdvice(lost, first)}`);
   const joining = newHosts.filter((host) => host !== first);
   const addresses = chooseAddresses(first, joining);
   if (addresses === undefined) {
@@ -132,16 +152,21 @@ function membersOf(first: Host, { hosts, swarm }: Observed): readonly Member[] {
   for (const host of newHosts) {
     const address = addresses.get(host);
     const owner = address && members.find((member) => member.address === address);
-    if (owner) throw refusal(`${host.name} has the address ${address} of ${owner.name}: ${replacementAdvice(owner)}`);
+    if (owner)
+      throw refusal(`${host.name} has the address ${address} of ${owner.name}: ${replacementAdvice(owner, first)}`);
     members.push({ name: host.name, host, address, role: host === first ? "manager" : "worker", node: undefined });
   }
   return members;
 }
 
-function replacementAdvice({ node, role }: Member): string {
+/** The commands name a living manager, because the docker context may lead to the dead one. */
+function replacementAdvice({ node, role }: Member, { url, userWithoutAccess }: Host): string {
   if (node === undefined) return "name each host's own, as in HOST=ADDRESS";
-  const demote = role === "manager" ? shell`docker node demote ${node.ID}; ` : "";
-  return `if that node is gone for good, first run: ${demote}${shell`docker node rm ${node.ID}`}`;
+  const docker = userWithoutAccess === undefined ? shell`docker -H ${url}` : shell`ssh ${url} sudo docker`;
+  const commands = (role === "manager" ? ["demote", "rm"] : ["rm"]).map(
+    (verb) => `${docker} ${shell`node ${verb} ${node.ID}`}`,
+  );
+  return `if that node is gone for good, first run: ${commands.join("; ")}`;
 }
 
 /** Makes three managers if it can, of new hosts first. Roles change only in a run that adds a host. */

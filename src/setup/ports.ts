@@ -4,11 +4,12 @@ import { EngineError } from "../base/errors.ts";
 import { quoteForShell } from "../base/ssh.ts";
 import { describeBlocked, portsOf } from "./firewall-rules.ts";
 import { defaultPorts, type Host, type Remote, type Step } from "./model.ts";
+import { packagedNode } from "./packages.ts";
 
 const webTimeoutMs = 5000;
 
 function probe(verb: "listen" | "connect", words: readonly string[]): string {
-  const program = 'home=/usr/lib/weft; . $home/tools/package/node.sh; exec "$node" $home/lib/port-probe.mjs';
+  const program = `${packagedNode} $home/lib/port-probe.mjs`;
   return [program, verb, ...words.map(quoteForShell)].join(" ");
 }
 

@@ -1,5 +1,6 @@
 // Finds the hosts that setup must leave alone. Pure.
 import { isPrivate } from "../base/ip.ts";
+import { hasIpv4 } from "./addresses.ts";
 import { defaultPorts, type Engine, type Host, type Swarm, type SwarmNode } from "./model.ts";
 
 const engineRefusals: Readonly<Record<Exclude<Engine["kind"], "none" | "running">, string>> = {
@@ -42,7 +43,23 @@ export function refusalOf(host: Host, observed: Observed & { readonly wantsHttp:
   const getsProxy = (swarm?.httpRouting ?? "off") === "off" ? wantsHttp : nodeOf(host, swarm) === undefined;
   const taken = defaultPorts.web.find((port) => getsProxy && host.listeningPorts.includes(port));
   const portRefusal = taken && `has a program on port ${taken}, which HTTP routing needs: stop it first`;
-  return membershipRefusalOf(host, observed) ?? portRefusal;
+  return membershipRefusalOf(host, observed) ?? newHostRefusalOf(host, observed) ?? portRefusal;
+}
+
+function newHostRefusalOf(host: Host, { hosts, swarm }: Observed): string | undefined {
+  if (nodeOf(host, swarm) !== undefined) return undefined;
+  if (host.address === undefined && !hasIpv4(host)) {
+    return "has no IPv4 address, and setup uses no others: attach the hosts to a private IPv4 network, or give it a public IPv4 address";
+  }
+  const earlier = hosts.slice(0, hosts.indexOf(host)).find(({ hostname }) => hostname === host.hostname);
+  // A node that is down may be the one that this host replaces.
+  const node = swarm?.nodes.find(
+    ({ Description, Status }) => Description?.Hostname === host.hostname && Status.State !== "down",
+  );
+  const other = earlier?.name ?? (node && `the node ${node.ID}`);
+  if (other === undefined) return undefined;
+  const restart = host.engine.kind === "running" ? " and 'weft restart'" : "";
+  return `has the host name "${host.hostname}", as ${other} does, so commands could not tell them apart: run 'hostnamectl set-hostname NAME'${restart} there`;
 }
 
 function membershipRefusalOf(host: Host, { hosts: [first], swarm }: Observed): string | undefined {

@@ -92,6 +92,13 @@ function spawnSsh({ name }: Target, args: readonly string[], signal: AbortSignal
     ([stdout, stderr, [code]]) => {
       if (code === 0) return stdout;
       signal.throwIfAborted();
+      // Cloud images answer a login as root on standard output, with the user to take instead.
+      const [, user] = /Please login as the user "([\w.-]+)"/.exec(stdout) ?? [];
+      if (user !== undefined)
+        throw new EngineError(
+          "forbidden",
+          `${name} says: Please login as the user "${user}". Name it as ${user}@${name}`,
+        );
       const lines = stderr.trim().split(/[\r\n]+/);
       const reason = lines.slice(-maxErrorLines).map(visible).join("\n  ") || `ssh exited with status ${code}`;
       throw new EngineError("unavailable", `${name}: ${reason.replace(/^weft: /, "")}`);

@@ -18,7 +18,7 @@ export function bareHost(target: string, addresses: readonly string[], routes: r
   const others = ["default via 172.31.1.1 dev eth0", ...routes].map((route) => `route ${route}`);
   return {
     ...parseTarget(target),
-    ...parseFacts([`boot ${target}`, ...lines, ...others, ""].join("\n")),
+    ...parseFacts([`boot ${target}`, `hostname ${target}`, ...lines, ...others, ""].join("\n")),
     engine: { kind: "none" },
     package: { name: "weft_0.10.0_amd64.deb", version: "0.10.0" },
     daemonJson: "",

@@ -58,6 +58,12 @@ test("a new user follows the README", async (t) => {
 
   await t.test("installs the client, and sets up the servers", async () => {
     await installClient(laptop, install.line);
+    assert.match((await laptop.run(`${setup.line} --dry-run`)).stderr, /Let's Encrypt rejects the address/);
+    const cloudImage = String.raw`command="echo 'Please login as the user \"ubuntu\" rather than root.'; exit 142"`;
+    const key = await laptop.ok("cat .ssh/*.pub");
+    servers[0].write("/root/.ssh/authorized_keys", `${cloudImage} ${key}\n`);
+    assert.match((await laptop.run(`${setupLine} --dry-run`)).stderr, /Name it as ubuntu@a$/m);
+    servers[0].write("/root/.ssh/authorized_keys", `${key}\n`);
     const { output, stdout, stderr } = await laptop.run(`echo y | ${setupLine}`);
     assert.match(stdout.trim(), setup.output, output);
     assert.equal(stderr, "");
@@ -71,8 +77,12 @@ test("a new user follows the README", async (t) => {
     laptop.write("/root/shop/Dockerfile", dockerfile);
     laptop.write("/root/shop/index.html", "<h1>The shop</h1>");
     laptop.write("/root/shop/compose.yaml", composeFile);
+    const countLogins = async () =>
+      Number(await servers[0].ok("journalctl --sync; journalctl | grep -c 'Accepted publickey'"));
+    const loginsBefore = await countLogins();
     // The certificate may still be on its way.
     assert.match((await laptop.ok(deploy.line)).replace("http://", "https://"), deploy.output);
+    assert.equal((await countLogins()) - loginsBefore, 1);
     const logs = "docker inspect -f '{{json .HostConfig.LogConfig.Config}}' $(docker ps -qf name=shop_web)";
     for (const server of servers) {
       assert.deepEqual(JSON.parse(await server.ok(logs)), { "max-size": "10m", "max-file": "3" });
@@ -98,5 +108,20 @@ test("a new user follows the README", async (t) => {
     await Promise.all(servers.map((server) => server.reboot()));
     await untilEachServes();
     await laptop.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
+  });
+
+  await t.test("the same laptop deploys after the first server is destroyed, and so does a teammate", async () => {
+    await servers[0].destroy();
+    await servers[1].until(listNodes, /^a Down/);
+    laptop.write("/root/shop/index.html", "<h1>Still open</h1>");
+    const output = await laptop.ok(`${deploy.line} 2>&1`);
+    await laptop.until(
+      `curl -sf --cacert root.pem --resolve shop.example.com:443:${servers[2].address} ${url}`,
+      /Still open/,
+    );
+    const [, advice = ""] = /To make docker follow, run: (.*)/.exec(output) ?? assert.fail(output);
+    assert.match(await laptop.ok(`${advice}; ${listNodes}`), /^b Ready/m);
+    const teammate = `export DOCKER_CONFIG=/root/teammate; weft connect root@a root@b root@c; ${listNodes}; ${deploy.line}`;
+    assert.match(await laptop.ok(teammate), /^b Ready/m);
   });
 });

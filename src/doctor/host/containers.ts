@@ -1,7 +1,6 @@
 import type { ContainerRecord } from "../../engine/mod.ts";
 import { type ContainerFacts, findWorkloadProblems } from "../../problems/mod.ts";
-import { commandLine } from "../remedy.ts";
-import { advise, run } from "../remedy.ts";
+import { advise, commandLine, run } from "../remedy.ts";
 import { cause, type HostCheck } from "./check.ts";
 
 /** Reports what the dashboard shows about the containers that are no tasks. */

@@ -31,7 +31,10 @@ export interface ReadOptions {
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
-  readonly examiner: Pick<NetworkInspector, "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers">;
+  readonly examiner: Pick<
+    NetworkInspector,
+    "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers"
+  >;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
   /** The servers that `--dns` names. */

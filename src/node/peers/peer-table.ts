@@ -165,7 +165,10 @@ class GossipPeerTable implements NodePeerTable {
     });
   }
 
-  watchAbandoned(networkId: string, listener: (endpoint: Pick<RemoteName, "endpointId" | "address" | "ipv6">) => void): Disposable {
+  watchAbandoned(
+    networkId: string,
+    listener: (endpoint: Pick<RemoteName, "endpointId" | "address" | "ipv6">) => void,
+  ): Disposable {
     const report = (isGone: (name: RemoteName) => boolean) => (record: RemoteRecord) => {
       const name = record.networkId === networkId && record.table === nameTable ? this.#decodedName(record) : undefined;
       if (name !== undefined && isGone(name)) listener(name);
