@@ -4909,6 +4909,9 @@ components:
         isStopping:
           type: boolean
           description: Whether the managers have asked it to stop.
+        recentFailures:
+          type: number
+          description: How many retained tasks of its slot and spec have failed in the last 10 minutes.
         usage:
           anyOf:
             - $ref: "#/components/schemas/TaskUsage"
@@ -4923,6 +4926,7 @@ components:
         - containerId
         - state
         - isStopping
+        - recentFailures
         - usage
     TaskUsage:
       type: object

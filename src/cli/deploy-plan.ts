@@ -4,34 +4,34 @@ import type { HttpStatus } from "../api/contract/mod.ts";
 import { systemClock } from "../base/clock.ts";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
-import { humanSize } from "../base/human-size.ts";
-import type {
-  Change,
-  ChangedValue,
-  DockerApi,
-  Finding,
-  Origin,
-  PreparedDeployment,
-  Stack,
-  SwarmState,
-  Unmount,
-} from "../deploy/mod.ts";
+import type { DockerApi, Finding, Origin, PreparedDeployment, Stack } from "../deploy/mod.ts";
 import { backUpStack } from "./backups.ts";
 import type { Command, ParsedArguments } from "./command.ts";
-import { loadDeploy, operatorName } from "./deploy-project.ts";
+import { confirm } from "./confirm.ts";
+import { formatChanges, formatData, formatFinding, formatNewPort, formatUnmount } from "./deploy-output.ts";
+import { loadDeploy, openStatusLine, operatorName, reportToStderr } from "./deploy-project.ts";
 import { partsOf } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
+import { isWatched } from "./status-line.ts";
 import { callWeft } from "./weft-api.ts";
 
 const defaultTimeoutMs = 600_000;
+const time = { expected: "a time such as 90s or 5m", fits: (text: string) => (parseGoDuration(text) ?? 0) > 0 };
 
 export const planOptions = {
   unmount: { value: "SERVICE:PATH", about: "confirm that this path loses its current data", isRepeated: true },
   timeout: {
     value: "TIME",
     about: "how long to wait for services to become healthy (default 10m)",
-    takes: { expected: "a time such as 90s or 5m", fits: (text) => (parseGoDuration(text) ?? 0) > 0 },
+    takes: time,
   },
+  "lock-timeout": { value: "TIME", about: "how long to wait for another deployment of the stack to end", takes: time },
+  verbose: { about: "print all progress, also at a terminal" },
+} satisfies Command["options"];
+
+export const releaseOptions = {
+  ...planOptions,
+  yes: { short: "y", about: "do not ask at a terminal before taking requests from another stack" },
 } satisfies Command["options"];
 
 export function timeoutMsOf({ value }: ParsedArguments): number {
@@ -43,7 +43,11 @@ export function report(line: string): void {
 }
 
 /** This fails on dockerd, which has neither the events nor the labels that a deployment needs. */
-export function httpStatus(signal: AbortSignal, awaited: readonly string[] = []): Promise<HttpStatus> {
+export async function checkDaemon(signal: AbortSignal): Promise<void> {
+  await httpStatus(signal);
+}
+
+function httpStatus(signal: AbortSignal, awaited: readonly string[] = []): Promise<HttpStatus> {
   return callWeft("GET /weft/http", { query: { wait: awaited.join() } }, signal);
 }
 
@@ -72,27 +76,17 @@ interface ReleaseOptions {
   readonly whole: Stack;
   readonly deployment: PreparedDeployment;
   readonly origin: Omit<Origin, "by">;
-  readonly before: HttpStatus;
+  /** The Compose files. A rollback has none. */
+  readonly files?: readonly string[];
   readonly isRollback?: boolean;
 }
 
 /** Checks and prints a plan. Unless this is a dry run, it then records a release and rolls it out. */
 export async function deployRelease(options: ReleaseOptions, signal: AbortSignal): Promise<void> {
   const deploy = await loadDeploy();
-  const { api, given, whole, deployment, before, isRollback = false } = options;
-  const { stack, swarm, unmounts } = deployment;
-  const openings = await checkPlan(api, deployment, given);
-  const changes = deploy.withChangedValues(deployment);
-  const { notes } = stack;
-  const remarks = [
-    ...notes.map((note) => `Note: ${formatFinding(note)}\n`),
-    ...unmounts.map((one) => `${formatUnmount(one, swarm)}\n`),
-  ];
-  print(
-    `${remarks.join("")}${deploy.formatRouteOpenings(openings)}${formatChanges(changes)}`,
-    { stack: stack.name, notes, changes, unmounts, openings },
-    given.has("json"),
-  );
+  const { api, given, whole, deployment, isRollback = false } = options;
+  const { stack, swarm, changes } = deployment;
+  const warnings = await presentPlan(options, signal);
   if (given.has("dry-run")) return;
 
   if (given.has("backup")) await backUpStack(stack.name, signal);
@@ -109,12 +103,20 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const timeoutMs = timeoutMsOf(given);
   const shouldRollBack = !given.has("no-rollback");
   const routes = {
-    before,
+    before: await httpStatus(signal),
     httpStatus: (awaited: readonly string[]) => httpStatus(signal, awaited),
     clock: systemClock,
   };
+  const status = openStatusLine(given);
+  const reportProgress = (line: string) => {
+    if (/^\S+: warning: /.test(line) && !warnings.some((one) => line.includes(one.replace("Warning: ", ""))))
+      warnings.push(line);
+    if (status === undefined) report(line);
+    else status.report(line);
+  };
   await deploy
-    .rollOut({ ...deployment, api, timeoutMs, report, shouldRollBack, routes, onDeployed }, signal)
+    .rollOut({ ...deployment, api, timeoutMs, report: reportProgress, shouldRollBack, routes, onDeployed }, signal)
+    .finally(() => status?.[Symbol.dispose]())
     .catch((error: unknown) => {
       if (!signal.aborted) throw error;
       throw new Error("interrupted; changes that have begun will continue. Run the command again to finish");
@@ -124,6 +126,37 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const isWhole = services.length === whole.services.length;
   const outcome = isWhole ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
   process.stdout.write(`${outcome}.\n${table(addresses.map((row) => row.map(visible)))}`);
+  for (const line of warnings) reportToStderr(line);
+}
+
+/** Checks and prints a plan, and asks a person before it affects another stack's routes. @returns its warnings. */
+async function presentPlan(
+  { api, given, deployment, files = [] }: ReleaseOptions,
+  signal: AbortSignal,
+): Promise<string[]> {
+  const deploy = await loadDeploy();
+  const { stack, swarm, unmounts } = deployment;
+  const { notes } = stack;
+  if (files.length > 0 && !given.has("json")) reportToStderr(`Stack ${stack.name}, from ${files.join(" + ")}`);
+  const openings = await checkPlan(api, deployment, given);
+  const changes = deploy.withChangedValues(deployment);
+  const ports = deploy.findNewPorts(stack, swarm);
+  const warnings = [
+    ...ports.map(formatNewPort),
+    ...unmounts.map((one) => formatUnmount(one, swarm)),
+    ...openings.map(deploy.formatRouteOpening),
+  ];
+  const text = [
+    ...notes.map((note) => `Note: ${formatFinding(note)}\n`),
+    formatChanges(changes),
+    ...warnings.map((line) => `${line}\n`),
+  ];
+  print(text.join(""), { stack: stack.name, files, notes, changes, ports, unmounts, openings }, given.has("json"));
+
+  const mayAsk = isWatched() && process.stdin.isTTY && !given.has("yes") && !given.has("dry-run");
+  const others = mayAsk ? await deploy.findOtherOwners(api, { openings, stack: stack.name }) : [];
+  if (others.length > 0) await confirm(visible(`Take requests from ${others.join(", ")}?`), signal);
+  return warnings;
 }
 
 export function refuse(stack: string, refusals: readonly Finding[]): void {
@@ -131,34 +164,4 @@ export function refuse(stack: string, refusals: readonly Finding[]): void {
   throw new Error(
     `cannot deploy ${stack}; nothing was changed:${refusals.map((one) => `\n  ${formatFinding(one)}`).join("")}`,
   );
-}
-
-export function formatFinding({ owner, key, text }: Finding): string {
-  return visible(`${owner}, ${key}: ${text}`);
-}
-
-export function formatUnmount(unmount: Unmount, swarm: SwarmState): string {
-  return visible(`Warning: service ${unmount.service}: ${unmount.path} loses ${formatData(unmount, swarm)}`);
-}
-
-function formatData({ data }: Unmount, { nodes }: SwarmState): string {
-  const parts = data.map(({ kind, name, nodeId, sizeBytes }) => {
-    const node = nodes.find(({ ID }) => ID === nodeId)?.Description?.Hostname ?? nodeId;
-    return `the ${kind} ${name} (${sizeBytes === undefined ? "size unknown" : humanSize(sizeBytes)}${node === undefined ? "" : ` on ${node}`})`;
-  });
-  return [...new Set(parts)].join(", ");
-}
-
-function formatChanges(changes: readonly (Change & { readonly values?: readonly ChangedValue[] })[]): string {
-  const detailOf = ({ action, fields = [] }: Change) =>
-    action === "keep" ? "it is not in the project; --prune removes it" : fields.join(", ");
-  const rows = table(
-    changes.map((change) => [change.action, change.kind, visible(change.name), detailOf(change)]),
-  ).split("\n");
-  const lines = changes.flatMap(({ values = [] }, index) => [
-    rows[index],
-    ...values.map(({ path, before = "(none)", after = "(none)" }) => visible(`    ${path}: ${before} -> ${after}`)),
-  ]);
-  if (changes.every(({ action }) => action === "keep")) lines.push("Nothing changes.");
-  return lines.map((line) => `${line}\n`).join("");
 }

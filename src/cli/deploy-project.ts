@@ -1,12 +1,14 @@
 // The steps that the commands for Compose projects share before they plan.
 import { hostname } from "node:os";
 import { visible } from "../base/foreign-text.ts";
+import { parseGoDuration } from "../base/go-values.ts";
 import type { ComposeOptions, DockerApi } from "../deploy/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { dockerEnvironment } from "./daemon.ts";
 import { dockerApi } from "./docker-api.ts";
 import { endpointOf } from "./endpoint.ts";
 import { partsOf } from "./option-values.ts";
+import { isWatched, StatusLine } from "./status-line.ts";
 
 const unlockTimeoutMs = 10_000;
 
@@ -31,11 +33,16 @@ export async function stackNameOf(given: ParsedArguments, signal: AbortSignal): 
   return given.value("project-name") ?? (await (await loadDeploy()).readProject(composeOptionsOf(given), signal)).name;
 }
 
-/** As in Compose, a service that is named activates its profiles. */
-export async function openProject(given: ParsedArguments, named: readonly string[], signal: AbortSignal) {
+/** As in Compose, a service that is named activates its profiles. Its name in the swarm is accepted too. */
+export async function openProject(given: ParsedArguments, typed: readonly string[], signal: AbortSignal) {
   const deploy = await loadDeploy();
   const options = composeOptionsOf(given);
   const active = await deploy.readProject(options, signal);
+  const mayBeWhole = typed.some((name) => name.startsWith(`${active.name}_`) && !active.services.has(name));
+  const all = mayBeWhole ? await deploy.listAllServices(options, signal) : [];
+  const named = typed.map((name) =>
+    all.includes(name) ? name : (all.find((one) => deploy.swarmName(active.name, one) === name) ?? name),
+  );
   const missing = named.filter((name) => !active.services.has(name));
   const profiles = missing.length === 0 ? [] : await deploy.readProfiles(missing, options, signal);
   const compose = { ...options, profiles: [...options.profiles, ...profiles] };
@@ -45,12 +52,21 @@ export async function openProject(given: ParsedArguments, named: readonly string
   return {
     name: project.name,
     compose,
+    named,
     /** A build changes what the images' names mean, so it must not overlap with somebody else's deployment. */
-    async build(services: readonly string[], { isLocked }: { readonly isLocked: boolean }) {
+    async build(
+      services: readonly string[],
+      { isLocked, managerId }: { readonly isLocked: boolean; readonly managerId: string },
+    ) {
       if (services.length === 0) return;
-      await using _lock = isLocked ? undefined : await lockStack(project.name, reportToStderr, signal);
+      await using _lock = isLocked
+        ? undefined
+        : await lockStack(project.name, { given, report: reportToStderr }, signal);
       const environment = await dockerEnvironment(compose.environment, signal);
-      await deploy.buildImages(services, { ...compose, environment }, signal);
+      using status = openStatusLine(given);
+      status?.report(`Building ${services.join(", ")}`);
+      const onLine = status && ((line: string) => status.show(line));
+      await deploy.buildImages(services, { ...compose, environment, managerId, onLine }, signal);
     },
     async translate(api: DockerApi, { isOneOff = false } = {}) {
       const swarm = await deploy.observeSwarm(api, project.name);
@@ -69,6 +85,11 @@ export async function openProject(given: ParsedArguments, named: readonly string
   };
 }
 
+/** Undefined if all progress is printed. */
+export function openStatusLine({ has }: ParsedArguments): StatusLine | undefined {
+  return isWatched() && process.env["TERM"] !== "dumb" && !has("verbose") ? new StatusLine(process.stdout) : undefined;
+}
+
 /** For commands whose standard output is data. */
 export function reportToStderr(line: string): void {
   process.stderr.write(`${visible(line)}\n`);
@@ -83,15 +104,20 @@ export function cleanUpApi(): DockerApi {
   return dockerApi(AbortSignal.timeout(unlockTimeoutMs));
 }
 
-export async function lockStack(stack: string, report: (line: string) => void, signal: AbortSignal) {
+export async function lockStack(
+  stack: string,
+  { given, report }: { readonly given: ParsedArguments; readonly report: (line: string) => void },
+  signal: AbortSignal,
+) {
+  const timeoutMs = parseGoDuration(given.value("lock-timeout") ?? "");
   return await (await loadDeploy()).lockStack(
     dockerApi(signal),
-    { stack, holder: operatorName(), report, cleanUpApi },
+    { stack, holder: operatorName(), report, cleanUpApi, timeoutMs },
     signal,
   );
 }
 
-function composeOptionsOf({ value }: ParsedArguments): ComposeOptions {
+export function composeOptionsOf({ value }: Pick<ParsedArguments, "value">): ComposeOptions {
   const all = (option: string) => partsOf(value(option) ?? "");
   // On a host with weftd, the docker command's current context may be another daemon.
   const { socketPath } = endpointOf(process.env);

@@ -1,5 +1,5 @@
 import type { Command } from "./command.ts";
-import { deployRelease, httpStatus, planOptions, refuse, report } from "./deploy-plan.ts";
+import { checkDaemon, deployRelease, refuse, releaseOptions, report } from "./deploy-plan.ts";
 import { loadDeploy, lockStack, openProject, projectOptions } from "./deploy-project.ts";
 import { dockerApi } from "./docker-api.ts";
 
@@ -34,15 +34,16 @@ Services with data are rolled back only if they have failed.`,
       isRepeated: true,
     },
     prune: { about: "remove services that are not in the project" },
-    ...planOptions,
+    ...releaseOptions,
   },
   example: "weft deploy --dry-run",
   run: async (given, signal) => {
     const deploy = await loadDeploy();
-    const { words: names, has } = given;
-    const project = await openProject(given, names, signal);
-    const before = await httpStatus(signal);
-    await using locked = has("dry-run") ? undefined : await lockStack(project.name, report, signal);
+    const { words, has } = given;
+    const project = await openProject(given, words, signal);
+    const names = project.named;
+    await checkDaemon(signal);
+    await using locked = has("dry-run") ? undefined : await lockStack(project.name, { given, report }, signal);
     const api = locked ?? dockerApi(signal);
     const { stack, swarm } = await project.translate(api);
     const selected =
@@ -54,7 +55,7 @@ Services with data are rolled back only if they have failed.`,
       note: selected ? `only ${[...selected].join(", ")}` : "",
     };
     const built = part.services.filter(({ image }) => image.source === "build").map(({ name }) => name);
-    if (!has("no-build")) await project.build(built, { isLocked: locked !== undefined });
+    if (!has("no-build")) await project.build(built, { isLocked: locked !== undefined, managerId: swarm.manager.id });
 
     const folders = {
       services: part.services,
@@ -70,7 +71,8 @@ Services with data are rolled back only if they have failed.`,
       shouldPull: has("pull"),
       shouldPrune: has("prune"),
     });
-    await deployRelease({ api, given, whole, deployment, origin, before }, signal);
+    const files = deploy.composeFilesOf(project.compose);
+    await deployRelease({ api, given, whole, deployment, origin, files }, signal);
     return 0;
   },
 };

@@ -4,6 +4,7 @@ import { formatEncryption } from "./doctor-encryption.ts";
 import { formatPath, formatReport } from "./doctor-report.ts";
 import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
+import { withProjectNames } from "./project-names.ts";
 import { callWeft } from "./weft-api.ts";
 
 const requested = "Connects to DOCKER_HOST, or to the local weftd. The exit status is 1 if it finds a problem.";
@@ -28,10 +29,14 @@ found no problem but could not send packets.`,
       json: { about: "print JSON" },
     },
     example: "weft doctor web.1 db --port 5432",
-    run: async ({ words: [from, to], has, value }, signal) => {
-      if (from !== undefined && to !== undefined) {
-        const query = { from, to, port: has("port") ? Number(value("port")) : undefined };
-        const report = await callWeft("GET /weft/doctor/path", { query }, signal);
+    run: async ({ words, has, value }, signal) => {
+      if (words.length === 2) {
+        const port = has("port") ? Number(value("port")) : undefined;
+        const report = await withProjectNames(
+          words,
+          ([from = "", to = ""]) => callWeft("GET /weft/doctor/path", { query: { from, to, port } }, signal),
+          signal,
+        );
         print(formatPath(report, has("all")), report, has("json"));
         return report.findings.length > 0 ? 1 : report.untried === null ? 0 : 2;
       }

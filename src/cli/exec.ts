@@ -3,6 +3,7 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import type { Command } from "./command.ts";
 import { callDaemon, responseOf, responseTimeoutMs, sendToDaemon, upgradeAtDaemon } from "./daemon.ts";
+import { withProjectNames } from "./project-names.ts";
 import { hasTerminal, openTerminal, relay, terminalOptions } from "./terminal.ts";
 import { callWeft } from "./weft-api.ts";
 
@@ -48,7 +49,11 @@ Run it on a manager, or point DOCKER_HOST at one.`,
 /** Takes the first running task whose node accepts the command. Returns the id of the exec. */
 async function createExec(name: string, json: object, signal: AbortSignal): Promise<string> {
   if (name === "") throw new EngineError("invalid", "weft exec: SERVICE is empty");
-  const { tasks } = await callWeft("GET /weft/tasks", { query: { name } }, signal);
+  const { tasks } = await withProjectNames(
+    [name],
+    ([meant]) => callWeft("GET /weft/tasks", { query: { name: meant } }, signal),
+    signal,
+  );
   const services = [...new Set(tasks.map(({ service }) => service))];
   if (services.length > 1) {
     throw new EngineError("invalid", `${name} is a stack; name one of its services: ${services.join(", ")}`);

@@ -9,6 +9,7 @@ import { type Command, UsageError } from "./command.ts";
 import { upgradeAtDaemon } from "./daemon.ts";
 import { isPort } from "./option-values.ts";
 import { printLine } from "./output.ts";
+import { withProjectNames } from "./project-names.ts";
 import { callWeft } from "./weft-api.ts";
 
 export const forwardCommand: Command = {
@@ -33,10 +34,14 @@ service's first healthy task.`,
     },
   },
   example: "weft forward db 5432",
-  run: async ({ words: [term = "", ...words], value }, signal) => {
+  run: async ({ words: [typed = "", ...words], value }, signal) => {
     const pairs = words.map(parsePortPair);
     const address = parseIp(value("address") ?? "127.0.0.1");
-    const target = await callWeft("GET /weft/forward", { query: { target: term } }, signal);
+    const locate = async ([term = ""]: readonly string[]) => ({
+      term,
+      target: await callWeft("GET /weft/forward", { query: { target: term } }, signal),
+    });
+    const { term, target } = await withProjectNames([typed], locate, signal);
     // Each connection listens to the signal.
     setMaxListeners(0, signal);
     using stack = new DisposableStack();

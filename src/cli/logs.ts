@@ -5,6 +5,7 @@ import { visible } from "../base/foreign-text.ts";
 import type { Command } from "./command.ts";
 import { jsonLines } from "./daemon.ts";
 import { loadDeploy, projectOptions, stackNameOf } from "./deploy-project.ts";
+import { dockerApi } from "./docker-api.ts";
 import { sinceOption, sinceParameter } from "./flows.ts";
 import { openWeft } from "./weft-api.ts";
 
@@ -36,12 +37,11 @@ export const logsCommand: Command = {
   example: "weft logs -f web worker",
   run: async (given, signal) => {
     const { words, has, value } = given;
-    const { swarmName } = await loadDeploy();
     const stack = await stackNameOf(given, signal);
     const tail = Number(value("tail"));
     const query = {
       stack,
-      services: words.map((name) => swarmName(stack, name)).join(),
+      services: (await swarmNamesOf(words, stack, signal)).join(),
       ...sinceParameter(value("since")),
       ...(Number.isInteger(tail) && { tail }),
     };
@@ -78,6 +78,17 @@ export const logsCommand: Command = {
     throw new EngineError("unavailable", "weftd closed the connection; it may be restarting");
   },
 };
+
+/** A name is that in the Compose file, or else that in the swarm. */
+async function swarmNamesOf(names: readonly string[], stack: string, signal: AbortSignal): Promise<readonly string[]> {
+  const { swarmName, observeSwarm } = await loadDeploy();
+  const mayBeWhole = names.some((name) => name.startsWith(`${stack}_`));
+  const services = mayBeWhole ? (await observeSwarm(dockerApi(signal), stack)).services : [];
+  const deployed = new Set(services.map(({ Spec }) => Spec.Name));
+  return names.map((name) =>
+    deployed.has(name) && !deployed.has(swarmName(stack, name)) ? name : swarmName(stack, name),
+  );
+}
 
 /** As in `docker logs`, the lines keep their colours. */
 async function* readLines(query: Query, signal: AbortSignal): AsyncGenerator<Line> {

@@ -1,7 +1,9 @@
 import type { ListedTask } from "../api/mod.ts";
+import { shell } from "../base/foreign-text.ts";
 import { humanSize } from "../base/human-size.ts";
 import type { Command } from "./command.ts";
 import { print, table, warn } from "./output.ts";
+import { withProjectNames } from "./project-names.ts";
 import { callWeft } from "./weft-api.ts";
 
 export const psCommand: Command = {
@@ -11,19 +13,36 @@ export const psCommand: Command = {
   takes: [{ name: "NAME", about: "only this stack, service or task", isOptional: true }],
   options: { json: { about: "print JSON" } },
   example: "weft ps shop",
-  run: async ({ words: [name], has }, signal) => {
-    const report = await callWeft("GET /weft/tasks", { query: { name, usage: true } }, signal);
+  run: async ({ words, has }, signal) => {
+    const report = await withProjectNames(
+      words,
+      ([name]) => callWeft("GET /weft/tasks", { query: { name, usage: true } }, signal),
+      signal,
+    );
     const titles = ["NAME", "NODE", "STATE", "HEALTH", "CPU", "MEMORY"];
     print(table([titles, ...report.tasks.map(rowOf)]), report, has("json"));
     for (const { node, reason } of report.missingNodes) warn(`no statistics from ${node}: ${reason}`);
+    for (const service of new Set(report.tasks.filter(keepsFailing).map((task) => task.service))) {
+      warn(`tasks of ${service} have failed repeatedly: see '${shell`docker service logs --tail 50 ${service}`}'`);
+    }
     return 0;
   },
 };
 
-function rowOf({ name, node, state, isStopping, usage }: ListedTask): readonly string[] {
+function keepsFailing({ recentFailures }: ListedTask): boolean {
+  return recentFailures > 1;
+}
+
+function stateOf(task: ListedTask): string {
+  if (task.isStopping) return "stopping";
+  return keepsFailing(task) && task.state !== "running" ? "crash-loop" : task.state;
+}
+
+function rowOf(task: ListedTask): readonly string[] {
+  const { name, node, usage } = task;
   const figures =
     usage === null
       ? ["-", "-", "-"]
       : [usage.health || "-", `${usage.cpuPercent.toFixed(1)}%`, humanSize(usage.memoryBytes)];
-  return [name, node ?? "-", isStopping ? "stopping" : state, ...figures];
+  return [name, node ?? "-", stateOf(task), ...figures];
 }

@@ -1,6 +1,6 @@
 import { visible } from "../base/foreign-text.ts";
 import type { Command } from "./command.ts";
-import { deployRelease, httpStatus, planOptions, refuse, report } from "./deploy-plan.ts";
+import { checkDaemon, deployRelease, refuse, releaseOptions, report } from "./deploy-plan.ts";
 import { loadDeploy, lockStack, projectOptions, stackNameOf } from "./deploy-project.ts";
 import { dockerApi } from "./docker-api.ts";
 import { wholeNumber } from "./option-values.ts";
@@ -48,7 +48,7 @@ release. The data in volumes does not go back. Jobs with the label weft.rollback
     json: { about: "print JSON", requires: ["dry-run"] },
     "no-jobs": { about: "do not run the release's jobs, such as migrations" },
     prune: { about: "remove services that are not in the release" },
-    ...planOptions,
+    ...releaseOptions,
   },
   example: "weft rollback 12",
   run: async (given, signal) => {
@@ -60,8 +60,8 @@ release. The data in volumes does not go back. Jobs with the label weft.rollback
     if (number !== undefined && !wholeNumber.fits(number))
       throw new Error(`weft rollback: RELEASE is ${JSON.stringify(number)}: expected a number from weft releases`);
     const name = await stackNameOf(given, signal);
-    const before = await httpStatus(signal);
-    await using locked = has("dry-run") ? undefined : await lockStack(name, report, signal);
+    await checkDaemon(signal);
+    await using locked = has("dry-run") ? undefined : await lockStack(name, { given, report }, signal);
     const api = locked ?? dockerApi(signal);
     const release = deploy.chooseRelease(
       await deploy.listReleases(api, name),
@@ -88,7 +88,7 @@ release. The data in volumes does not go back. Jobs with the label weft.rollback
     }
     const origin = { commit: release.origin.commit, note: `rollback to ${release.number}` };
     try {
-      await deployRelease({ api, given, whole: stack, deployment, origin, before, isRollback: true }, signal);
+      await deployRelease({ api, given, whole: stack, deployment, origin, isRollback: true }, signal);
     } catch (cause) {
       if (!(cause instanceof deploy.ServiceFailure)) throw cause;
       const advice = deploy.adviseOnFailedJob(cause.service, { stack, swarm, release: release.number });

@@ -2,9 +2,10 @@ import { randomBytes } from "node:crypto";
 import { EngineError, hasCode } from "../base/errors.ts";
 import { visible } from "../base/foreign-text.ts";
 import { getOwn } from "../base/records.ts";
-import type { Command, ParsedArguments } from "./command.ts";
+import { type Command, type ParsedArguments, UsageError } from "./command.ts";
 import { upgradeAtDaemon } from "./daemon.ts";
-import { checkPlan, formatFinding, formatUnmount, planOptions, refuse, timeoutMsOf } from "./deploy-plan.ts";
+import { formatFinding, formatUnmount } from "./deploy-output.ts";
+import { checkPlan, planOptions, refuse, timeoutMsOf } from "./deploy-plan.ts";
 import {
   cleanUpApi,
   loadDeploy,
@@ -28,7 +29,12 @@ export const runCommand: Command = {
 Dependencies that are not deployed yet are deployed first. weft run returns the command's exit status.`,
   takes: [
     { name: "SERVICE", about: "a service of the project" },
-    { name: "COMMAND", about: "the command and its arguments", isRepeated: true },
+    {
+      name: "COMMAND",
+      about: "the command and its arguments (default: the service's own)",
+      isOptional: true,
+      isRepeated: true,
+    },
   ],
   hasOptionsFirst: true,
   options: {
@@ -84,18 +90,21 @@ Dependencies that are not deployed yet are deployed first. weft run returns the 
 async function start(given: ParsedArguments, resources: AsyncDisposableStack, signal: AbortSignal) {
   const deploy = await loadDeploy();
   const {
-    words: [service = "", ...command],
+    words: [typed = "", ...command],
     has,
     value,
   } = given;
-  const project = await openProject(given, [service], signal);
+  if (value("entrypoint") === "" && command.length === 0)
+    throw new UsageError(runCommand, "an empty --entrypoint needs a COMMAND");
+  const project = await openProject(given, [typed], signal);
+  const [service = ""] = project.named;
   await checkManagers(signal);
   const select = async () => {
     const { stack, swarm } = await project.translate(dockerApi(signal), { isOneOff: true });
     return { stack, swarm, ...deploy.selectForOneOff(stack, { service, swarm, hasDependencies: !has("no-deps") }) };
   };
   const first = await select();
-  await using locked = first.changesStack ? await lockStack(project.name, report, signal) : undefined;
+  await using locked = first.changesStack ? await lockStack(project.name, { given, report }, signal) : undefined;
   const api = locked ?? dockerApi(signal);
   const { stack: translated, swarm, selected, deployed } = locked === undefined ? first : await select();
   const part = deploy.selectServices(translated, selected);
@@ -105,7 +114,7 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
     ...part.services.flatMap((one) => (one.name === service ? deploy.checkOneOff(one, swarm) : [])),
   ]);
   const built = await deploy.servicesToBuild(api, part, { isForced: has("build") });
-  await project.build(built, { isLocked: locked !== undefined });
+  await project.build(built, { isLocked: locked !== undefined, managerId: swarm.manager.id });
   const folders = { services: part.services, swarm, overwrite: [], isOneOff: true, isDryRun: false, report };
   const stack = await deploy.sendFolders(api, translated, folders);
   const deployment = await deploy.prepareDeployment(api, { stack, selected, shouldPull: false, shouldPrune: false });
@@ -113,7 +122,7 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
   for (const note of deployment.stack.notes) {
     if (selected.size > 1 || note.owner.startsWith("folder ")) report(`Note: ${formatFinding(note)}`);
   }
-  if (selected.size > 1) process.stderr.write(deploy.formatRouteOpenings(openings));
+  if (selected.size > 1) for (const opening of openings) report(deploy.formatRouteOpening(opening));
   for (const unmount of deployment.unmounts) report(formatUnmount(unmount, swarm));
   for (const { action, name, fields = [] } of deployment.changes) {
     if (action === "update")

@@ -1,8 +1,8 @@
-import { createInterface } from "node:readline";
 import { systemClock } from "../base/clock.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import * as setup from "../setup/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
+import { confirm } from "./confirm.ts";
 import { responseOf, responseTimeoutMs, sendToEndpoint } from "./daemon.ts";
 import { formatFinding } from "./doctor-report.ts";
 import { sshEndpoint } from "./endpoint.ts";
@@ -82,7 +82,7 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   printPlan({ rows, notes }, given);
   if (rows.length > 0 || has("dry-run")) for (const warning of warnings) warn(warning);
   if (has("dry-run")) return 0;
-  if (rows.length > 0 && !has("yes")) await confirm(signal);
+  if (rows.length > 0 && !has("yes")) await confirm("Continue?", signal);
 
   const options = { remotes, manager, packages, clock: systemClock, report: printLine };
   try {
@@ -131,15 +131,6 @@ function printPlan(
 ): void {
   const text = [rows.length === 0 ? "Nothing changes.\n" : table(rows), ...notes.map((note) => `${note}\n`)].join("");
   print(text, { steps: rows.map(([subject, change]) => ({ subject, change })), notes }, has("json"));
-}
-
-async function confirm(signal: AbortSignal): Promise<void> {
-  process.stdout.write("Continue? [y/N] ");
-  using lines = createInterface({ input: process.stdin, signal });
-  const { value: answer = "" } = await lines[Symbol.asyncIterator]().next();
-  if (!process.stdin.isTTY) printLine(answer);
-  if (!/^y(es)?$/i.test(answer.trim()))
-    throw new Error("nothing was changed; to apply the plan, answer y or add --yes");
 }
 
 /** Prints each finding once, although every manager reports those of the swarm. */

@@ -4,7 +4,8 @@
  */
 export { buildImages, type ComposeOptions, listAllServices, readProject } from "./compose/command.ts";
 export type { Finding } from "./compose/model.ts";
-export { readCommit, readProfiles } from "./compose/project-facts.ts";
+export { readCommit, readProfiles, readProjectNames } from "./compose/project-facts.ts";
+export { composeFilesOf } from "./compose/project-files.ts";
 export { checkFoldersArrived, checkReleasedFolders, sendFolders, translateForSwarm } from "./folders/folders.ts";
 export { listAddresses } from "./observe/addresses.ts";
 export type { DockerApi } from "./observe/docker-api.ts";
@@ -14,10 +15,11 @@ export { awaitOneOff, awaitServices, createOneOff, hasEnded, holdOneOff } from "
 export { type ChangedValue, withChangedValues } from "./plan/changed-values.ts";
 export { checkHandovers } from "./plan/handovers.ts";
 export { checkAtManager } from "./plan/manager-check.ts";
+export { findNewPorts, type NewPort } from "./plan/new-ports.ts";
 export { type Change, checkStack } from "./plan/plan.ts";
 export { type PreparedDeployment, type PrepareOptions, prepareDeployment } from "./plan/prepare.ts";
 export { servicesToBuild } from "./plan/resolve-images.ts";
-export { checkRouteOpenings, formatRouteOpenings } from "./plan/route-openings.ts";
+export { checkRouteOpenings, findOtherOwners, formatRouteOpening } from "./plan/route-openings.ts";
 export { findServices, selectServices } from "./plan/selection.ts";
 export { unconfirmedUnmounts } from "./plan/unconfirmed.ts";
 export type { Unmount } from "./plan/unmounts.ts";

@@ -14,7 +14,7 @@ type Found = readonly Omit<WorkloadProblem, "object">[];
 /** A task may take this long to start before it counts as a problem. */
 const startTimeoutMs = 15_000;
 /** Only failures within this time are counted. */
-const recentMinutes = 10;
+export const recentMinutes = 10;
 
 export function findWorkloadProblems(workloads: Workloads, nowMs: number): readonly WorkloadProblem[] {
   const about = (kind: WorkloadProblem["object"]["kind"], { id, name }: Pick<NodeFacts, "id" | "name">, found: Found) =>

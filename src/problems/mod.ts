@@ -4,7 +4,7 @@
  */
 export { backupProblemOf } from "./backups.ts";
 export { describeData, isUnsaved } from "./data.ts";
-export { findWorkloadProblems } from "./find.ts";
+export { findWorkloadProblems, recentMinutes } from "./find.ts";
 export * from "./model.ts";
 export { endedWithHost, hasOutsideCause, stoppedByUser } from "./task-messages.ts";
 export { type Condition, countTasks, groupTasks, type PlacedTask, type TasksByService } from "./tasks.ts";

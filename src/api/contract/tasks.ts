@@ -21,6 +21,9 @@ const listedTask = namedObject("ListedTask", {
     .string()
     .describe("As in Docker's API, such as `pending` or `running`. If the node is down, the last known state."),
   isStopping: z.boolean().describe("Whether the managers have asked it to stop."),
+  recentFailures: z
+    .number()
+    .describe("How many retained tasks of its slot and spec have failed in the last 10 minutes."),
   usage: taskUsage
     .nullable()
     .describe("null unless it was requested, the container is running, and its node responded."),

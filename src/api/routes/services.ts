@@ -19,6 +19,7 @@ import { modeName, serviceJson } from "../shapes/service.ts";
 import { withDefaults } from "../shapes/service-defaults.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
 import { pinLocalImage } from "./local-image.ts";
+import { refuseOldDeployClient } from "./old-deploy-client.ts";
 import { protectionWarnings } from "./route-protection.ts";
 import { pinImage } from "./service-image.ts";
 import { withRouteProblems } from "./weft-http.ts";
@@ -83,6 +84,7 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const version = parseObjectVersion("service", query.text("version"));
   const options = { rollback: rollbackOf(call), registryAuthFrom: registryAuthFromOf(call) };
   const service: Service = await control.findService(call.params["id"] ?? "");
+  await refuseOldDeployClient({ before: service.spec, after: parsed, userAgent: call.headers["user-agent"] }, control);
   const pinned = await pinLocalImage(parsed, { before: service, images: modules.images });
   const { spec, warnings } = await pinImage(withAuth(pinned, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);

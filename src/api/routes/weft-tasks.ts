@@ -10,15 +10,21 @@ import { stateName } from "../shapes/task.ts";
 import { jsonRoute } from "./contract-route.ts";
 import { checkCallable, containerIdOf } from "./remote-tasks/locate.ts";
 import { type MeasuredTask, measureTasks } from "./remote-tasks/measure.ts";
+import { failureCounter } from "./task-failures.ts";
 
 /** Weft's own API for `weft ps` and `weft exec`. */
 export const weftTaskRoutes: readonly Route[] = [jsonRoute("GET /weft/tasks", list)];
 
 async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksReport> {
   await modules.swarm.checkRecords(gone);
-  const tasks = (await selectTasks(modules, query.text("name"))).sort(
-    (a, b) => serviceOf(a).localeCompare(serviceOf(b)) || Number(a.slot - b.slot) || a.nodeId.localeCompare(b.nodeId),
-  );
+  const hasNotEnded = ({ status }: Task) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
+  const selected = await selectTasks(modules, query.text("name"));
+  const failuresOf = failureCounter(selected, modules.clock.wall().getTime());
+  const tasks = selected
+    .filter(hasNotEnded)
+    .sort(
+      (a, b) => serviceOf(a).localeCompare(serviceOf(b)) || Number(a.slot - b.slot) || a.nodeId.localeCompare(b.nodeId),
+    );
   const nodes = new Map((await modules.swarm.nodes()).map((node) => [node.id, node]));
   const hostnameOf = (id: string) => nodes.get(id)?.description?.hostname ?? id;
   const measured = query.flag("usage") ? tasks.filter((task) => containerIdOf(task) !== "") : [];
@@ -41,28 +47,28 @@ async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksRe
       containerId: containerIdOf(task) || null,
       state: stateName(task.status?.state ?? TaskState.NEW),
       isStopping: task.desiredState > TaskState.COMPLETE,
+      recentFailures: failuresOf(task),
       usage: usages.get(task.id) ?? null,
     })),
     missingNodes: reports.flatMap(({ missing }) => missing),
   };
 }
 
-/** The tasks that have not ended. @throws {EngineError} `not-found` if the name means nothing. */
-async function selectTasks({ swarm }: ApiModules, name: string): Promise<Task[]> {
+/** @throws {EngineError} `not-found` if the name means nothing. */
+async function selectTasks({ swarm }: ApiModules, name: string): Promise<readonly Task[]> {
   const control = swarm.control();
-  const hasNotEnded = ({ status }: Task) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
   const services = await control.services();
   const service = services.find(({ id, spec }) => spec?.annotations?.name === name || isIdOf(id, name));
-  if (service !== undefined) return (await control.tasksOfService(service.id)).filter(hasNotEnded);
+  if (service !== undefined) return await control.tasksOfService(service.id);
   const all = (await control.tasks()).filter(({ serviceId }) => serviceId !== "");
-  if (name === "") return all.filter(hasNotEnded);
+  if (name === "") return all;
   const named = all.filter(
     (task) =>
       [`${serviceOf(task)}.${slotName(task)}`, taskName(task)].includes(name) ||
       isIdOf(task.id, name) ||
       task.serviceAnnotations?.labels[stackLabel] === name,
   );
-  if (named.length > 0) return named.filter(hasNotEnded);
+  if (named.length > 0) return named;
   const inStacks = services.flatMap(({ spec }) => {
     const { name: whole = "", labels } = spec?.annotations ?? {};
     return whole === `${labels?.[stackLabel]}_${name}` ? whole : [];

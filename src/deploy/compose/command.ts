@@ -1,27 +1,26 @@
 // Runs `docker compose`, which reads the files with their variables, profiles and includes, and builds the images.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { resolve } from "node:path";
+import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
+import { stripVTControlCharacters } from "node:util";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { visible } from "../../base/foreign-text.ts";
+import { builderArgument } from "../../base/image-source.ts";
 import type { Project } from "./model.ts";
 import { parseProbe, parseProject, withHostPathsCreated } from "./parse.ts";
+import { type FileOptions, projectDirectory } from "./project-files.ts";
 
-export interface ComposeOptions {
-  readonly files: readonly string[];
-  readonly envFiles: readonly string[];
+export interface ComposeOptions extends FileOptions {
   readonly profiles: readonly string[];
   readonly projectName: string | undefined;
-  /** It names the daemon that builds. */
-  readonly environment: Readonly<Record<string, string | undefined>>;
 }
 
 type Invocation = ComposeOptions & { readonly cwd?: string; readonly input?: string };
 
 const requirement =
   "weft deploy needs the docker command with the Compose plugin: https://docs.docker.com/compose/install/";
-const usualFiles = ["compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"];
 
 /** @throws {EngineError} with compose's message. */
 export async function readProject(options: ComposeOptions, signal: AbortSignal): Promise<Project> {
@@ -64,15 +63,6 @@ export async function listAllServices(options: ComposeOptions, signal: AbortSign
   return stdout.trim().split(/\s+/);
 }
 
-export function projectDirectory({ files: [first], environment }: ComposeOptions): string {
-  if (first !== undefined) return dirname(resolve(first));
-  if (environment["COMPOSE_FILE"]) return ".";
-  for (let directory = resolve("."); directory !== dirname(directory); directory = dirname(directory)) {
-    if (usualFiles.some((name) => existsSync(join(directory, name)))) return directory;
-  }
-  return ".";
-}
-
 function argumentsOf({ files, envFiles, profiles, projectName, input }: Invocation): readonly string[] {
   return [
     "compose",
@@ -84,19 +74,38 @@ function argumentsOf({ files, envFiles, profiles, projectName, input }: Invocati
   ];
 }
 
-/** Builds the images of these services. The user sees the progress on standard error. */
+interface BuildOptions extends ComposeOptions {
+  readonly managerId: string;
+  /** Gets the output instead of standard error. The error of a failed build then has the last lines. */
+  readonly onLine: ((line: string) => void) | undefined;
+}
+
+const maxFailureLines = 200;
+
+/** Builds the images of these services. */
 export async function buildImages(
   services: readonly string[],
-  options: ComposeOptions,
+  options: BuildOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const child = spawn("docker", [...argumentsOf(options), "build", "--", ...services], {
+  const { managerId, onLine } = options;
+  const words = ["build", `--build-arg=${builderArgument}=${managerId}`, "--", ...services];
+  const output = onLine === undefined ? process.stderr : "pipe";
+  const child = spawn("docker", [...argumentsOf(options), ...words], {
     env: options.environment,
-    stdio: ["ignore", process.stderr, process.stderr],
+    stdio: ["ignore", output, output],
     signal,
   });
+  const last: string[] = [];
+  for (const input of [child.stdout, child.stderr].filter((stream) => stream !== null)) {
+    createInterface({ input }).on("line", (raw) => {
+      const line = visible(stripVTControlCharacters(raw));
+      if (last.push(line) > maxFailureLines) last.shift();
+      if (line !== "") onLine?.(line);
+    });
+  }
   const [code] = await once(child, "close");
-  if (code !== 0) throw new EngineError("invalid", "the build failed; nothing was deployed");
+  if (code !== 0) throw new EngineError("invalid", ["the build failed; nothing was deployed", ...last].join("\n  "));
 }
 
 export async function compose(words: readonly string[], invocation: Invocation, signal: AbortSignal) {

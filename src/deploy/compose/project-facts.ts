@@ -4,9 +4,11 @@ import { promisify } from "node:util";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { type ComposeOptions, compose, projectDirectory } from "./command.ts";
+import { type ComposeOptions, compose } from "./command.ts";
+import { composeFilesOf, projectDirectory } from "./project-files.ts";
 
 const profilesSchema = z.object({
+  name: z.string(),
   services: z.record(z.string(), z.object({ profiles: z.array(z.string()).default([]) })).default({}),
 });
 
@@ -16,10 +18,20 @@ export async function readProfiles(
   options: ComposeOptions,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const { code, stdout, stderr } = await compose(["config", "--format=json"], { ...options, profiles: ["*"] }, signal);
-  if (code !== 0) throw new EngineError("invalid", `docker compose cannot read all profiles: ${stderr.trim()}`);
-  const { services } = profilesSchema.parse(JSON.parse(stdout));
+  const { services } = await readAllProfiles(options, signal);
   return names.flatMap((name) => getOwn(services, name)?.profiles ?? []);
+}
+
+/** The names of the project and of all its services; undefined if there is no project that Compose can read. */
+export async function readProjectNames(options: ComposeOptions, signal: AbortSignal) {
+  try {
+    if (composeFilesOf(options).length === 0) return undefined;
+    const { name, services } = await readAllProfiles(options, signal);
+    return { name, services: Object.keys(services) };
+  } catch {
+    signal.throwIfAborted();
+    return undefined;
+  }
 }
 
 /** Such as `1a2b3c4`, or `1a2b3c4-dirty` with uncommitted changes. Empty without git or a repository. */
@@ -29,4 +41,10 @@ export async function readCommit(options: ComposeOptions, signal: AbortSignal): 
     () => undefined,
   );
   return result?.stdout.trim() ?? "";
+}
+
+async function readAllProfiles(options: ComposeOptions, signal: AbortSignal) {
+  const { code, stdout, stderr } = await compose(["config", "--format=json"], { ...options, profiles: ["*"] }, signal);
+  if (code !== 0) throw new EngineError("invalid", `docker compose cannot read all profiles: ${stderr.trim()}`);
+  return profilesSchema.parse(JSON.parse(stdout));
 }

@@ -24,6 +24,7 @@ import { anonymousVolumeName } from "../stack/mounts.ts";
 export interface OneOffCommand {
   /** Tells this run from others. */
   readonly id: string;
+  /** Empty for the service's own. */
   readonly command: readonly string[];
   readonly entrypoint: string | undefined;
   /** As `NAME=VALUE`. */
@@ -168,6 +169,7 @@ function oneOffMount(mount: Mount, translated: ServiceSpec): readonly Mount[] {
 
 /** The API calls the entry point `Command`. If the file has cleared it, the command takes its place. */
 function commandOf({ hasNoEntrypoint }: StackService, { command, entrypoint }: OneOffCommand) {
+  if (command.length === 0 && entrypoint === undefined) return {};
   if (entrypoint === "" || (entrypoint === undefined && hasNoEntrypoint)) return { Command: command, Args: [] };
   return { ...(entrypoint !== undefined && { Command: [entrypoint] }), Args: command };
 }

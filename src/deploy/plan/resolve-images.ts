@@ -5,6 +5,7 @@ import type { Containers } from "../observe/containers.ts";
 import { type DockerApi, orRefusal, type Service } from "../observe/docker-api.ts";
 import { findService } from "../observe/observe.ts";
 import { imageLabel, isJob, localImageLabel, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
+import { isSameBuild, type LocalImage } from "./same-image.ts";
 
 /** The exact image of each service, by the service's name in the compose file. */
 export type Images = ReadonlyMap<string, ResolvedImage>;
@@ -17,14 +18,6 @@ export interface ResolvedImage {
   readonly volumes?: readonly string[] | undefined;
   /** Says that a newer image could not be looked for. */
   readonly note?: string;
-}
-
-interface LocalImage {
-  readonly Id: string;
-  readonly Os: string;
-  readonly Architecture: string;
-  readonly RepoDigests?: readonly string[] | null;
-  readonly Config?: { readonly Volumes?: object | null };
 }
 
 interface ResolveOptions {
@@ -78,9 +71,14 @@ export async function checkImagesExist(api: DockerApi, images: Images): Promise<
 async function chooseImage(api: DockerApi, service: StackService, options: ResolveOptions): Promise<ResolvedImage> {
   const { name, source } = service.image;
   const local = source === "registry" ? undefined : await findLocal(api, name);
+  const deployed = findService(options, service.spec.Name)?.Spec;
+  const current = getOwn(deployed?.Labels, imageLabel) === name ? imageOf(deployed) : undefined;
   if (local !== undefined && !name.includes("@") && (source !== "any" || !local.RepoDigests?.length)) {
     const platform = { Architecture: local.Architecture, OS: local.Os };
-    return { reference: `${name}@${local.Id}`, platform, volumes: volumesOf(local) };
+    const isRebuilt = source === "build" && current?.platform !== undefined && !current.reference.endsWith(local.Id);
+    const running = isRebuilt ? await findLocal(api, current.reference.replace(/.*@/, "")) : undefined;
+    const { Id } = running !== undefined && isSameBuild(local, running) ? running : local;
+    return { reference: `${name}@${Id}`, platform, volumes: volumesOf(local) };
   }
   if (source === "build" || source === "manager") {
     throw new EngineError(
@@ -88,8 +86,6 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
       `service ${service.name} needs the image ${name} on the manager: build or load it`,
     );
   }
-  const deployed = findService(options, service.spec.Name)?.Spec;
-  const current = getOwn(deployed?.Labels, imageLabel) === name ? imageOf(deployed) : undefined;
   if (current !== undefined && source === "any" && !options.shouldPull) return current;
   if (name.includes("@")) return { reference: name };
   const tagged = /:[^/]*$/.test(name) ? name : `${name}:latest`;

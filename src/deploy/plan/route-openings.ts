@@ -1,8 +1,10 @@
 import type { RouteOpening } from "../../api/contract/mod.ts";
 import { EngineError, hasCode } from "../../base/errors.ts";
 import { shell, visible } from "../../base/foreign-text.ts";
-import type { DockerApi } from "../observe/docker-api.ts";
+import { getOwn } from "../../base/records.ts";
+import { type DockerApi, type Service, withFilters } from "../observe/docker-api.ts";
 import type { SwarmState } from "../observe/observe.ts";
+import { stackLabel } from "../stack/model.ts";
 import { type Change, type Deployment, specFor } from "./plan.ts";
 
 /**
@@ -35,9 +37,21 @@ export async function checkRouteOpenings(
   throw new EngineError("conflict", `cannot deploy ${stack.name}; nothing was changed:${refused.join("")}`);
 }
 
-/** The lines for the plan. */
-export function formatRouteOpenings(openings: readonly RouteOpening[]): string {
-  return openings.map((one) => `Warning: ${visible(describe(one))}\n`).join("");
+/** The services outside the stack whose routes are affected. */
+export async function findOtherOwners(
+  api: DockerApi,
+  { openings, stack }: { readonly openings: readonly RouteOpening[]; readonly stack: string },
+): Promise<readonly string[]> {
+  const name = openings.map(({ service }) => service);
+  if (name.length === 0) return [];
+  const services = await api.call<readonly Service[]>("GET", withFilters("/services", { name }));
+  return services.flatMap(({ Spec: { Name, Labels } }) =>
+    name.includes(Name) && getOwn(Labels, stackLabel) !== stack ? Name : [],
+  );
+}
+
+export function formatRouteOpening(opening: RouteOpening): string {
+  return `Warning: ${visible(describe(opening))}`;
 }
 
 function describe({ route, service, effect }: RouteOpening): string {

@@ -1,5 +1,5 @@
 // One deployment of a stack at a time. The lock is a config, because a swarm refuses a second one of the same name.
-import { createHash } from "node:crypto";
+import { deployLockName } from "../../base/deploy-lock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { type DockerApi, orRefusal, type StoredFile, withFilters } from "../observe/docker-api.ts";
@@ -8,6 +8,7 @@ import { watchChanges } from "../observe/watch.ts";
 const holderLabel = "weft.deploy.holder";
 const renewalMs = 5000;
 const expiryMs = 60_000;
+const maxMisses = 3;
 
 interface LockRecord extends StoredFile {
   readonly Version: { readonly Index: number };
@@ -19,6 +20,8 @@ interface LockOptions {
   readonly stack: string;
   /** Who deploys, for the messages of others. */
   readonly holder: string;
+  /** How long to wait for another holder. Without it, only one that seems to be dead is waited for. */
+  readonly timeoutMs?: number | undefined;
   readonly report: (line: string) => void;
   /** A client that still works after the deployment was interrupted. */
   readonly cleanUpApi: () => DockerApi;
@@ -35,7 +38,7 @@ export async function lockStack(
 ): Promise<DockerApi & AsyncDisposable> {
   const id = await acquire(api, options, signal);
   const write = async () => {
-    const lock = (await api.call<readonly LockRecord[]>("GET", withFilters("/configs", { id: [id] })))[0];
+    const lock = await findLock(api, id);
     if (lock === undefined) {
       throw new EngineError(
         "unavailable",
@@ -68,11 +71,17 @@ export async function lockStack(
   };
 }
 
-/** It does not queue behind a holder that is alive, because then an older version could be deployed last. */
-async function acquire(api: DockerApi, { stack, holder, report }: LockOptions, signal: AbortSignal): Promise<string> {
-  const Name = `weft-deploy-lock-${createHash("sha256").update(stack).digest("hex").slice(0, 12)}`;
+/** It waits for a holder that is alive only on request, because an older version could be deployed last. */
+async function acquire(
+  api: DockerApi,
+  { stack, holder, report, timeoutMs }: LockOptions,
+  signal: AbortSignal,
+): Promise<string> {
+  const Name = deployLockName(stack);
   const spec = { Name, Labels: { [holderLabel]: holder }, Data: btoa(stack) };
   using changes = await watchChanges(api, ["config"]);
+  const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
+  let misses = 0;
   for (let first: LockRecord | undefined; ; ) {
     const created = await orRefusal(api.call<{ readonly ID: string }>("POST", "/configs/create", spec));
     if (!(created instanceof EngineError)) return created.ID;
@@ -80,18 +89,36 @@ async function acquire(api: DockerApi, { stack, holder, report }: LockOptions, s
       "GET",
       withFilters("/configs", { name: [Name], label: [holderLabel] }),
     );
-    if (lock === undefined)
+    if (lock === undefined) {
+      // The holder may have released it between the two requests.
+      if (++misses < maxMisses) continue;
       throw new EngineError("conflict", `cannot lock ${stack}: ${created.message}`, { cause: created });
-    const owner = `${getOwn(lock.Spec.Labels, holderLabel)} has been deploying ${stack} since ${lock.CreatedAt}`;
-    if (first !== undefined && first.Version.Index !== lock.Version.Index) {
-      throw new EngineError("conflict", `${owner}; nothing was changed. Try again when that has ended`);
     }
+    misses = 0;
+    const owner = `${getOwn(lock.Spec.Labels, holderLabel)} has been deploying ${stack} since ${lock.CreatedAt}`;
     const { SystemTime } = await api.call<{ readonly SystemTime: string }>("GET", "/info");
     const leftMs = Date.parse(lock.UpdatedAt) + expiryMs - Date.parse(SystemTime);
-    if (leftMs > 0 && first === undefined)
-      report(`${owner}; if that was killed, its lock expires in ${Math.ceil(leftMs / 1000)} s`);
+    const isAlive = first !== undefined && first.Version.Index !== lock.Version.Index;
+    if (timeoutMs === undefined ? isAlive : leftMs > 0 && performance.now() >= deadline) {
+      const remedy = `Try again when that has ended${timeoutMs === undefined ? ", or add --lock-timeout 10m" : ""}`;
+      throw new EngineError("conflict", `${owner}; nothing was changed. ${remedy}`);
+    }
+    if (leftMs > 0 && first?.ID !== lock.ID) {
+      const expiry = `if that was killed, its lock expires in ${Math.ceil(leftMs / 1000)} s`;
+      report(`${owner}; ${timeoutMs === undefined ? expiry : "waiting for that to end"}`);
+    }
     first = lock;
-    if (leftMs > 0) await changes.next(leftMs, signal);
-    else await api.call("DELETE", `/configs/${lock.ID}`);
+    if (leftMs > 0) await changes.next(Math.min(leftMs, deadline - performance.now()), signal);
+    else await removeExpired(api, lock.ID);
   }
+}
+
+/** Several commands may wait for the same lock, and only one of them removes it. */
+async function removeExpired(api: DockerApi, id: string): Promise<void> {
+  const result = await orRefusal(api.call("DELETE", `/configs/${id}`));
+  if (result instanceof EngineError && (await findLock(api, id)) !== undefined) throw result;
+}
+
+async function findLock(api: DockerApi, id: string): Promise<LockRecord | undefined> {
+  return (await api.call<readonly LockRecord[]>("GET", withFilters("/configs", { id: [id] })))[0];
 }

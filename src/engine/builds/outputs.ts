@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
 import { hasCode } from "../../base/errors.ts";
+import { builderArgument, formatImageSource } from "../../base/image-source.ts";
 import type { Images, IndexMember, Progress } from "../engine.ts";
 import {
   type BuiltImage,
@@ -24,7 +25,7 @@ import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
 import { shortNames } from "./short-names.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
-import type { DoneStep, StepStore } from "./step-store.ts";
+import { type DoneStep, hashOf, type StepStore } from "./step-store.ts";
 import { TemporaryImages } from "./temporary-images.ts";
 
 /** The last progress of a push, as Docker's clients read it. */
@@ -83,7 +84,7 @@ export class Outputs {
     return file;
   }
 
-  async #addTarget({ plan, target, work, request }: BuiltOutput, signal: AbortSignal): Promise<string> {
+  async #addTarget({ plan, target, stages, work, request }: BuiltOutput, signal: AbortSignal): Promise<string> {
     const { images } = this.#deps;
     const { base, layers } = target.files;
     const below = base === undefined ? undefined : (await images.toRun(base)).rawConfig;
@@ -96,7 +97,7 @@ export class Outputs {
       settings: plan.result,
       history: target.history,
       epoch: sourceDateEpoch(request.arguments),
-      extra,
+      extra: { ...extra, ...sourceField(stages, request) },
     };
     // compat: BuildKit's images have no parent.
     const parent = request.client === undefined ? base : undefined;
@@ -277,4 +278,11 @@ async function isHere(id: string, images: Images): Promise<boolean> {
     if (hasCode(error, "not-found")) return false;
     throw error;
   }
+}
+
+/** Unlike a label, the comment is not inherited by an image that is built on this one. */
+function sourceField(stages: readonly BuiltStage[], request: BuildRequest): { readonly comment?: string } {
+  const builder = request.arguments[builderArgument];
+  if (!builder) return {};
+  return { comment: formatImageSource({ digest: hashOf(stages.map(({ files }) => files.source)), builder }) };
 }

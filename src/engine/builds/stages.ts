@@ -42,6 +42,8 @@ export interface StageFiles extends Omit<SourceFiles, "ignored"> {
   readonly id: string;
   /** The same for the keys in cache images. It rests on what those images claim, so nothing is stored under it. */
   readonly portableId: string;
+  /** A digest of what went into this state, without the results of commands. Other hosts get the same. */
+  readonly source: string;
   /** The id of the image below; undefined: none. */
   readonly base: string | undefined;
   /** The steps that have changed files, lowest first. */
@@ -160,10 +162,13 @@ export class Stages {
   async #begin(base: Source): Promise<Pick<BuiltStage, "files" | "history">> {
     if (base.kind === "stage") return await this.#stage(base.index);
     if (base.kind === "scratch")
-      return { files: { tree: nothing, id: "", portableId: "", base: undefined, layers: [], steps: [] }, history: [] };
+      return {
+        files: { tree: nothing, id: "", portableId: "", source: "", base: undefined, layers: [], steps: [] },
+        history: [],
+      };
     const { tree, id } = await this.#open(base);
     if (id === undefined) throw new EngineError("internal", "a stage begins with files that are not an image");
-    return { files: { tree, id, portableId: id, base: id, layers: [], steps: [] }, history: [] };
+    return { files: { tree, id, portableId: id, source: id, base: id, layers: [], steps: [] }, history: [] };
   }
 
   async #step(
@@ -199,10 +204,11 @@ export class Stages {
         const make = async (upper: string) => {
           await copyInto({ upper, lower: await files.tree() }, prepared, { action, owner }, this.#deps, this.#signal);
         };
-        return await this.#layer(files, { inputs, isRepeatable: true, make });
+        const source = action.from.kind === "stage" ? action : inputs;
+        return await this.#layer(files, { inputs, source, isRepeatable: true, make });
       }
       case "run": {
-        const inputs = await this.#runInputs(action);
+        const { inputs, source } = await this.#runInputs(action);
         const make = async (upper: string) => {
           refuseForeign(platform);
           const volumes = Object.keys(result.config.Volumes ?? {});
@@ -211,7 +217,7 @@ export class Stages {
             (attempt) => this.#run(files, { ...attempt, action, task, upper }),
           );
         };
-        return await this.#layer(files, { inputs, isRepeatable: false, make });
+        return await this.#layer(files, { inputs, source, isRepeatable: false, make });
       }
     }
   }
@@ -222,13 +228,15 @@ export class Stages {
     wanted: {
       /** All that the step depends on, apart from the files before it. */
       readonly inputs: readonly unknown[];
+      /** The inputs without the files of other stages, if it has such. */
+      readonly source?: unknown;
       /** Whether the same inputs always give the same files. */
       readonly isRepeatable: boolean;
       readonly make: (upper: string) => Promise<void>;
     },
   ): Promise<{ readonly files: StageFiles; readonly step: DoneStep; readonly isCached: boolean }> {
     const { store, work, random, clock } = this.#deps;
-    const { inputs, isRepeatable, make } = wanted;
+    const { inputs, source = inputs, isRepeatable, make } = wanted;
     const key = hashOf([files.id, ...inputs]);
     const portableKey = hashOf([files.portableId, ...inputs]);
     const asPortable = (step: DoneStep): PortableStep => ({
@@ -242,7 +250,7 @@ export class Stages {
       return stored === undefined ? await this.#deps.imported.find(portableKey, this.#signal) : asPortable(stored);
     };
     const earlier = this.#request.isCacheUsed ? await find() : undefined;
-    if (earlier !== undefined) return { files: withStep(files, earlier), step: earlier, isCached: true };
+    if (earlier !== undefined) return { files: withStep(files, earlier, source), step: earlier, isCached: true };
     const place = mkdtempSync(join(work, "layer-"));
     const upper = join(place, "files");
     mkdirSync(upper);
@@ -254,9 +262,10 @@ export class Stages {
     await make(upper);
     this.#signal.throwIfAborted();
     const createdAt = clock.wall().toISOString();
-    const step = await store.keep(key, upper, { id: isRepeatable ? key : newHexId(random), createdAt });
+    const isForced = !isRepeatable && !this.#request.isCacheUsed;
+    const step = await store.keep(key, upper, { id: isRepeatable ? key : newHexId(random), createdAt, isForced });
     await removeTree(place);
-    return { files: withStep(files, asPortable(step)), step, isCached: false };
+    return { files: withStep(files, asPortable(step), source), step, isCached: false };
   }
 
   async #owner(files: StageFiles, text: string): Promise<Owner> {
@@ -265,7 +274,7 @@ export class Stages {
     return JSON.parse(await this.#deps.store.remember([files.id, "owner", text], find));
   }
 
-  async #runInputs(action: RunAction): Promise<readonly unknown[]> {
+  async #runInputs(action: RunAction): Promise<Record<"inputs" | "source", readonly unknown[]>> {
     const { proxies: _, ...counted } = action;
     const { networkMode, extraHosts, ulimits } = this.#request;
     const digests = await Promise.all(
@@ -277,7 +286,11 @@ export class Stages {
         return await this.#deps.digests.of(from, selection, this.#signal).catch(() => "");
       }),
     );
-    return [counted, digests, networkMode, extraHosts, ulimits];
+    const outer = action.mounts.map((mount, at) =>
+      mount.type === "bind" && mount.from.kind === "stage" ? "" : digests[at],
+    );
+    const settings = [networkMode, extraHosts, ulimits];
+    return { inputs: [counted, digests, ...settings], source: [counted, outer, ...settings] };
   }
 
   async #run(
@@ -368,12 +381,14 @@ async function scriptMount({ path, content }: NonNullable<RunAction["script"]>, 
 
 const nothing = async () => [];
 
-function withStep(files: StageFiles, step: PortableStep): StageFiles {
+function withStep(files: StageFiles, step: PortableStep, source: unknown): StageFiles {
   const { layer } = step;
   return {
     ...files,
     id: hashOf([files.id, step.id]),
     portableId: hashOf([files.portableId, step.portable.id]),
+    // Whoever builds without the cache wants this result, and not another of the same command.
+    source: hashOf([files.source, source, step.isForced ? step.id : ""]),
     tree: layer === undefined ? files.tree : async () => [layer, ...(await files.tree())],
     layers: layer === undefined ? files.layers : [...files.layers, step],
     steps: [...files.steps, step],

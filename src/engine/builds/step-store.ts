@@ -35,6 +35,7 @@ const record = z.object({
   id: z.string().regex(/^[0-9a-f]{64}$/),
   hasLayer: z.boolean(),
   createdAt: z.string(),
+  isForced: z.boolean().optional(),
   /** The boot in which the layer was written. */
   boot: z.string(),
   archive: z.object({ digest: z.string(), sizeBytes: z.number() }).optional(),
@@ -50,6 +51,8 @@ export interface DoneStep {
   /** The layer's directory; undefined if the step has changed nothing. */
   readonly layer: string | undefined;
   readonly createdAt: string;
+  /** Whether a build with `--no-cache` has run its command. */
+  readonly isForced?: boolean | undefined;
   readonly archive: LayerArchive | undefined;
 }
 
@@ -144,7 +147,7 @@ export class StepStore {
   async keep(
     key: string,
     made: string,
-    { id, createdAt }: { readonly id: string; readonly createdAt: string },
+    { id, createdAt, isForced }: Pick<DoneStep, "id" | "createdAt" | "isForced">,
   ): Promise<DoneStep> {
     const hasLayer = readdirSync(made).length > 0;
     const layer = this.#path("layers", id);
@@ -156,15 +159,15 @@ export class StepStore {
       if (!isKept && existsSync(layer)) await removeTree(layer);
       if (!isKept && hasLayer) renameSync(made, layer);
       this.#hasNewLayers = true;
-      return this.#write(key, { id, hasLayer, createdAt, boot: this.#boot });
+      return this.#write(key, { id, hasLayer, createdAt, isForced, boot: this.#boot });
     });
   }
 
   /** Remembers the archive of a layer, so that the next image need not make it again. */
-  recordArchive({ key, id, layer, createdAt }: DoneStep, archive: LayerArchive): void {
+  recordArchive({ key, id, layer, createdAt, isForced }: DoneStep, archive: LayerArchive): void {
     // Steps of other images are not stored here.
     if (layer !== this.#path("layers", id)) return;
-    this.#write(key, { id, hasLayer: layer !== undefined, createdAt, boot: this.#boot, archive });
+    this.#write(key, { id, hasLayer: layer !== undefined, createdAt, isForced, boot: this.#boot, archive });
   }
 
   /**
@@ -293,8 +296,8 @@ export class StepStore {
     return this.#stepOf(key, content);
   }
 
-  #stepOf(key: string, { id, hasLayer, createdAt, archive }: Record): DoneStep {
-    return { key, id, layer: hasLayer ? this.#path("layers", id) : undefined, createdAt, archive };
+  #stepOf(key: string, { id, hasLayer, createdAt, isForced, archive }: Record): DoneStep {
+    return { key, id, layer: hasLayer ? this.#path("layers", id) : undefined, createdAt, isForced, archive };
   }
 
   #syncedAt(): string {

@@ -1,4 +1,5 @@
 import { EngineError } from "../../../base/errors.ts";
+import { builderArgument } from "../../../base/image-source.ts";
 import { getOwn } from "../../../base/records.ts";
 import { variablesOf } from "../../dockerfile/config.ts";
 import { atLines, DockerfileError } from "../../dockerfile/error.ts";
@@ -124,7 +125,7 @@ class Planner {
 
   get unused(): readonly string[] {
     const { given, globals } = this.#context;
-    const known = new Set([...globals.keys(), ...this.parameters.map(({ name }) => name)]);
+    const known = new Set([builderArgument, ...globals.keys(), ...this.parameters.map(({ name }) => name)]);
     return [...given.keys()].filter((name) => !known.has(name) && !isProxy(name));
   }
 

@@ -1,0 +1,44 @@
+// `weft deploy` of release 0.3.0 knows neither the volumes of images nor those of folders, and would unmount them without
+// a word. It states no version. Unlike Docker's clients it sends no User-Agent, and unlike later releases it takes no lock.
+import { contentLabel } from "../../base/content-manifest.ts";
+import { deployLockName } from "../../base/deploy-lock.ts";
+import { EngineError } from "../../base/errors.ts";
+import { getOwn } from "../../base/records.ts";
+import { stackLabel } from "../../swarm/mod.ts";
+import type { Config } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import type { Mount } from "../../wire/gen/swarm_types_pb.ts";
+
+interface Update {
+  readonly before: ServiceSpec | undefined;
+  readonly after: ServiceSpec;
+  readonly userAgent: string | undefined;
+}
+
+/** @throws {EngineError} `conflict` if that client would take such a volume from a service. */
+export async function refuseOldDeployClient(
+  { before, after, userAgent }: Update,
+  control: { configs(): Promise<readonly Config[]> },
+): Promise<void> {
+  const stack = getOwn(after.annotations?.labels, stackLabel);
+  if (userAgent !== undefined || stack === undefined) return;
+  const remaining = new Set(mountsOf(after).map(({ source }) => source));
+  const lost = mountsOf(before).find((mount) => isAddedByDeploy(mount) && !remaining.has(mount.source));
+  if (lost === undefined) return;
+  const lock = deployLockName(stack);
+  if ((await control.configs()).some(({ spec }) => spec?.annotations?.name === lock)) return;
+  throw new EngineError(
+    "conflict",
+    `${lost.target} of service ${after.annotations?.name} would lose the volume that a later weft deploy has kept: upgrade weft on this computer. Another client must send a User-Agent to remove this mount`,
+  );
+}
+
+/** The volume of a `VOLUME` or a folder has a label, and an adopted anonymous one is chosen by a template. */
+function isAddedByDeploy({ source, volumeOptions }: Mount): boolean {
+  const isLabelled = ["weft.deploy", contentLabel].some((label) => getOwn(volumeOptions?.labels, label) !== undefined);
+  return (isLabelled && source !== "") || /\}\}[0-9a-f]{64}\{\{/.test(source);
+}
+
+function mountsOf(spec: ServiceSpec | undefined): readonly Mount[] {
+  return spec?.task?.runtime.case === "container" ? spec.task.runtime.value.mounts : [];
+}
