@@ -11,7 +11,7 @@ import { invalidateDirectories, withDirectory } from "./directory-cache.ts";
  * `code`: ELOOP for a link on the path, EXDEV for a path that leads out. Names are text as in base/file-names.ts.
  */
 export class ConfinedPath {
-  readonly #root: string;
+  readonly root: string;
   /** The path below the root; empty for the root itself. */
   readonly relative: string;
   readonly #directory: string;
@@ -19,7 +19,7 @@ export class ConfinedPath {
 
   /** @param root is trusted, so links in it are followed. */
   constructor(root: string, relative = "") {
-    this.#root = root;
+    this.root = root;
     this.relative = relative;
     const nameAt = relative.lastIndexOf("/") + 1;
     const name = relative.slice(nameAt);
@@ -29,7 +29,7 @@ export class ConfinedPath {
   }
 
   join(path: string): ConfinedPath {
-    return new ConfinedPath(this.#root, this.relative === "" ? path : `${this.relative}/${path}`);
+    return new ConfinedPath(this.root, this.relative === "" ? path : `${this.relative}/${path}`);
   }
 
   /** The path for another process. It stays confined only while nobody changes the files. */
@@ -40,7 +40,7 @@ export class ConfinedPath {
   /** Runs a system call that does not follow the last part of its path, such as lgetxattr. The path ends with `act`. */
   withPath<T>(act: (path: string) => T): T {
     if (this.#name.includes("\0")) throw this.#invalid("has a NUL byte");
-    return withDirectory(this.#root, this.#directory, (fd) => {
+    return withDirectory(this.root, this.#directory, (fd) => {
       const path = `/proc/self/fd/${fd}/${this.#name}`;
       try {
         return act(path);
@@ -71,7 +71,7 @@ export class ConfinedPath {
 
   /** A descriptor that refers to the file without opening it (O_PATH). The caller closes it. */
   find(links: LinkPolicy = "none"): number {
-    return withDirectory(this.#root, "", (root) => openBelow(root, this.relative || ".", links));
+    return withDirectory(this.root, "", (root) => openBelow(root, this.relative || ".", links));
   }
 
   /**
@@ -110,7 +110,7 @@ export class ConfinedPath {
   /** Makes the directory and its parents, where they are missing. */
   ensureDirectory(mode: number): void {
     if (this.lstat()?.isDirectory() === true) return;
-    let path = new ConfinedPath(this.#root);
+    let path = new ConfinedPath(this.root);
     for (const name of this.relative.split("/")) {
       path = path.join(name);
       if (path.lstat()?.isDirectory() !== true) path.makeDirectory(mode);

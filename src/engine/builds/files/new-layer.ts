@@ -1,5 +1,4 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { dirname } from "node:path";
 import { EngineError } from "../../../base/errors.ts";
 import { ConfinedPath, setXattr } from "../../../kernel/files/mod.ts";
 import { xattrsOf } from "../../files/pack.ts";
@@ -162,7 +161,7 @@ export function tryLink(source: ConfinedPath, target: ConfinedPath): boolean {
 export function copyNode({ path, stat }: Entry, target: ConfinedPath): void {
   if (stat.isSymbolicLink()) target.makeSymlink(path.readLink());
   else if (stat.isFile()) {
-    if (stat.size > unaskedBytes) target.withPath((file) => checkFreeSpace(dirname(file), stat.size));
+    if (stat.size > unaskedBytes) checkFreeSpace(target.root, stat.size);
     path.copyTo(target);
   } else target.makeNode(stat.mode, stat.rdev);
 }
