@@ -7,6 +7,7 @@ import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { gossipSubsystem, ipsecSubsystem } from "../../swarm/key-subsystems.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import type { KeyRotationReport } from "../../swarm/swarm.ts";
 import type { Cluster } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -45,19 +46,20 @@ export class KeyRotation implements Disposable {
   readonly #options: KeyRotationOptions;
   readonly #turns = new KeyedMutex();
   readonly #closed = new AbortController();
-  #timer: Disposable | undefined;
+  readonly #loop: ReconcileLoop;
   #lastSentAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: KeyRotationOptions) {
     this.#options = options;
+    this.#loop = new ReconcileLoop(() => this.#round(), { ...options, name: "network keys", retryMs });
   }
 
   start(): void {
-    this.#reconcile();
+    this.#loop.trigger();
   }
 
   [Symbol.dispose](): void {
-    this.#timer?.[Symbol.dispose]();
+    this.#loop[Symbol.dispose]();
     this.#closed.abort(new EngineError("unavailable", "the manager is stopping"));
   }
 
@@ -78,28 +80,11 @@ export class KeyRotation implements Disposable {
     });
   }
 
-  /** @param minDelayMs minimum pause before the next attempt. */
-  #reconcile(minDelayMs = 0): void {
-    const { clock, objects, log } = this.#options;
-    const dueMs = untilDueMs(objects.cluster(), clock.wall());
-    this.#timer = clock.after(Math.max(minDelayMs, Math.min(dueMs, checkIntervalMs)), () => {
-      if (untilDueMs(objects.cluster(), clock.wall()) > 0) return this.#reconcile();
-      this.#turns
-        .run("", async () => {
-          // Somebody may have requested a rotation in the meantime.
-          if (untilDueMs(objects.cluster(), clock.wall()) === 0) await this.#write();
-        })
-        .then(
-          () => 0,
-          (error: unknown) => {
-            log.error("cannot rotate the network keys, trying again", { error });
-            return retryMs;
-          },
-        )
-        .then((minDelayMs) => {
-          if (!this.#closed.signal.aborted) this.#reconcile(minDelayMs);
-        })
-        .catch((error: unknown) => log.error("cannot maintain the network keys", { error }));
+  #round(): Promise<void> {
+    const { clock, objects } = this.#options;
+    return this.#turns.run("", async () => {
+      if (untilDueMs(objects.cluster(), clock.wall()) === 0) await this.#write();
+      this.#loop.triggerAfter(Math.min(untilDueMs(objects.cluster(), clock.wall()), checkIntervalMs));
     });
   }
 

@@ -18,30 +18,24 @@ interface OneOffExpiryOptions {
 export function expireOneOffs(options: OneOffExpiryOptions): Disposable {
   const { objects, clock, log } = options;
   const stack = new DisposableStack();
-  const timers = new Map<string, Disposable>();
-  const expired = new Set<string>();
+  const deadlines = new Map<string, number>();
   const round = async () => {
-    for (const id of expired) {
-      await objects.write((draft) => expired.has(id) && draft.get("service", id) && removeService(draft, id));
-      expired.delete(id);
+    for (const [id, deadline] of deadlines) {
+      // A renewal moves its lease to the end, so the first one ends first.
+      if (deadline > clock.now()) return loop.triggerAfter(deadline - clock.now());
+      log.info("removing a one-off service whose client is gone", { service: id });
+      await objects.write(
+        (draft) => deadlines.get(id) === deadline && draft.get("service", id) && removeService(draft, id),
+      );
     }
   };
-  const loop = stack.use(new ReconcileLoop(round, { ...options, name: "one-off services" }));
+  const loop: ReconcileLoop = stack.use(new ReconcileLoop(round, { ...options, name: "one-off services" }));
   const renew = (id: string, service: Service | undefined) => {
-    timers.get(id)?.[Symbol.dispose]();
-    timers.delete(id);
-    expired.delete(id);
+    deadlines.delete(id);
     if (!isOneOff(service?.spec?.annotations)) return;
-    const timer = clock.after(oneOffLeaseMs, () => {
-      log.info("removing a one-off service whose client is gone", { service: id });
-      expired.add(id);
-      loop.trigger();
-    });
-    timers.set(id, timer);
+    deadlines.set(id, clock.now() + oneOffLeaseMs);
+    loop.trigger();
   };
-  stack.defer(() => {
-    for (const timer of timers.values()) timer[Symbol.dispose]();
-  });
   stack.use(
     objects.changes.listen((changes) => {
       for (const change of changes) if (change.kind === "service") renew(change.id, change.after);

@@ -1,11 +1,11 @@
 import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
-import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { type Issuer, isSameIssuer, issuerOf, issuerOfRoot } from "../../swarm/ca/chain.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
+import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { digestOfRoot, newJoinToken } from "../../swarm/tokens/tokens.ts";
 import type { Cluster, Node } from "../../wire/gen/swarm_objects_pb.ts";
 import {
@@ -45,10 +45,11 @@ export class RootRotation implements Disposable {
   #turn: Disposable | undefined;
   #root: RootCA | undefined;
   #wanted: Issuer | undefined;
-  #isBusy = false;
+  readonly #loop: ReconcileLoop;
 
   constructor(options: RootRotationOptions) {
     this.#options = options;
+    this.#loop = new ReconcileLoop(() => this.#round(), { ...options, name: "root CA rotation" });
   }
 
   start(): void {
@@ -60,6 +61,7 @@ export class RootRotation implements Disposable {
   [Symbol.dispose](): void {
     this.#listening?.[Symbol.dispose]();
     this.#turn?.[Symbol.dispose]();
+    this.#loop[Symbol.dispose]();
     this.#listening = undefined;
   }
 
@@ -71,7 +73,7 @@ export class RootRotation implements Disposable {
       else this.#checkNode(change.after);
     }
     // A complete rotation ends at once. Otherwise the remaining nodes get the keys in groups.
-    if (this.#isComplete()) this.#reconcile();
+    if (this.#isComplete()) this.#loop.trigger();
     else if (this.#pending.size > 0) this.#scheduleReconcile(turnMs);
   }
 
@@ -115,28 +117,16 @@ export class RootRotation implements Disposable {
     if (this.#turn !== undefined || this.#listening === undefined) return;
     this.#turn = this.#options.clock.after(delayMs, () => {
       this.#turn = undefined;
-      this.#reconcile();
+      this.#loop.trigger();
     });
   }
 
-  /** One write at a time. Changes during it are handled in the next round. */
-  #reconcile(): void {
-    if (this.#isBusy || this.#listening === undefined) return;
+  async #round(): Promise<void> {
     const chosen = this.#isComplete() ? [] : this.#choose();
     if (chosen.length === 0 && !this.#isComplete()) return;
-    this.#isBusy = true;
-    const { objects, log } = this.#options;
-    objects
-      .write((draft) => (chosen.length === 0 ? this.#finish(draft) : mark(draft, chosen)))
-      .then(
-        () => crashPoint(chosen.length === 0 ? "ca.rotated" : "ca.marked"),
-        (error: unknown) => log.error("cannot continue the root CA rotation", { error: messageOf(error) }),
-      )
-      .finally(() => {
-        this.#isBusy = false;
-        if (this.#isComplete() || this.#pending.size > 0) this.#scheduleReconcile(turnMs);
-      })
-      .catch(() => {}); // nothing above throws
+    await this.#options.objects.write((draft) => (chosen.length === 0 ? this.#finish(draft) : mark(draft, chosen)));
+    crashPoint(chosen.length === 0 ? "ca.rotated" : "ca.marked");
+    if (this.#isComplete() || this.#pending.size > 0) this.#scheduleReconcile(turnMs);
   }
 
   /** The nodes to send the keys to now. Those that already have them still have to act. */

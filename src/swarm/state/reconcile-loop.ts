@@ -2,19 +2,18 @@ import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 
-const retryMs = 1000;
-
 interface LoopOptions {
   readonly name: string;
   readonly clock: Clock;
   readonly log: Log;
+  readonly retryMs?: number;
   /** Has the error of the last round, by the loop's name. The options of a leader's term include it. */
   readonly failures?: Map<string, string>;
 }
 
 /**
  * A loop that runs one round after any number of triggers. Those that come during a round wait for the next. A failed
- * round is logged and repeated after a second. Disposing it does not wait, because each round's write is atomic.
+ * round is logged and repeated after a pause. Disposing it does not wait, because each round's write is atomic.
  */
 export class ReconcileLoop implements Disposable {
   readonly #round: () => Promise<void>;
@@ -22,7 +21,7 @@ export class ReconcileLoop implements Disposable {
   #isRunning = false;
   #isTriggered = false;
   #isClosed = false;
-  #retry: Disposable | undefined;
+  #timer: Disposable | undefined;
 
   constructor(round: () => Promise<void>, options: LoopOptions) {
     this.#round = round;
@@ -36,13 +35,19 @@ export class ReconcileLoop implements Disposable {
     void this.#run(); // never rejects: failures are logged below
   }
 
+  /** Replaces the timer of an earlier call. */
+  triggerAfter(delayMs: number): void {
+    this.#timer?.[Symbol.dispose]();
+    if (!this.#isClosed) this.#timer = this.#options.clock.after(delayMs, () => this.trigger());
+  }
+
   [Symbol.dispose](): void {
     this.#isClosed = true;
-    this.#retry?.[Symbol.dispose]();
+    this.#timer?.[Symbol.dispose]();
   }
 
   async #run(): Promise<void> {
-    const { name, clock, log, failures } = this.#options;
+    const { name, log, failures, retryMs = 1000 } = this.#options;
     // This waits for one tick, so that changes of one burst are handled together.
     await Promise.resolve();
     while (this.#isTriggered && !this.#isClosed) {
@@ -54,8 +59,7 @@ export class ReconcileLoop implements Disposable {
         if (this.#isClosed) break;
         failures?.set(name, messageOf(error));
         log.error("a reconciliation round failed", { loop: name, error });
-        this.#retry?.[Symbol.dispose]();
-        this.#retry = clock.after(retryMs, () => this.trigger());
+        this.triggerAfter(retryMs);
       }
     }
     this.#isRunning = false;

@@ -9,6 +9,7 @@ import { hasNoHaproxy } from "../../../src/http-routing/haproxy/testing.ts";
 import { hasNoPebble, startTestAuthority } from "../../../src/http-routing/orders/testing.ts";
 import { startHost } from "../../../src/lab/mod.ts";
 import "../../support/etcd.ts";
+import { weftOn } from "../../support/edge.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { command, eventually, type TestLab, withLab } from "../../support/lab.ts";
 import { underLoad } from "../../support/requests.ts";
@@ -56,6 +57,7 @@ test("HTTP routing in a swarm of several managers", { skip }, async (t) => {
     // Certificates are still ordered as before.
     assert.match(await lab.ok(2, "secret", "ls", "--format", "{{.Name}}"), /^weft-http-account$/m);
     await lastRequests(t, lab);
+    await failingJob(t, lab);
     await otherProxies(t, lab);
   });
 });
@@ -184,4 +186,20 @@ async function otherProxies(t: TestContext, lab: TestLab): Promise<void> {
     await weft(lab, 2, "http", "disable", "--cluster", "inner");
     assert.match(await weft(lab, 2, "http", "status"), /^shop\.example\/ .* served$/m);
   });
+}
+
+async function failingJob(t: TestContext, lab: TestLab): Promise<void> {
+  await t.test(
+    "the doctor on each manager has the error of the leader's job, until its advice is followed",
+    async () => {
+      const version = await lab.ok(1, "secret", "inspect", "-f", "{{.Version.Index}}", "weft-http-account");
+      const url = `http://localhost/secrets/weft-http-account/update?version=${version}`;
+      await command(["curl", "--unix-socket", lab.host(1).socket, "--json", '{"Name":"weft-http-account"}', url]);
+      const isReported = async (host: number) =>
+        /WEFT650.*damaged: run weft http enable/s.test((await weftOn(lab, host, "doctor")).output);
+      for (const host of [1, 2, 3]) await eventually(`host ${host} reports it`, () => isReported(host));
+      await weft(lab, 1, "http", "enable");
+      await eventually("the finding has ended", async () => !(await isReported(1)), { timeoutMs: 240_000 });
+    },
+  );
 }
