@@ -11,8 +11,8 @@ import {
   type Task,
 } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec, TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
-import { type Annotations, AnnotationsSchema, type Driver } from "../../wire/gen/swarm_types_pb.ts";
-import { checkName, checkSize } from "./data-writes.ts";
+import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { annotated, checkName, checkSize } from "./data-writes.ts";
 import { isNameTaken, nameOf } from "./lookups.ts";
 import { isJob, withSpec } from "./service-writes.ts";
 import { type DataKind, referencesOf } from "./validation/references.ts";
@@ -62,8 +62,10 @@ export function putVersion(draft: Draft, change: NewVersion): VersionReport {
     labels: { ...had, [versionLabel]: String(version), [versionOfLabel]: name },
   });
   const newer = create(AnnotationsSchema, { name, labels: { ...labels, [versionLabel]: String(version + 1) } });
-  rename(draft, kind, id, older);
-  add(draft, kind, { id: newId, annotations: newer, data, templating: old.spec?.templating });
+  draft.put(kind, annotated(old, older));
+  const templating = old.spec?.templating;
+  const added = { id: newId, spec: { annotations: newer, data, ...(templating && { templating }) } };
+  draft.put(kind, kind === "secret" ? create(SecretSchema, added) : create(ConfigSchema, added));
   const versions = new Set(versionsOf(draft, kind, name).map((one) => one.id));
   const services = draft.list("service").flatMap((service) => {
     // References to the old object get its new name, so that a rollback finds it.
@@ -92,31 +94,6 @@ export function putVersion(draft: Draft, change: NewVersion): VersionReport {
 function updatedTo(service: Service, spec: ServiceSpec): Service {
   if (isJob(spec)) return { ...service, spec };
   return withSpec(service, { spec, version: service.meta?.version?.index ?? 0n });
-}
-
-function rename(draft: Draft, kind: DataKind, id: string, annotations: Annotations): void {
-  const [secret, config] = [draft.get("secret", id), draft.get("config", id)];
-  if (kind === "secret" && secret?.spec !== undefined) {
-    draft.put("secret", { ...secret, spec: { ...secret.spec, annotations } });
-  } else if (kind === "config" && config?.spec !== undefined) {
-    draft.put("config", { ...config, spec: { ...config.spec, annotations } });
-  }
-}
-
-function add(
-  draft: Draft,
-  kind: DataKind,
-  added: {
-    readonly id: string;
-    readonly annotations: Annotations;
-    readonly data: Uint8Array;
-    readonly templating: Driver | undefined;
-  },
-): void {
-  const { id, annotations, data, templating } = added;
-  const spec = { annotations, data, ...(templating === undefined ? {} : { templating }) };
-  if (kind === "secret") draft.put("secret", create(SecretSchema, { id, spec }));
-  else draft.put("config", create(ConfigSchema, { id, spec }));
 }
 
 function freeName(

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
-import { ConfigSchema, type Secret, SecretSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { type Config, ConfigSchema, type Secret, SecretSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { type Annotations, AnnotationsSchema, type Driver } from "../../wire/gen/swarm_types_pb.ts";
 import { isNameTaken } from "./lookups.ts";
@@ -27,26 +27,26 @@ export function createConfig(draft: Draft, id: string, spec: ConfigSpec): void {
   draft.put("config", create(ConfigSchema, { id, spec }));
 }
 
-export interface DataUpdate<Spec> {
+export interface DataUpdate {
+  readonly kind: DataKind;
   readonly id: string;
   readonly version: bigint;
-  readonly spec: Spec;
+  readonly spec: SecretSpec | ConfigSpec;
 }
 
-export function updateSecret(draft: Draft, { id, version, spec }: DataUpdate<SecretSpec>): void {
-  const secret = draft.get("secret", id);
-  if (secret?.spec === undefined) throw new ConnectError(`secret ${id} not found`, Code.NotFound);
-  const annotations = relabelled(secret.spec, spec);
-  checkVersion(secret, version);
-  draft.put("secret", { ...secret, spec: { ...secret.spec, annotations } });
+/** An update may only change the labels. */
+export function updateData(draft: Draft, { kind, id, version, spec }: DataUpdate): void {
+  const stored = draft.get(kind, id);
+  if (stored?.spec === undefined) throw new ConnectError(`${kind} ${id} not found`, Code.NotFound);
+  const { name = "", indices = [] } = stored.spec.annotations ?? {};
+  const hasOtherData = spec.data.length > 0 && !Buffer.from(spec.data).equals(stored.spec.data);
+  if (hasOtherData || name !== spec.annotations?.name) throw invalid("only updates to Labels are allowed");
+  checkVersion(stored, version);
+  draft.put(kind, annotated(stored, create(AnnotationsSchema, { name, indices, labels: spec.annotations.labels })));
 }
 
-export function updateConfig(draft: Draft, { id, version, spec }: DataUpdate<ConfigSpec>): void {
-  const config = draft.get("config", id);
-  if (config?.spec === undefined) throw new ConnectError(`config ${id} not found`, Code.NotFound);
-  const annotations = relabelled(config.spec, spec);
-  checkVersion(config, version);
-  draft.put("config", { ...config, spec: { ...config.spec, annotations } });
+export function annotated<T extends Secret | Config>(object: T, annotations: Annotations): T {
+  return { ...object, spec: { ...object.spec, annotations } };
 }
 
 export function removeData(draft: Draft, kind: DataKind, id: string): void {
@@ -98,14 +98,4 @@ function checkData(draft: Draft, kind: DataKind, spec: SecretSpec | ConfigSpec):
 function refuseDriver({ name }: Driver): ConnectError {
   if (name === "") return invalid("secret driver must have a name");
   return new ConnectError(`plugin ${JSON.stringify(name)} not found`, Code.Unknown);
-}
-
-/** An update may only change the labels. */
-function relabelled(stored: SecretSpec | ConfigSpec, wanted: SecretSpec | ConfigSpec): Annotations {
-  const isOther = wanted.data.length > 0 && !Buffer.from(wanted.data).equals(stored.data);
-  if (isOther || stored.annotations?.name !== wanted.annotations?.name) {
-    throw invalid("only updates to Labels are allowed");
-  }
-  const { name = "", indices = [] } = stored.annotations ?? {};
-  return create(AnnotationsSchema, { name, indices, labels: wanted.annotations?.labels ?? {} });
 }

@@ -27,15 +27,7 @@ import { requestMove } from "../volumes/moves/phases.ts";
 import { rebindAndStart } from "../volumes/restores/start-again.ts";
 import { switchToRestored } from "../volumes/restores/switch.ts";
 import { putVersion, versionedLabel } from "./data-versions.ts";
-import {
-  createConfig,
-  createSecret,
-  type DataUpdate,
-  removeData,
-  updateConfig,
-  updateSecret,
-  withoutData,
-} from "./data-writes.ts";
+import { createConfig, createSecret, type DataUpdate, removeData, updateData, withoutData } from "./data-writes.ts";
 import type { LogBroker } from "./log-broker.ts";
 import { findObject, isNameTaken, nameOf } from "./lookups.ts";
 import { updatePolicy } from "./policy-writes.ts";
@@ -146,9 +138,7 @@ export class Services implements ServiceChanges, NodeStreams {
 
   async updateSecret(term: string, version: bigint, spec: SecretSpec): Promise<void> {
     const { id } = findObject(this.#objects, "secret", term);
-    await this.#write((draft) => {
-      if (!this.#isNewVersion(draft, { kind: "secret", id, version, spec })) updateSecret(draft, { id, version, spec });
-    });
+    await this.#write((draft) => this.#updateData(draft, { kind: "secret", id, version, spec }));
   }
 
   async removeSecret(term: string): Promise<void> {
@@ -166,9 +156,7 @@ export class Services implements ServiceChanges, NodeStreams {
 
   async updateConfig(term: string, version: bigint, spec: ConfigSpec): Promise<void> {
     const { id } = findObject(this.#objects, "config", term);
-    await this.#write((draft) => {
-      if (!this.#isNewVersion(draft, { kind: "config", id, version, spec })) updateConfig(draft, { id, version, spec });
-    });
+    await this.#write((draft) => this.#updateData(draft, { kind: "config", id, version, spec }));
   }
 
   async removeConfig(term: string): Promise<void> {
@@ -183,25 +171,16 @@ export class Services implements ServiceChanges, NodeStreams {
     );
   }
 
-  /**
-   * Whether an update creates a new version of a secret or config. The user must have enabled this; otherwise an update
-   * with other data is refused.
-   */
-  #isNewVersion(
-    draft: Draft,
-    { kind, id, version, spec }: DataUpdate<SecretSpec | ConfigSpec> & { readonly kind: DataKind },
-  ): boolean {
+  /** An update with other data is refused, unless the user has enabled versions. */
+  #updateData(draft: Draft, update: DataUpdate): void {
+    const { kind, id, version, spec } = update;
     const stored = draft.get(kind, id);
-    const labels = spec.annotations?.labels ?? {};
-    if (stored === undefined || spec.data.length === 0 || labels[versionedLabel] !== "true") return false;
-    if (
-      nameOf(stored) !== spec.annotations?.name ||
-      Buffer.from(spec.data).equals(stored.spec?.data ?? new Uint8Array())
-    )
-      return false;
-    checkVersion(stored, version);
-    putVersion(draft, { kind, id, newId: this.#newId(), data: spec.data, labels, services: "leave" });
-    return true;
+    const { name, labels = {} } = spec.annotations ?? {};
+    const hasOtherData = stored?.spec && spec.data.length > 0 && !Buffer.from(spec.data).equals(stored.spec.data);
+    if (hasOtherData && nameOf(stored) === name && labels[versionedLabel] === "true") {
+      checkVersion(stored, version);
+      putVersion(draft, { kind, id, newId: this.#newId(), data: spec.data, labels, services: "leave" });
+    } else updateData(draft, update);
   }
 
   async saveRegistry(server: string, auth: SecretValue<string>): Promise<void> {

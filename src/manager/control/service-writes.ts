@@ -35,7 +35,7 @@ import { checkLock, protectRoutes, recordRemoval } from "./policy-locks.ts";
 import { checkIngressIsThere, type LocalNetwork, resolveNetworks } from "./service-networks.ts";
 import { checkServicePolicy } from "./service-policy.ts";
 import { checkPortsAreFree } from "./validation/endpoint-spec.ts";
-import { checkReferencesExist } from "./validation/references.ts";
+import { checkReferencesExist, referencesOfService } from "./validation/references.ts";
 import { invalid } from "./validation/refusals.ts";
 import { checkServiceSpec } from "./validation/service-spec.ts";
 
@@ -205,17 +205,11 @@ export function removeService(draft: Draft, id: string): void {
 }
 
 function removeOneOffFiles(draft: Draft, service: Service): void {
-  const filesOf = ({ spec }: Service) => {
-    const { secrets = [], configs = [] } = spec?.task?.runtime.case === "container" ? spec.task.runtime.value : {};
-    return [
-      ...secrets.map(({ secretId }) => ["secret", secretId] as const),
-      ...configs.map(({ configId }) => ["config", configId] as const),
-    ];
-  };
   const others = draft.list("service").filter(({ id }) => id !== service.id);
-  const used = new Set(others.flatMap(filesOf).map(([, id]) => id));
-  for (const [kind, id] of filesOf(service)) {
-    if (isOneOff(draft.get(kind, id)?.spec?.annotations) && !used.has(id)) draft.delete(kind, id);
+  for (const kind of ["secret", "config"] as const) {
+    const used = new Set(others.flatMap(({ spec }) => referencesOfService(spec, kind)).map(({ id }) => id));
+    for (const { id } of referencesOfService(service.spec, kind))
+      if (isOneOff(draft.get(kind, id)?.spec?.annotations) && !used.has(id)) draft.delete(kind, id);
   }
 }
 
