@@ -22,7 +22,8 @@ export async function writeVolumes(
   const pack = (name: string, directory: string) => archive.add(`volumes/${name}`, packDirectory(directory, signal));
   const written = new Map<string, VolumeEntry>();
   if (consistent !== undefined) {
-    for await (const { name, directory, pauseMs } of deps.copies.of({ volumes, ...consistent }, signal)) {
+    const remedy = "raise --max-pause";
+    for await (const { name, directory, pauseMs } of deps.copies.of({ volumes, ...consistent, remedy }, signal)) {
       written.set(name, { name, bytes: await pack(name, directory), hasChanged: false, pauseMs });
     }
   } else {

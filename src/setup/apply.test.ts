@@ -27,6 +27,7 @@ const tasks = (State: string) => ({
   [`/tasks?filters=${encodeURIComponent('{"service":["web"]}')}`]: [{ Slot: 1, Status: { State } }],
 });
 const healthy = {
+  "/containers/json": [],
   ...tasks("failed"),
   "/info": { Swarm: swarm },
   "/weft/doctor": { findings: [] },
@@ -46,9 +47,10 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
     target,
     sshHost: "",
     start: () => assert.fail(),
-    async run() {
+    async run(script) {
+      if (script.includes("MainPID")) return "MainPID" in after ? "7" : `${installed.length}`;
       installed.push(target.name);
-      return "Unpacking weft\r\n>>> weftd has restarted\r\n";
+      return "";
     },
     call: async <Response>(path: string) =>
       getOwn<unknown>({ ...healthy, ...(installed.length === 0 ? before : after) }, path) as Response,
@@ -126,4 +128,10 @@ test("a command that has run to its end does not stop a second run, but a server
   const finished = { ...services(1), ...tasks("complete") };
   assert.deepEqual((await upgrade(finished, finished, "0.10.0")).installed, ["a", "b"]);
   assert.deepEqual((await upgrade({}, finished)).installed, ["a"]);
+});
+
+test("an upgrade names the containers that have exited, and stops if weftd is the same process", async () => {
+  const { reported } = await upgrade({ "/containers/json": [{ Id: "c1" }] }, {});
+  assert.equal(reported[0], "a: weftd has restarted; these containers exited meanwhile: c1");
+  assert.match((await upgrade({}, { MainPID: "unchanged" })).error, /^a: weftd has not restarted/);
 });

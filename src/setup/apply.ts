@@ -92,11 +92,16 @@ async function upgrade(
   const isOutside = (await observeDaemon(remote)).swarm.LocalNodeState === "inactive";
   const before = isOutside ? undefined : await readServices(manager);
   const minTasks = (service: string) => before?.get(service)?.RunningTasks ?? 0;
-  // The line lists the containers that have exited meanwhile. dnf 5 puts a prefix before it.
-  const [restart] = /weftd has restarted.*/m.exec(await installPackage(remote, packages, file)) ?? [];
-  if (restart === undefined)
+  const readPid = () => remote.run("systemctl show --property MainPID --value weftd.service");
+  const listRunning = async () =>
+    new Set((await remote.call<readonly { Id: string }[]>("/containers/json")).map(({ Id }) => Id.slice(0, 12)));
+  const running = await listRunning();
+  const pid = await readPid();
+  await installPackage(remote, packages, file);
+  if ((await readPid()) === pid)
     throw new EngineError("unavailable", `${name}: weftd has not restarted: run 'weft restart' there`);
-  options.report(`${name}: ${visible(restart)}`);
+  const exited = [...running.difference(await listRunning())].join(" ");
+  options.report(`${name}: weftd has restarted${exited && `; these containers exited meanwhile: ${visible(exited)}`}`);
   await awaitHealthy(remote, { ...options, isOutside, minTasks, version: file.version }, signal);
 }
 

@@ -1,7 +1,6 @@
 // A node's side of backups: it copies volumes into their repositories, and snapshots into new volumes.
 
 import { dirname } from "node:path";
-import { EngineError, messageOf } from "../base/errors.ts";
 import { type ConsistentCopy, reserveFreeSpace, type Volume } from "../engine/mod.ts";
 import type { NodeHandlers } from "../swarm/mod.ts";
 import type { BackupCalls, RestoreSnapshotRequest, SaveVolumesRequest } from "../wire/gen/node_backups_pb.ts";
@@ -94,11 +93,6 @@ async function* copiesOf(
     yield { name: volume.name, directory };
     return;
   }
-  try {
-    yield* deps.copies.of({ volumes, maxPauseMs }, signal);
-  } catch (cause) {
-    if (!(cause instanceof EngineError)) throw cause;
-    const text = messageOf(cause).replace("--max-pause", "the label weft.backup.max-pause, or set weft.backup.dump");
-    throw new EngineError(cause.code, text, { cause });
-  }
+  const remedy = "raise the label weft.backup.max-pause, or set weft.backup.dump";
+  yield* deps.copies.of({ volumes, maxPauseMs, remedy }, signal);
 }

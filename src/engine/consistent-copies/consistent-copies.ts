@@ -26,6 +26,8 @@ interface CopiesDeps extends PauseDeps {
 export interface CopyRequest {
   readonly volumes: readonly Volume[];
   readonly maxPauseMs: number;
+  /** The advice in the error for a pause that reaches this limit. */
+  readonly remedy: string;
 }
 
 export interface ConsistentCopy {
@@ -58,11 +60,11 @@ export class ConsistentCopies {
    * @throws {EngineError} if a copy is not consistent. A volume without space for a copy is yielded itself and checked
    * afterwards, so nothing that was read is valid before the generator has ended.
    */
-  async *of({ volumes, maxPauseMs }: CopyRequest, signal: AbortSignal): AsyncGenerator<ConsistentCopy> {
+  async *of({ volumes, ...limit }: CopyRequest, signal: AbortSignal): AsyncGenerator<ConsistentCopy> {
     const { containers, dataRoot, clock, random } = this.#deps;
     for (const group of groupByWriters(volumes, containers.list())) {
       const path = await makeStaged(join(dataRoot, "volumes"), newHexId(random));
-      const copy = (until: AbortSignal) => this.#copyGroup({ volumes: group, maxPauseMs }, path, until);
+      const copy = (until: AbortSignal) => this.#copyGroup({ volumes: group, ...limit }, path, until);
       const attempt = () => reserveFreeSpace({ path, clock }, copy, signal);
       try {
         const { copies, checkOriginals } = await retry(attempt, { clock, ...attempts, isRetryable }, signal);
@@ -98,11 +100,7 @@ export class ConsistentCopies {
     if (writers().length > 0) await copyInRounds(clock, () => update({ isLive: true }, signal));
     const checkOriginals = await watchOriginals(originals, bytes, signal);
     const act = (until: AbortSignal) => whileUnchanged(volumes, () => update({ isLive: false }, until), until);
-    const pauseMs = await whilePaused(
-      this.#deps,
-      { containerIds: writers(), maxPauseMs: request.maxPauseMs, act },
-      signal,
-    );
+    const pauseMs = await whilePaused(this.#deps, { ...request, containerIds: writers(), act }, signal);
     const copies = existing.map(({ name, mountpoint }) => ({
       name,
       directory: mirrors.get(name)?.directory ?? mountpoint,

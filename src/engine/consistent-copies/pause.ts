@@ -23,6 +23,7 @@ export interface PauseDeps {
 interface Pause {
   readonly containerIds: readonly string[];
   readonly maxPauseMs: number;
+  readonly remedy: string;
   /** Runs while all are frozen. Its signal aborts at the limit. */
   readonly act: (signal: AbortSignal) => Promise<void>;
 }
@@ -56,7 +57,8 @@ export function whilePaused(deps: PauseDeps, pause: Pause, signal: AbortSignal):
   return withoutExecs(pause.containerIds.toSorted((a, b) => (a < b ? -1 : 1)));
 }
 
-async function freeze(deps: PauseDeps, { containerIds, maxPauseMs, act }: Pause, signal: AbortSignal): Promise<number> {
+async function freeze(deps: PauseDeps, pause: Pause, signal: AbortSignal): Promise<number> {
+  const { containerIds, maxPauseMs, remedy, act } = pause;
   const { containers, clock } = deps;
   signal.throwIfAborted();
   const ids = containerIds.filter((id) => {
@@ -67,7 +69,7 @@ async function freeze(deps: PauseDeps, { containerIds, maxPauseMs, act }: Pause,
   using _watchdog = await startWatchdog(deps, { containerIds: ids, maxPauseMs });
   const late = new AbortController();
   using _timer = clock.after(maxPauseMs, () => {
-    const text = `the pause has reached its limit of ${formatGoDuration(maxPauseMs)}: raise --max-pause`;
+    const text = `the pause has reached its limit of ${formatGoDuration(maxPauseMs)}: ${remedy}`;
     late.abort(new EngineError("exhausted", text));
   });
   const startMs = clock.now();
@@ -94,7 +96,7 @@ async function freeze(deps: PauseDeps, { containerIds, maxPauseMs, act }: Pause,
 
 async function startWatchdog(
   { containerd, containerdAddress }: PauseDeps,
-  { containerIds, maxPauseMs }: Omit<Pause, "act">,
+  { containerIds, maxPauseMs }: Omit<Pause, "act" | "remedy">,
 ): Promise<Disposable> {
   // weftd thaws at the limit itself, and gets a second for that.
   const words = [containerdAddress, containerd.namespace, String(maxPauseMs / 1000 + 1), ...containerIds];
