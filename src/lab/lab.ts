@@ -1,4 +1,5 @@
-import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { glob, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { dirname } from "node:path";
 import { cgroupParentOf, processesInCgroups, removeUnusedCgroups } from "../base/cgroup.ts";
 import { EngineError, runAll } from "../base/errors.ts";
 import { launcher } from "../base/installation.ts";
@@ -33,6 +34,12 @@ export async function labUp(
 ): Promise<readonly LabHost[]> {
   if (!Number.isInteger(count) || count < 1 || count > maxHosts) {
     throw new EngineError("invalid", `cannot bring up ${count} hosts: expected a whole number from 1 to ${maxHosts}`);
+  }
+  const foreign = await foreignNamespaces(wanted);
+  for (let number = 1; number <= count; number++) {
+    const { namespace } = labHost(wanted, number);
+    if (!foreign.has(namespace)) continue;
+    throw new EngineError("conflict", `another lab has the namespace ${namespace}: choose another name in WEFT_LAB`);
   }
   const lab = await openSwitch(wanted, print, signal);
   const hosts = Array.from({ length: count }, (_, i) => labHost(lab, i + 1));
@@ -88,7 +95,8 @@ function timeoutMs(): number {
 /** Finds the hosts of this lab, sorted by number. They are the ones that have a directory or a namespace. */
 export async function labHosts(lab: Lab): Promise<readonly LabHost[]> {
   const directories = await readdir(lab.runDirectory).catch(() => []);
-  const namespaces = await readdir("/run/netns").catch(() => []);
+  const foreign = await foreignNamespaces(lab);
+  const namespaces = (await readdir("/run/netns").catch(() => [])).filter((name) => !foreign.has(name));
   const numbers = [
     ...directories,
     ...namespaces.filter((name) => name.startsWith(lab.name)).map((name) => name.slice(lab.name.length)),
@@ -96,6 +104,12 @@ export async function labHosts(lab: Lab): Promise<readonly LabHost[]> {
   return [...new Set(numbers.filter((text) => /^\d+$/.test(text)).map(Number))]
     .sort((a, b) => a - b)
     .map((number) => labHost(lab, number));
+}
+
+/** The namespaces of other labs' hosts. The name does not tell: `zz21` is host 21 of `zz`, or host 1 of `zz2`. */
+async function foreignNamespaces({ name, runDirectory }: Lab): Promise<ReadonlySet<string>> {
+  const hosts = await Array.fromAsync(glob("*/[0-9]*", { cwd: dirname(runDirectory) }));
+  return new Set(hosts.filter((path) => dirname(path) !== name).map((path) => path.replace("/", "")));
 }
 
 /** Removes every process, mount, namespace and file of the lab, including leftovers of a killed weftd. Idempotent. */
