@@ -294,6 +294,16 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
     assert.equal(await taskOf("b.example", "/"), "three");
   });
 
+  /** A new server gets no request before its first check. */
+  async function serveUntilChecked(wanted: Served): Promise<void> {
+    await haproxy.serve(wanted, never);
+    for (const backend of wanted.table.backends.values()) {
+      for (const task of wanted.tasksOf(backend)) {
+        while ((await haproxy.serverStates(never))(backend, task) !== "ready") await sleep(10);
+      }
+    }
+  }
+
   test("a client stays on its task: by our cookie, the application's, a header, its address", async () => {
     const all = { "a.example/": ["one", "two", "three"] };
     const tasksOf = async (headers: Readonly<Record<string, string>>) => {
@@ -301,25 +311,25 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
       for (let index = 0; index < 6; index++) seen.add((await get("a.example", "/", { headers })).seen.task);
       return [...seen];
     };
-    await haproxy.serve(served(all), never);
+    await serveUntilChecked(served(all));
     assert.equal((await tasksOf({})).length, 3);
 
-    await haproxy.serve(served(all, { sticky: { kind: "cookie" } }), never);
+    await serveUntilChecked(served(all, { sticky: { kind: "cookie" } }));
     const first = await get("a.example", "/");
     const [cookie = ""] = first.headers["set-cookie"] ?? [];
     assert.match(cookie, /^weft_route=\w+; path=\/; HttpOnly; SameSite=Lax$/);
     const own = cookie.split(";")[0] ?? "";
     assert.deepEqual(await tasksOf({ cookie: own }), [first.seen.task]);
     // A backend that is added later gets a cookie of its own, too.
-    await haproxy.serve(served({ "a.example/": ["four"] }, { sticky: { kind: "cookie" } }), never);
+    await serveUntilChecked(served({ "a.example/": ["four"] }, { sticky: { kind: "cookie" } }));
     assert.equal((await get("a.example", "/", { headers: { cookie: own } })).headers["set-cookie"]?.length, 1);
 
     const two = { "a.example/": ["one", "two", "three"], "a.example/app": ["one", "two", "three"] };
-    await haproxy.serve(served(two, { sticky: { kind: "cookie" } }), never);
+    await serveUntilChecked(served(two, { sticky: { kind: "cookie" } }));
     const names = ["/", "/app"].map(async (path) => (await get("a.example", path)).headers["set-cookie"]?.[0]);
     assert.match((await Promise.all(names)).join(), /^weft_route=.*,weft_route_\w{8}=/);
 
-    await haproxy.serve(served(all, { sticky: { kind: "application-cookie", name: "sid" } }), never);
+    await serveUntilChecked(served(all, { sticky: { kind: "application-cookie", name: "sid" } }));
     const login = await get("a.example", "/", { headers: { "x-new-session": "abc" } });
     assert.deepEqual(await tasksOf({ cookie: "sid=abc" }), [login.seen.task]);
     // Signed tokens of one application begin alike.
@@ -334,10 +344,10 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
     // An empty cookie belongs to somebody who has signed out, so it binds the client to no task.
     assert.equal((await tasksOf({ cookie: "sid=" })).length, 3);
 
-    await haproxy.serve(served(all, { sticky: { kind: "header", name: "x-user" } }), never);
+    await serveUntilChecked(served(all, { sticky: { kind: "header", name: "x-user" } }));
     for (const user of ["a", "b", "c"]) assert.equal((await tasksOf({ "x-user": user })).length, 1);
 
-    await haproxy.serve(served(all, { sticky: { kind: "address" } }), never);
+    await serveUntilChecked(served(all, { sticky: { kind: "address" } }));
     assert.equal((await tasksOf({})).length, 1);
   });
 
