@@ -105,9 +105,12 @@ unpack_packages() {
   : >"$home/.weft/tools/$name/.done"
 }
 
-# Debian has a package with only the docker command. In Ubuntu it is in the engine's package.
 setup_docker_cli() {
-  command -v docker >/dev/null && return 0
+  command -v docker >/dev/null || unpack_docker_cli
+}
+
+# Debian has a package with only the docker command. In Ubuntu it is in the engine's package.
+unpack_docker_cli() {
   if is_ubuntu; then unpack_packages here docker-cli docker.io; else unpack_packages trixie docker-cli docker-cli; fi
 }
 
@@ -122,7 +125,7 @@ setup_test_cli() {
   case $(docker --version 2>/dev/null) in
     'Docker version '2[6-9].* | 'Docker version '[3-9][0-9].*) return 0 ;;
   esac
-  unpack_packages trixie docker-cli docker-cli
+  unpack_docker_cli
   PATH="$home/.weft/tools/docker-cli/usr/bin:$PATH"
 }
 
@@ -163,7 +166,9 @@ setup_node() {
     }
     cp "$home/package-lock.json" "$stamp"
   fi
-  find_node || fail "no Node 24: package-lock.json brings one for x86_64 and aarch64; remove $home/node_modules and run this again"
+  find_node && return 0
+  [ "$(uname -s)" = Linux ] || fail "Node 24.21 or a later 24 is needed, found $(node --version): install it"
+  fail "no Node 24: package-lock.json brings one for x86_64 and aarch64; remove $home/node_modules and run this again"
 }
 
 # Lets Node keep its compiled code, for this process and those that it starts. A start then takes half the processor
@@ -205,6 +210,22 @@ setup_any_haproxy() {
   [ -x "$home/.weft/tools/haproxy/bin/haproxy" ] || need_packages haproxy
 }
 
+# Installs what 'weft package' needs with these options.
+setup_package() {
+  case " $* " in
+    *' --container '* | *' --only'[\ =]npm\ * | *' --only'[\ =]client\ *) setup_node; return ;;
+  esac
+  command -v apt-get >/dev/null ||
+    fail "cannot build the servers' packages without Debian's apt-get: run '$0 package --container', which uses a Docker engine"
+  setup_system
+  setup_node
+  need_packages help2man dpkg-dev
+  case " $* " in
+    *' --format'[\ =]deb\ * | *' --format'[\ =]tar\ *) ;;
+    *) need_packages rpm ;;
+  esac
+}
+
 setup_labs() { # COMMAND
   setup_root "$1"
   setup_system
@@ -217,8 +238,12 @@ setup_labs() { # COMMAND
 setup_first_tests() {
   need_packages tcpdump openssl iputils-ping iptables libdevmapper1.02.1 pebble wireguard-go wireguard-tools
   setup_any_haproxy
-  unpack_packages bookworm docker-20 docker.io
   unpack_packages here etcd etcd-server
+  if is_ubuntu; then
+    say "the tests with dockerd 20.10 and with examples/shop are skipped, because they need Debian's archive"
+    return 0
+  fi
+  unpack_packages bookworm docker-20 docker.io
   setup_shop
 }
 
@@ -273,6 +298,7 @@ setup_cluster_store() {
 
 # Installs the real peers that the tests talk to. None of them is started by its package.
 setup_test_peers() {
+  ! is_ubuntu || fail "these tests need programs from Debian's archive: run them on Debian. On Ubuntu, run '$0 test'"
   setup_first_tests
   need_packages tmux dnsperf bind9-dnsutils conntrack netcat-openbsd strace e2fsprogs mmdebstrap attr acl xfsprogs
   setup_backup_servers

@@ -111,12 +111,28 @@ test("Ubuntu's docker command comes from its own archive", () => {
   assert.deepEqual(asked(step, []), ["unpack here docker-cli docker.io"]);
 });
 
+test("on Ubuntu, the first tier asks for no suite of Debian, and says what it skips", () => {
+  const lines = asked("is_ubuntu() { :; }; node=echo; setup_test_cli; setup_first_tests 2>&1", []);
+  assert.deepEqual(
+    lines.filter((line) => /^unpack (?!here )/.test(line)),
+    [],
+  );
+  assert.match(lines.join(), /the tests with dockerd 20.10 .* are skipped/);
+});
+
+test("without apt-get, the client is built with Node, and the servers' packages in a container", () => {
+  const script = "PATH=/nowhere; setup_node() { :; }; setup_package";
+  for (const options of ["--only client", "--container --only amd64"])
+    assert.equal(refusal(`${script} ${options}`), "");
+  assert.match(refusal(script), /package --container/);
+});
+
 test("the first tier needs no virtual machine, one dockerd, an etcd and HAProxy", () => {
-  const lines = asked("node=echo; setup_first_tests", []);
+  const lines = asked("node=echo; setup_shop() { :; }; setup_first_tests", []);
   assert.ok(lines.some((line) => line.endsWith("/tools/package/haproxy.ts")));
   assert.deepEqual(
     lines.filter((line) => line.startsWith("unpack")),
-    ["unpack bookworm docker-20 docker.io", "unpack here etcd etcd-server"],
+    ["unpack here etcd etcd-server", "unpack bookworm docker-20 docker.io"],
   );
   assert.doesNotMatch(lines.join(), /qemu/);
 });

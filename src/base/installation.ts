@@ -68,11 +68,11 @@ export function packageVersion(): string {
   return String(parseJsonObject(readFileSync(`${home}/package.json`, "utf8"))["version"]);
 }
 
-/** The commit that this installation was built from. Empty for sources without their git history. */
+/** The commit that this installation was built from. Sources without their git history take it from `WEFT_COMMIT`. */
 export function sourceCommit(): string {
   const recorded = `${home}/lib/commit`;
   if (!isCheckout) return existsSync(recorded) ? readFileSync(recorded, "utf8") : "";
-  if (!existsSync(`${home}/.git`)) return "";
+  if (!existsSync(`${home}/.git`)) return process.env["WEFT_COMMIT"] ?? "";
   // Root runs checkouts that belong to a user, which git refuses unless they are declared safe.
   const args = ["-c", `safe.directory=${home}`, "-C", home, "rev-parse", "--short=8", "HEAD"];
   const { status, stdout } = spawnSync("git", args, { encoding: "utf8" });

@@ -137,16 +137,27 @@ export const scriptCommands: readonly Command[] = [
         takes: oneOf("amd64", "arm64", "npm", "client"),
       },
       format: { value: "FORMAT", about: "build only deb, rpm or tar", takes: oneOf("deb", "rpm", "tar") },
+      container: { about: "build in a Debian container, which needs a Docker engine but neither root nor apt" },
       source: { about: "also download the source of HAProxy and its libraries, to distribute with the packages" },
     },
     example: "weft package /tmp/packages",
-    run: ({ words: [directory = ""], has, value }) =>
-      runScript("tools/package/build.ts", [
+    run: (given) => {
+      const {
+        words: [directory = ""],
+        has,
+        value,
+      } = given;
+      if (has("container")) {
+        const flags = [...flagsOf(given, "only", "format"), ...(has("source") ? ["--source"] : [])];
+        return runScript("tools/package/container.ts", [directory, ...flags]);
+      }
+      return runScript("tools/package/build.ts", [
         directory,
         value("only") ?? "",
         value("format") ?? "",
         has("source") ? "source" : "",
-      ]),
+      ]);
+    },
   },
 ];
 

@@ -46,7 +46,8 @@ export async function bootLaptop(group: BootedHosts, servers: readonly BootedHos
 /** Runs the command with this machine's npm, on the laptop's files. */
 export async function installClient(laptop: BootedHost, command = "npm install --global ./dist/weft-client-*.tgz") {
   const settings = [`npm_config_prefix=${laptop.path("/usr/local")}`, "npm_config_offline=true"];
-  await runWithNpm(...settings, "sh", "-ec", `cd "$0"; ${command}`, laptop.path("/root"));
+  const onLaptop = command.replace("~/.local", laptop.path("/usr/local"));
+  await runWithNpm(...settings, "sh", "-ec", `cd "$0"; ${onLaptop}`, laptop.path("/root"));
 }
 
 /** Prints each node's name, state and manager status, with "Reachable" for the leader too. */

@@ -1,8 +1,10 @@
 // `build.ts [DIRECTORY [ONLY [FORMAT [source]]]]` makes the packages of this checkout: a deb, an RPM and a tarball for each
 // processor, the script that installs them, archives for npm, and the checksums of all these.
-import { globSync, mkdirSync, mkdtempDisposableSync, writeFileSync } from "node:fs";
+import { hash } from "node:crypto";
+import { globSync, mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
+import { messageOf } from "../../src/base/errors.ts";
 import { home, packageVersion } from "../../src/base/installation.ts";
 import { buildClient } from "./client/build.ts";
 import { formats } from "./formats.ts";
@@ -36,16 +38,24 @@ async function buildForNpm(): Promise<void> {
 }
 
 /** The checksums also cover the packages that earlier runs have written to the directory. */
-async function addInstaller(): Promise<void> {
+function addInstaller(): void {
   fillTemplate("install.sh", { to: join(output, "install.sh") });
   const files = globSync("weft[-_]*.{deb,rpm,tar.gz,tgz}", { cwd: output }).toSorted();
-  writeFileSync(join(output, "SHA256SUMS"), await run(output, "sha256sum", "install.sh", ...files));
+  const lines = ["install.sh", ...files].map(
+    (name) => `${hash("sha256", readFileSync(join(output, name)))}  ${name}\n`,
+  );
+  writeFileSync(join(output, "SHA256SUMS"), lines.join(""));
   for (const name of ["install.sh", "SHA256SUMS"]) say(join(output, name));
 }
 
-mkdirSync(output, { recursive: true });
-for (const one of architectures) if (only === "" || only === one.debian) await buildFor(one);
-const isWanted = (kind: string) => only === kind || (only === "" && onlyFormat === "");
-if (isWanted("npm")) await buildForNpm();
-if (isWanted("client")) say(buildClient(output));
-await addInstaller();
+try {
+  mkdirSync(output, { recursive: true });
+  for (const one of architectures) if (only === "" || only === one.debian) await buildFor(one);
+  const isWanted = (kind: string) => only === kind || (only === "" && onlyFormat === "");
+  if (isWanted("npm")) await buildForNpm();
+  if (isWanted("client")) say(buildClient(output));
+  addInstaller();
+} catch (error) {
+  process.stderr.write(`weft: cannot build the packages: ${messageOf(error).trim()}\n`);
+  process.exitCode = 1;
+}

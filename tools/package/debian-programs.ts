@@ -50,18 +50,21 @@ export async function addProgram(program: Program, { tree, work }: { readonly tr
   );
 }
 
+export function isUbuntu(): boolean {
+  return /^UBUNTU_CODENAME=/m.test(readFileSync(process.env["OS_RELEASE"] ?? "/etc/os-release", "utf8"));
+}
+
 /**
- * Calls `take` with each source of a program until it succeeds. Ubuntu may have none that fits: its mirrors often have
- * the packages of one processor only. The program is then left out, with a warning.
+ * Calls `take` with each source of a program until it succeeds.
+ * @throws {Error} if none fits. An upgrade to a package without the program would remove it from the host.
  */
 export async function takeFirstThatFits<T>(
   program: Program,
   architecture: Architecture,
   take: (source: Source) => Promise<T>,
-): Promise<T | undefined> {
-  const isUbuntu = /^UBUNTU_CODENAME=/m.test(readFileSync("/etc/os-release", "utf8"));
+): Promise<T> {
   const problems: string[] = [];
-  for (const source of isUbuntu ? [program.ubuntu] : program.debian) {
+  for (const source of isUbuntu() ? [program.ubuntu] : program.debian) {
     try {
       return await take(source);
     } catch (error) {
@@ -69,9 +72,7 @@ export async function takeFirstThatFits<T>(
     }
   }
   const missing = `found no ${program.name} for ${architecture.debian}: ${problems.join("; ")}`;
-  if (!isUbuntu) throw new Error(missing);
-  process.stderr.write(`weft: ${missing}. Hosts need one of their own\n`);
-  return undefined;
+  throw new Error(isUbuntu() ? `${missing}. To use Debian's, run: weft package --container` : missing);
 }
 
 async function takeFrom(

@@ -18,7 +18,7 @@ import {
 import { dirname, join } from "node:path";
 import { messageOf } from "../../src/base/errors.ts";
 import { haproxyDirectory, home } from "../../src/base/installation.ts";
-import { type Program, takeFirstThatFits } from "./debian-programs.ts";
+import { isUbuntu, type Program, takeFirstThatFits } from "./debian-programs.ts";
 import { type Architecture, architectures } from "./model.ts";
 import { run } from "./run.ts";
 
@@ -38,16 +38,18 @@ export async function addHaproxy(
   target: string,
   { architecture, work }: { readonly architecture: Architecture; readonly work: string },
 ): Promise<void> {
-  const found = await takeFirstThatFits(haproxy, architecture, async ({ suite, package: name }) => {
-    const unpacked = join(work, `haproxy-${suite}`);
-    await run(home, "env", `ARCH=${architecture.debian}`, debianSuite, suite, unpacked, `+${name}`);
-    const sources = readFileSync(join(unpacked, ".sources"), "utf8");
-    const [, version = ""] = /^haproxy=(.*)$/m.exec(sources) ?? [];
-    if (!haproxy.versions.test(version)) throw new Error(`found version ${version}, expected ${haproxy.versions}`);
-    return { suite, unpacked, sources };
-  });
-  if (found === undefined) return;
-  const { suite, unpacked, sources } = found;
+  const { suite, unpacked, sources } = await takeFirstThatFits(
+    haproxy,
+    architecture,
+    async ({ suite, package: name }) => {
+      const unpacked = join(work, `haproxy-${suite}`);
+      await run(home, "env", `ARCH=${architecture.debian}`, debianSuite, suite, unpacked, `+${name}`);
+      const sources = readFileSync(join(unpacked, ".sources"), "utf8");
+      const [, version = ""] = /^haproxy=(.*)$/m.exec(sources) ?? [];
+      if (!haproxy.versions.test(version)) throw new Error(`found version ${version}, expected ${haproxy.versions}`);
+      return { suite, unpacked, sources };
+    },
+  );
   const program = join(unpacked, "usr/sbin/haproxy");
   const libraries = await neededLibraries(program, unpacked);
   const loader = [...libraries.keys()].find((name) => name.startsWith("ld-linux"));
@@ -95,7 +97,6 @@ Whoever gave you Weft's packages has these source packages in the directory "sou
 
 /** Downloads the exact source packages of what `addHaproxy` has put into `target`. */
 export async function downloadHaproxySources(target: string, output: string): Promise<void> {
-  if (!existsSync(target)) return;
   const [suite = "", ...sources] = readFileSync(join(target, "sources"), "utf8").trim().split("\n");
   await run(home, debianSuite, suite, output, "--source", ...sources);
 }
@@ -108,7 +109,10 @@ async function addToCheckout(): Promise<void> {
   using work = mkdtempDisposableSync(`${haproxyDirectory}-`);
   const target = join(work.path, "new");
   mkdirSync(target);
-  await addHaproxy(target, { architecture, work: work.path });
+  await addHaproxy(target, { architecture, work: work.path }).catch((error: unknown) => {
+    if (!isUbuntu()) throw error;
+    process.stderr.write("weft: found no HAProxy 3.2 for this Ubuntu, so proxies run the host's\n");
+  });
   // Another run may have been faster.
   if (!existsSync(haproxyDirectory)) renameSync(target, haproxyDirectory);
 }

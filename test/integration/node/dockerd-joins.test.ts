@@ -1,12 +1,15 @@
 // Tests a real dockerd (Debian's 20.10) that joins our swarm, to prove that we speak its protocols.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { withoutDebian } from "../../support/debian.ts";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
 import { eventually, withLab } from "../../support/lab.ts";
 
 const name = "wpeerdk";
 
-test("a real dockerd joins our manager, and its containers and ours reach each other by name", async () => {
+test("a real dockerd joins our manager, and its containers and ours reach each other by name", {
+  skip: withoutDebian,
+}, async () => {
   await withLab("wpeer", 2, async (lab) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
     const token = await lab.ok(1, "swarm", "join-token", "-q", "worker");

@@ -1,0 +1,51 @@
+// `container.ts DIRECTORY [OPTION...]` runs `weft package` in a Debian container, for computers without Debian's apt. Files
+// go through the container's input and output, so the engine may be on another host.
+import { type ChildProcess, spawn } from "node:child_process";
+import { once } from "node:events";
+import { existsSync, mkdirSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { pipeline } from "node:stream/promises";
+import { messageOf } from "../../src/base/errors.ts";
+import { home, sourceCommit } from "../../src/base/installation.ts";
+import { run } from "./run.ts";
+
+const image = process.env["WEFT_BUILD_IMAGE"] || "debian:13";
+const script = `mkdir /weft; cd /weft; tar -xo; ./weft package /dist "$@" >&2; tar -c -C /dist .`;
+
+async function succeeds(child: ChildProcess): Promise<void> {
+  const [code, signal] = await once(child, "close");
+  if (code !== 0) throw new Error(`${child.spawnfile} has ended with ${signal ?? `status ${code}`}`);
+}
+
+async function buildInContainer(output: string, options: readonly string[]): Promise<void> {
+  await run(home, "docker", "version");
+  const listed = await run(home, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard");
+  const files = listed.split("\0").filter((path) => path !== "" && existsSync(join(home, path)));
+  mkdirSync(output, { recursive: true });
+  // Without this variable, macOS's tar adds a file for each one that has extended attributes.
+  const env = { ...process.env, COPYFILE_DISABLE: "1" };
+  const start = (program: string, ...args: readonly string[]) =>
+    spawn(program, args, { cwd: home, env, stdio: ["pipe", "pipe", "inherit"] });
+  const flags = ["--rm", "--interactive", "--init", "--log-driver=none", `--env=WEFT_COMMIT=${sourceCommit()}`];
+  const pack = start("tar", "-cf", "-", "--null", "-T", "-");
+  const docker = start("docker", "run", ...flags, image, "sh", "-ec", script, "sh", ...options);
+  const unpack = start("tar", "-xof", "-", "-C", output);
+  pack.stdin.end(files.join("\0"));
+  // The container's failure comes first, because it breaks the others.
+  const steps = await Promise.allSettled([
+    ...[docker, pack, unpack].map(succeeds),
+    pipeline(pack.stdout, docker.stdin),
+    pipeline(docker.stdout, unpack.stdin),
+  ]);
+  for (const step of steps) if (step.status === "rejected") throw step.reason;
+}
+
+const [directory = "", ...options] = process.argv.slice(2);
+const output = resolve(directory || "dist");
+try {
+  await buildInContainer(output, options);
+  process.stdout.write(`The packages are in ${output}\n`);
+} catch (error) {
+  process.stderr.write(`weft: cannot build the packages in a container of ${image}: ${messageOf(error).trim()}\n`);
+  process.exitCode = 1;
+}
