@@ -119,7 +119,9 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
     .finally(() => status?.[Symbol.dispose]())
     .catch((error: unknown) => {
       if (!signal.aborted) throw error;
-      throw new Error("interrupted; changes that have begun will continue. Run the command again to finish");
+      throw new Error(
+        "interrupted; changes that have begun will continue. Run the command again to finish, or weft rollback to go back",
+      );
     });
   const services = stack.services.map(({ spec }) => spec.Name);
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));

@@ -9,7 +9,7 @@ export const deployCommand: Command = {
   details: `Run it in the project directory, on a manager or with DOCKER_HOST pointing at one. It requires docker compose.
 If a service fails, its last log lines are printed, the deployment is rolled back, and the exit status is 1.
 It is also rolled back if it breaks an HTTP route that was served.
-Services with data are rolled back only if they have failed.`,
+Services with data are rolled back only if they have failed, or time out with the same image.`,
   takes: [
     {
       name: "SERVICE",

@@ -27,8 +27,8 @@ type Outcome =
       readonly kind: "failed";
       readonly failure: Problem;
       readonly failed: ReadonlySet<string>;
-      /** These include the services that are only slow. */
-      readonly unready: readonly string[];
+      /** The services that were not ready at the timeout, including those that are only slow. */
+      readonly overdue: readonly string[];
     };
 
 /** A task without a health check counts as healthy when it has run this long, as for `docker service create`. */
@@ -58,7 +58,7 @@ export async function converge(
       const service = findService(state, step.name);
       if (service === undefined) {
         const failure = { name: step.name, reason: "it was removed", task: undefined };
-        return { kind: "failed", failure, failed: new Set(), unready: [] };
+        return { kind: "failed", failure, failed: new Set(), overdue: [] };
       }
       const stated = progressOf(service, { ...state, isUpdated: step.apply !== undefined, ignored });
       const examined = await step.monitor?.examine(stated, tasksOf(state, step.name));
@@ -78,12 +78,12 @@ export async function converge(
     }
     const isLate = performance.now() >= deadline;
     const { due, failure, failed, unrelated } = nextSteps(steps, { progress, isLate });
-    const unready = [...progress].flatMap(([name, { kind }]) => (kind === "ready" ? [] : name));
-    if (failure !== undefined) return { kind: "failed", failure, failed, unready };
+    const overdue = [...progress].flatMap(([name, { kind }]) => (isLate && kind !== "ready" ? name : []));
+    if (failure !== undefined) return { kind: "failed", failure, failed, overdue };
     for (const step of due) {
       const reason = await step.apply?.();
       if (reason !== undefined)
-        return { kind: "failed", failure: { name: step.name, reason, task: undefined }, failed, unready };
+        return { kind: "failed", failure: { name: step.name, reason, task: undefined }, failed, overdue };
       waiting.delete(step);
     }
     if (due.length > 0) continue;

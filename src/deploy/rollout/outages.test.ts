@@ -21,7 +21,7 @@ const describe = (more: Partial<Parameters<typeof describeOutages>[1]>) =>
 test("a service that is left down is named with a command that leads to a spec that has run", () => {
   assert.match(describe({}), /shop_web is down. Bring it back with: docker service rollback shop_web$/);
   assert.match(describe({ before: down("old") }), /with: weft rollback -p shop --no-jobs 7$/);
-  assert.match(describe({ now: down("old") }), /so is its earlier version/);
+  assert.match(describe({ now: down("old") }), /earlier version does not run either/);
 });
 
 test("a service that runs is down only if it has kept the spec that broke its route", () => {

@@ -3,7 +3,7 @@ import { shell } from "../../base/foreign-text.ts";
 import { differences } from "../observe/differences.ts";
 import { findService, type StackState, tasksOf } from "../observe/observe.ts";
 import { isRunning } from "../observe/progress.ts";
-import { isJob } from "../stack/model.ts";
+import { holdsUnsharedData, isJob } from "../stack/model.ts";
 import { type Applied, mayHaveUpgradedData } from "./rollback.ts";
 
 interface Aftermath {
@@ -26,13 +26,16 @@ export function describeOutages(applied: readonly Applied[], aftermath: Aftermat
     if (isJob(spec) || spec.Mode.Replicated?.Replicas === 0) return [];
     const isRestored = differences(spec, change.before).length === 0;
     if (tasksOf(now, name).some(isRunning) && (isRestored || !unserved.includes(name))) return [];
-    const proviso = mayHaveUpgradedData(change) ? "Unless the new task has upgraded its files, bring" : "Bring";
-    const advise = (command: string) => `${name} is down. ${proviso} it back with: ${command}`;
     const hasRun = tasksOf(before, name).some(isRunning);
+    const isRisky = hasRun ? mayHaveUpgradedData(change) : now.services.some(({ Spec }) => holdsUnsharedData(Spec));
+    const proviso = isRisky ? "Unless a new task has upgraded its files, bring" : "Bring";
+    const isStarting = tasksOf(now, name).some(({ Status }) => Status.State === "starting");
+    const heading = `${name} is down${isStarting ? ", and still starting" : ""}.`;
+    const advise = (command: string) => `${heading} ${proviso} it back with: ${command}`;
     if (hasRun && !isRestored) return advise(shell`docker service rollback ${name}`);
     // After two failed deployments, the previous spec is broken too.
     if (!hasRun && release !== undefined) return advise(shell`weft rollback -p ${stack} --no-jobs ${String(release)}`);
-    return `${name} is down, and so is its earlier version. See why with: ${shell`docker service ps --no-trunc ${name}`}`;
+    return `${heading} Its earlier version does not run either. See why with: ${shell`docker service ps --no-trunc ${name}`}`;
   });
   return lines.map((line) => `\n  ${line}`).join("");
 }

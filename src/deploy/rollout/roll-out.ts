@@ -128,7 +128,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     return { outcome: `${outcome}${changed}`, outages };
   };
   if (result.kind === "failed") {
-    const { outcome, outages } = await undo(result.failed.union(safeToUndo(applied, result.unready)));
+    const { outcome, outages } = await undo(result.failed.union(safeToUndo(applied, result.overdue)));
     throw new ServiceFailure(result.failure.name, `${outcome}${outages}`);
   }
   for (const spec of unconstrained) {

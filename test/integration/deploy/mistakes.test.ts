@@ -57,7 +57,7 @@ test("mistakes in a deployment", { timeout: 1_800_000 }, async (t) => {
       await lab.ok(1, "commit", await lab.ok(1, "create", "toolbox", "true"), "newer");
       await project.define({ web: { ...web, healthcheck, image: "newer" } });
       const { output } = await project.tryDeploy("--timeout", "20s");
-      await follow(output, /site_web is down. Unless .* bring it back with: (.*)/);
+      await follow(output, /site_web is down.* Unless .* bring it back with: (.*)/);
       assert.equal(await page(), "page 200");
     });
 
