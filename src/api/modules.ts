@@ -33,7 +33,7 @@ export interface ApiModules {
   readonly swarm: Swarm;
   readonly backups: Backups;
   readonly swarmBackups: Omit<SwarmBackups, "handlers" | typeof Symbol.asyncDispose>;
-  readonly doctor: Omit<Doctor, "handlers" | "surveyRecords" | "surveyNodes">;
+  readonly doctor: Omit<Doctor, "handlers" | `survey${string}`>;
   readonly notifications: Notifications;
   readonly edge: EdgeApi;
   readonly flows: Pick<Flows, "query" | "follow">;

@@ -13,8 +13,9 @@ import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
 import { peerCheck } from "./host/peers.ts";
 import { probeHost } from "./host/probes.ts";
-import { type ReadOptions, readHost } from "./host/read.ts";
+import { nodeReadings, type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
+import { leaderless } from "./host/swarm.ts";
 import { tunnelPathCheck } from "./host/tunnel-paths.ts";
 import { isLost } from "./host/underlay.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
@@ -62,8 +63,12 @@ export interface Doctor extends AsyncDisposable {
   glance(signal: AbortSignal): Promise<HostSummary>;
   /** On a manager: the swarm's problems that its records show. */
   surveyRecords(signal: AbortSignal): Promise<Survey>;
-  /** On a manager: the other problems of the swarm, and those of each node's host. It calls the nodes. */
+  /** On a manager: the other problems of the swarm. It calls the nodes with proxies. */
+  surveyRoutes(signal: AbortSignal): Promise<Survey>;
+  /** On a manager: the problems of each node's host. It calls the nodes. */
   surveyNodes(signal: AbortSignal): Promise<Survey>;
+  /** Has one problem while this host is a manager without a leader. */
+  surveyQuorum(): Promise<Survey>;
 }
 
 type Shared = "containers" | "examiner" | "gossip" | "networks";
@@ -119,16 +124,12 @@ export function openDoctor(options: DoctorOptions): Doctor {
     examinePath: (request, signal) => examinePath(request, { handlers, swarm, clock, policy: options.policy }, signal),
     handlers,
     surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
-    surveyNodes: async (signal) => {
-      const [outcomes, nodes] = await Promise.all([
-        examineSwarm(costly, options, signal),
-        readNodeFindings(swarm, signal),
-      ]);
-      const surveys = [surveyOfSwarm(outcomes), surveyOfHosts(nodes)];
-      return {
-        problems: surveys.flatMap(({ problems }) => problems),
-        hasChecked: (key) => surveys.some(({ hasChecked }) => hasChecked(key)),
-      };
+    surveyRoutes: async (signal) => surveyOfSwarm(await examineSwarm(costly, options, signal)),
+    surveyNodes: async (signal) => surveyOfHosts(await readNodeFindings(swarm, signal)),
+    surveyQuorum: async () => {
+      const { nodeId, isLeaderless } = swarm.info();
+      const findings = isLeaderless ? [leaderless({ nodes: (await swarm.nodes()).map(nodeReadings), silent: [] })] : [];
+      return surveyOfHosts([{ id: nodeId, name: options.node, findings }]);
     },
     [Symbol.asyncDispose]: async () => {
       load[Symbol.dispose]();

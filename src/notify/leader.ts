@@ -15,13 +15,14 @@ export interface LeaderOptions {
   readonly receivers: (signal: AbortSignal) => Promise<readonly Receiver[]>;
   /** Calls the listener when a secret has changed. */
   readonly onChange: (listener: () => void) => Disposable;
-  readonly doctor: Pick<Doctor, "surveyRecords" | "surveyNodes">;
+  readonly doctor: Pick<Doctor, "surveyRecords" | "surveyRoutes" | "surveyNodes">;
   readonly send: (receiver: Receiver, message: Message, signal: AbortSignal) => Promise<DeliveryFailure | undefined>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
 const recordsIntervalMs = 10_000;
+const routesIntervalMs = 10_000;
 const nodesIntervalMs = 60_000;
 /** Changes within this time cause one search for receivers. */
 const settleMs = 1000;
@@ -44,12 +45,14 @@ async function surveyAndSend(options: LeaderOptions, signal: AbortSignal): Promi
   await using scope = new Scope({ clock, log });
   await senders.update(signal);
   // Nodes may be slow to respond, which must not delay the message that one is down.
-  scope.keep("notify-nodes", async (until) => {
+  const repeat = (survey: Doctor["surveyNodes"], intervalMs: number) => async (until: AbortSignal) => {
     for (;;) {
-      senders.observe(await doctor.surveyNodes(until));
-      await clock.sleep(nodesIntervalMs, until);
+      senders.observe(await survey(until));
+      await clock.sleep(intervalMs, until);
     }
-  });
+  };
+  scope.keep("notify-routes", repeat(doctor.surveyRoutes, routesIntervalMs));
+  scope.keep("notify-nodes", repeat(doctor.surveyNodes, nodesIntervalMs));
   do {
     senders.observe(await doctor.surveyRecords(signal));
     await clock.sleep(recordsIntervalMs, signal);

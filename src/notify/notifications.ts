@@ -2,11 +2,14 @@ import type { Clock } from "../base/clock.ts";
 import { EngineError } from "../base/errors.ts";
 import type { Log } from "../base/log.ts";
 import type { ProxyEnvironment } from "../base/proxy-variables.ts";
+import { Scope } from "../base/scope.ts";
 import type { Secret } from "../base/secret.ts";
 import { hasCapability, readSecretText, type Swarm } from "../swarm/mod.ts";
+import type { Doctor } from "../doctor/mod.ts";
 import { deliver } from "./deliver.ts";
 import { type Envelope, payloadOf } from "./formats.ts";
 import { type LeaderOptions, sendProblems } from "./leader.ts";
+import { reportLostQuorum } from "./lost-quorum.ts";
 import { type Format, isReceiverName, parseTarget } from "./model.ts";
 import { createReceiver, listReceivers, type Receiver } from "./receivers.ts";
 
@@ -36,7 +39,7 @@ interface ReceiverStatus {
 
 export interface NotificationsOptions {
   readonly swarm: Pick<Swarm, "leaderJobs" | "info" | "control" | "nodes" | "changes" | "checkRecords">;
-  readonly doctor: LeaderOptions["doctor"];
+  readonly doctor: LeaderOptions["doctor"] & Pick<Doctor, "surveyQuorum">;
   readonly hostname: string;
   readonly environment: () => ProxyEnvironment;
   readonly clock: Clock;
@@ -72,6 +75,11 @@ export function openNotifications(options: NotificationsOptions): Notifications 
   const job = swarm.leaderJobs.add("notifications", (signal) =>
     sendProblems({ ...leading, store: swarm.control() }, signal),
   );
+  const scope = new Scope({ clock, log });
+  const localReceivers = async () => (swarm.info().controlAvailable ? await listReceivers(swarm.control()) : []);
+  scope.keep("notify-quorum", (signal) =>
+    reportLostQuorum({ ...leading, survey: doctor.surveyQuorum, receivers: localReceivers }, signal),
+  );
   return {
     add: async (request, signal) => {
       const known = await receivers(signal);
@@ -106,7 +114,10 @@ export function openNotifications(options: NotificationsOptions): Notifications 
           ({ id, description }) =>
             `nothing is sent while manager ${description?.hostname || id} leads: upgrade Weft there`,
         ),
-    [Symbol.asyncDispose]: () => job[Symbol.asyncDispose](),
+    [Symbol.asyncDispose]: async () => {
+      await scope[Symbol.asyncDispose]();
+      await job[Symbol.asyncDispose]();
+    },
   };
 }
 

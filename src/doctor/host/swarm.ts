@@ -69,7 +69,7 @@ export function findStrayAddress({ strayAddress }: SwarmReadings): readonly Caus
   ];
 }
 
-function leaderless({ nodes, silent }: SwarmReadings): Cause {
+export function leaderless({ nodes, silent }: Pick<SwarmReadings, "nodes" | "silent">): Cause {
   const managers = nodes.filter(({ isManager }) => isManager);
   const away = managers.filter(({ address }) => silent.includes(address)).map(({ name }) => name);
   return cause("WEFT414", "error", {

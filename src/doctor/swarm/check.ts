@@ -7,7 +7,7 @@ import type { Cause } from "../host/check.ts";
 export interface SwarmCheck {
   /** A part of the keys of problems, which are stored, so it never changes. */
   readonly name: string;
-  /** Set if it calls nodes or computes much. Regular callers then make it once a minute. */
+  /** Set if it calls nodes or computes much. The metrics then make it once a minute, and notifications in a loop of its own. */
   readonly isCostly?: true;
   /** Reads the facts, and passes them to a pure function. If it throws, nothing is known about its problems. */
   readonly examine: (sources: SwarmSources, signal: AbortSignal) => Promise<SwarmResult>;
