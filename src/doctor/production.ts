@@ -79,8 +79,7 @@ function checkLogs(containers: ProductionFacts["containers"]): Result {
   const problem = cause("WEFT901", "warning", {
     what: "the logs of some containers can grow until the disk is full",
     evidence: [`without max-size: ${listed(unlimited.map(({ name }) => name))}`],
-    remedy:
-      'put "log-opts": { "max-size": "10m", "max-file": "3" } into /etc/docker/daemon.json, run weft restart, and recreate the containers',
+    remedy: advise`put "log-opts": { "max-size": "10m", "max-file": "3" } into /etc/docker/daemon.json, run ${run`weft restart`}, and recreate the containers`,
   });
   const detail = `${unlimited.length} of ${containers.length} containers on this host have no limit`;
   return { detail, problem: unlimited.length > 0 ? problem : undefined };

@@ -308,7 +308,7 @@ function environmentFor(repository: Repository, own: Readonly<Record<string, str
 }
 
 /** The last lines that say something, from restic's text or JSON, without Go's stack traces. */
-function reasonIn(errors: string): string {
+export function reasonIn(errors: string): string {
   const lines = errors
     .replace(/^goroutine \d+ .*/ms, "")
     .replace(/^\S+\n\t\S+:\d+$/gm, "")

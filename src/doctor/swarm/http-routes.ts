@@ -55,7 +55,10 @@ function faultOf({ route, service, fault, faultCode }: RouteReport): Cause | und
   }
   return faultCode === "invalid-labels" || faultCode === "unknown-entry-point"
     ? cause("WEFT633", "warning", { ...found, remedy: `correct the labels of ${service}` })
-    : cause("WEFT632", "error", { ...found, remedy: "correct the cause, and check the route with: weft http status" });
+    : cause("WEFT632", "error", {
+        ...found,
+        remedy: advise`correct the cause, and check the route with: ${run`weft http status`}`,
+      });
 }
 
 function certificateFaultOf({ route, certificate, hasCertificateFault }: RouteReport): Cause | undefined {
