@@ -21,7 +21,7 @@ export interface StackState {
 
 export interface SwarmState extends StackState {
   readonly manager: { readonly id: string; readonly address: string };
-  readonly volumes: readonly Pick<VolumeStatus, "name" | "service" | "nodeId">[];
+  readonly volumes: readonly Pick<VolumeStatus, "name" | "service" | "nodeId" | "isOrphaned">[];
   readonly networks: readonly Network[];
   readonly files: Readonly<Record<FileKind, readonly StoredFile[]>>;
 }

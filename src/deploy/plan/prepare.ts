@@ -1,4 +1,5 @@
 // Gathers what the planners need, and runs them. It changes nothing.
+import { noteFormerVolumes } from "./renamed-project.ts";
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { observeContainers } from "../observe/containers.ts";
@@ -38,7 +39,7 @@ export async function prepareDeployment(api: DockerApi, options: PrepareOptions)
   const imageNotes = [...images].flatMap(([name, { note: text }]) =>
     text === undefined ? [] : { owner: `service ${name}`, key: "image", text },
   );
-  const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes] };
+  const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes, ...noteFormerVolumes(options.stack, swarm)] };
   const whole = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
   const { shouldPrune } = options;
   const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services, shouldPrune })];

@@ -49,6 +49,8 @@ test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, asyn
     await lab.ok(1, "node", "update", "--label-add", "second=true", "host2");
     await create("site", "--label", "weft.image=local", "--secret", "key", "site");
     await create("pinned", "--no-resolve-image", "--constraint", "node.labels.second==true", "toolbox");
+    const agent = "service create -d --init --no-resolve-image --name=agent --mode=global --mount=src=logs,dst=/logs";
+    await lab.ok(1, ...agent.split(" "), "toolbox", "sleep", "10000");
     const siteHost = await eventually(
       "site runs",
       async () =>
@@ -104,6 +106,13 @@ test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, asyn
       );
       assert.equal(await inTask(4, "site", "cat /built /run/secrets/key /data/file"), "built\nhush\norders");
       assert.equal(await lab.ok(4, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"), "host4 Leader");
+    });
+
+    await t.test("a global service waits for its unsaved volume", async () => {
+      assert.equal(await lab.ok(4, "ps", "-aq", "--filter", "name=agent"), "");
+      await succeeds("accept", () => weftOn(lab, 4, "volume", "accept", "agent"));
+      await inTask(4, "agent", "true");
+      await lab.ok(4, "service", "rm", "agent");
     });
 
     await t.test("the same command restores the rest when a node fits, and leaves what runs", async () => {
