@@ -1,5 +1,5 @@
 // Gathers what the planners need, and runs them. It changes nothing.
-import { noteFormerVolumes } from "./renamed-project.ts";
+
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { observeContainers } from "../observe/containers.ts";
@@ -10,6 +10,7 @@ import { withAudit } from "./audit.ts";
 import { withImageVolumes } from "./image-volumes.ts";
 import { withPlacement } from "./placement.ts";
 import { planChanges } from "./plan.ts";
+import { noteFormerVolumes } from "./renamed-project.ts";
 import { checkImagesExist, type Images, resolveImages } from "./resolve-images.ts";
 import { checkSelection, selectServices } from "./selection.ts";
 import { type MountedData, planUnmounts, type Unmount } from "./unmounts.ts";
@@ -39,7 +40,10 @@ export async function prepareDeployment(api: DockerApi, options: PrepareOptions)
   const imageNotes = [...images].flatMap(([name, { note: text }]) =>
     text === undefined ? [] : { owner: `service ${name}`, key: "image", text },
   );
-  const noted = { ...options.stack, notes: [...options.stack.notes, ...imageNotes, ...noteFormerVolumes(options.stack, swarm)] };
+  const noted = {
+    ...options.stack,
+    notes: [...options.stack.notes, ...imageNotes, ...noteFormerVolumes(options.stack, swarm)],
+  };
   const whole = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
   const { shouldPrune } = options;
   const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services, shouldPrune })];

@@ -7,7 +7,10 @@ test("a project under a new name is told where the former one has left its data"
   const db = { image: "app", volumes: [{ type: "volume", source: "data", target: "/data" }] };
   const stack = stackOf({ services: { db }, volumes: { data: { name: "shop_.pgdata-content" } } });
   const former = { name: "my_store_.pgdata", service: "my_store_db", nodeId: "n1", isOrphaned: true };
-  const notesFor = (...volumes: (typeof former)[]) => noteFormerVolumes(stack, { volumes }).map(({ text }) => text).join();
+  const notesFor = (...volumes: (typeof former)[]) =>
+    noteFormerVolumes(stack, { volumes })
+      .map(({ text }) => text)
+      .join();
   assert.match(notesFor(former), /weft deploy -p my_store$/);
   assert.equal(notesFor({ ...former, isOrphaned: false }), "");
   assert.equal(notesFor({ ...former, name: "my_store_logs" }), "");

@@ -1,6 +1,8 @@
 // Reads the labels of the configs in which `weft deploy` stores a stack's releases.
+
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { getOwn } from "../../base/records.ts";
+import { parseReleaseLabels } from "../../base/release-record.ts";
 import type { Config, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { stackLabel } from "../service-labels.ts";
 
@@ -21,10 +23,10 @@ export function releasesByStack(configs: readonly Config[]): ReadonlyMap<string 
   for (const config of configs) {
     const { id, spec, meta } = config;
     const stack = stackOf(config);
-    const number = Number(getOwn(spec?.annotations?.labels, "weft.release"));
-    if (stack === undefined || !Number.isSafeInteger(number)) continue;
+    const release = parseReleaseLabels(spec?.annotations?.labels ?? {});
+    if (stack === undefined || release === undefined) continue;
     const { deployed, changedAtMs = 0 } = releases.get(stack) ?? {};
-    const isDeployed = getOwn(spec?.annotations?.labels, "weft.release.deployed") === "true";
+    const { number, isDeployed } = release;
     releases.set(stack, {
       deployed: isDeployed && number > (deployed?.number ?? 0) ? { id, number } : deployed,
       changedAtMs: Math.max(changedAtMs, meta?.updatedAt ? timestampMs(meta.updatedAt) : 0),

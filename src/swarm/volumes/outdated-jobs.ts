@@ -13,7 +13,7 @@ export function markOutdatedJobs(draft: Draft, stack: string, savedAtMs: number)
   for (const job of draft.list("service").filter((service) => stackOf(service) === stack)) {
     const { id, spec, jobStatus } = job;
     if (jobStatus === undefined || spec?.annotations === undefined || isOneOff(spec.annotations)) continue;
-    if (getOwn(spec.annotations.labels, "weft.schedule") !== undefined) continue;
+    if (getOwn(spec.annotations.labels, serviceLabels.schedule) !== undefined) continue;
     const times = [jobStatus.lastExecution, ...draft.tasksOf("service", id).map(({ status }) => status?.timestamp)];
     if (!times.some((time) => time !== undefined && timestampMs(time) > savedAtMs)) continue;
     const labels = { ...spec.annotations.labels, [serviceLabels.outdatedRun]: runOf(job) };
