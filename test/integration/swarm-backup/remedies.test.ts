@@ -118,6 +118,7 @@ test("who follows the advice loses no data", { timeout: 1_800_000 }, async (t) =
         await docker("node update --availability=active host2");
         await follow("WEFT620", { only: /--force/ });
         assert.match(await weftOk(lab, "volume", "ls"), /^plain +plain +host2 .* in use/m);
+        await followRemedy(lab, "WEFT605");
         await docker("service rm plain");
       });
 
