@@ -1,4 +1,8 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { mkdtempDisposableSync, readFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { test } from "node:test";
 import { encodeEntry } from "./tar.ts";
 import { TarReader } from "./unpack.ts";
@@ -15,15 +19,47 @@ function withFlag(blocks: Buffer, flag: string): Buffer {
   return blocks;
 }
 
-function readAll(bytes: Buffer): void {
+function readAll(bytes: Buffer): ReadonlyMap<string, Buffer> {
   let offset = 0;
   const reader = new TarReader((buffer) => {
     const count = bytes.copy(buffer, 0, offset);
     offset += count;
     return count;
   });
-  while (reader.next() !== undefined) reader.skip();
+  const files = new Map<string, Buffer>();
+  for (let entry = reader.next(); entry !== undefined; entry = reader.next()) {
+    const chunks: Buffer[] = [];
+    reader.contents((chunk) => chunks.push(Buffer.from(chunk)));
+    reader.skip();
+    files.set(entry.name, Buffer.concat(chunks));
+    assert.equal(files.get(entry.name)?.length, entry.sizeBytes);
+  }
+  return files;
 }
+
+test("sparse files of a pax archive get their names and content, or are refused", () => {
+  using directory = mkdtempDisposableSync(join(tmpdir(), "weft-sparse-"));
+  const shell = (script: string) => execFileSync("sh", ["-ec", script], { cwd: directory.path });
+  shell(`truncate -s 3M hole tail; echo end >> tail; echo plain > plain
+    for i in $(seq 60); do echo $i >> many; truncate -s +20K many; done`);
+  const pack = (words: string) => shell(`tar --create --format=posix --sparse ${words}`);
+  const names = ["hole", "tail", "many", "plain"];
+  const files = readAll(pack(names.join(" ")));
+  assert.deepEqual([...files.keys()], names);
+  for (const [name, content] of files) assert.ok(content.equals(readFileSync(join(directory.path, name))), name);
+
+  for (const version of ["0.0", "0.1"]) {
+    assert.throws(() => readAll(pack(`--sparse-version=${version} tail`)), /only format 1.0/);
+  }
+  const headers = pack("tail").subarray(0, 3 * 512);
+  const withMap = (map: string) => readAll(Buffer.concat([headers, Buffer.from(map), Buffer.alloc(2048)]));
+  assert.equal(withMap("1\n0\n4\n").size, 1);
+  for (const map of ["1\n0\n5\n", "2\n0\n2\n1\n2\n", "1\n9999999\n4\n"]) {
+    assert.throws(() => withMap(map), /does not match/);
+  }
+  for (const map of ["", "1\n-1\n4\n", "2\n0\n4\n"]) assert.throws(() => withMap(map), /malformed/);
+  assert.throws(() => withMap(`999999999\n${"0\n".repeat(600_000)}`), /longer than/);
+});
 
 test("the map of an old GNU sparse file is not read", () => {
   assert.throws(() => readAll(withFlag(header("holes"), "S")), /unhandled tar header type "S"/);

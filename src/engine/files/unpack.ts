@@ -28,6 +28,7 @@ import {
   type TarEntry,
   withRecords,
 } from "./tar.ts";
+import { type Extent, readSparseMap } from "./tar-sparse.ts";
 
 /** Fills the buffer from its start and returns the number of bytes, which is 0 at the end. Blocks. */
 export type Source = (buffer: Uint8Array) => number;
@@ -187,8 +188,8 @@ export class TarReader {
   readonly #source: Source;
   readonly #buffer = Buffer.allocUnsafe(bufferBytes);
   #offset = 0;
-  /** The bytes of the current entry that are still to be read: content, and padding. */
-  #left = 0;
+  /** The unread parts of the current entry: content, and padding. */
+  #extents: readonly Extent[] = [];
   #padding = 0;
   readonly #global = new Map<string, Uint8Array>();
   #globalBytes = 0;
@@ -210,12 +211,7 @@ export class TarReader {
         this.#drain();
         return undefined;
       }
-      if (found.kind === "entry") {
-        const entry = withRecords(found.entry, records, at);
-        this.#left = entry.sizeBytes;
-        this.#padding = paddingOf(entry.sizeBytes);
-        return entry;
-      }
+      if (found.kind === "entry") return this.#begin(withRecords(found.entry, records, at), records);
       if (found.kind === "unknown") {
         throw new DecodeError("typeflag", at + 156, `unhandled tar header type ${JSON.stringify(found.flag)}`);
       }
@@ -233,18 +229,36 @@ export class TarReader {
 
   /** Calls `take` with the current entry's content in chunks. Each is valid until the next. */
   contents(take: (bytes: Uint8Array) => void): void {
-    while (this.#left > 0) {
-      const got = this.#read(this.#buffer.subarray(0, Math.min(this.#left, bufferBytes)));
-      if (got === 0) throw new DecodeError("contents", this.#offset, "unexpected EOF");
-      this.#left -= got;
-      take(this.#buffer.subarray(0, got));
+    for (const { holeBytes, dataBytes } of this.#extents) {
+      for (let left = holeBytes; left > 0; left -= bufferBytes) take(this.#buffer.subarray(0, left).fill(0));
+      this.#data(dataBytes, take);
     }
+    this.#extents = [];
   }
 
   skip(): void {
-    this.contents(() => {});
+    for (const { dataBytes } of this.#extents) this.#data(dataBytes, () => {});
+    this.#extents = [];
     if (this.#padding > 0) this.#take(this.#padding, "padding");
     this.#padding = 0;
+  }
+
+  #begin(entry: TarEntry, records: ReadonlyMap<string, Uint8Array>): TarEntry {
+    const { sizeBytes } = entry;
+    const readBlock = () => this.#take(blockBytes, "sparse map");
+    const sparse = readSparseMap(records, { offset: this.#offset, sizeBytes, readBlock });
+    this.#extents = sparse?.extents ?? [{ holeBytes: 0, dataBytes: sizeBytes }];
+    this.#padding = paddingOf(sizeBytes);
+    return sparse === undefined ? entry : { ...entry, name: sparse.name, sizeBytes: sparse.sizeBytes };
+  }
+
+  #data(bytes: number, take: (bytes: Uint8Array) => void): void {
+    for (let left = bytes; left > 0; ) {
+      const got = this.#read(this.#buffer.subarray(0, left));
+      if (got === 0) throw new DecodeError("contents", this.#offset, "unexpected EOF");
+      left -= got;
+      take(this.#buffer.subarray(0, got));
+    }
   }
 
   #record(sizeBytes: number, at: number): Uint8Array {
