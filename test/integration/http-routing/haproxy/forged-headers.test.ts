@@ -79,6 +79,22 @@ test("forged headers", { skip: hasNoHaproxy }, async (t) => {
     const { headers } = await seenWith({ connection: "X-Real-Ip, keep-alive, Remote-User" });
     assert.deepEqual(headers["x-real-ip"], ["127.0.0.1"]);
     assert.doesNotMatch(String(headers["connection"]), /real|remote/i);
+    for (const connection of ['"a, X-Real-Ip, b"', ",,X-Real-Ip", "te,\tX-Real-Ip"]) {
+      assert.doesNotMatch(String((await seenWith({ connection })).headers["connection"]), /real/i, connection);
+    }
+  });
+
+  await t.test("a WebSocket opens whatever else Connection names", async () => {
+    await serve(hosts);
+    const head =
+      "GET / HTTP/1.1\r\nhost: a.example\r\nupgrade: websocket\r\nsec-websocket-key: dGhlIHNhbXBsZSBub25jZQ==";
+    for (const connection of ["Upgrade", "keep-alive, Upgrade", "Upgrade , X-Real-Ip"]) {
+      const socket = connect(site.ports.http, "127.0.0.1");
+      socket.write(`${head}\r\nconnection: ${connection}\r\n\r\n`);
+      const response = String(await once(socket, "data"));
+      socket.destroy();
+      assert.match(response, /^HTTP\/1.1 101 /, connection);
+    }
   });
 
   await t.test("trailers do not arrive", async () => {

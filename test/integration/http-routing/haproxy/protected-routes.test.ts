@@ -209,7 +209,7 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
         "a.example:x@b.example",
         "a.example\r\nhost: b.example",
       ].map((host) => `GET / HTTP/1.1\r\nhost: ${host}`),
-      ...["http://a.example/admin/", "http://b.example/", "admin/", "*"].map(
+      ...["http://a.example/admin/", "http://b.example/", "admin/", "http:admin/", "http:/admin/", "*"].map(
         (target) => `GET ${target} HTTP/1.1\r\nhost: a.example`,
       ),
     ];
