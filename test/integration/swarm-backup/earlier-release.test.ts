@@ -1,0 +1,35 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { enableBackups, openLabStorage, weftWith } from "../../support/backup-storage.ts";
+import { idle, openProject } from "../../support/deploy.ts";
+import { unpackRelease } from "../../support/earlier-release.ts";
+import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
+import { eventually, restart, succeeds, type TestLab, withLab } from "../../support/lab.ts";
+
+test("a repository of release 0.4.0 is recovered, and takes further backups", { timeout: 900_000 }, async () => {
+  using tree = await unpackRelease("7028c83f");
+  process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
+  // The lab's usual data roots are copies of one that this release has written.
+  await withLab("woldrepo", 2, recoverOnThisRelease, { prepare: async () => {} });
+});
+
+async function recoverOnThisRelease(lab: TestLab): Promise<void> {
+  await using storage = await openLabStorage("rest", lab);
+  await using project = await openProject(lab, "shop");
+  await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
+  await project.define({ db: { ...idle, volumes: ["data:/data"] } }, { volumes: { data: {} } });
+  await project.deploy();
+  await project.exec("db", "echo orders >/data/file");
+  const passwordFile = await enableBackups(lab, storage);
+  await assertRefused(project.tryDeploy("--backup"), /needs a newer manager/);
+  await weftOk(lab, "backups", "run");
+  await lab.powerOff(1);
+
+  await restart(lab, 2, { environment: { WEFTD_PROGRAM: "" } });
+  const options = ["--advertise-addr", lab.host(2).address, "--password-file", passwordFile];
+  await succeeds("recover", () => weftWith(storage, lab.host(2), "backups", "recover", storage.location, ...options));
+  const id = await eventually("the task runs", async () => (await lab.ok(2, "ps", "-q")) || false);
+  assert.equal(await lab.ok(2, "exec", id, "cat", "/data/file"), "orders");
+  for (const verb of ["enable", "run", "verify"]) await succeeds(verb, () => weftOn(lab, 2, "backups", verb));
+  assert.match((await weftOn(lab, 2, "backups", "status", "--json")).stdout, /"state": ?"saved"/);
+}
