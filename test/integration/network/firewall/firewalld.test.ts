@@ -2,6 +2,7 @@
 // Both use the system bus of a fresh Debian.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { parseIp } from "../../../../src/base/ip.ts";
 import { silentLog } from "../../../../src/base/log.ts";
 import { removeForwardRule } from "../../../../src/network/mod.ts";
 import { testSpec } from "../../../../src/network/testing.ts";
@@ -92,6 +93,43 @@ function insideTests(): void {
     inDebian("firewall-cmd --reload");
     assert.doesNotMatch(inDebian("firewall-cmd --get-zones") + inDebian("firewall-cmd --get-policies"), /weft/);
     assert.deepEqual(warnings, []);
+  });
+
+  test("after firewalld reloads or restarts, neither a neighbour nor another network reaches a container", async () => {
+    await using world = await openWorld();
+    const { kernel, room } = world;
+    const options = { "com.docker.network.bridge.name": "own0" };
+    await room.networks.create(testSpec("own", { options }), signal);
+    const onLoopback = { protocol: "tcp", containerPort: 80, hostAddress: parseIp("127.0.0.1") } as const;
+    const publish = [{ ...onLoopback, hostPortFirst: 18080, hostPortLast: 18080 }];
+    const web = await room.containers.openSandbox(world.request("web", "own", { publish }), signal);
+    const peer = await room.containers.openSandbox(world.request("peer", "own"), signal);
+    const stranger = await room.containers.openSandbox(world.request("stranger", "bridge"), signal);
+    using _published = closing(await tcpServer(kernel, { path: web.netnsPath }, 80));
+    using _unpublished = closing(await tcpServer(kernel, { path: web.netnsPath }, 81));
+    const ip = web.endpoints[0]?.ipv4?.address ?? assert.fail("the container has no address");
+    shell(`ip -n wn-out route add ${ip} via ${hostIp}`);
+    const callers = {
+      peer: { path: peer.netnsPath },
+      stranger: { path: stranger.netnsPath },
+      neighbour: world.outside,
+    };
+    const answered = async () => {
+      const calls = Object.entries(callers).flatMap(([name, ns]) =>
+        [80, 81].map(async (port) =>
+          (await tcpCall(kernel, ns, { ip, port })) === undefined ? [] : `${name} ${port}`,
+        ),
+      );
+      return (await Promise.all(calls)).flat();
+    };
+
+    for (const command of ["firewall-cmd --reload", "systemctl restart firewalld"]) {
+      inDebian(command);
+      await eventually(`our bridges are back after ${command}`, async () => passes("docker0") && passes("own0"));
+      assert.deepEqual(await answered(), ["peer 80", "peer 81"], command);
+    }
+    shell("nft delete table ip weft");
+    assert.equal((await answered()).length, 6, "it was our table that stopped them");
   });
 }
 
