@@ -108,8 +108,12 @@ export async function buildImages(
   if (code !== 0) throw new EngineError("invalid", ["the build failed; nothing was deployed", ...last].join("\n  "));
 }
 
+/** Compose pings the daemon even to read a file. Over ssh that is a login, or a wait for a dead server. */
+const withoutDaemon = process.platform === "win32" ? [] : ["--host=unix:///dev/null"];
+
+/** Runs a command that needs no daemon. */
 export async function compose(words: readonly string[], invocation: Invocation, signal: AbortSignal) {
-  const child = spawn("docker", [...argumentsOf(invocation), ...words], {
+  const child = spawn("docker", [...withoutDaemon, ...argumentsOf(invocation), ...words], {
     cwd: invocation.cwd,
     env: invocation.environment,
     signal,
