@@ -46,7 +46,8 @@ class Site {
     const failed = this.#arrivals(rate * failing) + noise;
     const good = this.#arrivals(rate * (1 - failing));
     this.#health = afterReading(this.#health, { good, errors: isHung ? 0 : failed, open: isHung ? failed : 0 });
-    if (needsProbe(this.#health)) this.#health = afterProbe(this.#health, isFrontPageBroken ? "it fails" : undefined);
+    if (needsProbe(this.#health))
+      this.#health = afterProbe(this.#health, isFrontPageBroken ? { kind: "fails", reason: "" } : { kind: "works" });
   }
 
   #notify(keys: readonly string[]): void {

@@ -39,11 +39,14 @@ interface Drop {
   readonly good: number;
 }
 
+export type ProbeResult = { readonly kind: "works" | "unknown" } | { readonly kind: "fails"; readonly reason: string };
+
 export const unknownHealth: RouteHealth = { usualGood: 0, steadiness: 0, suspicion: 0 };
 
 export function afterReading(health: RouteHealth, outcomes: Outcomes): RouteHealth {
   const { good, errors, open } = outcomes;
-  const suspicion = Math.min(Math.max(health.suspicion + errors + open - good, 0), maxSuspicion);
+  // Fewer open requests are no success: their clients may have given up.
+  const suspicion = Math.min(Math.max(health.suspicion + errors + Math.max(open, 0) - good, 0), maxSuspicion);
   const drop = dropAfter(health, outcomes);
   const next = { ...health, suspicion, drop, failedProbes: suspicion < minSuspicion ? undefined : health.failedProbes };
   if (drop !== undefined) return next;
@@ -74,10 +77,11 @@ export function needsProbe({ suspicion }: RouteHealth): boolean {
   return suspicion >= minSuspicion;
 }
 
-/** @param reason why the front page has failed; undefined if it has not. */
-export function afterProbe(health: RouteHealth, reason: string | undefined): RouteHealth {
-  if (reason === undefined) return { ...health, suspicion: 0, failedProbes: undefined };
-  return { ...health, failedProbes: { count: (health.failedProbes?.count ?? 0) + 1, reason } };
+export function afterProbe(health: RouteHealth, result: ProbeResult): RouteHealth {
+  // A task that hangs stops accepting connections when its queue is full, which is no recovery.
+  if (result.kind === "unknown" && health.failedProbes !== undefined) return health;
+  if (result.kind !== "fails") return { ...health, suspicion: 0, failedProbes: undefined };
+  return { ...health, failedProbes: { count: (health.failedProbes?.count ?? 0) + 1, reason: result.reason } };
 }
 
 /** Undefined unless the route fails. */

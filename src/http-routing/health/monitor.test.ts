@@ -59,4 +59,10 @@ test("errors and hangs are found, but no broken page", { skip: hasNoHaproxy }, a
     await once(server, "request");
   }
   assert.equal(await verdict(), "most requests fail, and GET / gets no response within 8 s");
+
+  // nginx does this when the waiting requests have used up its connections.
+  respond = ({ socket }) => void socket.destroy();
+  assert.equal(await verdict(), "most requests fail, and GET / gets its connection closed");
+  server.close();
+  assert.notEqual(await verdict(), undefined);
 });

@@ -1,4 +1,5 @@
 // Requests a route's front page from its tasks. It bypasses HAProxy, whose sign-ins and redirects would respond instead.
+
 import { once } from "node:events";
 import type { Socket } from "node:net";
 import { connect } from "node:tls";
@@ -6,6 +7,7 @@ import type { Clock } from "../../base/clock.ts";
 import { fetchStream } from "../../base/http-client.ts";
 import type { ProxyServer } from "../haproxy/server.ts";
 import type { Backend } from "../table.ts";
+import type { ProbeResult } from "./machine.ts";
 
 export interface WatchedRoute {
   readonly backend: Backend;
@@ -23,32 +25,30 @@ export interface ProbeDeps {
 const timeoutMs = 8000;
 const maxTasks = 4;
 
-/** Says how the front page fails, if it does so at every task that accepts a connection. */
-export async function probeRoute(
-  deps: ProbeDeps,
-  route: WatchedRoute,
-  signal: AbortSignal,
-): Promise<string | undefined> {
+/** The front page fails if it does so at every task that accepts a connection. */
+export async function probeRoute(deps: ProbeDeps, route: WatchedRoute, signal: AbortSignal): Promise<ProbeResult> {
   const { backend, routes, tasks } = route;
   const { protocol } = backend.options;
   const url = URL.parse(`http://${routes.find((name) => !name.startsWith("*")) ?? ""}`);
-  if (url === null || protocol === "h2c") return undefined;
+  if (url === null || protocol === "h2c") return { kind: "unknown" };
   if (backend.stripped !== "/") url.pathname = "/";
   const requests = tasks
     .slice(0, maxTasks)
-    .map((task) => statusAt(deps, { task, url, isTls: protocol === "https" }, signal));
-  const statuses = (await Promise.allSettled(requests)).flatMap((one) => (one.status === "fulfilled" ? one.value : []));
-  const [first] = statuses;
-  if (first === undefined || statuses.some((status) => status !== "timeout" && status < 500)) return undefined;
-  return `GET ${url.pathname} gets ${first === "timeout" ? `no response within ${timeoutMs / 1000} s` : `status ${first}`}`;
+    .map((task) => failureAt(deps, { task, url, isTls: protocol === "https" }, signal));
+  const failures = (await Promise.allSettled(requests)).flatMap((one) =>
+    one.status === "fulfilled" ? [one.value] : [],
+  );
+  if (failures.length === 0) return { kind: "unknown" };
+  if (failures.includes(undefined)) return { kind: "works" };
+  return { kind: "fails", reason: `GET ${url.pathname} gets ${failures[0]}` };
 }
 
-/** Rejects if the connection fails. HAProxy notices that itself. */
-async function statusAt(
+/** Undefined if the page works. Rejects if the task accepts no connection, which HAProxy notices itself. */
+async function failureAt(
   { openSocket, clock }: ProbeDeps,
   { task, url, isTls }: { readonly task: ProxyServer; readonly url: URL; readonly isTls: boolean },
   signal: AbortSignal,
-): Promise<number | "timeout"> {
+): Promise<string | undefined> {
   const timeout = clock.timeout(timeoutMs);
   const until = AbortSignal.any([signal, timeout]);
   using stack = new DisposableStack();
@@ -60,9 +60,11 @@ async function statusAt(
     const headers = { host: url.host, "user-agent": "weft-health" };
     const response = await fetchStream({ url, headers, createConnection }, until);
     response.destroy();
-    return response.statusCode ?? 0;
+    return (response.statusCode ?? 0) < 500 ? undefined : `status ${response.statusCode}`;
   } catch (error) {
-    if (timeout.aborted) return "timeout";
-    throw error;
+    if (timeout.aborted) return `no response within ${timeoutMs / 1000} s`;
+    // A task with TLS may refuse this client, but not HAProxy.
+    if (isTls) throw error;
+    return "its connection closed";
   }
 }
