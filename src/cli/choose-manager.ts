@@ -37,7 +37,7 @@ export async function chooseManager(
     }
     const reason = ownInfo === undefined ? "does not respond" : "is not a manager now";
     const command = shell`docker context update ${swarm.context} --docker ${`host=${address}`}`;
-    warn(visible(`${own.name} ${reason}, so weft uses ${other.name}. To make docker follow, run: ${command}`));
+    warn(visible(`${own.name} ${reason}, so Weft uses ${other.name}. To make docker follow, run: ${command}`));
     return other;
   }
   if (ownInfo !== undefined) return own;

@@ -104,7 +104,7 @@ test("any server may reboot or die", async (t) => {
 
   await t.test("the same laptop deploys after the first server is destroyed", async () => {
     laptop.write("/root/shop/index.html", "two");
-    assert.match(await laptop.ok("cd shop; weft deploy 2>&1"), /so weft uses ssh:\/\/root@b/);
+    assert.match(await laptop.ok("cd shop; weft deploy 2>&1"), /so Weft uses ssh:\/\/root@b/);
     await laptop.until(`curl -sm 5 --noproxy '*' ${c.address}:8080`, "two");
   });
 });

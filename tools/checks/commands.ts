@@ -8,8 +8,8 @@ import { commandProblems, type Text, unknownValue } from "./command-line.ts";
 /** Tests and the changelog name commands that are wrong on purpose, and the generated pages repeat the sources. */
 const exempt = /\/gen\/|\.test\.ts$|\/(testing|fake)[\w-]*\.ts$|^CHANGELOG|^docs\/(commands|api|data-plane)\.md$/;
 
-/** Two inputs of key derivations, and a command line that the manual shows as refused. */
-const notCommands = /^weft (underlay probe 1|egress |take-over --back --finish)/;
+/** Inputs of key derivations, a note in images, and a command line that the manual shows as refused. */
+const notCommands = /^weft (underlay probe 1|egress |source |take-over --back --finish)/;
 
 type Located = Text & { readonly offset: number };
 

@@ -29,7 +29,7 @@ export async function refuseOldDeployClient(
   if ((await control.configs()).some(({ spec }) => spec?.annotations?.name === lock)) return;
   throw new EngineError(
     "conflict",
-    `${lost.target} of service ${after.annotations?.name} would lose the volume that a later weft deploy has kept: upgrade weft on this computer. Another client must send a User-Agent to remove this mount`,
+    `${lost.target} of service ${after.annotations?.name} would lose the volume that a later weft deploy has kept: upgrade Weft on this computer. Another client must send a User-Agent to remove this mount`,
   );
 }
 
