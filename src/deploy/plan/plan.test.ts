@@ -208,3 +208,12 @@ test("during its start period, a task is checked at least as often as later", ()
     [5e9, 1e9, 5e9, 9e9, undefined, undefined],
   );
 });
+
+test("a job has the labels that 0.4.0 gave it, because any change runs it again", () => {
+  const { services } = stackOf({ services: { seed: { image, deploy: { mode: "replicated-job" } } } });
+  assert.deepEqual(services[0]?.spec.Labels, {
+    "com.docker.stack.image": image,
+    "com.docker.stack.namespace": "shop",
+    "weft.remote-commands": "true",
+  });
+});

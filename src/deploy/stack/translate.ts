@@ -22,8 +22,10 @@ import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
 /** Compose has these labels on containers. In a swarm they only work on services. */
 const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
-/** With compose, `docker exec` and `docker logs` work for every container of the project, and its name exists before it is healthy. */
-const defaultLabels = { "weft.remote-commands": "true", "weft.resolve": "always" };
+/** With compose, `docker exec` and `docker logs` work for every container of the project. */
+const defaultLabels = { "weft.remote-commands": "true" };
+/** With compose, a name exists before its container is healthy. Jobs go without: a new label would run deployed ones again. */
+const serverLabels = { "weft.resolve": "always" };
 /** Every node has these files, and a task does not care whose it gets. */
 const commonPaths = new Set(["/etc/localtime", "/etc/timezone"]);
 
@@ -113,6 +115,7 @@ function translateService(
     Name: serviceName,
     Labels: {
       ...defaultLabels,
+      ...(!isJob({ Mode }) && serverLabels),
       ...volumes.labels,
       ...labels,
       [stackLabel]: project.name,
