@@ -1,5 +1,7 @@
 // `weft deploy` of release 0.3.0 knows neither the volumes of images nor those of folders, and would unmount them without
 // a word. It states no version. Unlike Docker's clients it sends no User-Agent, and unlike later releases it takes no lock.
+// Unlike a script that edits the spec which it has read, it sends no `Runtime`.
+import * as z from "zod";
 import { contentLabel } from "../../base/content-manifest.ts";
 import { deployLockName } from "../../base/deploy-lock.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -13,15 +15,18 @@ interface Update {
   readonly before: ServiceSpec | undefined;
   readonly after: ServiceSpec;
   readonly userAgent: string | undefined;
+  readonly body: unknown;
 }
+
+const inspectedSpec = z.object({ TaskTemplate: z.object({ Runtime: z.string() }) });
 
 /** @throws {EngineError} `conflict` if that client would take such a volume from a service. */
 export async function refuseOldDeployClient(
-  { before, after, userAgent }: Update,
+  { before, after, userAgent, body }: Update,
   control: { configs(): Promise<readonly Config[]> },
 ): Promise<void> {
   const stack = getOwn(after.annotations?.labels, stackLabel);
-  if (userAgent !== undefined || stack === undefined) return;
+  if (userAgent !== undefined || stack === undefined || inspectedSpec.safeParse(body).success) return;
   const remaining = new Set(mountsOf(after).map(({ source }) => source));
   const lost = mountsOf(before).find((mount) => isAddedByDeploy(mount) && !remaining.has(mount.source));
   if (lost === undefined) return;

@@ -84,7 +84,8 @@ async function update(call: Call, modules: ApiModules): Promise<Reply> {
   const version = parseObjectVersion("service", query.text("version"));
   const options = { rollback: rollbackOf(call), registryAuthFrom: registryAuthFromOf(call) };
   const service: Service = await control.findService(call.params["id"] ?? "");
-  await refuseOldDeployClient({ before: service.spec, after: parsed, userAgent: call.headers["user-agent"] }, control);
+  const userAgent = call.headers["user-agent"];
+  await refuseOldDeployClient({ before: service.spec, after: parsed, userAgent, body }, control);
   const pinned = await pinLocalImage(parsed, { before: service, images: modules.images });
   const { spec, warnings } = await pinImage(withAuth(pinned, call), call, modules);
   const updated = await control.updateService(service.id, version, spec, options);
