@@ -74,3 +74,13 @@ test("a task from before a new constraint does not count while the manager repla
   assert.equal(kindOf(during("updating"), [task("running", { Spec: TaskTemplate })]), "ready");
   assert.equal(kindOf(during("completed"), [task("running")]), "ready");
 });
+
+test("after a rollback, a command that is not restarted is judged by its new run", () => {
+  const Spec = template("first", "none");
+  const once = service({ TaskTemplate: Spec });
+  const history = [task("complete", { Spec }), task("complete", { Spec: template("second", "none") })];
+  assert.equal(kindOf(once, [], history), "starting");
+  assert.equal(kindOf(once, [task("preparing", { Spec })], history), "starting");
+  assert.equal(kindOf(once, [task("failed", { Spec })], history), "failed");
+  assert.equal(kindOf(once, [task("complete", { Spec })], history), "ready");
+});

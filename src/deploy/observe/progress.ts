@@ -45,8 +45,13 @@ export function progressOf(service: Service, { tasks, nodes, isUpdated, ignored 
 
   const isMoving = (task: Task) => isUpdated && update?.State === "updating" && mayMove(service, [task]);
   const current = own.filter((task) => isCurrent(task, service) && !isMoving(task));
-  const slots = [...Map.groupBy(current, ({ Slot, NodeID }) => Slot ?? NodeID).values()];
-  const isDone = (task: Task) => (task.Status.State === "complete" && mayComplete) || (isRunning(task) && !isJob(spec));
+  const slotOf = ({ Slot, NodeID }: Task) => Slot ?? NodeID;
+  const slots = [...Map.groupBy(current, slotOf).values()];
+  // After a return to an earlier spec, the history has that spec's first run.
+  const newest = new Map(own.map((task) => [slotOf(task), task]));
+  const isLatestRun = (task: Task) => isJob(spec) || newest.get(slotOf(task)) === task;
+  const isDone = (task: Task) =>
+    task.Status.State === "complete" ? mayComplete && isLatestRun(task) : isRunning(task) && !isJob(spec);
   const { done = [], open = [] } = Object.groupBy(slots, (slot) => (slot.some(isDone) ? "done" : "open"));
   const wanted = wantedTasks(service, slots.length);
   const hasOutdated = !isJob(spec) && own.some((task) => !current.includes(task) && task.Status.State === "running");

@@ -39,10 +39,11 @@ async function update(ContainerSpec: ContainerSpec, { statusInOldTask = 1 } = {}
   const task = taskOf("new", isChecked ? "starting" : "running");
   const given: Progress = isChecked
     ? { kind: "starting", text: "", task, isUnderWay: true }
-    : { kind: "ready", text: "" };
+    : { kind: "ready", text: "1/1 running" };
   const at = async (seconds: number, ports: readonly number[] | undefined) => {
     now = { seconds, ports };
     const { progress, isPending } = await monitor.examine(given, [task]);
+    if (isPending) assert.doesNotMatch(progress.text, /running/);
     return isPending ? "pending" : progress.kind;
   };
   return { at, lines };

@@ -66,7 +66,10 @@ export class StartMonitor {
 
   /** @param tasks those of the service. */
   async examine(progress: Progress, tasks: readonly Task[]): Promise<Examination> {
-    if (progress.kind === "ready") return { progress, isPending: await this.#awaitsPorts(tasks) };
+    if (progress.kind === "ready") {
+      const isPending = await this.#awaitsPorts(tasks);
+      return { progress: isPending ? { ...progress, text: "started, not listening yet" } : progress, isPending };
+    }
     if (progress.kind !== "starting") return { progress, isPending: false };
     const task = tasks.find(({ DesiredState, Status }) => DesiredState === "running" && Status.State === "starting");
     if (task === undefined) return { progress, isPending: false };
