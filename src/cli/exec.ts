@@ -49,9 +49,12 @@ Run it on a manager, or point DOCKER_HOST at one.`,
 /** Takes the first running task whose node accepts the command. Returns the id of the exec. */
 async function createExec(name: string, json: object, signal: AbortSignal): Promise<string> {
   if (name === "") throw new EngineError("invalid", "weft exec: SERVICE is empty");
-  const { tasks } = await withProjectNames(
+  const { tasks, swarmName } = await withProjectNames(
     [name],
-    ([meant]) => callWeft("GET /weft/tasks", { query: { name: meant } }, signal),
+    async ([swarmName = name]) => ({
+      swarmName,
+      ...(await callWeft("GET /weft/tasks", { query: { name: swarmName } }, signal)),
+    }),
     signal,
   );
   const services = [...new Set(tasks.map(({ service }) => service))];
@@ -73,6 +76,6 @@ async function createExec(name: string, json: object, signal: AbortSignal): Prom
     }
   }
   if (reasons.size > 0) throw new Error([...new Set(reasons.values())].join("; "));
-  const advice = shell`docker service ps ${services[0] ?? name.split(".")[0] ?? ""}`;
+  const advice = shell`docker service ps ${services[0] ?? swarmName.split(".")[0] ?? ""}`;
   throw new EngineError("conflict", `${name} has no running task: see '${advice}'`);
 }

@@ -16,7 +16,7 @@ function translate(web: object) {
   return {
     uses: stack.services.map(({ spec }) => `${spec.Labels["weft.volumes"]} ${Object(spec.UpdateConfig).Order}`),
     advised: [...stack.refusals, ...stack.notes].flatMap(({ owner, text }) =>
-      text.includes("volumes=share") ? owner : [],
+      text.includes("volumes=share") ? `${owner}${text.split("volumes=share")[1]}` : [],
     ),
     isRefused: stack.refusals.length > 0,
     hasUnsharedData: stack.services.some(({ spec }) => holdsUnsharedData(spec)),
@@ -35,11 +35,11 @@ test("a shared volume has replicas, start-first and rollbacks, also for a servic
 test("one writer is the default, and the spec has the order that the manager follows", () => {
   assert.deepEqual(translate({ deploy: { update_config: { order: "start-first" } } }), {
     uses: ["keep stop-first", "keep stop-first"],
-    advised: ["service web", "service nginx"],
+    advised: ["service web", "service nginx on web"],
     isRefused: false,
     hasUnsharedData: true,
   });
-  assert.deepEqual(translate({}).advised, ["service nginx"]);
+  assert.deepEqual(translate({}).advised, ["service nginx on web"]);
 });
 
 test("replicas are refused without the label, and get a note with ignore", () => {

@@ -42,10 +42,8 @@ export function translateVolumeUse(
   const hasReplicas = replicasOf(service) > 1;
 
   if (common !== undefined && chosen === undefined && value === "keep") {
-    const mayBeShared =
-      onlyReads ||
-      service.deploy?.update_config?.order === "start-first" ||
-      othersOn(common).some(({ isWriter }) => isWriter);
+    const writers = new Set(local.flatMap(othersOn).flatMap(({ name, isWriter }) => (isWriter ? name : [])));
+    const mayBeShared = onlyReads || service.deploy?.update_config?.order === "start-first" || writers.size > 0;
     if (hasReplicas) {
       const remedy =
         contentImageOf(common) === undefined
@@ -53,7 +51,9 @@ export function translateVolumeUse(
           : "mount its folder with :ro everywhere";
       refuse("volumes", `replicas on several nodes cannot share ${common.Source}: ${remedy}; or, ${shareAdvice}`);
     } else if (mayBeShared && !isJob) {
-      note("volumes", `it stops before it is replaced, because of ${common.Source}; ${shareAdvice}`);
+      // A reader gets the label from the writers, which would otherwise still stop first.
+      const place = onlyReads && writers.size > 0 ? ` on ${[...writers].join(", ")}` : "";
+      note("volumes", `it stops before it is replaced, because of ${common.Source}; ${shareAdvice}${place}`);
     }
   } else if (common !== undefined && value === "ignore" && hasReplicas) {
     note("volumes", `each node has its own ${common.Source}, so replicas see different files; ${shareAdvice}`);
@@ -83,9 +83,9 @@ function otherUsersOf(
   { service, project }: { readonly service: ComposeService; readonly project: Project },
 ) {
   const source = service.volumes?.find(({ target }) => target === Target)?.source;
-  return [...project.services.values()].flatMap((other) =>
+  return [...project.services].flatMap(([name, other]) =>
     (other.volumes ?? [])
       .filter((mount) => other !== service && source !== undefined && mount.source === source)
-      .map((mount) => ({ value: chosenValueOf(other), isWriter: mount.read_only !== true })),
+      .map((mount) => ({ name, value: chosenValueOf(other), isWriter: mount.read_only !== true })),
   );
 }

@@ -68,6 +68,7 @@ test("mistakes in a deployment", { timeout: 1_800_000 }, async (t) => {
         await project.define({ seed: once(script) });
         assert.match(await project.deploy("--prune"), /site_seed: complete/);
       }
+      await follow((await project.run(...weft, "exec", "seed", "true")).output, /no running task: see '(.*)'/);
       assert.deepEqual(
         (await found(lab, 1)).filter((code) => code.startsWith("WEFT61")),
         [],
