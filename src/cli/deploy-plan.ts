@@ -107,6 +107,15 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
     httpStatus: (awaited: readonly string[]) => httpStatus(signal, awaited),
     clock: systemClock,
   };
+  const describeFailedRequests = await deploy.countFailedRequests(
+    {
+      stack: stack.name,
+      services: swarm.services.map(({ Spec }) => Spec.Name),
+      readTraffic: () => callWeft("GET /weft/http/traffic", {}, signal),
+      clock: systemClock,
+    },
+    signal,
+  );
   const status = openStatusLine(given);
   const reportProgress = (line: string) => {
     if (/^\S+: warning: /.test(line) && !warnings.some((one) => line.includes(one.replace("Warning: ", ""))))
@@ -123,6 +132,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
         "interrupted; changes that have begun will continue. Run the command again to finish, or weft rollback to go back",
       );
     });
+  warnings.push(...(await describeFailedRequests()));
   const services = stack.services.map(({ spec }) => spec.Name);
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));
   const isWhole = services.length === whole.services.length;

@@ -33,5 +33,6 @@ export {
   withRollbackObjection,
 } from "./releases/releases.ts";
 export { adviseOnFailedJob, selectForRollback } from "./releases/rollback-jobs.ts";
+export { countFailedRequests } from "./rollout/failed-requests.ts";
 export { rollOut, ServiceFailure } from "./rollout/roll-out.ts";
 export { type Stack, swarmName } from "./stack/model.ts";
