@@ -131,7 +131,7 @@ test("a team deploys a project", { timeout: 1_800_000 }, async (t) => {
       await succeeds("unpack", () => command(["sh", "-ec", unpack, home, tree]));
       await project.exec("web", "echo row >/data/rows");
       const { code, output } = await project.run(process.execPath, `${tree}/src/cli/main.ts`, "deploy", "--no-build");
-      assert.match(output, /\/data of service shop_web would lose the volume .* upgrade weft/);
+      assert.match(output, /\/data of service shop_web would lose the volume .* upgrade Weft/);
       assert.deepEqual([code, await project.exec("web", "cat /data/rows")], [1, "row"]);
       await lab.ok(1, "service", "update", "-d", "--mount-rm=/data", "shop_web");
     });
