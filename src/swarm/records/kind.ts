@@ -33,7 +33,7 @@ export interface RecordKind<T> {
 
 export interface Use {
   readonly by: string;
-  /** How to end the use. Without it the object is a user's own, who can remove it by its name. */
+  /** How to end the use. Without it, a user can remove the object by its name. */
   readonly remedy?: string;
 }
 

@@ -1,6 +1,5 @@
 import { setImmediate } from "node:timers/promises";
 import * as z from "zod";
-import { shell } from "../../base/foreign-text.ts";
 import { decodeRelease, expiredReleases, parseReleaseLabels } from "../../base/release-record.ts";
 import { stackLabel } from "../service-labels.ts";
 import type { RecordKind, RecordObject } from "./kind.ts";
@@ -20,10 +19,8 @@ export const releaseKind: RecordKind<{ readonly number: number; readonly isDeplo
     for (const [stack = "", releases] of Map.groupBy(all, ({ labels }) => labels[stackLabel])) {
       const expired = new Set(expiredReleases(releases.sort((a, b) => a.number - b.number)));
       for (const release of releases.filter((one) => !expired.has(one)).reverse()) {
-        if (release.id !== target.id && !(await needs(release, target))) continue;
-        const by = `release ${release.number} of ${stack}`;
-        const remedy = shell`it is removed after five more releases, or by docker stack rm ${stack}`;
-        return target.labels[stackLabel] === stack ? { by, remedy } : { by };
+        const isNeeded = release.id === target.id || (await needs(release, target));
+        if (isNeeded) return { by: `release ${release.number} of ${stack}` };
       }
     }
     return undefined;
