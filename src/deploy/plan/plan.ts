@@ -14,6 +14,7 @@ import {
   swarmName,
   type TaskTemplate,
 } from "../stack/model.ts";
+import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
 import type { Images } from "./resolve-images.ts";
 
 export interface Change {
@@ -64,8 +65,13 @@ export function checkStack(stack: Stack, swarm: SwarmState): readonly Finding[] 
     return fields.length === 0 ? [] : { owner, key: fields.join(", "), text };
   });
   const modes = stack.services.flatMap(({ name, spec }) => {
-    const [deployed] = Object.keys(findService(swarm, spec.Name)?.Spec.Mode ?? spec.Mode);
+    const before = findService(swarm, spec.Name)?.Spec ?? spec;
+    const [deployed] = Object.keys(before.Mode);
     if (deployed === undefined || Object.hasOwn(spec.Mode, deployed)) return [];
+    if (isScheduled(before) && !isJob(spec)) {
+      const text = `without this label its command would run all the time: put it back, with deploy.replicas: 0 to pause the job; if it is a server now, run 'docker service rm ${spec.Name}' first`;
+      return { owner: `service ${name}`, key: scheduleLabel, text };
+    }
     const text = `a swarm cannot change it from ${deployed}: run 'docker service rm ${spec.Name}' first; ${caution}`;
     return { owner: `service ${name}`, key: "mode", text };
   });
@@ -101,8 +107,8 @@ export function planChanges({ stack, images, shouldPrune }: Deployment, swarm: S
         !hasSameTasks(TaskTemplate, findService(swarm, Name)?.Spec.TaskTemplate ?? TaskTemplate),
     )
     .map(({ Name }) => Name);
-  const services = [...specs].flatMap(([{ restartsWith }, spec]): Change | readonly Change[] => {
-    const change = changeOf(spec, swarm);
+  const services = [...specs].flatMap(([{ restartsWith, firstConstraints }, spec]): Change | readonly Change[] => {
+    const change = changeOf({ spec, firstConstraints }, swarm);
     const isRestarted = restartsWith.some((name) => replaced.includes(swarmName(stack.name, name)));
     if (!isRestarted || change?.action === "create" || replaced.includes(spec.Name)) return change ?? [];
     return { action: "update", kind: "service", name: spec.Name, fields: [...(change?.fields ?? []), "ForceUpdate"] };
@@ -117,13 +123,18 @@ export function planChanges({ stack, images, shouldPrune }: Deployment, swarm: S
   ];
 }
 
-function changeOf(spec: ServiceSpec, swarm: SwarmState): Change | undefined {
+function changeOf(
+  { spec, firstConstraints }: { readonly spec: ServiceSpec; readonly firstConstraints: readonly string[] | undefined },
+  swarm: SwarmState,
+): Change | undefined {
   const subject = { kind: "service", name: spec.Name } as const;
   const deployed = findService(swarm, spec.Name);
   if (deployed === undefined) return { action: "create", ...subject };
   const fields = differences(spec, deployed.Spec);
-  // A job still has its first constraints, because to remove them would run it again.
-  const isUnconstrainedJob = isJob(spec) && spec.TaskTemplate.Placement?.Constraints === undefined;
+  // A job still has its first constraints, because to remove them would run it again. One with a schedule needs
+  // them only until its volumes have a node.
+  const keepsConstraints = isScheduled(spec) ? firstConstraints !== undefined : isJob(spec);
+  const isUnconstrainedJob = keepsConstraints && spec.TaskTemplate.Placement?.Constraints === undefined;
   if (fields.some((field) => field !== "Placement" || !isUnconstrainedJob))
     return { action: "update", ...subject, fields };
   // Without an update, tasks that have failed for good or a paused rollout would stay as they are.
