@@ -26,7 +26,7 @@ export const schedulesCommand: Command = {
       timezone,
       lastRun === null ? "never" : formatTime(lastRun, timezone),
       state === "none" ? "-" : state,
-      formatTime(nextRun, timezone),
+      state === "paused" ? "-" : formatTime(nextRun, timezone),
     ]);
     print(table([["JOB", "SCHEDULE", "TIME ZONE", "LAST RUN", "STATE", "NEXT RUN"], ...rows]), jobs, has("json"));
     return 0;

@@ -11,6 +11,7 @@ import { restartPolicy, type ServiceOptions, serviceSpec } from "../../src/manag
 import { isLive } from "../../src/swarm/state/tasks.ts";
 import {
   AnnotationsSchema,
+  JobStatusSchema,
   NodeRole,
   NodeStatus_State,
   PlacementSchema,
@@ -31,9 +32,9 @@ async function openJob(schedule: string, { timezone = "UTC", seed = 1 } = {}) {
         runs.push({ at: world.clock.wall(), image: imageOf(after) });
     }
   };
-  const deploy = async (options: ServiceOptions = {}) => {
+  const usualLabels = { "weft.schedule": schedule, "weft.schedule.timezone": timezone };
+  const deploy = async (options: ServiceOptions = {}, labels: Record<string, string> = usualLabels) => {
     const task = { restart: restartPolicy({ condition: RestartPolicy_RestartCondition.NONE }), ...options.task };
-    const labels = { "weft.schedule": schedule, "weft.schedule.timezone": timezone };
     const annotations = create(AnnotationsSchema, { name: id, labels });
     const spec = { ...serviceSpec(id, { mode: "replicatedJob", ...options, task }), annotations };
     const request = { id, spec, local: () => undefined, now: world.clock.wall() };
@@ -169,6 +170,42 @@ test("a run that fits no node is reported, and starts when the job is corrected"
   assert.equal(world.running(id).length, 1);
 });
 
+test("a global job without a node is reported, and runs when one returns", async () => {
+  const { world, runs, deploy, pass, problems } = await openJob("@daily");
+  await deploy({ mode: "globalJob" });
+  await world.setState("n1", NodeStatus_State.DOWN);
+  await pass(25 * hourMs);
+  assert.match(problems(), /^WEFT616 it was due/);
+  await world.setState("n1", NodeStatus_State.READY);
+  await world.settle();
+  assert.equal(runs.length, 1);
+  assert.equal(problems(), "");
+});
+
+test("a job without replicas records no run, and makes up for none", async () => {
+  const { world, runs, deploy, pass, problems } = await openJob("@hourly");
+  await deploy({ replicas: 0 });
+  await pass(2.5 * hourMs);
+  assert.equal(problems(), "");
+  await deploy();
+  assert.equal(world.service(id).jobStatus?.lastExecution, undefined);
+  await pass(hourMs);
+  assert.equal(runs.length, 1);
+});
+
+test("a label that an earlier manager has stored is reported until the job is updated", async () => {
+  const { world, deploy, finish, problems } = await openJob("@hourly");
+  await deploy();
+  await world.objects.write((draft) =>
+    draft.put("service", { ...world.service(id), jobStatus: create(JobStatusSchema) }),
+  );
+  await world.settle();
+  await finish();
+  assert.match(problems(), /^WEFT616 .* without schedules/);
+  await deploy();
+  assert.equal(problems(), "");
+});
+
 test("a schedule that would not be kept is refused", async () => {
   for (const text of ["", "daily", "61 * * * *", "* * * * * *", "0 0 30 2 *", "@reboot", "2027-01-01T00:00:00"]) {
     await assert.rejects((await openJob(text)).deploy(), /is not a cron expression/, text);
@@ -178,6 +215,10 @@ test("a schedule that would not be kept is refused", async () => {
   }
   const { world, deploy } = await openJob("@daily");
   await assert.rejects(deploy({ mode: "replicated" }), /is not a job/);
+  await assert.rejects(deploy({}, { "weft.schedule": "0 3 * *" }), /expected five fields/);
+  await assert.rejects(deploy({ mode: "replicated" }, { "weft.shedule": "0 3 * * *" }), /weft.shedule is unknown/);
+  await assert.rejects(deploy({}, { "weft.schedule": "@daily", "weft.schedule.tz": "CET" }), /tz is unknown/);
+  await deploy({}, { "weft.scheduler": "ours", "left.schedule": "@daily" });
   await world.changeNode("n1", (node) => ({ ...node, role: NodeRole.MANAGER }));
   await assert.rejects(deploy(), /manager n1 would ignore it/);
 });

@@ -1,4 +1,5 @@
 import { withoutMissing, withoutZero } from "../../base/go-json.ts";
+import { isPaused } from "../../manager/mod.ts";
 import type { Endpoint, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type EndpointSpec, EndpointSpec_ResolutionMode, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {
@@ -41,14 +42,16 @@ export function serviceJson(service: Service, running?: ServiceTasks): Json {
         : {
             JobIteration: versionJson(service.jobStatus.jobIteration),
             LastExecution: time(service.jobStatus.lastExecution),
-            ...(service.jobStatus.weftSchedule && { WeftSchedule: scheduleJson(service.jobStatus.weftSchedule) }),
+            ...(service.jobStatus.weftSchedule && {
+              WeftSchedule: scheduleJson(service.jobStatus.weftSchedule, service),
+            }),
           },
   });
 }
 
-function scheduleJson({ nextRunMs, isRunning, result }: WeftSchedule): Json {
-  const state = isRunning ? "running" : WeftSchedule_ResultSchema.value[result]?.name.toLowerCase();
-  return { NextExecution: new Date(nextRunMs).toISOString(), State: state ?? "none" };
+function scheduleJson({ nextRunMs, isRunning, result }: WeftSchedule, { spec }: Service): Json {
+  const idleState = isPaused(spec) ? "paused" : WeftSchedule_ResultSchema.value[result]?.name.toLowerCase();
+  return { NextExecution: new Date(nextRunMs).toISOString(), State: isRunning ? "running" : (idleState ?? "none") };
 }
 
 export function serviceSpecJson(spec: ServiceSpec | undefined): Json {

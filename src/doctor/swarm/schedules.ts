@@ -1,10 +1,12 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, WeftSchedule_Result } from "../../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "../host/check.ts";
-import { advise, run } from "../remedy.ts";
+import { advise, joinRemedies, onNode, type Remedy, run } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 import { readSwarmObjects, type SwarmObjects } from "./workloads.ts";
+
+type JobObjects = Omit<SwarmObjects, "services">;
 
 /** docs/services.md states this time. */
 const overdueMs = 5 * 60_000;
@@ -16,24 +18,30 @@ export const schedulesCheck: SwarmCheck = {
 };
 
 /** Pure. */
-export function findScheduleProblems({ services, tasks }: Omit<SwarmObjects, "nodes">, nowMs: number): SwarmResult {
-  const jobs = services.filter(({ jobStatus }) => jobStatus?.weftSchedule !== undefined);
+export function findScheduleProblems({ services, tasks, nodes }: SwarmObjects, nowMs: number): SwarmResult {
+  const jobs = services.filter(({ spec }) => spec?.annotations?.labels["weft.schedule"] !== undefined);
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
-  const causes = jobs.flatMap((job) => about(job.id, problemOf(job, byService.get(job.id) ?? [], nowMs)));
+  const causes = jobs.flatMap((job) =>
+    about(job.id, problemOf(job, { tasks: byService.get(job.id) ?? [], nodes }, nowMs)),
+  );
   return { seen: `${jobs.length} scheduled jobs`, causes };
 }
 
-function problemOf({ id, spec, jobStatus }: Service, tasks: readonly Task[], nowMs: number): Cause | undefined {
-  if (jobStatus?.weftSchedule === undefined) return undefined;
-  const { nextRunMs, isRunning, result } = jobStatus.weftSchedule;
+function problemOf({ id, spec, jobStatus }: Service, { tasks, nodes }: JobObjects, nowMs: number): Cause | undefined {
+  if (jobStatus === undefined) return undefined;
   const name = spec?.annotations?.name ?? id;
   const lastMs = jobStatus.lastExecution === undefined ? nowMs : timestampMs(jobStatus.lastExecution);
   const lastRun = `its run of ${new Date(lastMs).toISOString()}`;
   const inspect = advise`see its tasks: ${run`docker service ps --no-trunc ${name}`}`;
   const runNow = advise`run it now: ${run`docker service update --detach --force ${name}`}`;
-  const missed = (evidence: string, remedy: typeof inspect) =>
+  const missed = (evidence: string, remedy: Remedy) =>
     cause("WEFT616", "warning", { what: `job ${name} does not keep its schedule`, evidence: [evidence], remedy });
 
+  if (jobStatus.weftSchedule === undefined) {
+    const remedy = advise`upgrade all managers, then run: ${run`docker service update --detach ${name}`}`;
+    return missed("it was last changed by a manager without schedules", remedy);
+  }
+  const { nextRunMs, isRunning, result } = jobStatus.weftSchedule;
   const waiting = tasks.find(
     ({ desiredState, status, meta }) =>
       desiredState <= TaskState.COMPLETE &&
@@ -43,11 +51,20 @@ function problemOf({ id, spec, jobStatus }: Service, tasks: readonly Task[], now
   );
   if (waiting) return missed(`${lastRun} waits: ${waiting.status?.err || waiting.status?.message}`, inspect);
   if (nowMs - nextRunMs > overdueMs) {
-    const reason = isRunning ? `, but ${lastRun} has not ended` : "";
-    return missed(`it was due at ${new Date(nextRunMs).toISOString()}${reason}`, inspect);
+    const due = `it was due at ${new Date(nextRunMs).toISOString()}`;
+    if (!isRunning) return missed(due, advise`check that an active node meets its constraints, and ${inspect}`);
+    return missed(`${due}, but ${lastRun} has not ended`, joinRemedies([inspect, ...stopAdvice({ tasks, nodes })]));
   }
   if (lastMs - nowMs > overdueMs)
     return missed(`${lastRun} is in the future: a manager's clock is or was wrong`, runNow);
   if (result === WeftSchedule_Result.INTERRUPTED) return missed("a node was lost or drained during its run", runNow);
   return undefined;
+}
+
+function stopAdvice({ tasks, nodes }: JobObjects): readonly Remedy[] {
+  const task = tasks.find((one) => one.desiredState <= TaskState.COMPLETE && one.status?.state === TaskState.RUNNING);
+  if (task?.status?.runtimeStatus.case !== "container") return [];
+  const host = nodes.find(({ id }) => id === task.nodeId)?.description?.hostname ?? task.nodeId;
+  const container = task.status.runtimeStatus.value.containerId.slice(0, 12);
+  return [advise`if it hangs, end it on ${host}: ${onNode(host, run`docker stop ${container}`)}`];
 }

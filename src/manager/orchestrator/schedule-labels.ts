@@ -1,5 +1,6 @@
 import { Cron } from "croner";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { nearestName } from "../../base/nearest-name.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
@@ -11,14 +12,18 @@ export interface Schedule {
   readonly timezone: string;
 }
 
-/** croner would take text with a colon for a single date. */
-const expressionPattern = /^[^:]{1,500}$/;
+/** A name, or five fields. croner would take text with a colon for a single date. */
+const expressionPattern = /^(?=[^:]{1,500}$)\s*(?:@\w+|\S+(?:\s+\S+){4})\s*$/;
 
 export function scheduleOf(spec: ServiceSpec | undefined): Schedule | undefined {
   const labels = spec?.annotations?.labels;
   const expression = labels?.[serviceLabels.schedule];
   if (expression === undefined) return undefined;
   return { expression, timezone: labels?.[serviceLabels.scheduleTimezone] ?? "UTC" };
+}
+
+export function isPaused(spec: ServiceSpec | undefined): boolean {
+  return spec?.mode.case === "replicatedJob" && spec.mode.value.totalCompletions === 0n;
 }
 
 /** The first due time after `afterMs`. @throws for an invalid schedule. */
@@ -31,6 +36,7 @@ export function nextDueMs({ expression, timezone }: Schedule, afterMs: number): 
 
 /** @throws {EngineError} `invalid` if the service would not run as its labels say. */
 export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> & { readonly nowMs: number }): void {
+  checkSpelling(spec);
   const schedule = scheduleOf(spec);
   if (schedule === undefined) return;
   const refuse = (reason: string) => new EngineError("invalid", `label ${serviceLabels.schedule}: ${reason}`);
@@ -50,6 +56,21 @@ export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> 
     .list("node")
     .find((node) => node.role === NodeRole.MANAGER && node.description && !hasCapability(node, "schedules"));
   if (earlier !== undefined) throw refuse(`manager ${earlier.description?.hostname} would ignore it: upgrade it first`);
+}
+
+/** Other misspelt labels only get a warning. With these, the command would run at once or at the wrong hour. */
+function checkSpelling(spec: ServiceSpec): void {
+  const { schedule, scheduleTimezone } = serviceLabels;
+  const hasSchedule = scheduleOf(spec) !== undefined;
+  for (const [label, text] of Object.entries(spec.annotations?.labels ?? {})) {
+    if (!label.startsWith("weft.") || label === schedule || label === scheduleTimezone) continue;
+    const isMisspelt = hasSchedule
+      ? label.startsWith(schedule) || nearestName(label, [scheduleTimezone]) !== undefined
+      : nearestName(label, [schedule]) !== undefined && expressionPattern.test(text);
+    if (isMisspelt) {
+      throw new EngineError("invalid", `label ${label} is unknown: a schedule has ${schedule} and ${scheduleTimezone}`);
+    }
+  }
 }
 
 function isTimezone(timeZone: string): boolean {

@@ -20,7 +20,7 @@ import {
 import { isDirty } from "./dirty.ts";
 import { firstOf, nothing, type Plan, type ServiceView } from "./model.ts";
 import { hasEndedUnasked } from "./restarts.ts";
-import { nextDueMs, scheduleOf } from "./schedule-labels.ts";
+import { isPaused, nextDueMs, scheduleOf } from "./schedule-labels.ts";
 import { isLost, isOfThisRun, isWanted, slotsOf } from "./slots.ts";
 
 /** Timers do not follow a clock that is set, or a host that was suspended. */
@@ -44,8 +44,12 @@ export function planRuns(view: ServiceView, planRun: (view: ServiceView) => Plan
   }
   if (hasTasks) return nothing;
   if (nowMs < state.nextRunMs) return { steps: [], recheckMs: Math.min(state.nextRunMs, nowMs + maxWaitMs) };
-  const weftSchedule = { ...state, isRunning: true, nextRunMs: nextDueMs(schedule, nowMs) };
-  return statusPlan({ ...nextRun(jobStatus, nowMs), weftSchedule });
+  const nextRunMs = nextDueMs(schedule, nowMs);
+  if (isPaused(service.spec)) return statusPlan({ ...jobStatus, weftSchedule: { ...state, nextRunMs } });
+  const begun = { ...nextRun(jobStatus, nowMs), weftSchedule: { ...state, isRunning: true, nextRunMs } };
+  // A global job that fits no node stays due, so that it is reported and made up for.
+  const { steps } = planRun({ ...view, service: { ...service, jobStatus: begun }, tasks: [] });
+  return steps.length > 0 ? statusPlan(begun) : nothing;
 }
 
 /** A task that fits no node would hold up all later runs, also after the service was corrected. */
