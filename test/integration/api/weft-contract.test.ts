@@ -223,10 +223,10 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       await follow("POST /weft/backups/verify", { body: { names: ["data"] } });
       await follow("POST /weft/volumes/restore", { body: { names: ["data"], dryRun: true } });
       await follow("POST /weft/volumes/restore", { body: { names: ["data"] } });
-      const { name: copy } = await eventually("the former data is set aside", async () => {
+      const { name: copy, node } = await eventually("the former data is set aside", async () => {
         return (await call("GET /weft/volumes", { query: {} })).flatMap((one) => one.supersededCopies ?? [])[0];
       });
-      await call("POST /weft/volumes/switch-back", { body: { copy, node: "host1" } });
+      await call("POST /weft/volumes/switch-back", { body: { copy, node } });
       await call("POST /weft/backups/disable", {});
       // Its lines have the schema of the others. swarm-backup/recovery has an empty host for it.
       const recovery = open("POST /weft/backups/recover", { body: { repository, advertiseAddress: "eth0" } });
