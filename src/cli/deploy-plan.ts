@@ -154,12 +154,13 @@ async function presentPlan(
   const changes = deploy.withChangedValues(deployment);
   const ports = deploy.findNewPorts(stack, swarm);
   const warnings = [
+    ...notes.filter(({ isWarning }) => isWarning).map((note) => `Warning: ${formatFinding(note)}`),
     ...ports.map(formatNewPort),
     ...unmounts.map((one) => formatUnmount(one, swarm)),
     ...openings.map(deploy.formatRouteOpening),
   ];
   const text = [
-    ...notes.map((note) => `Note: ${formatFinding(note)}\n`),
+    ...notes.filter(({ isWarning }) => !isWarning).map((note) => `Note: ${formatFinding(note)}\n`),
     formatChanges(changes),
     ...warnings.map((line) => `${line}\n`),
   ];

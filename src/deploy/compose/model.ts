@@ -203,4 +203,6 @@ export interface Finding {
   readonly owner: string;
   readonly key: string;
   readonly text: string;
+  /** Whether a note is repeated at the end of the output. */
+  readonly isWarning?: boolean;
 }

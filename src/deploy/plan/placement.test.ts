@@ -74,4 +74,8 @@ test("a service that only uses its host leaves a node that was removed, and one 
   const swarm = { ...swarmOf(place(services)), manager: { id: "other", address: "" } };
   assert.deepEqual(nodesOf(services, { ...swarm, nodes: [{ ID: "manager" }] }), ["manager", "manager"]);
   assert.deepEqual(nodesOf(services, { ...swarm, nodes: [] }), ["other", "manager"]);
+  const warned = (nodes: readonly { ID: string }[]) =>
+    place(services, { ...swarm, nodes }).notes.flatMap(({ owner, isWarning }) => (isWarning ? owner : []));
+  assert.deepEqual(warned([{ ID: "other" }]), ["service db"]);
+  assert.deepEqual(warned([{ ID: "manager" }]), []);
 });

@@ -44,7 +44,11 @@ export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
     services,
     notes: [
       ...stack.notes,
-      ...placed.flatMap((service) => [...noteSplitPath(service, placed), ...noteLeftPaths(service, swarm)]),
+      ...placed.flatMap((service) => [
+        ...noteSplitPath(service, placed),
+        ...noteLeftPaths(service, swarm),
+        ...noteRemovedHost(service, swarm),
+      ]),
     ],
     refusals: [...stack.refusals, ...placed.flatMap((service) => checkOneNode(service, swarm))],
   };
@@ -156,6 +160,14 @@ function noteLeftPaths({ name, spec }: StackService, swarm: SwarmState): readonl
       key: "deploy.placement.constraints",
       text: `its files in ${Source} stay on ${hostnameOf(swarm, nodeId)}, even if the new constraints take it to another node`,
     }));
+}
+
+function noteRemovedHost({ name, spec, isBoundToHost }: StackService, { nodes }: SwarmState): readonly Finding[] {
+  const pin = pinOf(spec);
+  if (!isBoundToHost || pin === undefined || nodes.some(({ ID }) => ID === pin)) return [];
+  const text =
+    "it cannot start, because the node with its files was removed: put them on another node, and name that here, as node.hostname==NODE";
+  return [{ owner: `service ${name}`, key: "deploy.placement.constraints", text, isWarning: true }];
 }
 
 function constraintsOf(spec: ServiceSpec | undefined): readonly string[] | undefined {

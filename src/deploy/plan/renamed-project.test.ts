@@ -11,7 +11,7 @@ test("a project under a new name is told where the former one has left its data"
     noteFormerVolumes(stack, { volumes })
       .map(({ text }) => text)
       .join();
-  assert.match(notesFor(former), /weft deploy -p my_store$/);
+  assert.match(notesFor(former), /put "name: my_store" at the top/);
   assert.equal(notesFor({ ...former, isOrphaned: false }), "");
   assert.equal(notesFor({ ...former, name: "my_store_logs" }), "");
   assert.equal(notesFor(former, { ...former, name: "shop_.pgdata-content", service: "shop_db" }), "");

@@ -1,5 +1,4 @@
 // A project's name comes from its folder and is part of its volumes' names, so a renamed folder gets new volumes. Pure.
-import { shell } from "../../base/foreign-text.ts";
 import type { Finding } from "../compose/model.ts";
 import type { SwarmState } from "../observe/observe.ts";
 import type { Stack } from "../stack/model.ts";
@@ -15,8 +14,8 @@ export function noteFormerVolumes(stack: Stack, { volumes }: Pick<SwarmState, "v
       const former = orphan.service.slice(0, -name.length - 1);
       const volume = added.find((one) => keyOf(one, stack.name) === keyOf(orphan.name, former));
       if (volume === undefined || former === stack.name) return [];
-      const text = `${volume} is new, and the removed stack ${former} has left its data in ${orphan.name}; if that is this project, remove this stack and run: ${shell`weft deploy -p ${former}`}`;
-      return { owner: `service ${name}`, key: "volumes", text };
+      const text = `${volume} is new, and the removed stack ${former} has left its data in ${orphan.name}; if that is this project, remove this stack, put "name: ${former}" at the top of the compose file, and deploy again`;
+      return { owner: `service ${name}`, key: "volumes", text, isWarning: true };
     });
   });
 }
