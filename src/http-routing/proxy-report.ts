@@ -125,7 +125,7 @@ function connectionFault(port: number, listeners: ReturnType<Observations["liste
     ["0.0.0.0", "::"].includes(one.address) ? `port ${one.port}` : `port ${one.port} of ${one.address}`,
   );
   const reason = sockets.includes(`port ${port}`)
-    ? `the proxy cannot connect to port ${port}, on which the task listens: check the network and its policy`
+    ? `the proxy cannot connect to port ${port}, on which the task listens: the application hangs or is overloaded, or the network or its policy blocks the proxy`
     : `${refused}; the task listens on ${[...new Set(sockets)].slice(0, 10).join(", ")}`;
   return { code: "unreachable", reason };
 }

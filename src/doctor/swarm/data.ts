@@ -85,7 +85,7 @@ function orphanedProblemOf([
       "a project under a new name does not use it",
     ],
     remedy: joinRemedies([
-      advise`deploy the service again; if the project's folder was renamed, remove the new stack and give the former name: ${run`weft deploy -p NAME`}`,
+      `deploy the service again; if the project's folder was renamed, first remove the new stack, and put the former name at the top of the compose file, as "name: NAME"`,
       advise`only if you do not need the data, run on ${node}: ${onNode(node, run`docker volume rm ${source}`)}`,
     ]),
   });

@@ -1,6 +1,5 @@
 // The steps that bring data into the swarm's backups. A stack's are edits of its file, because the next deployment
 // undoes `docker service update`.
-import { posix } from "node:path";
 import type { DataLocation } from "../../swarm/mod.ts";
 import { advise, joinRemedies, onNode, type Remedy, run } from "../remedy.ts";
 
@@ -31,29 +30,30 @@ function stepsOf(location: DataLocation, writers: readonly DataLocation[]): read
   const [node, other] = new Set(writers.flatMap(({ nodes }) => nodes));
   if (kind !== "host path" || node === undefined || other !== undefined || location.source.includes("{{"))
     return ["copy its files into a local named volume, and set the label weft.volumes=keep; or back it up yourself"];
-  return [...conversionOf(location, { writers, node }), "if it is only read, mount it with :ro instead"];
+  return ["if it is only read, mount it with :ro", ...conversionOf(location, { writers, node })];
 }
 
 function conversionOf(
-  { owner, source, stack }: DataLocation,
+  { owner, source, target, stack }: DataLocation,
   { writers, node }: { readonly writers: readonly DataLocation[]; readonly node: string },
 ): readonly (Remedy | string)[] {
-  const volume = `${owner}-${posix.basename(source).replace(/[^\w.-]/g, "-")}`;
+  const volume = `${owner}${target.replace(/[^\w.-]/g, "-")}`;
   const stops = writers.map((one) => run`docker service scale ${one.owner}=0`);
   // A database may still be shutting down when `scale` returns.
   const wait = run`docker ps -q --filter volume=${source} | xargs -r docker wait`;
-  const copy = run`cp -a ${source}/. "$(docker volume create ${volume} | xargs docker volume inspect -f {{.Mountpoint}})"`;
+  // rmdir fails if the volume has files, which may be newer than those of the host path.
+  const copy = run`to=$(docker volume create ${volume} | xargs docker volume inspect -f {{.Mountpoint}}) && rmdir "$to" && cp -a ${source}/. "$to"`;
   const mounts =
     stack === null
       ? writers.map(
-          ({ owner: name, target }) =>
-            advise`then run: ${run`docker service update --mount-add src=${volume},dst=${target} --label-add weft.volumes=keep --replicas 1 ${name}`}`,
+          (one) =>
+            advise`then run: ${run`docker service update --mount-add src=${volume},dst=${one.target} --label-add weft.volumes=keep --replicas 1 ${one.owner}`}`,
         )
       : [
           `in the stack's file, replace ${source} with a volume ${inFile(volume, stack)}, put weft.volumes: keep under deploy.labels, and deploy again`,
         ];
   return [
-    advise`to make it a kept volume, run: ${joinRemedies(stops)}`,
+    advise`to make a directory a kept volume, run: ${joinRemedies(stops)}`,
     advise`then as root on ${node}: ${onNode(node, joinRemedies([wait, copy]))}`,
     ...mounts,
   ];

@@ -114,14 +114,16 @@ function unboundKindOf({ type, volumeOptions }: Mount): DataKind {
   return /^\/[^/]/.test(options["device"] ?? "") ? "mounted volume" : "remote volume";
 }
 
-/** The nodes of each slot's last task that had one. */
+/** The nodes of each slot's last task that had one, except removed nodes. */
 function lastNodesOf(view: View, { id }: Service): readonly string[] {
   const tasks = view
     .tasksOf("service", id)
     .filter(({ nodeId }) => nodeId !== "")
     .sort((a, b) => Number(madeIn(a) - madeIn(b)));
   const bySlot = new Map(tasks.map(({ slot, nodeId }) => [slot || nodeId, nodeId]));
-  return [...new Set(bySlot.values())].map((nodeId) => nodeNameOf(view, nodeId));
+  return [...new Set(bySlot.values())]
+    .filter((nodeId) => view.get("node", nodeId) !== undefined)
+    .map((nodeId) => nodeNameOf(view, nodeId));
 }
 
 /** The kept volumes whose services are all removed. Their backups have ended, and a prune deletes them. */

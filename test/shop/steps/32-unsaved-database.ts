@@ -35,14 +35,14 @@ export const step: Step = {
     const { remedy } = await followRemedy(lab, "WEFT635", {
       host: shop.manager,
       async afterwards() {
-        await checkout.set(["services", "stats"], { ...service, volumes: ["stats-counts:/data"] });
-        await checkout.set(["volumes", "stats-counts"], {});
+        await checkout.set(["services", "stats"], { ...service, volumes: ["stats-data:/data"] });
+        await checkout.set(["volumes", "stats-data"], {});
         await shop.deploy();
       },
     });
-    assert.match(remedy, /with a volume stats-counts,/);
+    assert.match(remedy, /with a volume stats-data,/);
     assert.equal(await query("cat /data/first /data/*/*.manifest"), files);
-    assert.match(await shop.weft("backups", "run"), /shop_stats-counts: saved/);
+    assert.match(await shop.weft("backups", "run"), /shop_stats-data: saved/);
     await shop.weft("backups", "status");
     assert.deepEqual(
       problems().map(({ what }) => what),
