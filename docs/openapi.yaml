@@ -2657,8 +2657,14 @@ paths:
                     items:
                       type: string
                     description: The volumes that were replaced.
+                  outdatedJobs:
+                    type: array
+                    items:
+                      type: string
+                    description: The jobs that the next deployment repeats.
                 required:
                   - names
+                  - outdatedJobs
         default:
           $ref: "#/components/responses/Error"
   /weft/volumes/move:

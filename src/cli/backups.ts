@@ -92,7 +92,7 @@ ${onManager}`,
     details: `If you interrupt this command, the backup continues. ${onManager}`,
     takes: [volumes],
     example: "weft backups run",
-    run: ({ words }, signal) => follow("POST /weft/backups/run", { body: { names: words } }, signal).then(() => 0),
+    run: backUpNow,
   },
   {
     name: "backups verify",
@@ -205,6 +205,13 @@ async function enableAt(
   );
   process.stdout.write(formatUnsaved(backups));
   printLine("To wait for a backup, run: weft backups run");
+  return 0;
+}
+
+async function backUpNow({ words: names }: ParsedArguments, signal: AbortSignal): Promise<number> {
+  await follow("POST /weft/backups/run", { body: { names } }, signal);
+  if (names.length === 0)
+    process.stderr.write(formatUnsaved(await callWeft("GET /weft/backups", { timeoutMs: noTimeout }, signal)));
   return 0;
 }
 

@@ -93,8 +93,16 @@ aside in turn: no file is deleted. ${onManager}`,
     example: "weft volume switch-back shop_data.old-mjt2k8fq host2",
     run: async ({ words: [copy = "", node = ""], value }, signal) => {
       const body = { copy, node, service: value("service") };
-      const { names } = await callWeft("POST /weft/volumes/switch-back", { body, timeoutMs: noTimeout }, signal);
+      const { names, outdatedJobs } = await callWeft(
+        "POST /weft/volumes/switch-back",
+        { body, timeoutMs: noTimeout },
+        signal,
+      );
       printLine(`Switched ${names.join(", ")} back on ${node}. The replaced data is set aside: see weft volume ls`);
+      if (outdatedJobs.length > 0)
+        printLine(
+          `The data may be older than the last run of ${outdatedJobs.join(", ")}. To repeat it, run in the project's folder: weft deploy`,
+        );
       return 0;
     },
   },

@@ -15,6 +15,7 @@ import { probeHost } from "../swarm/mod.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import type { RecordsEntry } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
+import { describeReadOnlyPaths } from "./read-only-paths.ts";
 import { openRecords } from "./records.ts";
 import { completeImages, loadImages } from "./recover-images.ts";
 import { restoreLostVolumes } from "./recover-volumes.ts";
@@ -60,6 +61,7 @@ export async function recoverSwarm(
   for (const location of await deps.swarm.control().dataLocations()) {
     if (location.state === "left out") request.report(`note: a label left ${describeData(location)} out of backups`);
   }
+  for (const line of describeReadOnlyPaths(await deps.swarm.control().services())) request.report(line);
   const problems = [
     ...(waiting.length > 0
       ? [

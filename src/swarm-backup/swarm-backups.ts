@@ -5,6 +5,7 @@ import { responseOf } from "./calls.ts";
 import type { Catalogue } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
 import { nodeHandlers } from "./node-handlers.ts";
+import { describeReadOnlyPaths, movedServicesOf } from "./read-only-paths.ts";
 import { type RecoverRequest, type RecoverResult, recoverSwarm } from "./recover.ts";
 import { reportRemainingSteps } from "./remaining-steps.ts";
 import type { Repository } from "./repository.ts";
@@ -19,7 +20,7 @@ import {
   readRepository,
   stopBackups,
 } from "./settings.ts";
-import { type SwitchBackRequest, switchBack } from "./switch-back.ts";
+import { type SwitchBackRequest, type SwitchBackResult, switchBack } from "./switch-back.ts";
 import { type VerifyRequest, verifyBackups } from "./verify.ts";
 
 /** All methods but `recover` work on any manager. They throw an `EngineError` with the reason for the user. */
@@ -39,8 +40,7 @@ export interface SwarmBackups extends AsyncDisposable {
   prune(signal: AbortSignal): Promise<void>;
   verify(request: VerifyRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
   restoreVolumes(request: VolumeRestoreRequest & { readonly report: Report }, signal: AbortSignal): Promise<void>;
-  /** @returns the names of the volumes that have their former data again. */
-  switchBack(request: SwitchBackRequest, signal: AbortSignal): Promise<readonly string[]>;
+  switchBack(request: SwitchBackRequest, signal: AbortSignal): Promise<SwitchBackResult>;
   /** On an empty host. */
   recover(request: RecoverRequest, signal: AbortSignal): Promise<RecoverResult>;
 }
@@ -85,8 +85,12 @@ export function openSwarmBackups(deps: SwarmBackupDeps): SwarmBackups {
     verify: async (request, signal) => verifyBackups(deps, { ...request, ...(await openSource(signal)) }, signal),
     async restoreVolumes(request, signal) {
       const source = { ...request, ...(await openSource(signal, request.report)) };
+      const before = await deps.swarm.control().services();
       await restoreVolumes(deps, source, signal);
-      if (request.dryRun !== true && request.as === undefined) await reportRemainingSteps(deps, source);
+      if (request.dryRun === true || request.as !== undefined) return;
+      const moved = movedServicesOf(before, await deps.swarm.control().services());
+      for (const line of describeReadOnlyPaths(moved)) request.report(line);
+      await reportRemainingSteps(deps, source);
     },
     switchBack: (request, signal) => switchBack(deps, request, signal),
     async recover(request, signal) {

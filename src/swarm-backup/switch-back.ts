@@ -1,6 +1,6 @@
 // Undoes a restore. A superseded copy replaces its volume as a downloaded snapshot does, so nothing is deleted.
 import { EngineError } from "../base/errors.ts";
-import type { VolumeStatus } from "../swarm/mod.ts";
+import { outdatedJobsOf, type VolumeStatus } from "../swarm/mod.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import { checkNode } from "./restore-volumes.ts";
 
@@ -11,25 +11,36 @@ export interface SwitchBackRequest {
   readonly service?: string | undefined;
 }
 
-/** @returns the names of the volumes that were replaced. @throws {EngineError} */
+export interface SwitchBackResult {
+  /** The volumes that were replaced. */
+  readonly names: readonly string[];
+  readonly outdatedJobs: readonly string[];
+}
+
+/** @throws {EngineError} */
 export async function switchBack(
   deps: SwarmBackupDeps,
   { copy, node, service = "" }: SwitchBackRequest,
   signal: AbortSignal,
-): Promise<readonly string[]> {
+): Promise<SwitchBackResult> {
   const control = deps.swarm.control();
   const { id: nodeId, description } = await deps.swarm.findNode(node);
   const copies = setAsideWith(await control.volumes(), { copy, node: description?.hostname || nodeId });
   const plan = await control.planRestore({ names: [...copies.keys()], service, nodeId });
   const volumes = plan.volumes.flatMap((volume) => {
     const restoredAs = copies.get(volume.name);
-    return restoredAs === undefined ? [] : { ...volume, restoredAs };
+    return restoredAs === undefined ? [] : { ...volume, restoredAs, savedAtMs: supersededAtMsOf(restoredAs) };
   });
   const restored = { ...plan, volumes };
   await checkNode(deps, { ...restored, downloaded: [...copies.values()] }, signal);
   await control.switchToRestored(restored);
   await control.untilRestored(restored, signal);
-  return [...copies.keys()];
+  return { names: [...copies.keys()], outdatedJobs: outdatedJobsOf(await control.services()) };
+}
+
+/** A copy's name ends with the generation that has superseded it, which is the leader's time in base 36. */
+function supersededAtMsOf(copy: string): number {
+  return Number.parseInt(copy.slice(copy.lastIndexOf("-") + 1), 36) || 0;
 }
 
 /** The copies that one restore has superseded, by their volumes. Their names end with the same generation. */

@@ -105,5 +105,5 @@ export { maxIntervalMs, minIntervalMs } from "./volumes/backup-labels.ts";
 export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";
 export type { DataLocation } from "./volumes/inventory.ts";
 export { volumesLeftBehind } from "./volumes/left-behind.ts";
-export { hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
+export { containerOf, hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
 export { outdatedJobsOf } from "./volumes/outdated-jobs.ts";

@@ -348,7 +348,7 @@ export interface RestoredVolumes extends Pick<RestorePlan, "sourceId" | "nodeId"
   readonly volumes: readonly {
     readonly name: string;
     readonly restoredAs: string;
-    /** The time of the snapshot. Managers of 0.4.0 do not send it. */
+    /** When the snapshot was made, or the copy superseded. Managers of 0.4.0 do not send it. */
     readonly savedAtMs?: number | undefined;
     readonly services: readonly string[];
   }[];

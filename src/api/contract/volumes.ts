@@ -82,7 +82,10 @@ export const volumeOperations = {
   "POST /weft/volumes/switch-back": {
     summary: "Replace a volume by a superseded copy, and set the current one aside",
     body: switchBackBody,
-    response: z.object({ names: z.array(z.string()).describe("The volumes that were replaced.") }),
+    response: z.object({
+      names: z.array(z.string()).describe("The volumes that were replaced."),
+      outdatedJobs: z.array(z.string()).describe("The jobs that the next deployment repeats."),
+    }),
   },
   "POST /weft/volumes/move": {
     summary: "Move a volume and its services to another node",

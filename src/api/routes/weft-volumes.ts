@@ -23,7 +23,7 @@ export const weftVolumeRoutes: readonly Route[] = [
   jsonRoute("POST /weft/volumes/switch-back", async (call, { swarm, swarmBackups }) => {
     const request = await bodyOf(call, switchBackBody);
     await swarm.checkRecords(call.gone);
-    return { names: await swarmBackups.switchBack(request, call.gone) };
+    return await swarmBackups.switchBack(request, call.gone);
   }),
   jsonRoute("POST /weft/volumes/accept", async (call, { swarm }) => {
     const { service } = await bodyOf(call, acceptDataBody);

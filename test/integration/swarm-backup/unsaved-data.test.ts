@@ -41,7 +41,10 @@ test("data that is not saved", { timeout: 1_800_000 }, async (t) => {
       await inTask(1, "pg", "echo rows >/data/file; chown -R 70 /data");
       await assertRefused(status(), /not saved: host path \S+ of service pg, on host1/);
       await assertRefused(doctor(lab, 1, "--production"), /of service pg.*WEFT907/);
-      await followRemedy(lab, "WEFT635");
+      assert.match((await weftOn(lab, 1, "backups", "run")).output, /not saved: host path/);
+      const { commands } = await followRemedy(lab, "WEFT635");
+      const copy = commands?.find(({ line }) => line.includes("cp -a")) ?? assert.fail();
+      await assert.rejects(runPrinted(lab, copy.line), /Directory not empty/);
       assert.equal(await inTask(1, "pg", "cat /data/file; stat -c %u /data"), "rows\n70");
       await lab.ok(1, "service", "rm", "pg");
       await eventually("its container is gone", async () => (await lab.ok(1, "ps", "-aq")) === "");
@@ -68,9 +71,11 @@ test("data that is not saved", { timeout: 1_800_000 }, async (t) => {
         await inTask(2, "shop_app", "echo orders >/data/file");
         await lab.ok(1, "service", "rm", "shop_app");
         assert.match(await weftOk(lab, "volume", "ls"), /shop_data has lost its service/);
-        await assertRefused(doctor(lab, 1), /shop_data on host2.*WEFT636.*weft deploy -p NAME/s);
+        await assertRefused(doctor(lab, 1), /shop_data on host2.*WEFT636.*"name: NAME"/s);
         await project.define({ app }, { volumes });
-        await project.deploy("-p", "shop");
+        assert.match(await project.deploy("-p", "store", "--dry-run"), /Warning: service app.*"name: shop"/);
+        await project.define({ app }, { name: "shop", volumes });
+        await project.deploy();
         assert.doesNotMatch((await doctor(lab, 1)).output, /WEFT636/);
       },
     );
@@ -108,7 +113,7 @@ test("data that is not saved", { timeout: 1_800_000 }, async (t) => {
       for (const host of [1, 2]) await lab.powerOff(host);
       await assertRefused(
         recover(),
-        /tool has no image.*old_data of service old_db was backed up only until.*the swarm runs, but/s,
+        /tool has no image.*shop_app reads \S+ from its host.*old_data of service old_db was backed up only until.*the swarm runs, but/s,
       );
       assert.equal(await inTask(3, "shop_app", "cat /data/file"), "orders");
       assert.match(await lab.ok(3, "ps", "-a", "--format={{.Names}}"), /^(shop_app\S+\s*)+$/);
@@ -119,7 +124,7 @@ test("data that is not saved", { timeout: 1_800_000 }, async (t) => {
     await t.test("a host path does not tie a service to a dead node, and jobs run again on older data", async () => {
       await lab.powerOn(1);
       await eventually("host2 is removed", async () => (await lab.docker(1, "node", "rm", "-f", "host2")).code === 0);
-      assert.match(await weftOk(lab, "volume", "restore", "shop_data"), /restored shop_data on host1/);
+      assert.match(await weftOk(lab, "volume", "restore", "shop_data"), /restored shop_data on host1.*shop_app reads/s);
       await inTask(1, "shop_app", "echo more >>/data/file");
       const migrate = {
         image: "toolbox",
@@ -134,6 +139,14 @@ test("data that is not saved", { timeout: 1_800_000 }, async (t) => {
       const output = await weftOk(lab, "volume", "restore", "shop_data", "--at", before);
       assert.match(output, /saved with release 2 of shop, which runs release 3.*last run of job shop_migrate/s);
       await followRemedy(lab, "WEFT638", { afterwards: () => project.deploy() });
+      assert.equal(await inTask(1, "shop_app", "cat /data/file"), "orders\nmore\nschema");
+    });
+
+    await t.test("a job also runs again on a copy that was set aside before its last run", async () => {
+      const [line = ""] = /weft volume switch-back .*/.exec(await weftOk(lab, "volume", "ls")) ?? assert.fail();
+      assert.match(await runPrinted(lab, line), /last run of shop_migrate.*weft deploy/);
+      await inTask(1, "shop_app", "sed -i /schema/d /data/file");
+      await project.deploy();
       assert.equal(await inTask(1, "shop_app", "cat /data/file"), "orders\nmore\nschema");
     });
 
