@@ -142,12 +142,20 @@ test("data that is not saved", { timeout: 1_800_000 }, async (t) => {
       assert.equal(await inTask(1, "shop_app", "cat /data/file"), "orders\nmore\nschema");
     });
 
-    await t.test("a job also runs again on a copy that was set aside before its last run", async () => {
+    await t.test("a job also runs again on a copy that was set aside before its release", async () => {
+      const migrate = {
+        image: "toolbox",
+        command: "touch /data/migrated",
+        volumes: ["data:/data"],
+        deploy: { mode: "replicated-job" },
+      };
+      await project.define({ app, migrate }, { volumes });
+      await project.deploy();
       const [line = ""] = /weft volume switch-back .*/.exec(await weftOk(lab, "volume", "ls")) ?? assert.fail();
       assert.match(await runPrinted(lab, line), /last run of shop_migrate.*weft deploy/);
-      await inTask(1, "shop_app", "sed -i /schema/d /data/file");
+      assert.equal(await inTask(1, "shop_app", "ls /data"), "file");
       await project.deploy();
-      assert.equal(await inTask(1, "shop_app", "cat /data/file"), "orders\nmore\nschema");
+      assert.equal(await inTask(1, "shop_app", "ls /data"), "file\nmigrated");
     });
 
     await t.test("a real recovery does not go on with the data of an unfinished rehearsal", async () => {
