@@ -136,7 +136,8 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const services = stack.services.map(({ spec }) => spec.Name);
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));
   const isWhole = services.length === whole.services.length;
-  const outcome = isWhole ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
+  const isListening = !warnings.some((line) => line.includes(deploy.notListeningWarning));
+  const outcome = isWhole && isListening ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
   process.stdout.write(`${outcome}.\n${table(addresses.map((row) => row.map(visible)))}`);
   for (const line of warnings) reportToStderr(line);
 }

@@ -35,4 +35,5 @@ export {
 export { adviseOnFailedJob, selectForRollback } from "./releases/rollback-jobs.ts";
 export { countFailedRequests } from "./rollout/failed-requests.ts";
 export { rollOut, ServiceFailure } from "./rollout/roll-out.ts";
+export { notListeningWarning } from "./rollout/start-monitor.ts";
 export { type Stack, swarmName } from "./stack/model.ts";

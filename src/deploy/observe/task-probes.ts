@@ -13,6 +13,8 @@ export interface FailedCheck {
 export interface TaskProbes {
   /** The TCP ports on which others can reach it. */
   ports(task: Task): Promise<readonly number[] | undefined>;
+  /** Whether it has a health check, which may come from its image. */
+  hasCheck(task: Task): Promise<boolean | undefined>;
   /** Its last health check, if that has failed. */
   failedCheck(task: Task): Promise<FailedCheck | undefined>;
   /** Runs the `Test` of a health check once, and returns its exit status. */
@@ -32,13 +34,18 @@ const checkPollMs = 100;
 /** @param service its name in the swarm. */
 export function taskProbes(api: DockerApi, service: string): TaskProbes {
   const pathOf = (task: Task) => `/containers/${service}.${slotOf(task)}.${task.ID}`;
+  const inspect = (task: Task) => unlessRefused(api.call<Inspected>("GET", `${pathOf(task)}/json`));
   return {
     async ports({ ID }) {
       const response = api.call<ResponseOf<"GET /weft/deploy/ports">>("GET", `/weft/deploy/ports?task=${ID}`);
       return (await unlessRefused(response))?.ports;
     },
+    async hasCheck(task) {
+      const container = await inspect(task);
+      return container && container.State.Health !== undefined;
+    },
     async failedCheck(task) {
-      const log = (await unlessRefused(api.call<Inspected>("GET", `${pathOf(task)}/json`)))?.State.Health?.Log ?? [];
+      const log = (await inspect(task))?.State.Health?.Log ?? [];
       if (log.at(-1)?.ExitCode === 0) return undefined;
       // The very last check may have been killed with the container.
       const last = log.slice(-2).findLast(({ Output }) => Output !== "") ?? log.at(-1);

@@ -53,6 +53,7 @@ export async function converge(
   const stableAt = new Map<string, number>();
   for (; ; state = await observeStack(api, stack)) {
     const progress = new Map<string, Progress>();
+    const isLate = performance.now() >= deadline;
     let isPending = false;
     for (const step of steps.filter((one) => !waiting.has(one))) {
       const service = findService(state, step.name);
@@ -61,7 +62,7 @@ export async function converge(
         return { kind: "failed", failure, failed: new Set(), overdue: [] };
       }
       const stated = progressOf(service, { ...state, isUpdated: step.apply !== undefined, ignored });
-      const examined = await step.monitor?.examine(stated, tasksOf(state, step.name));
+      const examined = await step.monitor?.examine(stated, tasksOf(state, step.name), { isLate });
       const now = examined?.progress ?? stated;
       isPending ||= examined?.isPending === true;
       progress.set(step.name, now);
@@ -76,7 +77,6 @@ export async function converge(
         stableAt.set(step.name, performance.now() + stableMs);
       }
     }
-    const isLate = performance.now() >= deadline;
     const { due, failure, failed, unrelated } = nextSteps(steps, { progress, isLate });
     const overdue = [...progress].flatMap(([name, { kind }]) => (isLate && kind !== "ready" ? name : []));
     if (failure !== undefined) return { kind: "failed", failure, failed, overdue };

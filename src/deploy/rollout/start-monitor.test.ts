@@ -8,7 +8,10 @@ import { StartMonitor } from "./start-monitor.ts";
 const Healthcheck = { Test: ["CMD", "check"] };
 
 /** Updates a service whose task has the image `old`, and listens on port 80 and on a random one. */
-async function update(ContainerSpec: ContainerSpec, { statusInOldTask = 1 } = {}) {
+async function update(
+  ContainerSpec: ContainerSpec,
+  { statusInOldTask = 1, hasImageCheck = false, timeoutSeconds = 600 } = {},
+) {
   const taskOf = (ID: string, State: string): Task => ({
     ID,
     ServiceID: "web",
@@ -29,6 +32,7 @@ async function update(ContainerSpec: ContainerSpec, { statusInOldTask = 1 } = {}
       report: (line) => lines.push(line),
       probes: {
         ports: async () => now.ports,
+        hasCheck: async () => now.ports && hasImageCheck,
         failedCheck: async () => ({ exitCode: 22, lines: [`not found at ${now.seconds}`] }),
         tryCheck: async () => statusInOldTask,
       },
@@ -42,7 +46,7 @@ async function update(ContainerSpec: ContainerSpec, { statusInOldTask = 1 } = {}
     : { kind: "ready", text: "1/1 running" };
   const at = async (seconds: number, ports: readonly number[] | undefined) => {
     now = { seconds, ports };
-    const { progress, isPending } = await monitor.examine(given, [task]);
+    const { progress, isPending } = await monitor.examine(given, [task], { isLate: seconds >= timeoutSeconds });
     if (isPending) assert.doesNotMatch(progress.text, /running/);
     return isPending ? "pending" : progress.kind;
   };
@@ -53,8 +57,24 @@ test("a task without a health check is awaited until it listens where its predec
   const { at, lines } = await update({ Image: "new" });
   assert.equal(await at(0, []), "pending");
   assert.equal(await at(8, [9100]), "pending");
-  assert.equal(await at(9, [80]), "ready");
   assert.match(lines.join("\n"), /^waiting .* weft.ready-port=80 .*$/);
+  for (const seconds of [9, 23]) assert.equal(await at(seconds, [80]), "pending");
+  assert.equal(await at(24, [80]), "ready");
+});
+
+test("a server that listens at once is watched for a crash, unless its image has a health check", async () => {
+  const { at, lines } = await update({ Image: "new" });
+  for (const seconds of [0, 14]) assert.equal(await at(seconds, [80]), "pending");
+  assert.equal(await at(15, [80]), "ready");
+  assert.match(lines.join("\n"), /^it has no healthcheck.*$/);
+  assert.equal(await (await update({ Image: "new" }, { hasImageCheck: true })).at(0, [80]), "ready");
+});
+
+test("a timeout ends the wait for a port with a warning", async () => {
+  const { at, lines } = await update({ Image: "new" }, { timeoutSeconds: 10 });
+  assert.equal(await at(0, []), "pending");
+  assert.equal(await at(10, []), "ready");
+  assert.equal(lines.at(-1), "warning: it does not listen on port 80");
 });
 
 test("a release that gives up a port succeeds after 30 seconds, with a warning", async () => {

@@ -6,8 +6,11 @@ import { isRunning, type Progress } from "../observe/progress.ts";
 import type { TaskProbes } from "../observe/task-probes.ts";
 import { hasHealthCheck, isJob, type ServiceSpec } from "../stack/model.ts";
 
+export const notListeningWarning = "warning: it does not listen on port";
 /** A release may have given up a port, so the wait for it ends without a failure. */
 const listenTimeoutMs = 30_000;
+/** Servers such as gunicorn listen before they load the application, which may then crash. */
+const crashWatchMs = 15_000;
 /** The time for a health check that has failed in the previous task, from when the new one listens. */
 const suspectCheckMs = 10_000;
 /** From here on Linux chooses ports by chance, so the next task has others. */
@@ -25,14 +28,17 @@ export interface Examination {
   readonly isPending: boolean;
 }
 
+/** How far a task without a health check is. The last two are final. */
+type Phase = "opening" | "watched" | "accepted" | "closed";
+
 /** Follows the new tasks of one service, and compares them with the task that ran before the update. */
 export class StartMonitor {
   readonly #spec: ServiceSpec;
   readonly #options: MonitorOptions;
   #formerPorts: readonly number[] = [];
   #isCheckSuspect = false;
-  /** The ids of the tasks whose ports are not waited for. */
-  readonly #settled = new Set<string>();
+  #isRollback = false;
+  readonly #phases = new Map<string, Phase>();
   readonly #deadlinesMs = new Map<string, number>();
   readonly #reported = new Set<string>();
 
@@ -46,7 +52,7 @@ export class StartMonitor {
   async observePredecessor(tasks: readonly Task[]): Promise<void> {
     const { probes, report } = this.#options;
     const template = this.#spec.TaskTemplate;
-    for (const { ID } of tasks) this.#settled.add(ID);
+    for (const { ID } of tasks) this.#phases.set(ID, "accepted");
     const task = tasks.find(isRunning);
     if (task === undefined || isJob(this.#spec)) return;
     this.#formerPorts = ((await probes.ports(task)) ?? []).filter((port) => port < firstEphemeralPort);
@@ -61,14 +67,16 @@ export class StartMonitor {
   forRollback(spec: ServiceSpec): StartMonitor {
     const monitor = new StartMonitor(spec, this.#options);
     monitor.#formerPorts = this.#formerPorts;
+    monitor.#isRollback = true;
     return monitor;
   }
 
   /** @param tasks those of the service. */
-  async examine(progress: Progress, tasks: readonly Task[]): Promise<Examination> {
-    if (progress.kind === "ready") {
-      const isPending = await this.#awaitsPorts(tasks);
-      return { progress: isPending ? { ...progress, text: "started, not listening yet" } : progress, isPending };
+  async examine(progress: Progress, tasks: readonly Task[], { isLate = false } = {}): Promise<Examination> {
+    if (progress.kind === "ready" && !hasHealthCheck(this.#spec.TaskTemplate)) {
+      const phases = await Promise.all(tasks.filter(isRunning).map((task) => this.#advance(task, isLate)));
+      const isPending = phases.includes("opening") || phases.includes("watched");
+      return { progress: { ...progress, text: describePhases(phases) ?? progress.text }, isPending };
     }
     if (progress.kind !== "starting") return { progress, isPending: false };
     const task = tasks.find(({ DesiredState, Status }) => DesiredState === "running" && Status.State === "starting");
@@ -83,24 +91,33 @@ export class StartMonitor {
     return { progress: { kind: "failed", text, task }, isPending: false };
   }
 
-  async #awaitsPorts(tasks: readonly Task[]): Promise<boolean> {
-    if (hasHealthCheck(this.#spec.TaskTemplate)) return false;
-    const open = tasks.filter((task) => isRunning(task) && !this.#settled.has(task.ID));
-    await Promise.all(open.map((task) => this.#checkPorts(task)));
-    return open.some(({ ID }) => !this.#settled.has(ID));
+  async #advance(task: Task, isLate: boolean): Promise<Phase> {
+    let phase = this.#phases.get(task.ID) ?? "opening";
+    if (phase === "opening") phase = await this.#checkPorts(task, isLate);
+    if (phase === "watched" && (isLate || this.#hasWaited(task, crashWatchMs))) phase = "accepted";
+    this.#phases.set(task.ID, phase);
+    return phase;
   }
 
-  async #checkPorts(task: Task): Promise<void> {
+  async #checkPorts(task: Task, isLate: boolean): Promise<Phase> {
     const port = await this.#missingPort(task);
-    if (port === undefined) this.#settled.add(task.ID);
-    else if (this.#hasWaited(task, listenTimeoutMs)) {
-      this.#settled.add(task.ID);
-      this.#reportOnce(`warning: it does not listen on port ${port}`);
-    } else {
-      const advice = `; the label ${readyPortLabel}=${port} would keep clients away until then`;
-      const hasLabel = readyPortOf(this.#spec.Labels) !== undefined;
-      this.#reportOnce(`waiting until it listens on port ${port}${hasLabel ? "" : advice}`);
+    const hasLabel = readyPortOf(this.#spec.Labels) !== undefined;
+    if (port === undefined) {
+      const isNewServer = this.#formerPorts.length > 0 && !this.#isRollback;
+      if (!isNewServer || hasLabel || (await this.#options.probes.hasCheck(task)) !== false) return "accepted";
+      this.#deadlinesMs.delete(task.ID);
+      this.#reportOnce(
+        "it has no healthcheck, so it gets clients even if it cannot serve them: see docs/deploy.md#update-without-failed-requests",
+      );
+      return "watched";
     }
+    if (isLate || this.#hasWaited(task, listenTimeoutMs)) {
+      this.#reportOnce(`${notListeningWarning} ${port}`);
+      return "closed";
+    }
+    const advice = `; to keep clients away, add a healthcheck, or the label ${readyPortLabel}=${port} if it loads before it listens`;
+    this.#reportOnce(`waiting until it listens on port ${port}${hasLabel ? "" : advice}`);
+    return "opening";
   }
 
   /** A node of an earlier release ignores the label, so its port is checked here too. */
@@ -126,4 +143,9 @@ export class StartMonitor {
     if (!this.#reported.has(key)) this.#options.report(text);
     this.#reported.add(key);
   }
+}
+
+function describePhases(phases: readonly Phase[]): string | undefined {
+  if (phases.includes("opening") || phases.includes("closed")) return "started, not listening yet";
+  return phases.includes("watched") ? `listening; watching for a crash for ${crashWatchMs / 1000} seconds` : undefined;
 }
