@@ -10,7 +10,7 @@ const Healthcheck = { Test: ["CMD", "check"] };
 /** Updates a service whose task has the image `old`, and listens on port 80 and on a random one. */
 async function update(
   ContainerSpec: ContainerSpec,
-  { statusInOldTask = 1, hasImageCheck = false, timeoutSeconds = 600 } = {},
+  { statusInOldTask = 1, hasImageCheck = false, timeoutSeconds = 600, Labels = {} } = {},
 ) {
   const taskOf = (ID: string, State: string): Task => ({
     ID,
@@ -26,7 +26,7 @@ async function update(
   };
   const lines: string[] = [];
   const monitor = new StartMonitor(
-    { Name: "web", Labels: {}, Mode: { Replicated: { Replicas: 1 } }, TaskTemplate: { ContainerSpec } },
+    { Name: "web", Labels, Mode: { Replicated: { Replicas: 1 } }, TaskTemplate: { ContainerSpec } },
     {
       clock: { now: () => now.seconds * 1000 },
       report: (line) => lines.push(line),
@@ -68,6 +68,13 @@ test("a server that listens at once is watched for a crash, unless its image has
   assert.equal(await at(15, [80]), "ready");
   assert.match(lines.join("\n"), /^it has no healthcheck.*$/);
   assert.equal(await (await update({ Image: "new" }, { hasImageCheck: true })).at(0, [80]), "ready");
+});
+
+test("a server with weft.ready-port is watched too, because it may listen before it loads", async () => {
+  const { at, lines } = await update({ Image: "new" }, { Labels: { "weft.ready-port": "80" } });
+  for (const seconds of [0, 14]) assert.equal(await at(seconds, [80]), "pending");
+  assert.equal(await at(15, [80]), "ready");
+  assert.deepEqual(lines, []);
 });
 
 test("a timeout ends the wait for a port with a warning", async () => {

@@ -104,11 +104,12 @@ export class StartMonitor {
     const hasLabel = readyPortOf(this.#spec.Labels) !== undefined;
     if (port === undefined) {
       const isNewServer = this.#formerPorts.length > 0 && !this.#isRollback;
-      if (!isNewServer || hasLabel || (await this.#options.probes.hasCheck(task)) !== false) return "accepted";
+      if (!isNewServer || (await this.#options.probes.hasCheck(task)) !== false) return "accepted";
       this.#deadlinesMs.delete(task.ID);
-      this.#reportOnce(
-        "it has no healthcheck, so it gets clients even if it cannot serve them: see docs/deploy.md#update-without-failed-requests",
-      );
+      if (!hasLabel)
+        this.#reportOnce(
+          "it has no healthcheck, so it gets clients even if it cannot serve them: see docs/deploy.md#update-without-failed-requests",
+        );
       return "watched";
     }
     if (isLate || this.#hasWaited(task, listenTimeoutMs)) {
