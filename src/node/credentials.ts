@@ -39,7 +39,7 @@ export async function loadCredentials({ certificates, clock }: CredentialsOption
     const cause = new Error(
       `it was valid until ${expired.validToDate.toISOString()}, and it is now ${now.toISOString()}`,
     );
-    throw new UntimelyCertificate(refusal("expired").message, { cause });
+    throw new ExpiredCertificate(refusal("expired").message, { cause });
   }
   verifyChain(credentials.chainPem, credentials.rootPem, now);
   return credentials;
@@ -142,3 +142,5 @@ export class UntimelyCertificate extends EngineError {
     super("unavailable", message, options);
   }
 }
+
+export class ExpiredCertificate extends UntimelyCertificate {}

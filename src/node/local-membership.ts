@@ -12,7 +12,13 @@ import { fromRpc } from "../swarm/rpc-errors.ts";
 import type { LostAddress } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import { currentAddresses, lostAddressOf } from "./advertised-addresses.ts";
-import { expiredRoot, loadCredentials, loadManagerCredentials, UntimelyCertificate } from "./credentials.ts";
+import {
+  ExpiredCertificate,
+  expiredRoot,
+  loadCredentials,
+  loadManagerCredentials,
+  UntimelyCertificate,
+} from "./credentials.ts";
 import { erase } from "./leave.ts";
 import { NodeRuntime, type NodeRuntimeListener } from "./node-runtime.ts";
 import { findOriginalManager } from "./original-manager.ts";
@@ -56,7 +62,7 @@ export class LocalMembership {
   warning = "";
   readonly #store: MembershipStore;
   #record: Membership | undefined;
-  #error = "";
+  #failure: unknown;
   #lostAddress: LostAddress | undefined;
   #retry: Disposable | undefined;
   #lockNotice: Disposable | undefined;
@@ -112,7 +118,11 @@ export class LocalMembership {
 
   /** The reason why the node's work has not begun. */
   get error(): string {
-    return this.#error;
+    return messageOf(this.#failure ?? "");
+  }
+
+  get isExpired(): boolean {
+    return this.#failure instanceof ExpiredCertificate;
   }
 
   get lostAddress(): LostAddress | undefined {
@@ -121,7 +131,7 @@ export class LocalMembership {
 
   /** Whether the node's work has not begun because this host lacks the address to listen on. */
   get awaitsListenAddress(): boolean {
-    return this.#error.includes("EADDRNOTAVAIL");
+    return isAddressMissing(this.#failure);
   }
 
   /** Stores the addresses with which the node works, and checks that this host has the advertised one. */
@@ -172,9 +182,9 @@ export class LocalMembership {
       this.noteAddresses(addresses, links);
       await this.goOn({ ...before, addresses }, signal);
     } catch (error) {
-      const reason = messageOf(fromRpc(error));
-      if (reason !== this.#error) this.options.log.error("cannot resume the swarm membership", { error });
-      this.#error = reason;
+      const failure = fromRpc(error);
+      if (messageOf(failure) !== this.error) this.options.log.error("cannot resume the swarm membership", { error });
+      this.#failure = failure;
       if (error instanceof UntimelyCertificate) this.retryAfter(clockCheckMs, () => this.#takeUpAgain());
     }
   }
@@ -213,7 +223,7 @@ export class LocalMembership {
     this.#lockNotice?.[Symbol.dispose]();
     await this.runtime.begin(member, credentials, signal);
     this.underlay.refresh();
-    this.#error = "";
+    this.#failure = undefined;
   }
 
   /**
@@ -263,15 +273,15 @@ export class LocalMembership {
     await this.#store.remove();
     this.#record = undefined;
     this.own.store = undefined;
-    this.#error = "";
+    this.#failure = undefined;
     this.warning = "";
   }
 
   /** Ends this host's part in the swarm without a word to other nodes, which would take it for the original's. */
   async #stopAsCopy(copyEvidence: string): Promise<void> {
     if (this.joined === undefined || this.closed.aborted) return;
-    this.#error = `this host is a copy of another one, and runs no tasks: ${copyEvidence}. To make it a node of its own, run "docker swarm leave --force" here and join again`;
-    this.options.log.error("this host is a duplicate node, and stays out of the swarm", { error: this.#error });
+    this.#failure = `this host is a copy of another one, and runs no tasks: ${copyEvidence}. To make it a node of its own, run "docker swarm leave --force" here and join again`;
+    this.options.log.error("this host is a duplicate node, and stays out of the swarm", { error: this.error });
     await this.save({ ...this.joined, copyEvidence }, "swarm.copy");
     await this.stop();
     await this.underlay.remove();
@@ -297,4 +307,9 @@ function hasOnlyManagerMoved(before: Member["managers"], [only, ...others]: Memb
   return (
     others.length === 0 && before.some(({ nodeId, address }) => nodeId === only?.nodeId && address !== only.address)
   );
+}
+
+function isAddressMissing(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  return ("code" in error && error.code === "EADDRNOTAVAIL") || isAddressMissing(error.cause);
 }

@@ -357,7 +357,7 @@ export class SwarmNode implements Swarm {
     if (managing !== undefined) return managing;
     if (this.#member.record === undefined) throw refusal("noSwarm");
     if (isLocked) throw refusal("locked");
-    if (this.#member.error === refusal("expired").message) throw refusal("expired");
+    if (this.#member.isExpired) throw refusal("expired");
     if (this.#role() !== "manager") throw refusal("notManager");
     const { code, message } = refusal("preparing");
     throw new EngineError(code, `${message} ${this.info().error}`.trim());

@@ -1,4 +1,4 @@
-import { EngineError } from "../../base/errors.ts";
+import { EngineError, hasCode } from "../../base/errors.ts";
 import {
   ableLabel,
   covers,
@@ -84,8 +84,7 @@ async function enable(call: Call, modules: ApiModules) {
   const control = swarm.control();
   const plan = await planOf(call, modules);
   const service = await enableProxies(swarm, plan).catch((error: unknown) => {
-    const isPortTaken = error instanceof EngineError && error.message.includes("is already in use by service");
-    if (!isPortTaken || plan.portHint === undefined) throw error;
+    if (!hasCode(error, "invalid") || plan.portHint === undefined) throw error;
     throw new EngineError(error.code, `${error.message}. ${plan.portHint}`, { cause: error });
   });
   const settings = proxySettingsOf(service);
