@@ -90,10 +90,11 @@ export function NetworkLinks({ ids, index }: { readonly ids: readonly string[]; 
 function scheduleRows({ schedule }: ServiceView, nowMs: number): readonly (readonly [string, string])[] {
   if (schedule === undefined) return [];
   const { text, state, lastMs, nextMs } = schedule;
+  const next = nextMs > nowMs ? `in ${duration(nextMs - nowMs)}` : `due for ${duration(nowMs - nextMs)}`;
   return [
     ["Schedule", text],
     ["Last run", lastMs === 0 ? "never" : `${duration(nowMs - lastMs)} ago${state === "none" ? "" : `, ${state}`}`],
-    ["Next run", nextMs > nowMs ? `in ${duration(nextMs - nowMs)}` : `due for ${duration(nowMs - nextMs)}`],
+    ["Next run", state === "paused" ? "paused" : next],
   ];
 }
 
