@@ -34,9 +34,13 @@ export async function stackNameOf(given: ParsedArguments, signal: AbortSignal): 
 }
 
 /** As in Compose, a service that is named activates its profiles. Its name in the swarm is accepted too. */
-export async function openProject(given: ParsedArguments, typed: readonly string[], signal: AbortSignal) {
+export async function openProject(
+  given: ParsedArguments,
+  { typed, isOneOff = false }: { readonly typed: readonly string[]; readonly isOneOff?: boolean },
+  signal: AbortSignal,
+) {
   const deploy = await loadDeploy();
-  const options = composeOptionsOf(given);
+  const options = { ...composeOptionsOf(given), toRun: isOneOff ? typed[0] : undefined };
   const active = await deploy.readProject(options, signal);
   const mayBeWhole = typed.some((name) => name.startsWith(`${active.name}_`) && !active.services.has(name));
   const all = mayBeWhole ? await deploy.listAllServices(options, signal) : [];
@@ -45,8 +49,9 @@ export async function openProject(given: ParsedArguments, typed: readonly string
   );
   const missing = named.filter((name) => !active.services.has(name));
   const profiles = missing.length === 0 ? [] : await deploy.readProfiles(missing, options, signal);
-  const compose = { ...options, profiles: [...options.profiles, ...profiles] };
-  const project = profiles.length === 0 ? active : await deploy.readProject(compose, signal);
+  const compose = { ...options, profiles: [...options.profiles, ...profiles], toRun: isOneOff ? named[0] : undefined };
+  const isSame = profiles.length === 0 && compose.toRun === options.toRun;
+  const project = isSame ? active : await deploy.readProject(compose, signal);
   if (project.services.size + project.refusals.length === 0)
     throw new Error("the project has no services to deploy: check --profile");
   return {
@@ -66,9 +71,13 @@ export async function openProject(given: ParsedArguments, typed: readonly string
       using status = openStatusLine(given);
       status?.report(`Building ${services.join(", ")}`);
       const onLine = status && ((line: string) => status.show(line));
-      await deploy.buildImages(services, { ...compose, environment, managerId, onLine }, signal);
+      await deploy.buildImages(
+        services,
+        { ...compose, environment, managerId, onLine, jobNames: project.jobNames },
+        signal,
+      );
     },
-    async translate(api: DockerApi, { isOneOff = false } = {}) {
+    async translate(api: DockerApi) {
       const swarm = await deploy.observeSwarm(api, project.name);
       const hasOthers = swarm.services.some(
         ({ Spec }) => !project.services.has(Spec.Name.slice(project.name.length + 1)),

@@ -40,7 +40,7 @@ Services with data are rolled back only if they have failed, or time out with th
   run: async (given, signal) => {
     const deploy = await loadDeploy();
     const { words, has } = given;
-    const project = await openProject(given, words, signal);
+    const project = await openProject(given, { typed: words }, signal);
     const names = project.named;
     await checkDaemon(signal);
     await using locked = has("dry-run") ? undefined : await lockStack(project.name, { given, report }, signal);

@@ -96,11 +96,11 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
   } = given;
   if (value("entrypoint") === "" && command.length === 0)
     throw new UsageError(runCommand, "an empty --entrypoint needs a COMMAND");
-  const project = await openProject(given, [typed], signal);
+  const project = await openProject(given, { typed: [typed], isOneOff: true }, signal);
   const [service = ""] = project.named;
   await checkManagers(signal);
   const select = async () => {
-    const { stack, swarm } = await project.translate(dockerApi(signal), { isOneOff: true });
+    const { stack, swarm } = await project.translate(dockerApi(signal));
     return { stack, swarm, ...deploy.selectForOneOff(stack, { service, swarm, hasDependencies: !has("no-deps") }) };
   };
   const first = await select();

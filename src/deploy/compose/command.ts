@@ -9,12 +9,14 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { visible } from "../../base/foreign-text.ts";
 import { builderArgument } from "../../base/image-source.ts";
 import type { Project } from "./model.ts";
-import { parseProbe, parseProject, withHostPathsCreated } from "./parse.ts";
+import { parseProbe, parseProject, parseScheduledJobNames, withHostPathsCreated, withJobsAsServices } from "./parse.ts";
 import { type FileOptions, projectDirectory } from "./project-files.ts";
 
 export interface ComposeOptions extends FileOptions {
   readonly profiles: readonly string[];
   readonly projectName: string | undefined;
+  /** The service or job of `weft run`. */
+  readonly toRun?: string | undefined;
 }
 
 type Invocation = ComposeOptions & { readonly cwd?: string; readonly input?: string };
@@ -40,7 +42,7 @@ export async function readProject(options: ComposeOptions, signal: AbortSignal):
   // These are warnings, for example about variables that are not set.
   process.stderr.write(resolved.stderr);
   const unresolved = await reading;
-  const project = parseProject({ resolved: resolved.stdout, unresolved: unresolved.stdout });
+  const project = parseProject({ resolved: resolved.stdout, unresolved: unresolved.stdout }, options.toRun);
   const names = [...project.secrets.values(), ...project.configs.values()].flatMap((file) => file.environment ?? []);
   const mounts = [...project.services.values()].flatMap(({ volumes = [] }) => volumes);
   const isAmbiguous = mounts.some(({ bind }) => bind !== undefined && bind.create_host_path === undefined);
@@ -56,11 +58,14 @@ export async function readProject(options: ComposeOptions, signal: AbortSignal):
   return { ...(omitsTrue ? withHostPathsCreated(project) : project), variables };
 }
 
-/** The names of the project's services, including those of inactive profiles. @throws {EngineError} */
+/** The names of the project's services and scheduled jobs, including those of inactive profiles. @throws {EngineError} */
 export async function listAllServices(options: ComposeOptions, signal: AbortSignal): Promise<readonly string[]> {
-  const { code, stdout, stderr } = await compose(["config", "--services"], { ...options, profiles: ["*"] }, signal);
+  const allProfiles = { ...options, profiles: ["*"] };
+  const { code, stdout, stderr } = await compose(["config", "--services"], allProfiles, signal);
   if (code !== 0) throw new EngineError("invalid", `docker compose cannot read all profiles: ${stderr.trim()}`);
-  return stdout.trim().split(/\s+/);
+  // An inactive profile may lack its env_file. A Compose that refuses the flag is too old for jobs.
+  const whole = await compose(["config", "--format=json", "--no-env-resolution"], allProfiles, signal);
+  return [...stdout.trim().split(/\s+/), ...(whole.code === 0 ? parseScheduledJobNames(whole.stdout) : [])];
 }
 
 function argumentsOf({ files, envFiles, profiles, projectName, input }: Invocation): readonly string[] {
@@ -76,6 +81,7 @@ function argumentsOf({ files, envFiles, profiles, projectName, input }: Invocati
 
 interface BuildOptions extends ComposeOptions {
   readonly managerId: string;
+  readonly jobNames: ReadonlySet<string>;
   /** Gets the output instead of standard error. The error of a failed build then has the last lines. */
   readonly onLine: ((line: string) => void) | undefined;
 }
@@ -91,11 +97,14 @@ export async function buildImages(
   const { managerId, onLine } = options;
   const words = ["build", `--build-arg=${builderArgument}=${managerId}`, "--", ...services];
   const output = onLine === undefined ? process.stderr : "pipe";
-  const child = spawn("docker", [...argumentsOf(options), ...words], {
+  const hasJobs = services.some((name) => options.jobNames.has(name));
+  const invocation: Invocation = hasJobs ? await invocationForJobs(options, signal) : options;
+  const child = spawn("docker", [...argumentsOf(invocation), ...words], {
     env: options.environment,
-    stdio: ["ignore", output, output],
+    stdio: [hasJobs ? "pipe" : "ignore", output, output],
     signal,
   });
+  child.stdin?.on("error", () => {}).end(invocation.input);
   const last: string[] = [];
   for (const input of [child.stdout, child.stderr].filter((stream) => stream !== null)) {
     createInterface({ input }).on("line", (raw) => {
@@ -106,6 +115,13 @@ export async function buildImages(
   }
   const [code] = await once(child, "close");
   if (code !== 0) throw new EngineError("invalid", ["the build failed; nothing was deployed", ...last].join("\n  "));
+}
+
+/** Compose documents a job's name only as an argument of `run`, so jobs are built as services. */
+async function invocationForJobs(options: ComposeOptions, signal: AbortSignal): Promise<Invocation> {
+  const { code, stdout, stderr } = await compose(["config", "--format=json"], options, signal);
+  if (code !== 0) throw new EngineError("invalid", `docker compose cannot read the project: ${stderr.trim()}`);
+  return { ...options, files: [], input: withJobsAsServices(stdout) };
 }
 
 /** Compose pings the daemon even to read a file. Over ssh that is a login, or a wait for a dead server. */

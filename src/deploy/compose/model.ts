@@ -146,6 +146,18 @@ export const serviceSchema = section({
   working_dir: text,
 });
 
+const schedule = section({
+  cron: text,
+  timezone: text,
+  concurrency: z.enum(["forbid", "queue"]),
+  missed_fires: z.enum(["one", "skip"]),
+});
+
+export const jobSchema = section({
+  ...serviceSchema.out.omit({ deploy: true }).shape,
+  triggers: section({ manual: flag, schedule: z.array(schedule) }),
+});
+
 const named = { name: text, external: flag, labels: textMap };
 
 export const networkSchema = section({
@@ -169,6 +181,7 @@ const entries = z.record(text, z.unknown());
 export const projectSchema = section({
   name: text,
   services: entries,
+  jobs: entries,
   networks: entries,
   volumes: entries,
   secrets: entries,
@@ -176,6 +189,7 @@ export const projectSchema = section({
 });
 
 export type ComposeService = z.output<typeof serviceSchema>;
+export type ComposeJob = z.output<typeof jobSchema>;
 export type ComposeMount = z.output<typeof mount>;
 export type ComposeNetwork = z.output<typeof networkSchema>;
 export type ComposeVolume = z.output<typeof volumeSchema>;
@@ -185,6 +199,8 @@ export type ComposeUpdateConfig = z.output<typeof updateConfig>;
 export interface Project {
   readonly name: string;
   readonly services: ReadonlyMap<string, ComposeService>;
+  /** The services that the file has under `jobs`. */
+  readonly jobNames: ReadonlySet<string>;
   readonly networks: ReadonlyMap<string, ComposeNetwork>;
   readonly volumes: ReadonlyMap<string, ComposeVolume>;
   readonly secrets: ReadonlyMap<string, ComposeFile>;
@@ -195,6 +211,7 @@ export interface Project {
   readonly variables: ReadonlyMap<string, string>;
   /** The keys that a swarm cannot follow. */
   readonly refusals: readonly Finding[];
+  readonly notes: readonly Finding[];
 }
 
 /** A statement about a key of the compose file. */

@@ -1,8 +1,10 @@
 import * as z from "zod";
 import { getOwn } from "../../base/records.ts";
+import { servicesOfJobs } from "./jobs.ts";
 import {
   type Finding,
   fileSchema,
+  jobSchema,
   networkSchema,
   type Project,
   projectSchema,
@@ -19,7 +21,7 @@ export interface ComposeOutput {
 }
 
 /** Parses a project. Keys that are not supported become refusals, and the rest of their object is still read. Pure. */
-export function parseProject({ resolved, unresolved }: ComposeOutput): Omit<Project, "variables"> {
+export function parseProject({ resolved, unresolved }: ComposeOutput, toRun?: string): Omit<Project, "variables"> {
   const refusals: Finding[] = [];
   const parse = <T>(schema: z.ZodType<T>, { owner, value }: { readonly owner: string; readonly value: unknown }) => {
     const { data, error } = schema.safeParse(value);
@@ -35,16 +37,37 @@ export function parseProject({ resolved, unresolved }: ComposeOutput): Omit<Proj
       }),
     );
   const project = parse(projectSchema, { owner: "the project", value: decode(resolved) }) ?? {};
+  const jobs = servicesOfJobs(parseAll("service", jobSchema, project.jobs), toRun);
+  refusals.push(...jobs.refusals);
   return {
     name: project.name ?? "",
-    services: parseAll("service", serviceSchema, project.services),
+    services: new Map([...parseAll("service", serviceSchema, project.services), ...jobs.services]),
+    jobNames: new Set(jobs.services.keys()),
     networks: parseAll("network", networkSchema, project.networks),
     volumes: parseAll("volume", volumeSchema, project.volumes),
     secrets: parseAll("secret", fileSchema, project.secrets),
     configs: parseAll("config", fileSchema, project.configs),
-    localPaths: findLocalPaths(decode(resolved), decode(unresolved)),
+    localPaths: findLocalPaths(decode(withJobsAsServices(resolved)), decode(withJobsAsServices(unresolved))),
     refusals,
+    notes: jobs.notes,
   };
+}
+
+const workloads = z
+  .record(z.string(), z.looseObject({ triggers: z.object({ schedule: z.array(z.unknown()).default([]) }).optional() }))
+  .default({});
+const projectWorkloads = z.looseObject({ services: workloads, jobs: workloads });
+
+/** Rewrites Compose's output as a file without `jobs`, for what treats them like services. */
+export function withJobsAsServices(output: string): string {
+  const { jobs, services, ...rest } = projectWorkloads.parse(JSON.parse(output));
+  for (const [name, job] of Object.entries(jobs)) services[name] = { ...job, triggers: undefined };
+  return JSON.stringify({ ...rest, services });
+}
+
+export function parseScheduledJobNames(output: string): readonly string[] {
+  const { jobs } = projectWorkloads.parse(JSON.parse(output));
+  return Object.entries(jobs).flatMap(([name, { triggers }]) => (triggers?.schedule.length ? name : []));
 }
 
 /** Reads the service `probe`, which has variables without values, and a host path in the short syntax. */

@@ -5,6 +5,7 @@ import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { type ComposeOptions, compose } from "./command.ts";
+import { withJobsAsServices } from "./parse.ts";
 import { composeFilesOf, projectDirectory } from "./project-files.ts";
 
 const profilesSchema = z.object({
@@ -46,5 +47,5 @@ export async function readCommit(options: ComposeOptions, signal: AbortSignal): 
 async function readAllProfiles(options: ComposeOptions, signal: AbortSignal) {
   const { code, stdout, stderr } = await compose(["config", "--format=json"], { ...options, profiles: ["*"] }, signal);
   if (code !== 0) throw new EngineError("invalid", `docker compose cannot read all profiles: ${stderr.trim()}`);
-  return profilesSchema.parse(JSON.parse(stdout));
+  return profilesSchema.parse(JSON.parse(withJobsAsServices(stdout)));
 }

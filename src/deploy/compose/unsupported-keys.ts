@@ -9,7 +9,6 @@ const advice: Readonly<Record<string, string>> = {
   privileged: `services cannot be privileged: list what it needs in cap_add, ${plainContainer}`,
   devices: `services cannot have devices: ${generic}, ${plainContainer}`,
   gpus: generic,
-  jobs: 'list each job under services, with a label such as weft.schedule: "0 3 * * *"',
   "deploy.resources.reservations.devices": generic,
   runtime: `tasks use their node's default runtime: ${generic}, or remove the key`,
   cpu_count: cpuLimit,

@@ -1,5 +1,5 @@
 import { getOwn } from "../../base/records.ts";
-import type { ComposeService, Finding, Project } from "../compose/model.ts";
+import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
 import { translateFiles } from "./files.ts";
 import {
@@ -37,7 +37,7 @@ export function translateProject(
     ...context
   }: Pick<Translation, "readPath" | "knownVolumes"> & { readonly allServices: readonly string[] },
 ): Stack {
-  const notes: Finding[] = [];
+  const notes = [...project.notes];
   const refusals = [...project.refusals];
   const files = new Map<string, StackFile>();
   const translationFor = (owner: string): Translation => ({
