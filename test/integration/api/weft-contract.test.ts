@@ -226,6 +226,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       const { name: copy, node } = await eventually("the former data is set aside", async () => {
         return (await call("GET /weft/volumes", { query: {} })).flatMap((one) => one.supersededCopies ?? [])[0];
       });
+      await lab.ok(1, "node", "update", "--availability", "active", "host1");
       await call("POST /weft/volumes/switch-back", { body: { copy, node } });
       await call("POST /weft/backups/disable", {});
       // Its lines have the schema of the others. swarm-backup/recovery has an empty host for it.
