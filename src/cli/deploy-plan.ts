@@ -2,6 +2,7 @@
 
 import type { HttpStatus } from "../api/contract/mod.ts";
 import { systemClock } from "../base/clock.ts";
+import { EngineError } from "../base/errors.ts";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import type { DockerApi, Finding, Origin, PreparedDeployment, Stack } from "../deploy/mod.ts";
@@ -10,6 +11,7 @@ import type { Command, ParsedArguments } from "./command.ts";
 import { confirm } from "./confirm.ts";
 import { formatChanges, formatData, formatFinding, formatNewPort, formatUnmount } from "./deploy-output.ts";
 import { loadDeploy, openStatusLine, operatorName, reportToStderr } from "./deploy-project.ts";
+import { describeFailingTasks } from "./failing-tasks.ts";
 import { partsOf } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
 import { isWatched } from "./status-line.ts";
@@ -22,7 +24,7 @@ export const planOptions = {
   unmount: { value: "SERVICE:PATH", about: "confirm that this path loses its current data", isRepeated: true },
   timeout: {
     value: "TIME",
-    about: "how long to wait for services to become healthy (default 10m)",
+    about: "how long to wait for healthy services, and again for routes or a rollback (default 10m)",
     takes: time,
   },
   "lock-timeout": { value: "TIME", about: "how long to wait for another deployment of the stack to end", takes: time },
@@ -137,9 +139,20 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));
   const isWhole = services.length === whole.services.length;
   const isListening = !warnings.some((line) => line.includes(deploy.notListeningWarning));
-  const outcome = isWhole && isListening ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
+  const failing = await findFailingTasks(stack.name, signal);
+  warnings.push(...failing);
+  const isRunning = isWhole && isListening && failing.length === 0;
+  const outcome = isRunning ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
   process.stdout.write(`${outcome}.\n${table(addresses.map((row) => row.map(visible)))}`);
   for (const line of warnings) reportToStderr(line);
+}
+
+/** @returns the warnings of `weft ps`. The manager refuses the name of a stack that has no tasks. */
+async function findFailingTasks(stack: string, signal: AbortSignal): Promise<readonly string[]> {
+  const { orRefusal } = await loadDeploy();
+  const report = await orRefusal(callWeft("GET /weft/tasks", { query: { name: stack } }, signal));
+  const tasks = report instanceof EngineError ? [] : report.tasks;
+  return describeFailingTasks(tasks).map((line) => `Warning: ${line}`);
 }
 
 /** Checks and prints a plan, and asks a person before it affects another stack's routes. @returns its warnings. */

@@ -1,7 +1,7 @@
 import type { ListedTask } from "../api/mod.ts";
-import { shell } from "../base/foreign-text.ts";
 import { humanSize } from "../base/human-size.ts";
 import type { Command } from "./command.ts";
+import { describeFailingTasks, keepsFailing } from "./failing-tasks.ts";
 import { print, table, warn } from "./output.ts";
 import { withProjectNames } from "./project-names.ts";
 import { callWeft } from "./weft-api.ts";
@@ -22,16 +22,10 @@ export const psCommand: Command = {
     const titles = ["NAME", "NODE", "STATE", "HEALTH", "CPU", "MEMORY"];
     print(table([titles, ...report.tasks.map(rowOf)]), report, has("json"));
     for (const { node, reason } of report.missingNodes) warn(`no statistics from ${node}: ${reason}`);
-    for (const service of new Set(report.tasks.filter(keepsFailing).map((task) => task.service))) {
-      warn(`tasks of ${service} have failed repeatedly: see '${shell`docker service logs --tail 50 ${service}`}'`);
-    }
+    for (const line of describeFailingTasks(report.tasks)) warn(line);
     return 0;
   },
 };
-
-function keepsFailing({ recentFailures }: ListedTask): boolean {
-  return recentFailures > 1;
-}
 
 function stateOf(task: ListedTask): string {
   if (task.isStopping) return "stopping";

@@ -8,7 +8,7 @@ export { readCommit, readProfiles, readProjectNames } from "./compose/project-fa
 export { composeFilesOf } from "./compose/project-files.ts";
 export { checkFoldersArrived, checkReleasedFolders, sendFolders, translateForSwarm } from "./folders/folders.ts";
 export { listAddresses } from "./observe/addresses.ts";
-export type { DockerApi } from "./observe/docker-api.ts";
+export { type DockerApi, orRefusal } from "./observe/docker-api.ts";
 export { observeSwarm, type SwarmState } from "./observe/observe.ts";
 export { checkOneOff, selectForOneOff } from "./one-off/one-off.ts";
 export { awaitOneOff, awaitServices, createOneOff, hasEnded, holdOneOff } from "./one-off/run-one-off.ts";

@@ -29,3 +29,15 @@ test("a service that runs is down only if it has kept the spec that broke its ro
   assert.equal(describe({ now: running("old"), unserved: ["shop_web"] }), "");
   assert.match(describe({ now: running("new"), unserved: ["shop_web"] }), /docker service rollback/);
 });
+
+test("a service that is left in a crash loop is down, also between two crashes", () => {
+  const afterCrashes = (command: string, ids: readonly string[]) => {
+    const state = running(command);
+    const failed = state.tasks.flatMap((task) => ids.map((ID) => ({ ...task, ID, Status: { State: "failed" } })));
+    return { ...state, tasks: [...failed, ...state.tasks] };
+  };
+  const now = afterCrashes("new", ["a", "b"]);
+  assert.match(describe({ now }), /shop_web is down. .* docker service rollback shop_web$/);
+  assert.equal(describe({ now, before: afterCrashes("old", ["a"]) }), "");
+  assert.equal(describe({ now: afterCrashes("old", ["a", "b"]) }), "");
+});

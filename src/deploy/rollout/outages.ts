@@ -25,7 +25,8 @@ export function describeOutages(applied: readonly Applied[], aftermath: Aftermat
     if (spec === undefined || change.before === undefined || change.isOneShot) return [];
     if (isJob(spec) || spec.Mode.Replicated?.Replicas === 0) return [];
     const isRestored = differences(spec, change.before).length === 0;
-    if (tasksOf(now, name).some(isRunning) && (isRestored || !unserved.includes(name))) return [];
+    const isBroken = unserved.includes(name) || hasCrashedRepeatedly(name, aftermath);
+    if (tasksOf(now, name).some(isRunning) && (isRestored || !isBroken)) return [];
     const hasRun = tasksOf(before, name).some(isRunning);
     const isRisky = hasRun ? mayHaveUpgradedData(change) : now.services.some(({ Spec }) => holdsUnsharedData(Spec));
     const proviso = isRisky ? "Unless a new task has upgraded its files, bring" : "Bring";
@@ -38,4 +39,11 @@ export function describeOutages(applied: readonly Applied[], aftermath: Aftermat
     return `${heading} Its earlier version does not run either. See why with: ${shell`docker service ps --no-trunc ${name}`}`;
   });
   return lines.map((line) => `\n  ${line}`).join("");
+}
+
+/** Whether a slot has failed more than once during the deployment. Its newest task may be running just now. */
+function hasCrashedRepeatedly(name: string, { before, now }: Aftermath): boolean {
+  const earlier = new Set(tasksOf(before, name).map(({ ID }) => ID));
+  const failed = tasksOf(now, name).filter(({ ID, Status }) => Status.State === "failed" && !earlier.has(ID));
+  return [...Map.groupBy(failed, ({ Slot, NodeID }) => Slot ?? NodeID).values()].some((slot) => slot.length > 1);
 }

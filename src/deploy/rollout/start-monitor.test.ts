@@ -10,7 +10,7 @@ const Healthcheck = { Test: ["CMD", "check"] };
 /** Updates a service whose task has the image `old`, and listens on port 80 and on a random one. */
 async function update(
   ContainerSpec: ContainerSpec,
-  { statusInOldTask = 1, hasImageCheck = false, timeoutSeconds = 600, Labels = {} } = {},
+  { statusInOldTask = 1, hasImageCheck = false, timeoutSeconds = 600, Labels = {}, oldState = "running" } = {},
 ) {
   const taskOf = (ID: string, State: string): Task => ({
     ID,
@@ -38,7 +38,7 @@ async function update(
       },
     },
   );
-  await monitor.observePredecessor([taskOf("old", "running")]);
+  await monitor.observePredecessor([taskOf("old", oldState)]);
   const isChecked = ContainerSpec.Healthcheck !== undefined;
   const task = taskOf("new", isChecked ? "starting" : "running");
   const given: Progress = isChecked
@@ -72,6 +72,13 @@ test("a server that listens at once is watched for a crash, unless its image has
 
 test("a server with weft.ready-port is watched too, because it may listen before it loads", async () => {
   const { at, lines } = await update({ Image: "new" }, { Labels: { "weft.ready-port": "80" } });
+  for (const seconds of [0, 14]) assert.equal(await at(seconds, [80]), "pending");
+  assert.equal(await at(15, [80]), "ready");
+  assert.deepEqual(lines, []);
+});
+
+test("the successor of a failed task is watched, although no former port is known", async () => {
+  const { at, lines } = await update({ Image: "new" }, { oldState: "failed" });
   for (const seconds of [0, 14]) assert.equal(await at(seconds, [80]), "pending");
   assert.equal(await at(15, [80]), "ready");
   assert.deepEqual(lines, []);

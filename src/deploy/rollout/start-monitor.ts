@@ -37,7 +37,8 @@ export class StartMonitor {
   readonly #options: MonitorOptions;
   #formerPorts: readonly number[] = [];
   #isCheckSuspect = false;
-  #isRollback = false;
+  /** Whether it replaces a server, or a failed task that may have been one. */
+  #shouldWatch = false;
   readonly #phases = new Map<string, Phase>();
   readonly #deadlinesMs = new Map<string, number>();
   readonly #reported = new Set<string>();
@@ -54,8 +55,10 @@ export class StartMonitor {
     const template = this.#spec.TaskTemplate;
     for (const { ID } of tasks) this.#phases.set(ID, "accepted");
     const task = tasks.find(isRunning);
+    if (task === undefined) this.#shouldWatch = tasks.some(({ Status }) => Status.State === "failed");
     if (task === undefined || isJob(this.#spec)) return;
     this.#formerPorts = ((await probes.ports(task)) ?? []).filter((port) => port < firstEphemeralPort);
+    this.#shouldWatch = this.#formerPorts.length > 0;
     // After any other change, the old task says nothing about the new check.
     if (!hasHealthCheck(template) || differences(template, task.Spec).join() !== "Healthcheck") return;
     const exitCode = (await probes.tryCheck(task, template.ContainerSpec.Healthcheck?.Test ?? [])) ?? 0;
@@ -67,7 +70,6 @@ export class StartMonitor {
   forRollback(spec: ServiceSpec): StartMonitor {
     const monitor = new StartMonitor(spec, this.#options);
     monitor.#formerPorts = this.#formerPorts;
-    monitor.#isRollback = true;
     return monitor;
   }
 
@@ -103,10 +105,9 @@ export class StartMonitor {
     const port = await this.#missingPort(task);
     const hasLabel = readyPortOf(this.#spec.Labels) !== undefined;
     if (port === undefined) {
-      const isNewServer = this.#formerPorts.length > 0 && !this.#isRollback;
-      if (!isNewServer || (await this.#options.probes.hasCheck(task)) !== false) return "accepted";
+      if (!this.#shouldWatch || (await this.#options.probes.hasCheck(task)) !== false) return "accepted";
       this.#deadlinesMs.delete(task.ID);
-      if (!hasLabel)
+      if (!hasLabel && this.#formerPorts.length > 0)
         this.#reportOnce(
           "it has no healthcheck, so it gets clients even if it cannot serve them: see docs/deploy.md#update-without-failed-requests",
         );
@@ -148,5 +149,5 @@ export class StartMonitor {
 
 function describePhases(phases: readonly Phase[]): string | undefined {
   if (phases.includes("opening") || phases.includes("closed")) return "started, not listening yet";
-  return phases.includes("watched") ? `listening; watching for a crash for ${crashWatchMs / 1000} seconds` : undefined;
+  return phases.includes("watched") ? `started; watching for a crash for ${crashWatchMs / 1000} seconds` : undefined;
 }
