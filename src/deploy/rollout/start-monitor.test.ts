@@ -10,7 +10,14 @@ const Healthcheck = { Test: ["CMD", "check"] };
 /** Updates a service whose task has the image `old`, and listens on port 80 and on a random one. */
 async function update(
   ContainerSpec: ContainerSpec,
-  { statusInOldTask = 1, hasImageCheck = false, timeoutSeconds = 600, Labels = {}, oldState = "running" } = {},
+  {
+    statusInOldTask = 1,
+    hasImageCheck = false,
+    timeoutSeconds = 600,
+    Labels = {},
+    oldState = "running",
+    oldPorts = [80, 41234],
+  } = {},
 ) {
   const taskOf = (ID: string, State: string): Task => ({
     ID,
@@ -22,7 +29,7 @@ async function update(
   });
   let now: { readonly seconds: number; readonly ports: readonly number[] | undefined } = {
     seconds: 0,
-    ports: [80, 41234],
+    ports: oldPorts,
   };
   const lines: string[] = [];
   const monitor = new StartMonitor(
@@ -82,6 +89,12 @@ test("the successor of a failed task is watched, although no former port is know
   for (const seconds of [0, 14]) assert.equal(await at(seconds, [80]), "pending");
   assert.equal(await at(15, [80]), "ready");
   assert.deepEqual(lines, []);
+});
+
+test("so is a worker without a port", async () => {
+  const { at } = await update({ Image: "new" }, { oldPorts: [] });
+  for (const seconds of [0, 14]) assert.equal(await at(seconds, []), "pending");
+  assert.equal(await at(15, []), "ready");
 });
 
 test("a timeout ends the wait for a port with a warning", async () => {

@@ -37,7 +37,7 @@ export class StartMonitor {
   readonly #options: MonitorOptions;
   #formerPorts: readonly number[] = [];
   #isCheckSuspect = false;
-  /** Whether it replaces a server, or a failed task that may have been one. */
+  /** Whether this is an update. A new service and a return to the earlier spec have nothing to go back to. */
   #shouldWatch = false;
   readonly #phases = new Map<string, Phase>();
   readonly #deadlinesMs = new Map<string, number>();
@@ -55,10 +55,9 @@ export class StartMonitor {
     const template = this.#spec.TaskTemplate;
     for (const { ID } of tasks) this.#phases.set(ID, "accepted");
     const task = tasks.find(isRunning);
-    if (task === undefined) this.#shouldWatch = tasks.some(({ Status }) => Status.State === "failed");
+    this.#shouldWatch = tasks.length > 0;
     if (task === undefined || isJob(this.#spec)) return;
     this.#formerPorts = ((await probes.ports(task)) ?? []).filter((port) => port < firstEphemeralPort);
-    this.#shouldWatch = this.#formerPorts.length > 0;
     // After any other change, the old task says nothing about the new check.
     if (!hasHealthCheck(template) || differences(template, task.Spec).join() !== "Healthcheck") return;
     const exitCode = (await probes.tryCheck(task, template.ContainerSpec.Healthcheck?.Test ?? [])) ?? 0;
