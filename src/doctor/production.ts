@@ -111,7 +111,7 @@ function checkIngress({ nodes, services, tasks }: SwarmObjects): Result {
   const problem = cause("WEFT903", "warning", {
     what: "the ingress network may run out of addresses, and tasks with published ports would then wait",
     evidence: [detail],
-    remedy: advise`unpublish all ports, remove ingress, and create a larger one: ${run`docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`}`,
+    remedy: advise`plan an outage of all published ports; note them and the options of ingress, such as encrypted; unpublish them, and run: ${run`docker network rm ingress`}; create a larger one with those options: ${run`docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`}; then publish the ports again`,
   });
   return { detail, problem: used > size * maxIngressShare ? problem : undefined };
 }

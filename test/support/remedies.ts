@@ -24,6 +24,8 @@ interface FollowOptions extends ShellOptions {
   /** Chooses among the remedy's commands. By default all are run, in order. */
   readonly only?: RegExp;
   readonly isProduction?: boolean;
+  /** The steps that the remedy asks for in words, before its commands. */
+  readonly beforehand?: () => Promise<unknown>;
   /** Runs before the finding has to be gone, for example to deploy again. */
   readonly afterwards?: () => Promise<unknown>;
 }
@@ -41,6 +43,7 @@ export async function followRemedy(lab: TestLab, code: string, options: FollowOp
   const finding = await eventually(`the doctor reports ${code}`, async () => (await find())[0]);
   const commands = (finding.commands ?? []).filter(({ line }) => only.test(line));
   assert.ok(commands.length > 0, `${code} has no command that matches ${only}: ${finding.remedy}`);
+  await options.beforehand?.();
   for (const { line, node } of commands) {
     const number = node === undefined ? host : lab.hosts.findIndex(({ hostname }) => hostname === node) + 1;
     await runPrinted(lab, line, { ...options, host: number });

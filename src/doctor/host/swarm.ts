@@ -23,7 +23,7 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       cause("WEFT402", "error", {
         what: `this node cannot take part in its swarm: ${error}`,
         evidence: [],
-        remedy: advise`see docs/troubleshooting.md for the message; ${run`docker swarm leave --force`} and joining again always helps`,
+        remedy: advise`check this host's clock and disk, and see docs/troubleshooting.md for the message; only if the swarm has a working manager on another host, run ${run`docker swarm leave --force`} here and join again: on the only manager, leaving deletes all services, secrets and configs`,
       }),
     ];
   }

@@ -148,6 +148,7 @@ test("a task that waits for its volume names the restore command if the swarm ha
   const remedy = (backup: VolumeStatus["backup"]) => volume({ state: "waiting", backup }).causes[0]?.remedy ?? "";
   const saved = { savedAt: "2027-01-05T03:00:00.000Z", overdueAt: null, error: "" };
   assert.match(remedy(saved), /: weft volume restore data; or go on/);
-  assert.match(remedy({ ...saved, savedAt: null }), /: weft volume restore data; .*: weft volume use data NODE/);
+  for (const backup of [saved, { ...saved, savedAt: null }])
+    assert.match(remedy(backup), /: weft volume use data NODE; .*: weft volume restore data/);
   assert.doesNotMatch(remedy(null), /weft volume restore/);
 });

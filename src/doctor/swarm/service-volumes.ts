@@ -41,9 +41,9 @@ function problemOf({ name, service, node, taskNode, state, reason, backup }: Vol
     evidence: [reason, ...(savedAt === null ? [] : [`its last good backup is from ${savedAt}`])],
     remedy: joinRemedies([
       `make ${node} available again, with the volume`,
+      advise`or, if its host has joined again or you have restored the volume on a node, run: ${useCopyOn("NODE")}`,
       // The repository may have snapshots that the records do not know, as after a recovery.
       ...(backup === null ? [] : [advise`or restore it from the swarm's backups: ${run`weft volume restore ${name}`}`]),
-      ...(savedAt === null ? [advise`or restore the volume on any node and run: ${useCopyOn("NODE")}`] : []),
       advise`or go on without the data: ${run`weft volume start-empty ${name}`}`,
     ]),
   });
