@@ -149,6 +149,8 @@ export class Sandboxes {
     signal.throwIfAborted();
     // The sweep after recovery would remove an unclaimed namespace, and the container could not be found again.
     await this.#applier.claimNamespace(live, signal);
+    // With endpoints from a failed attempt, this one would count as a change, and write records that are stored already.
+    live.applied.clear();
     try {
       await this.#build(live, signal);
     } catch (error) {
