@@ -22,5 +22,8 @@ test("what others can reach needs a certificate", async () => {
     dashboardCommand.run(parseArguments(dashboardCommand, args), new AbortController().signal);
   await assert.rejects(run("--listen", "0.0.0.0:9338"), /add --tlscert and --tlskey, or leave out --listen/);
   assert.throws(() => run("--tlscert", "cert.pem"), /--tlscert requires --tlskey/);
-  await assert.rejects(run("--tlscert", "/no/cert", "--tlskey", "/no/key"), /cannot read the certificate: ENOENT.*\/no\/cert/);
+  await assert.rejects(
+    run("--tlscert", "/no/cert", "--tlskey", "/no/key"),
+    /cannot read the certificate: ENOENT.*\/no\/cert/,
+  );
 });

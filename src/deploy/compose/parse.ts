@@ -1,5 +1,5 @@
 import * as z from "zod";
-import { getOwn } from "../../base/records.ts";
+import { getOwn, setOwn } from "../../base/records.ts";
 import { servicesOfJobs } from "./jobs.ts";
 import {
   type Finding,
@@ -61,7 +61,7 @@ const projectWorkloads = z.looseObject({ services: workloads, jobs: workloads })
 /** Rewrites Compose's output as a file without `jobs`, for what treats them like services. */
 export function withJobsAsServices(output: string): string {
   const { jobs, services, ...rest } = projectWorkloads.parse(JSON.parse(output));
-  for (const [name, job] of Object.entries(jobs)) services[name] = { ...job, triggers: undefined };
+  for (const [name, job] of Object.entries(jobs)) setOwn(services, name, { ...job, triggers: undefined });
   return JSON.stringify({ ...rest, services });
 }
 
