@@ -26,6 +26,7 @@ export {
   lockedRouteSchema,
   lockedServiceOf,
   lockedServiceSchema,
+  lockNameOf,
   type RouteLock,
   withGivenUpRoutes,
 } from "./protection/locked-routes.ts";

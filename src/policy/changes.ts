@@ -3,7 +3,7 @@
 import { EngineError, messageOf } from "../base/errors.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { getOwn } from "../base/records.ts";
-import { isRouted } from "../http-routing/mod.ts";
+import { isRouted, lockNameOf } from "../http-routing/mod.ts";
 import {
   type Identity,
   isPolicyLabel,
@@ -15,7 +15,6 @@ import {
 } from "../network/mod.ts";
 import {
   hasCapability,
-  lockNameOf,
   memberWithoutRules,
   networkRulesKind,
   type PolicyUpdate,

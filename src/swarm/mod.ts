@@ -72,7 +72,6 @@ export {
   wireGuardKeyField,
 } from "./resources/peer.ts";
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
-export { lockNameOf } from "./resources/policy-lock.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, labelWarnings, publicAddressLabel, stackLabel } from "./service-labels.ts";

@@ -7,19 +7,13 @@ import {
   foreignAliasWarnings,
   ignoredRouters,
   isRouted,
+  lockNameOf,
   misspeltSignIns,
   ownerOf,
   readAccess,
 } from "../../http-routing/mod.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
-import {
-  type EditedSwarm,
-  lockNameOf,
-  policyLockKind,
-  readRoutingObjects,
-  routeImpact,
-  routingState,
-} from "../../swarm/mod.ts";
+import { type EditedSwarm, policyLockKind, readRoutingObjects, routeImpact, routingState } from "../../swarm/mod.ts";
 import { ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { Call } from "../call.ts";
 import { httpOpeningsBody } from "../contract/bodies.ts";
@@ -62,7 +56,7 @@ export async function previewOpenings(call: Call, modules: ApiModules) {
     {
       ...swarm,
       networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
-      lockOf: (owner) => locks.get(lockNameOf(owner)),
+      locks,
     },
     [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))],
   );

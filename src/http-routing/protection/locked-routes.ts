@@ -38,6 +38,10 @@ export interface RouteLock {
   readonly history: readonly LockedRoute[];
 }
 
+export function lockNameOf({ stack, name }: { readonly name: string; readonly stack?: string | undefined }): string {
+  return stack || name;
+}
+
 /** Whether the service has no served route, or lacks a middleware. Its labels then do not show what protected it. */
 export function isSuspended(access: ServiceAccess): boolean {
   return servedRoutes(access).length === 0 || access.requested.some((one) => one.guards.includes("unknown middleware"));
@@ -94,7 +98,7 @@ export function matchKey({ cluster, entry }: Route, host: string): string {
   return JSON.stringify([cluster, host, entry.path, entry.isPartial, entry.conditions?.map(conditionKey)]);
 }
 
-export function matchKeys(routes: readonly Route[]): ReadonlySet<string> {
+function matchKeys(routes: readonly Route[]): ReadonlySet<string> {
   return new Set(routes.flatMap((route) => route.entry.hosts.map((host) => matchKey(route, host))));
 }
 
@@ -126,13 +130,24 @@ export function withGivenUpRoutes(
   return [...kept, ...routes];
 }
 
+/** Whether the stack serves the stored route `from` again with a guard. It is then compared like all present routes. */
+export function isBack({ host, from }: Rerouting, present: readonly RouteAccess[]): boolean {
+  return present
+    .filter((one) => one.isServed && one.guards.length > 0 && lockNameOf(one.owner) === from.route.owner.stack)
+    .some((one) => matchKey(one, host) === matchKey(from.route, host));
+}
+
 /**
- * Whether another service had the route `to` beside the protected route `from`, such as a site around `/admin`. The
- * services of a stack are created in any order, so it may return first.
+ * Services are created in any order, so a route may come before the protected one beside it, such as a site around
+ * `/admin`: if another service of the stack had it, or if it is another stack's and the protected route will win over it.
+ * So may the pages of the route's sign-in.
  */
-export function wasBeside(history: readonly LockedRoute[], { host, from, to }: Rerouting): boolean {
+export function mayComeFirst(history: readonly LockedRoute[], { host, from, to }: Rerouting): boolean {
   const { path, conditions = [] } = from.route.entry;
   if (path === to.route.entry.path && conditions.every(({ subject }) => subject === "client")) return false;
+  if (lockNameOf(to.route.owner) !== from.route.owner.stack && from.rank > to.rank) return true;
+  if (to.route.entry.path.length > path.length && from.route.signIns.some(({ name }) => name === to.route.owner.name))
+    return true;
   return history.some(
     (one) =>
       one.service !== from.route.owner.name &&

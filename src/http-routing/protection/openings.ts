@@ -4,13 +4,14 @@ import { isDeepStrictEqual } from "node:util";
 import { coversPath, isSameStack, type Owner, type RouteAccess, type ServiceAccess, servedRoutes } from "./access.ts";
 import { type Guard, lostGuards } from "./guards.ts";
 import {
+  isBack,
   isSuspended,
+  lockNameOf,
   matchKey,
-  matchKeys,
+  mayComeFirst,
   type RouteLock,
   restoredRoutes,
   restoredService,
-  wasBeside,
 } from "./locked-routes.ts";
 import { diversionsOf } from "./redirects.ts";
 import { byHost, isSameService, type Rerouting, reroutings, reroutingsOf } from "./rerouting.ts";
@@ -33,30 +34,35 @@ interface StateChange {
   /** All services, by their names. */
   readonly before: ReadonlyMap<string, ServiceAccess>;
   readonly after: ReadonlyMap<string, ServiceAccess>;
-  readonly lockOf?: ((owner: Owner) => RouteLock | undefined) | undefined;
+  /** By the names of their stacks. */
+  readonly locks?: ReadonlyMap<string, RouteLock> | undefined;
 }
 
-interface ServiceChange {
-  readonly old: ServiceAccess | undefined;
-  readonly next: ServiceAccess;
-  /** The routes of all services before and after the change. */
+/** The routes of all services before and after a change. */
+interface Indexes {
   readonly formerlyOn: ReturnType<typeof byHost>;
   readonly routesOn: ReturnType<typeof byHost>;
 }
 
+interface ServiceChange extends Indexes {
+  readonly old: ServiceAccess | undefined;
+  readonly next: ServiceAccess;
+}
+
 /** Pure. */
-export function findOpenings({ before, after, lockOf }: StateChange): readonly Opening[] {
+export function findOpenings({ before, after, locks = new Map() }: StateChange): readonly Opening[] {
   const ofRequests = reroutingsOf(before, after).flatMap((one) => (isSignInPage(one, after) ? [] : checkRequests(one)));
   const indexes = { formerlyOn: lazyByHost(before), routesOn: lazyByHost(after) };
   const ofServices = [...after].flatMap(([name, next]) => {
     const change = { old: before.get(name), next, ...indexes };
     if (change.old === next) return [];
-    const lock = lockOf?.(next.owner);
-    let found = ofRequests.some(({ owner }) => owner.name === name) ? [] : checkService(change, lock);
-    if (found.length === 0 && lock !== undefined) found = checkLockedRoutes(change, lock);
+    const isReported = ofRequests.some(({ owner }) => owner.name === name);
+    const found = isReported ? [] : checkService(change, locks.get(lockNameOf(next.owner)));
     return [...found, ...diversionsOf(change, indexes.routesOn)];
   });
-  return [...new Map([...ofRequests, ...ofServices].map((one) => [describeRouteOpening(one), one])).values()];
+  const ofLocks = [...locks].flatMap(([stack, lock]) => checkLock(stack, lock, indexes));
+  const all = [...ofRequests, ...ofServices, ...ofLocks];
+  return [...new Map(all.map((one) => [describeRouteOpening(one), one])).values()];
 }
 
 function lazyByHost(all: ReadonlyMap<string, ServiceAccess>): ReturnType<typeof byHost> {
@@ -67,31 +73,35 @@ function lazyByHost(all: ReadonlyMap<string, ServiceAccess>): ReturnType<typeof 
   };
 }
 
-/** The requests of stored routes that the service now gets. */
-function inheritedRequests(stored: readonly RouteAccess[], { next, routesOn }: ServiceChange): readonly Rerouting[] {
-  const present = [...new Set([...hostsOf(next)].flatMap(routesOn))].filter(({ cluster }) => cluster === next.cluster);
-  return [...reroutings(stored, present)].filter(({ to }) => next.routes.includes(to.route));
+/** Finds who gets the requests of stored routes. They must be for one set of proxies. */
+function successors(
+  stored: readonly RouteAccess[],
+  routesOn: Indexes["routesOn"],
+  hosts = hostsOf({ routes: stored }),
+): readonly Rerouting[] {
+  const ofProxies = [...new Set([...hosts].flatMap(routesOn))].filter(({ cluster }) => cluster === stored[0]?.cluster);
+  return [...reroutings(stored, ofProxies)];
 }
 
-/** Compares the routes that a service gains with the hosts and paths that its lock protects. */
-function checkLockedRoutes(change: ServiceChange, { history }: RouteLock): readonly Opening[] {
-  const { old, next, formerlyOn } = change;
-  const gained = matchKeys(servedRoutes(next)).difference(matchKeys(servedRoutes(old)));
-  const hosts = hostsOf(next);
-  const locked = history.filter((one) => one.cluster === next.cluster && one.entry.hosts.some((at) => hosts.has(at)));
-  if (gained.size === 0 || locked.length === 0) return [];
-  // A route that is back is compared like all present ones.
-  const back = matchKeys([...hosts].flatMap(formerlyOn).filter((one) => one.isServed && one.guards.length > 0));
-  return [...Map.groupBy(locked, ({ service }) => service)].flatMap(([service, routes]) => {
+/** Checks the new state against the hosts and paths that a lock protects. One that was open before blocks no change. */
+function checkLock(stack: string, { history }: RouteLock, { formerlyOn, routesOn }: Indexes): readonly Opening[] {
+  const keysOf = (routes: readonly RouteAccess[]) => routes.map(({ key }) => key);
+  const isChanged = (host: string) => !isDeepStrictEqual(keysOf(formerlyOn(host)), keysOf(routesOn(host)));
+  const affected = history.filter(({ entry }) => entry.hosts.some(isChanged));
+  const isOpen = (one: Rerouting) =>
+    one.from.width === 0 &&
+    one.to.width === 0 &&
+    weakening(one.from.route, one.to.route) !== undefined &&
+    !isBack(one, formerlyOn(one.host)) &&
+    !mayComeFirst(affected, one);
+  const keyOf = ({ host, from, to }: Rerouting) => `${from.route.key} ${to.rank} ${matchKey(to.route, host)}`;
+  return [...Map.groupBy(affected, (one) => `${one.service} ${one.cluster}`).values()].flatMap((routes) => {
     if (routes.every(({ guards }) => guards.length === 0)) return [];
-    return inheritedRequests(restoredRoutes(routes, next.owner.stack), change).flatMap((rerouting) => {
-      const { host, from, to } = rerouting;
-      const isNew = from.width === 0 && to.width === 0 && gained.has(matchKey(to.route, host));
-      if (!isNew || back.has(matchKey(from.route, host)) || wasBeside(locked, rerouting)) return [];
-      const lost = weakening(from.route, to.route);
-      const reason = service === next.owner.name ? "" : `, because ${next.owner.name} gets its requests`;
-      return openingOf(rerouting, lost && `${lost}${reason}`);
-    });
+    const stored = restoredRoutes(routes, stack);
+    const earlier = new Set(successors(stored, formerlyOn).filter(isOpen).map(keyOf));
+    return successors(stored, routesOn)
+      .filter((one) => isOpen(one) && !earlier.has(keyOf(one)))
+      .flatMap(checkRequests);
   });
 }
 
@@ -107,7 +117,10 @@ function checkService(change: ServiceChange, lock: RouteLock | undefined): reado
   const former = lock && restoredService(lock, next);
   if (former === undefined) return [];
   let found = droppedLabels(former, next);
-  if (found.length === 0) found = inheritedRequests(former.routes, change).flatMap(checkRequests);
+  const inherited = successors(former.routes, change.routesOn, hostsOf(next)).filter(({ to }) =>
+    next.routes.includes(to.route),
+  );
+  if (found.length === 0) found = inherited.flatMap(checkRequests);
   return found.length > 0 ? found : exposedTasks(former, next);
 }
 
@@ -197,7 +210,7 @@ function droppedLabels({ owner, requested, routes }: ServiceAccess, next: Servic
   return route === undefined || lost.length === 0 ? [] : [{ route, owner, effect: loses([...new Set(lost)]) }];
 }
 
-function hostsOf({ routes }: ServiceAccess): ReadonlySet<string> {
+function hostsOf({ routes }: Pick<ServiceAccess, "routes">): ReadonlySet<string> {
   return new Set(routes.flatMap(({ entry }) => entry.hosts));
 }
 

@@ -1,9 +1,8 @@
 import { EngineError } from "../../base/errors.ts";
-import { isSuspended, lockedServiceOf, readAccess } from "../../http-routing/mod.ts";
+import { isSuspended, lockedServiceOf, lockNameOf, readAccess } from "../../http-routing/mod.ts";
 import { closedSides, type Participant } from "../../network/mod.ts";
 import {
   applyRouteVerdict,
-  lockNameOf,
   lockOf,
   lockViolation,
   routeVerdict,

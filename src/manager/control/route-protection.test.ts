@@ -248,6 +248,31 @@ for (const [what, older, newer] of renames) {
   });
 }
 
+test("a host that a locked stack has given up keeps its password in another stack", async () => {
+  await change("prod_web", closedSite);
+  await lock();
+  await change("prod_web", "remove");
+  await assert.rejects(change("test_web", site), /prod is locked.*loses its password, because test_web gets/);
+  await change("test_web", closedSite);
+  await assert.rejects(change("test_web", site), /prod is locked/);
+  await assert.rejects(change("test_api", admin), /prod is locked/);
+  await services.removeResource("policy-lock", "prod");
+  await change("test_web", site);
+});
+
+for (const name of ["prod_web", "test_web"]) {
+  test(`${name} may return before the protected path that it surrounds, but cannot outrank it`, async () => {
+    await change(name, site);
+    await change("prod_admin", { ...admin, ...password });
+    await lock();
+    for (const one of [name, "prod_admin"]) await change(one, "remove");
+    await change(name, site);
+    await assert.rejects(change(name, { ...site, "weft.http.priority": "100" }), /admin of prod_admin loses/);
+    await change("prod_admin", { ...admin, ...password });
+    assert.deepEqual(visit()[2]?.checks, ["passwords"]);
+  });
+}
+
 test("a router of a locked stack returns only with its password", async () => {
   const other = router("Host(`b.example`)", "", "other");
   await change("prod_web", { ...other, ...traefik });
@@ -416,6 +441,7 @@ test("generated changes open no route without a warning, and none of a locked st
     if (isLocked) await lock();
     const history = [`seed ${seed}`];
     let before = visit();
+    const lockedHosts = new Set<string>();
     for (let step = 0; step < 30; step++) {
       const name = pick(["prod_web", "prod_web", "prod_admin", "test_web", "prod_auth", "test_auth"]);
       const file = name.endsWith("auth")
@@ -448,6 +474,12 @@ test("generated changes open no route without a warning, and none of a locked st
           context,
         );
         assert.ok(!isLocked || old.reached.every((one) => one.startsWith("test")), context);
+      }
+      for (const host of isLocked ? ["a.example", "b.example"] : []) {
+        const ofHost = after.filter(({ request }) => request.includes(host));
+        if (ofHost.every((one) => one.checks.length > 0 && one.reached[0]?.startsWith("prod"))) lockedHosts.add(host);
+        const isOpen = ofHost.every((one) => one.checks.length === 0 && one.reached.length > 0);
+        assert.ok(!isOpen || !lockedHosts.has(host), `${history.join("\n")}\n${host} is open`);
       }
       before = after;
     }

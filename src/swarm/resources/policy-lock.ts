@@ -6,7 +6,7 @@ import {
   describeRouteOpening,
   isSuspended,
   lockedServiceOf,
-  type Owner,
+  lockNameOf,
   withGivenUpRoutes,
 } from "../../http-routing/mod.ts";
 import { closedSides, describeOpening, type Identity, openedSides, type Participant } from "../../network/mod.ts";
@@ -15,20 +15,20 @@ import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Draft, View } from "../state/objects.ts";
 import { withPolicyOf, workloadIn } from "../state/policy.ts";
 import { type RouteImpact, routeImpact, routingObjectsIn, type ServiceEdit } from "../state/route-openings.ts";
-import { resourceId } from "./kind.ts";
+import { encodedResourceOf, resourceId } from "./kind.ts";
 import { type PolicyLock, policyLockKind } from "./policy.ts";
 import { readResource } from "./stored.ts";
 import { writeResource } from "./write.ts";
 
-type Member = Pick<Identity, "name" | "stack">;
+const decoded = new WeakMap<object, PolicyLock>();
 
-export function lockNameOf({ stack, name }: Member): string {
-  return stack || name;
-}
-
-export function lockOf(view: Pick<View, "get">, identity: Member): PolicyLock | undefined {
-  const stored = view.get("resource", resourceId(policyLockKind.name, lockNameOf(identity)));
-  return stored && (readResource(view, policyLockKind, lockNameOf(identity)) ?? { removed: [], history: [] });
+/** A lock whose record cannot be read still holds for the present services. */
+export function lockOf(view: Pick<View, "get">, owner: Pick<Identity, "name" | "stack">): PolicyLock | undefined {
+  const name = lockNameOf(owner);
+  const stored = view.get("resource", resourceId(policyLockKind.name, name));
+  return (
+    stored && valueFor(decoded, stored, () => readResource(view, policyLockKind, name) ?? { removed: [], history: [] })
+  );
 }
 
 /**
@@ -59,10 +59,13 @@ interface RouteVerdict extends Omit<RouteImpact, "openings"> {
 
 /** The lock that counts is that of the stack which has the route, whichever service changes. */
 export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
-  const locks = new Map<string, PolicyLock | undefined>();
-  const lockFor = (owner: Owner) => valueFor(locks, lockNameOf(owner), () => lockOf(view, owner));
-  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), lockOf: lockFor }, [edit]);
-  const opening = openings.find(({ owner }) => lockFor(owner) !== undefined);
+  const locks = new Map<string, PolicyLock>();
+  for (const { kind, name } of view.list("resource").map(encodedResourceOf)) {
+    const lock = kind === policyLockKind.name ? lockOf(view, { name, stack: "" }) : undefined;
+    if (lock !== undefined) locks.set(name, lock);
+  }
+  const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), locks }, [edit]);
+  const opening = openings.find(({ owner }) => locks.has(lockNameOf(owner)));
   if (opening === undefined) return { violation: undefined, ...writes };
   const name = lockNameOf(opening.owner);
   const remedy = edit.after === undefined ? "Remove the service that would take over first" : "Correct the labels";

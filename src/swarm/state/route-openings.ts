@@ -4,8 +4,8 @@ import {
   affectsRoutes,
   findOpenings,
   isRouted,
+  lockNameOf,
   type Opening,
-  type Owner,
   ownerOf,
   type RouteLock,
   type RoutingState,
@@ -27,7 +27,7 @@ export interface ServiceEdit {
 
 /** A swarm in which the edits may or may not have been made. */
 export type EditedSwarm = Pick<SwarmObjects, "services" | "secrets" | "networkOf"> & {
-  readonly lockOf?: (owner: Owner) => RouteLock | undefined;
+  readonly locks?: ReadonlyMap<string, RouteLock>;
 };
 
 export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects {
@@ -72,10 +72,11 @@ export interface RouteImpact {
 const noImpact: RouteImpact = { openings: [], changes: [], callers: [] };
 
 /** A service that is created again looks for its sign-in in the same stack as before. Undefined for all others. */
-function withFormerAliases({ lockOf }: EditedSwarm, { before, after }: ServiceEdit): Service | undefined {
+function withFormerAliases({ locks }: EditedSwarm, { before, after }: ServiceEdit): Service | undefined {
   if (before !== undefined || after === undefined) return undefined;
   const owner = ownerOf(after);
-  const weftAliasStacks = lockOf?.(owner)?.removed.find(({ name }) => name === owner.name)?.aliasStacks ?? {};
+  const weftAliasStacks =
+    locks?.get(lockNameOf(owner))?.removed.find(({ name }) => name === owner.name)?.aliasStacks ?? {};
   return Object.keys(weftAliasStacks).length === 0 ? undefined : { ...after, weftAliasStacks };
 }
 
@@ -101,7 +102,7 @@ export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): 
   const access = { before: readAllAccess(before), after: readAllAccess(routingState(swarm, next)) };
   const pairs = Array.from(access.before, ([name, old]) => ({ old, next: access.after.get(name) }));
   return {
-    openings: findOpenings({ ...access, lockOf: swarm.lockOf }),
+    openings: findOpenings({ ...access, locks: swarm.locks }),
     changes: pairs.filter((one) => one.old !== one.next),
     callers: next.filter(({ id }) => aliases.has(id)),
   };
