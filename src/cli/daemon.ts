@@ -152,8 +152,10 @@ async function refusalIn(reply: IncomingMessage, request: { endpoint: Endpoint; 
       `The daemon at ${request.endpoint.name} is not weftd, or is an older version without ${request.path}`,
     );
   }
+  // Errors of Docker's API have no code.
+  const byStatus = reply.statusCode === 404 ? "not-found" : "internal";
   return new EngineError(
-    toErrorCode(typeof code === "string" ? code : ""),
+    typeof code === "string" ? toErrorCode(code) : byStatus,
     visible(typeof message === "string" ? message : `status ${reply.statusCode}`),
   );
 }

@@ -39,7 +39,7 @@ export async function observeContainers(api: DockerApi, { services, tasks }: Sta
       const container = await orRefusal(api.call<Inspected>("GET", `/containers/${name}/json`));
       if (container instanceof EngineError) {
         // The container of an ended task may have been pruned.
-        if (task.DesiredState === "running" || !/No such container/.test(container.message)) error = container.message;
+        if (task.DesiredState === "running" || container.code !== "not-found") error = container.message;
         continue;
       }
       const canAdopt = adopting.has(task.NodeID ?? "");
