@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
+import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { needsProgram } from "../base/testing-programs.ts";
 import { openFixture } from "./fixture.ts";
 
@@ -18,6 +19,8 @@ async function openManager(t: TestContext) {
   const list = (type: Type) => api.modules.swarm.services[`${type}s`]();
   const remove = async (path: string) => (await api.request("DELETE", path)).text;
   return {
+    clock: api.modules.clock,
+    list,
     post,
     remove,
     add: (type: Type, Name: string, Labels = {}, data: Buffer = Buffer.from("x")) =>
@@ -79,5 +82,21 @@ test("five releases and the newest stay with their secrets, until the stack has 
   for (const path of ["/secrets/s2", "/secrets/external", "/configs/r3"]) assert.equal(await remove(path), "");
   await remove("/services/shop_web");
   assert.equal(await removeAll("secret"), "");
+  assert.equal(await removeAll("config"), "");
+});
+
+test("the lock of a deployment stays until its holder removes it or it expires", async (t) => {
+  const { add, clock, list, remove, removeAll } = await openManager(t);
+  const holder = { "weft.deploy.holder": "ci" };
+  await add("config", "of-an-earlier-client", holder);
+  for (const name of ["first", "second"]) await add("config", name, { ...holder, "weft.deploy.protected": "true" });
+  const [, first, second] = await list("config");
+  let nowMs = timestampMs(second?.meta?.updatedAt ?? assert.fail());
+  t.mock.method(clock, "wall", () => new Date(nowMs));
+  assert.equal(await removeAll("config"), "first second");
+  assert.match(await remove(`/configs/${first?.id}`), /in use by the deployment of ci: .*docker config rm first/);
+  await remove(`/configs/${first?.id}?name=first`);
+  assert.equal(await removeAll("config"), "second");
+  nowMs += 60_000;
   assert.equal(await removeAll("config"), "");
 });

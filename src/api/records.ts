@@ -4,22 +4,31 @@ import { shell } from "../base/foreign-text.ts";
 import { referencesOfService } from "../manager/mod.ts";
 import { receiverKind } from "../notify/mod.ts";
 import {
+  deployLockKind,
   httpKinds,
   listRecords,
   loginKind,
   type RecordKind,
   type RecordObject,
   releaseKind,
-  type ServiceControl,
   stackLabel,
 } from "../swarm/mod.ts";
 import { repositoryKind } from "../swarm-backup/mod.ts";
 import { invalid } from "./errors.ts";
+import type { ApiModules } from "./modules.ts";
 
-const kinds: readonly RecordKind<unknown>[] = [receiverKind, repositoryKind, loginKind, ...httpKinds, releaseKind];
+const kinds: readonly RecordKind<unknown>[] = [
+  receiverKind,
+  repositoryKind,
+  loginKind,
+  ...httpKinds,
+  releaseKind,
+  deployLockKind,
+];
 
 /** @param term the name or id in the user's request. @throws {EngineError} if one of Weft's features needs the target. */
-export async function checkUnused(control: ServiceControl, target: RecordObject, term: string): Promise<void> {
+export async function checkUnused({ swarm, clock }: ApiModules, target: RecordObject, term: string): Promise<void> {
+  const control = swarm.control();
   const { type, id, name, labels } = target;
   const specs = (await control.services()).map(({ spec }) => spec);
   // The leader refuses these in Docker's words.
@@ -30,6 +39,7 @@ export async function checkUnused(control: ServiceControl, target: RecordObject,
   for (const kind of kinds) {
     const use = await kind.useOf(target, await listRecords(control, kind), control);
     if (use === undefined || (use.remedy === undefined && term === name)) continue;
+    if (use.untilMs !== undefined && use.untilMs <= clock.wall().getTime()) continue;
     const { by, remedy = shell`to remove it anyway, give its name: docker ${type} rm ${name}` } = use;
     throw invalid(`${type} '${name}' is in use by ${by}: ${remedy}`);
   }

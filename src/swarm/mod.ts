@@ -38,6 +38,7 @@ export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
 export { type Inventory, readInventory } from "./read-inventory.ts";
+export { deployLockKind } from "./records/deploy-locks.ts";
 export { httpKinds } from "./records/http.ts";
 export * from "./records/kind.ts";
 export { loginKind } from "./records/logins.ts";

@@ -53,7 +53,7 @@ async function updateSecret(call: Call, modules: ApiModules): Promise<Reply> {
 async function removeSecret(call: Call, modules: ApiModules): Promise<Reply> {
   const control = modules.swarm.control();
   const secret = await control.findSecret(idOf(call));
-  await checkUnused(control, recordObjectOf("secret", secret), idOf(call));
+  await checkUnused(modules, recordObjectOf("secret", secret), idOf(call));
   await control.removeSecret(secret.id);
   return empty();
 }
@@ -88,7 +88,8 @@ async function updateConfig(call: Call, modules: ApiModules): Promise<Reply> {
 async function removeConfig(call: Call, modules: ApiModules): Promise<Reply> {
   const control = modules.swarm.control();
   const config = await control.findConfig(idOf(call));
-  await checkUnused(control, recordObjectOf("config", config), idOf(call));
+  // A deployment gives both the id and the name of its lock, because the name alone could be a successor's.
+  await checkUnused(modules, recordObjectOf("config", config), call.query.text("name") || idOf(call));
   await control.removeConfig(config.id);
   return empty();
 }

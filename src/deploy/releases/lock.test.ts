@@ -14,7 +14,7 @@ test("an expired lock is taken over, and its former holder neither changes nor u
     if (request.startsWith("GET /configs"))
       return configs.filter(({ ID }) => request.includes("name") || request.includes(ID));
     if (request.startsWith("DELETE /services/")) removed.push(request);
-    if (request.startsWith("DELETE /configs/")) configs = configs.filter(({ ID }) => !request.endsWith(ID));
+    if (request.startsWith("DELETE /configs/")) configs = configs.filter(({ ID }) => !request.includes(ID));
     if (request !== "POST /configs/create") return {};
     if (configs.length > 0) throw new EngineError("conflict", "it exists");
     const created = { ID: crypto.randomUUID(), Spec, Version: { Index: 1 }, UpdatedAt: now };

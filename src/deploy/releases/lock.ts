@@ -1,13 +1,11 @@
 // One deployment of a stack at a time. The lock is a config, because a swarm refuses a second one of the same name.
-import { deployLockName } from "../../base/deploy-lock.ts";
+import { deployLockName, lockExpiryMs, lockHolderLabel, protectedLockLabel } from "../../base/deploy-lock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import { type DockerApi, orRefusal, type StoredFile, withFilters } from "../observe/docker-api.ts";
 import { watchChanges } from "../observe/watch.ts";
 
-const holderLabel = "weft.deploy.holder";
 const renewalMs = 5000;
-const expiryMs = 60_000;
 const maxMisses = 3;
 
 interface LockRecord extends StoredFile {
@@ -65,7 +63,7 @@ export async function lockStack(
       // If the manager cannot be reached, the lock expires.
       await options
         .cleanUpApi()
-        .call("DELETE", `/configs/${id}`)
+        .call("DELETE", `/configs/${id}?name=${deployLockName(options.stack)}`)
         .catch(() => {});
     },
   };
@@ -78,7 +76,7 @@ async function acquire(
   signal: AbortSignal,
 ): Promise<string> {
   const Name = deployLockName(stack);
-  const spec = { Name, Labels: { [holderLabel]: holder }, Data: btoa(stack) };
+  const spec = { Name, Labels: { [lockHolderLabel]: holder, [protectedLockLabel]: "true" }, Data: btoa(stack) };
   using changes = await watchChanges(api, ["config"]);
   const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
   let misses = 0;
@@ -87,7 +85,7 @@ async function acquire(
     if (!(created instanceof EngineError)) return created.ID;
     const [lock] = await api.call<readonly LockRecord[]>(
       "GET",
-      withFilters("/configs", { name: [Name], label: [holderLabel] }),
+      withFilters("/configs", { name: [Name], label: [lockHolderLabel] }),
     );
     if (lock === undefined) {
       // The holder may have released it between the two requests.
@@ -95,9 +93,9 @@ async function acquire(
       throw new EngineError("conflict", `cannot lock ${stack}: ${created.message}`, { cause: created });
     }
     misses = 0;
-    const owner = `${getOwn(lock.Spec.Labels, holderLabel)} has been deploying ${stack} since ${lock.CreatedAt}`;
+    const owner = `${getOwn(lock.Spec.Labels, lockHolderLabel)} has been deploying ${stack} since ${lock.CreatedAt}`;
     const { SystemTime } = await api.call<{ readonly SystemTime: string }>("GET", "/info");
-    const leftMs = Date.parse(lock.UpdatedAt) + expiryMs - Date.parse(SystemTime);
+    const leftMs = Date.parse(lock.UpdatedAt) + lockExpiryMs - Date.parse(SystemTime);
     const isAlive = first !== undefined && first.Version.Index !== lock.Version.Index;
     if (timeoutMs === undefined ? isAlive : leftMs > 0 && performance.now() >= deadline) {
       const remedy = `Try again when that has ended${timeoutMs === undefined ? ", or add --lock-timeout 10m" : ""}`;

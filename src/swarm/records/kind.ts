@@ -35,6 +35,8 @@ export interface Use {
   readonly by: string;
   /** How to end the use. Without it, a user can remove the object by its name. */
   readonly remedy?: string;
+  /** When the use ends by itself, in milliseconds since 1970. */
+  readonly untilMs?: number;
 }
 
 export function recordObjectOf(type: RecordObject["type"], stored: Secret | Config): RecordObject {
