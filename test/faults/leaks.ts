@@ -53,19 +53,26 @@ function recordsOf({ dataRoot }: LabHost): string {
     .join("\n");
 }
 
+/** While runc starts a health check, its arguments have the check's id. That counts only once runc hangs. */
+function withoutStartingExec(line: string): string {
+  const ageSeconds = Number.parseInt(line, 10);
+  return ageSeconds < 20 && line.includes(" exec ") ? line.replace(/\/[0-9a-f]{64}\.pid /, " ") : line;
+}
+
 /** @returns a line for each namespace, link, rule, mount, process, snapshot, directory and record without an owner. */
 export async function findLeaks(lab: TestLab, host: LabHost): Promise<readonly string[]> {
   const { all, living } = await ownersOn(host, lab.host(1));
   const { containers, tasks, snapshots } = await containerdObjects(host.execRoot);
   const inHost = async (...words: readonly string[]) => (await lab.inHost(host.number, ...words)).stdout;
   const ownLines = (text: string) => text.split("\n").filter((line) => line.includes(`${host.execRoot}/`));
+  const processes = (await command(["ps", "-eo", "etimes,args"])).stdout;
   const long = /\b([0-9a-f]{64})\b/g;
   const places: readonly (readonly [kind: string, text: string, id: RegExp, owners: readonly string[]])[] = [
     ["namespace", readdirSync(`${host.execRoot}/netns`).join("\n"), /^(?:1-|lb_)?([0-9a-z]{9,12})$/gm, living],
     ["link", await inHost("ip", "-o", "link"), /weft:\w+\/(\w+)/g, living],
     ["rule", await inHost("nft", "list", "ruleset"), /br-([0-9a-f]{12})/g, living],
     ["mount", ownLines(readFileSync("/proc/mounts", "utf8")).join("\n"), long, living],
-    ["process", ownLines((await command(["ps", "-eo", "args"])).stdout).join("\n"), long, living],
+    ["process", ownLines(processes).map(withoutStartingExec).join("\n"), long, living],
     ["task of containerd", tasks, long, living],
     ["container of containerd", containers, long, all],
     ["snapshot", snapshots, /^(\S+) .* (?:Active|View) *$/gm, all],
