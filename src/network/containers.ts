@@ -5,8 +5,10 @@ import { isNotFound, type Kernel, type TcpConnection } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import type { NetworksConfig } from "./config.ts";
+import type { NameTable } from "./dns/dns.ts";
 import type { Endpoint, EndpointRequest, Network, NetworkEvent, Sandbox, SandboxRequest } from "./model.ts";
 import type { Networks } from "./networks.ts";
+import { containerWorkload } from "./policy/identity.ts";
 import type { NetworkRecovery } from "./recovery.ts";
 import { checkEndpoint } from "./sandbox/check-endpoint.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
@@ -21,6 +23,8 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
    * default bridge.
    */
   check(request: Pick<SandboxRequest, "mode" | "endpoints" | "publish">): Promise<void>;
+  /** Keeps the name of a Compose service for its project, so that no other project's answers while the container is stopped. */
+  reserveName(request: NameRequest): Disposable;
   /**
    * Creates the namespace (fast), so that the runtime can start while `openSandbox` works. Idempotent. Returns its
    * path.
@@ -58,7 +62,10 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
   recovered(liveSandboxes: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
 }
 
+type NameRequest = Pick<SandboxRequest, "containerId" | "containerName" | "endpoints" | "labels">;
+
 interface HostContainersDeps {
+  readonly names: Pick<NameTable, "declare" | "delete">;
   readonly kernel: Pick<Kernel, "tcpConnections">;
   readonly catalogue: Catalogue;
   readonly known: KnownNetworks;
@@ -84,6 +91,20 @@ export class HostContainers implements ContainerNetworks {
 
   events(listener: (event: NetworkEvent) => void): Disposable {
     return this.#deps.events.listen(listener);
+  }
+
+  reserveName({ containerId, containerName, endpoints, labels = {} }: NameRequest): Disposable {
+    const { catalogue, known, names } = this.#deps;
+    const member = containerWorkload(containerId, containerName, labels).identity;
+    const reservations = new DisposableStack();
+    for (const { network, aliases } of endpoints) {
+      const own = aliases.filter((alias) => alias === member.service);
+      const id = own.length === 0 ? undefined : (catalogue.network(network) ?? known.named(network)[0])?.id;
+      if (id === undefined) continue;
+      names.declare(id, containerId, { names: own, member, virtualIp: undefined });
+      reservations.defer(() => names.delete(id, containerId));
+    }
+    return reservations;
   }
 
   async check({ endpoints }: Pick<SandboxRequest, "mode" | "endpoints" | "publish">): Promise<void> {

@@ -382,6 +382,7 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     sourceGuard,
   });
   const containers = new HostContainers({
+    names: earlier.names,
     kernel,
     catalogue,
     swarm,

@@ -23,7 +23,7 @@ import { Lifecycle } from "../lifecycle/lifecycle.ts";
 import { watchOom } from "../lifecycle/oom.ts";
 import { containerCodec } from "../lifecycle/record.ts";
 import { RecordWriter } from "../lifecycle/record-writer.ts";
-import { sandboxRequest } from "../lifecycle/sandbox-request.ts";
+import { sandboxRequest, userLabelsOf } from "../lifecycle/sandbox-request.ts";
 import { environmentOf, type StepContext, StepRunner } from "../lifecycle/steps.ts";
 import type { Environment } from "../logs/drivers/sink.ts";
 import { Forwarders } from "../logs/forwarders.ts";
@@ -102,7 +102,14 @@ export type EngineComponents = ReturnType<typeof openComponents>;
 export function openComponents(options: ContainersOptions, paths: ContainerPaths) {
   const { containerd, networks, volumes, images, clock, random, log, meter = noMeter } = options;
   const runtime = { ...plainRuntime, ...options.runtime };
-  const directory = new ContainerDirectory();
+  const directory = new ContainerDirectory(({ id, record }) =>
+    networks.reserveName({
+      containerId: id,
+      containerName: record.name,
+      endpoints: record.spec.endpoints,
+      labels: userLabelsOf(record),
+    }),
+  );
   const collection = new Collection<ContainerRecord>({ ...options, prefix: "container", codec: containerCodec });
   const scope = new Scope({ clock, log });
   const retries = new BackgroundRetries({ scope, clock, log });

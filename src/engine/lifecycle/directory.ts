@@ -10,6 +10,13 @@ export class ContainerDirectory {
   readonly #linking = new Set<LiveContainer>();
   /** The ids by name, including containers that are being created. */
   readonly #names = new Map<string, string>();
+  readonly #onAdded: ((container: LiveContainer) => Disposable) | undefined;
+  readonly #held = new Map<string, Disposable | undefined>();
+
+  /** @param onAdded returns what is disposed when the container is removed. */
+  constructor(onAdded?: (container: LiveContainer) => Disposable) {
+    this.#onAdded = onAdded;
+  }
 
   all(): readonly LiveContainer[] {
     return [...this.#byId.values()];
@@ -85,11 +92,14 @@ export class ContainerDirectory {
     const { name, spec } = container.record;
     if (spec.host.links.length > 0) this.#linking.add(container);
     if (!this.#names.has(name)) this.#names.set(name, container.id);
+    this.#held.set(container.id, this.#onAdded?.(container));
   }
 
   remove(container: LiveContainer): void {
     this.#byId.delete(container.id);
     this.#linking.delete(container);
+    this.#held.get(container.id)?.[Symbol.dispose]();
+    this.#held.delete(container.id);
     this.release(container.record.name, container.id);
   }
 }

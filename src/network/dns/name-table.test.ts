@@ -266,3 +266,12 @@ test("a declared virtual IP answers while no task has the name", () => {
   table.delete("n", "blue");
   assert.equal(view.lookup("web", 4), undefined);
 });
+
+test("a service without a task does not hide a working one on a later network", () => {
+  const table = openNameTable();
+  const view = table.view(() => [net("blue", "blue"), net("green", "green")]);
+  table.declare("blue", "s", { names: ["web"], member: undefined, virtualIp: parseIp("10.0.1.2") });
+  assert.deepEqual(view.lookup("web", 4), ips("10.0.1.2"));
+  table.set("green", "e", task(["green.1"], "10.0.2.9", { virtualIp: parseIp("10.0.2.2") }));
+  assert.deepEqual(view.lookup("web", 4), ips("10.0.2.2"));
+});

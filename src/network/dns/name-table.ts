@@ -154,10 +154,22 @@ class View implements NameView {
     return undefined;
   }
 
-  /** The networks on which the caller's own stack has the name, with or without a task. If there are none, all of them. */
+  /**
+   * The networks on which the caller's own stack has the name, with or without a task. If there are none, all of them,
+   * but those last on which only services without a task have it.
+   */
   #preferOwn(networks: ReturnType<Networks>, name: string): ReturnType<Networks> {
-    const own = networks.filter(({ id, stack }) => this.#table.get(id)?.lookup(name, stack)?.isOwn);
-    return own.length > 0 ? own : networks;
+    if (networks.length < 2) return networks;
+    const {
+      own,
+      others = [],
+      last = [],
+    } = Object.groupBy(networks, ({ id, stack }) => {
+      const answer = this.#table.get(id)?.lookup(name, stack);
+      if (answer?.isOwn) return "own";
+      return answer?.isOnlyDeclared ? "last" : "others";
+    });
+    return own ?? [...others, ...last];
   }
 
   /**

@@ -11,12 +11,15 @@ interface Given {
   readonly addresses: readonly IpAddress[] | undefined;
   /** Whether the name only counts if no other endpoint has it. */
   readonly isFallback: boolean;
+  /** Set if no endpoint is behind the name. */
+  readonly isDeclared?: true;
 }
 
 /** The meaning of a name for the callers of one stack. */
 interface Answer {
   /** Whether a member of that stack has the name. */
   readonly isOwn: boolean;
+  readonly isOnlyDeclared: boolean;
   readonly ownerIds: ReadonlySet<string>;
   /** Undefined if the name does not resolve. */
   readonly addresses: Readonly<Record<IpFamily, readonly IpAddress[]>> | undefined;
@@ -60,7 +63,12 @@ class Entry {
     const hidesOthers = own.some(({ member }) => member?.service?.toLowerCase() === service);
     const ownerIds = new Set((hidesOthers ? own : all).map(({ ownerId }) => ownerId));
     const resolving = all.filter(({ ownerId, addresses }) => ownerIds.has(ownerId) && addresses !== undefined);
-    return { isOwn: own.length > 0, ownerIds, addresses: resolving.length === 0 ? undefined : addressesOf(resolving) };
+    return {
+      isOwn: own.length > 0,
+      isOnlyDeclared: all.every(({ isDeclared }) => isDeclared),
+      ownerIds,
+      addresses: resolving.length === 0 ? undefined : addressesOf(resolving),
+    };
   }
 }
 
@@ -99,7 +107,7 @@ export class NetworkNames {
 
   declare(serviceId: string, { names, member, virtualIp }: DeclaredService): void {
     this.delete(serviceId);
-    const reserved: Given = { ownerId: serviceId, member, addresses: undefined, isFallback: true };
+    const reserved: Given = { ownerId: serviceId, member, addresses: undefined, isFallback: true, isDeclared: true };
     for (const name of names) {
       this.#add(serviceId, name, { ...reserved, addresses: virtualIp && [virtualIp] });
       this.#add(serviceId, `tasks.${name}`, reserved);

@@ -74,6 +74,14 @@ test("a name leads to the right service", { timeout: 900_000 }, async (t) => {
         const pages = await lab.ok(1, "exec", project, "sh", "-c", "for i in $(seq 20); do wget -qO- http://db; done");
         assert.deepEqual(new Set(pages.split("\n")), new Set([project]));
       }
+      const options = ["--name=app", "--network=shared", "--dns=127.0.0.1", "--label=com.docker.compose.project=one"];
+      await lab.ok(1, "run", "-d", "--stop-signal=KILL", ...options, "toolbox", "sleep", "1d");
+      await lab.ok(1, "stop", "one");
+      assert.match(await get("db", "app"), /bad address/);
+      await restart(lab, 1);
+      assert.match(await get("db", "app"), /bad address/);
+      await lab.ok(1, "rm", "one");
+      assert.equal(await get("db", "app"), "two");
     });
   });
 });
