@@ -9,7 +9,7 @@ import type { Random } from "../../base/random.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import { formerManagers } from "../../swarm/state/former-managers.ts";
 import type { Draft, ObjectChange } from "../../swarm/state/objects.ts";
-import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
+import { isShuttingDown, unknownFailure } from "../../swarm/state/shutting-down.ts";
 import { nodeNameOf } from "../../swarm/volumes/locations.ts";
 import {
   type AssignmentsMessage,
@@ -57,7 +57,6 @@ const maxRemoved = 32;
 
 // compat: Docker's messages for nodes that are down.
 const heartbeatFailure = "heartbeat failure";
-const unknownFailure = `heartbeat failure for node in "unknown" state`;
 
 const cutOff = "most nodes stopped responding at once; the manager may be cut off, and waits before it replaces tasks";
 

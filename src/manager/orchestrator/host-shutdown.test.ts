@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { endedWithHost } from "../../problems/mod.ts";
-import { TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import { unknownFailure } from "../../swarm/state/shutting-down.ts";
+import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { hasMovingTasks } from "./host-shutdown.ts";
 import { isRunning } from "./slots.ts";
 import type { ServiceWorld } from "./testing.ts";
@@ -74,5 +75,36 @@ for (const [name, wanted, waiting] of [
     await announce(world, "n3", false);
     await world.settle();
     assert.equal(world.running(id)[0]?.nodeId, "n3");
+  });
+}
+
+test("replicas with a copy of their volume on each node run to the end", async () => {
+  const { world, deploy } = await openSwarm();
+  const id = await deploy({ replicas: 3 });
+  await announce(world, "n3");
+  await world.settle();
+  assert.deepEqual(
+    world
+      .running(id)
+      .map(({ nodeId }) => nodeId)
+      .sort(),
+    nodes,
+  );
+});
+
+for (const cause of ["a reboot", "a power cut"]) {
+  test(`after ${cause}, a task waits two minutes for its unlabelled volume, also under a new leader`, async () => {
+    const { world, deployOnN3 } = await openSwarm();
+    const id = await deployOnN3({});
+    const isElsewhere = () => world.running(id).some(({ nodeId }) => nodeId !== "n3");
+    if (cause === "a reboot") await shutDown(world, "n3");
+    const down = { state: NodeStatus_State.DOWN, message: cause === "a reboot" ? "" : unknownFailure };
+    await world.changeNode("n3", (node) => ({ ...node, status: node.status && { ...node.status, ...down } }));
+    await world.run(60_000);
+    await world.restartManager();
+    await world.run(55_000);
+    assert.ok(!isElsewhere(), world.show(id));
+    await world.run(15_000);
+    assert.ok(isElsewhere(), world.show(id));
   });
 }

@@ -16,6 +16,7 @@ import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, TaskStatusSchema, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { awaitReportsForNew } from "../volumes/awaited-reports.ts";
 import { adoptAnonymousVolumes, followTasks } from "../volumes/task-history.ts";
+import { BootingNodes } from "./booting-nodes.ts";
 import { Filters } from "./filters.ts";
 import { genericResourcesFor } from "./generic-resources.ts";
 import { NodeLoads } from "./node-loads.ts";
@@ -45,6 +46,7 @@ const maxTasksPerRound = 500;
 export class Scheduler implements Disposable {
   readonly #options: SchedulerOptions;
   readonly #loads: NodeLoads;
+  readonly #booting: BootingNodes;
   readonly #rounds: ReconcileLoop;
   /** All tasks that wait for a node. */
   readonly #pending = new Set<string>();
@@ -56,6 +58,10 @@ export class Scheduler implements Disposable {
     this.#options = options;
     this.#loads = new NodeLoads(() => options.clock.now(), options.objects);
     this.#rounds = new ReconcileLoop(() => this.#round(), { ...options, name: "scheduler" });
+    this.#booting = new BootingNodes(options.clock, () => {
+      for (const id of this.#pending) this.#dirty.add(id);
+      this.#rounds.trigger();
+    });
   }
 
   /** Checks everything once, then at changes. */
@@ -69,6 +75,7 @@ export class Scheduler implements Disposable {
 
   [Symbol.dispose](): void {
     this.#listening?.[Symbol.dispose]();
+    this.#booting[Symbol.dispose]();
     this.#rounds[Symbol.dispose]();
   }
 
@@ -110,6 +117,7 @@ export class Scheduler implements Disposable {
   }
 
   #recordNode(id: string, node: Node | undefined): void {
+    this.#booting.set(id, node);
     isolate(this.#options.log, { kind: "node", id }, () => this.#loads.setNode(id, node));
   }
 
@@ -157,7 +165,7 @@ export class Scheduler implements Disposable {
     const replaced = mayStartFirst(draft.get("service", first.serviceId))
       ? replacedTasks(draft.tasksOf("service", first.serviceId))
       : [];
-    const all = [...this.#loads.all()];
+    const all = Array.from(this.#loads.all(), (load) => this.#booting.asExpected(load));
     if (!group.some((task) => volumeUsesOf(draft, task).length > 0)) {
       this.#placeAmong(draft, { group, replaced, loads: all, reason: undefined }, tried);
       return;
