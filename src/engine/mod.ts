@@ -94,7 +94,7 @@ export {
   selectPlatform,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
-export { lostExit } from "./lifecycle/exit.ts";
+export { killedExitCode, lostExit } from "./lifecycle/exit.ts";
 export { withLinkNames } from "./lifecycle/links.ts";
 export { mergeProcess } from "./lifecycle/merge.ts";
 export { pointOf as mountPointOf, refusePrivateDataRoot } from "./lifecycle/mounts.ts";

@@ -61,7 +61,21 @@ function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number):
   }
   return failures.length > 2
     ? [{ code: "WEFT611", severity: "warning", what: `${name} keeps failing`, ...details }]
-    : [];
+    : ofEarlyExits(service, tasks, nowMs);
+}
+
+/** A server that puts itself into the background exits with 0, and is restarted for ever without a failure. */
+function ofEarlyExits({ id, name }: ServiceFacts, { history }: TasksByService, nowMs: number): Found {
+  const isEarlyExit = ({ task }: PlacedTask) =>
+    task.state === "complete" &&
+    task.desired !== "remove" &&
+    task.sinceMs - task.createdMs < startTimeoutMs &&
+    nowMs - task.sinceMs < 60_000;
+  const exits = Map.groupBy((history.get(id) ?? []).filter(isEarlyExit), (one) => one.name);
+  if (exits.values().every(({ length }) => length < 3)) return [];
+  const evidence = ["Its tasks exit with code 0 within seconds. A server must stay in the foreground"];
+  const command = shell`docker service logs --tail 50 ${name}`;
+  return [{ code: "WEFT611", severity: "warning", what: `${name} keeps exiting`, evidence, command }];
 }
 
 /** When a task should run. */

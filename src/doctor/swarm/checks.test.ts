@@ -65,6 +65,7 @@ const planted: readonly (readonly [code: CauseCode, result: SwarmResult, what: R
   ["WEFT415", node(READY, { "weft.disk": "full" }), /host2 .* gets no new tasks/],
   ["WEFT610", service(...crashes), /web is not running/],
   ["WEFT611", service(TaskState.RUNNING, ...crashes), /web keeps failing/],
+  ["WEFT611", service(TaskState.READY, ...crashes.map(() => TaskState.COMPLETE)), /web keeps exiting/],
   ["WEFT605", volume({ divergedCopies: ["host3"] }), /data on host3 may have writes of service db/],
   ["WEFT620", volume({ state: "displaced" }), /db runs on host1 without .* on host2/],
   ["WEFT621", volume({ state: "waiting" }), /db waits .* on node host2/],

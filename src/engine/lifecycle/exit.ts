@@ -18,6 +18,8 @@ export interface Exit {
 /** The end of a run of which containerd knows nothing, as after a reboot. The exit code is Docker's. */
 export const lostExit: Exit = { exitCode: 255, exitedAt: undefined };
 
+export const killedExitCode = 137;
+
 /** A `wait` that was sent before the start, so that a quick exit is not missed. */
 export type PendingExit = ReturnType<Containerd["tasks"]["wait"]>;
 
@@ -46,7 +48,8 @@ export async function awaitExit(
       return { exitCode: response.exitStatus, exitedAt: response.exitedAt && formatNanoTime(response.exitedAt) };
     } catch (error) {
       if (signal.aborted) return undefined;
-      if (isNotFound(error)) return lostExit;
+      // containerd kills and forgets a container whose shim has died.
+      if (isNotFound(error)) return { exitCode: killedExitCode, exitedAt: undefined };
       if (!isUnavailable(error)) context.log.warn("waiting for a container failed", { container: containerId, error });
       await context.clock.sleep(retryMs, signal).catch(() => {});
       waiting = context.containerd.tasks.wait({ containerId });

@@ -154,6 +154,7 @@ test("waits in READY while it is to be no more than that", async () => {
 
 for (const [name, code, oom, expected] of [
   ["an exit code", 3, false, "task: non-zero exit (3)"],
+  ["an exit after a child's kill", 3, true, "task: non-zero exit (3): one of its processes was killed: out of memory"],
   ["a kill for lack of memory", 137, true, "task: non-zero exit (137): out of memory"],
 ] as const) {
   test(`${name} fails the task`, async () => {

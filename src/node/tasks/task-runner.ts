@@ -6,7 +6,7 @@ import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { readyPortOf } from "../../base/ready-port.ts";
-import { type ContainerRecord, isProbed, lostExit, volumeWarnings } from "../../engine/mod.ts";
+import { type ContainerRecord, isProbed, killedExitCode, lostExit, volumeWarnings } from "../../engine/mod.ts";
 import { endedWithHost, stoppedByUser } from "../../problems/mod.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
 import { unblockedMessage } from "../../swarm/state/tasks.ts";
@@ -354,16 +354,17 @@ export class TaskRunner {
     const state = container?.state;
     const runtime = { ...statusOfContainer(container), exitCode };
     const isOom = state?.kind === "exited" && state.oomKilled;
+    const oomNote = isOom ? "one of its processes was killed: out of memory" : "";
     if (exitCode !== 0) {
       if (this.#isUnhealthy) throw new TaskExit(exitCode, "dockerexec: unhealthy container");
       if (container === undefined || container.stoppedByUser) throw new TaskExit(exitCode, "", stoppedByUser);
       const cause = state?.kind === "exited" ? state.error : "";
-      throw new TaskExit(exitCode, isOom ? "out of memory" : cause);
+      throw new TaskExit(exitCode, isOom && exitCode === killedExitCode ? "out of memory" : oomNote || cause);
     }
     if (this.#isUnhealthy) throw new Error("task: unhealthy container");
     await this.#advance(TaskState.COMPLETE, "finished", {
       ...runtime,
-      err: isOom ? "one of its processes was killed: out of memory" : "",
+      err: oomNote,
     });
   }
 

@@ -82,8 +82,7 @@ describe("a shim that waits for the next container", { skip, timeout: 300_000 },
 
     const exited = world.containers.wait(id, "not-running", never);
     process.kill(shimOf(id), "SIGKILL");
-    // The code is 255 if containerd learnt nothing of how the container ended.
-    assert.ok([137, 255].includes(await exited));
+    assert.equal(await exited, 137);
     assert.ok(!existsSync(`/proc/${running.pid}/cwd`));
   });
 });
