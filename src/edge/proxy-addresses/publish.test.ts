@@ -31,3 +31,7 @@ test("an address that comes and goes causes no call, and holds up no other", asy
 test("the last addresses stay while none works, and the first that works replaces them at once", async () => {
   assert.deepEqual(await callsFor((at) => `${at < 50 ? "ab" : ""}${at >= 200 ? "c" : ""}`), ["10 ab", "200 c"]);
 });
+
+test("a new leader keeps an address that it misses once", async () => {
+  assert.deepEqual(await callsFor((at) => (at === 10 ? "a" : "ab")), ["10 ab"]);
+});

@@ -20,10 +20,13 @@ export async function publishChanges({ observe, publish, clock }: PublishOptions
   let published: ReadonlySet<string> = new Set();
   /** Since when each address has worked without being published, or the reverse. */
   let changedAt = new Map<string, number>();
-  // Nodes need this time to connect to a new leader.
-  await clock.sleep(removeAfterMs, signal);
+  // Nodes need some time to connect to a new leader, and may miss one call.
+  await clock.sleep(intervalMs, signal);
+  let early = await observe();
+  await clock.sleep(intervalMs, signal);
   for (; ; await clock.sleep(intervalMs, signal)) {
-    const working = new Set(await observe());
+    const working = new Set([...early, ...(await observe())]);
+    early = [];
     const now = clock.now();
     changedAt = new Map([...working.symmetricDifference(published)].map((one) => [one, changedAt.get(one) ?? now]));
     const due = [...changedAt].filter(([one, at]) => now - at >= (working.has(one) ? addAfterMs : removeAfterMs));
