@@ -6,12 +6,16 @@ import { warn } from "./output.ts";
 
 /** The part of `GET /info` that says which swarm a host manages. */
 export interface ManagerInfo {
-  readonly Swarm?: { readonly ControlAvailable: boolean; readonly Cluster?: { readonly ID: string } };
+  readonly Swarm?: {
+    readonly ControlAvailable: boolean;
+    readonly Error?: string;
+    readonly Cluster?: { readonly ID: string };
+  };
 }
 
 /**
- * The context's own host if it is a manager, or else the first other manager of its swarm that responds. If there is
- * none, an own host that responds is used all the same, so that it can be examined or restored.
+ * The context's own host if it manages the swarm and has a leader, or else the first other such manager. If there is
+ * none, a host that responds is used all the same, so that it can be examined or restored.
  */
 export async function chooseManager(
   own: Endpoint,
@@ -26,20 +30,31 @@ export async function chooseManager(
       return undefined;
     });
   const ownInfo = await infoOf(own);
-  if (ownInfo?.Swarm?.ControlAvailable === true) return own;
+  const reason = ownInfo === undefined ? "does not respond" : problemOf(ownInfo, swarm);
+  if (reason === undefined) return own;
+  let leaderless: Endpoint | undefined;
   for (const address of swarm.managers) {
     const other = endpointAt({ address, source: `a manager of the context "${swarm.context}"`, swarm });
     const info = other.name === own.name ? undefined : await infoOf(other);
     if (info === undefined) continue;
-    if (info.Swarm?.Cluster?.ID !== swarm.id) {
-      problems.push(`${other.name} does not manage this swarm now`);
+    const problem = problemOf(info, swarm);
+    if (problem !== undefined) {
+      if (info.Swarm?.Cluster?.ID === swarm.id) leaderless ??= other;
+      problems.push(`${other.name} ${problem}`);
       continue;
     }
-    const reason = ownInfo === undefined ? "does not respond" : "is not a manager now";
     const command = shell`docker context update ${swarm.context} --docker ${`host=${address}`}`;
     warn(visible(`${own.name} ${reason}, so Weft uses ${other.name}. To make docker follow, run: ${command}`));
     return other;
   }
-  if (ownInfo !== undefined) return own;
-  throw new EngineError("unavailable", problems.join("\n"));
+  const fallback = ownInfo === undefined ? leaderless : own;
+  if (fallback === undefined) throw new EngineError("unavailable", problems.join("\n"));
+  warn(visible(`${own.name} ${reason}, and no other manager of the context has a leader. Weft uses ${fallback.name}`));
+  return fallback;
+}
+
+function problemOf({ Swarm }: ManagerInfo, { id }: KnownSwarm): string | undefined {
+  if (Swarm?.Cluster?.ID !== id) return "does not manage this swarm now";
+  // compat: Docker's API and earlier releases say this in no other way.
+  return Swarm.Error?.includes("does not have a leader") ? "has no leader" : undefined;
 }
