@@ -11,7 +11,9 @@ import { codeBlocksOf } from "./manual.ts";
 import { bootLaptop, bootServer, daemonsOf, installClient, listNodes } from "./ssh-hosts.ts";
 import { architecture } from "./weft-package.ts";
 
-const [session = "", composeFile = ""] = codeBlocksOf("README.md");
+const blocks = codeBlocksOf("README.md");
+const session = blocks.find((code) => code.includes("$ weft setup")) ?? "";
+const composeFile = blocks.find((code) => code.startsWith("services:")) ?? "";
 /** Each command, with a pattern for its output. A line "…" stands for any lines. */
 const [install, setup, deploy] = session
   .replaceAll("amd64", architecture)
