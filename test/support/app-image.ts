@@ -1,5 +1,5 @@
 // Puts the examples' image (Redis, nginx, curl) on every host of a lab.
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { mkdir, rename } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { command, type TestLab } from "./lab.ts";
@@ -12,10 +12,10 @@ export function appArchive(): Promise<string> {
   return imageArchive("weft-examples", "examples/image");
 }
 
-/** Has a script make an image's archive if it does not exist yet, and returns its path. */
+/** Has a script make an image's archive if that is missing or older than the script, and returns its path. */
 export async function imageArchive(name: string, script: string): Promise<string> {
   const archive = `${home}.weft/${name}.tar`;
-  if (!existsSync(archive)) {
+  if (!existsSync(archive) || statSync(archive).mtimeMs < statSync(`${home}${script}`).mtimeMs) {
     await mkdir(`${home}.weft`, { recursive: true });
     const path = `${process.env["PATH"]}:${home}.weft/tools/nginx/usr/sbin`;
     // Two test files may build the image at the same time.
