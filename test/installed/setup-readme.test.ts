@@ -1,14 +1,12 @@
 // Follows the README from a laptop to three bare servers. Only the options for a local ACME server are added.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { startTestAuthority } from "../../src/http-routing/orders/testing.ts";
 import { toolboxArchive } from "../../src/lab/mod.ts";
 import { namespacePath } from "../../src/lab/model.ts";
 import { BootedHosts } from "../support/booted-host.ts";
 import { loadSecurePage } from "../support/browser.ts";
-import { command } from "../support/lab.ts";
 import { codeBlocksOf } from "./manual.ts";
-import { bootLaptop, bootServer, daemonsOf, installClient, listNodes } from "./ssh-hosts.ts";
+import { bootLaptop, bootServer, daemonsOf, installClient, listNodes, startAuthority } from "./ssh-hosts.ts";
 import { architecture } from "./weft-package.ts";
 
 const blocks = codeBlocksOf("README.md");
@@ -35,22 +33,9 @@ test("a new user follows the README", async (t) => {
   ] as const;
   const laptop = await bootLaptop(group, servers);
   const namespace = namespacePath(await laptop.router());
-  const enter = ["nsenter", `--net=${namespace}`];
   await using stack = new AsyncDisposableStack();
-  await command([...enter, "ip", "link", "set", "lo", "up"]);
-  const { directoryUrl } = await startTestAuthority(
-    {
-      directory: laptop.path("/opt"),
-      address: "10.77.0.1",
-      ports: [14000, 15000, 8053, 8055],
-      named: servers[1].address,
-      httpPort: 80,
-      enter,
-      isListening: async (port) => (await command([...enter, "ss", "-Hltn", `sport = :${port}`])).stdout !== "",
-    },
-    stack,
-  );
-  const setupLine = `${setup.line} --ca ${directoryUrl} --ca-root /opt/pebble.crt`;
+  const { options, rootPem } = await startAuthority({ laptop, named: servers[1] }, stack);
+  const setupLine = `${setup.line} ${options}`;
   const url = "https://shop.example.com/";
   const untilEachServes = async () => {
     for (const { address } of servers) {
@@ -92,7 +77,6 @@ test("a new user follows the README", async (t) => {
   });
 
   await t.test("a browser gets the page with the authority's certificate", async () => {
-    const rootPem = await laptop.ok("curl -sf --cacert /opt/pebble.crt https://10.77.0.1:15000/roots/0 | tee root.pem");
     await untilEachServes();
     assert.match(await loadSecurePage(url, { namespace, address: servers[2].address, rootPem }), /<h1>The shop<\/h1>/);
   });

@@ -1,7 +1,10 @@
 // Servers as a provider delivers them, and a laptop that logs in to them with OpenSSH.
 import { appendFileSync, copyFileSync, readFileSync } from "node:fs";
+import { startTestAuthority } from "../../src/http-routing/orders/testing.ts";
+import { namespacePath } from "../../src/lab/model.ts";
 import { buildClient } from "../../tools/package/client/build.ts";
 import type { BootedHost, BootedHosts, Suite } from "../support/booted-host.ts";
+import { command } from "../support/lab.ts";
 import { copyPackages, currentFolder, currentPackage, runWithNpm } from "./weft-package.ts";
 
 /** Answers every query with NXDOMAIN. The doctor reports a host without a name server. */
@@ -41,6 +44,34 @@ export async function bootLaptop(group: BootedHosts, servers: readonly BootedHos
     appendFileSync(laptop.path("/root/.ssh/known_hosts"), `${name} ${read("/etc/ssh/ssh_host_ed25519_key.pub")}\n`);
   }
   return laptop;
+}
+
+export const gatewayAddress = "10.77.0.1";
+
+/**
+ * Starts an ACME server at the hosts' gateway, for which every name leads to the host `named`.
+ * @returns the options for `weft setup`, and the root certificate, which the laptop gets as /root/root.pem.
+ */
+export async function startAuthority(
+  { laptop, named }: Readonly<Record<"laptop" | "named", BootedHost>>,
+  stack: AsyncDisposableStack,
+): Promise<Readonly<Record<"options" | "rootPem", string>>> {
+  const enter = ["nsenter", `--net=${namespacePath(await laptop.router())}`];
+  await command([...enter, "ip", "link", "set", "lo", "up"]);
+  const { directoryUrl } = await startTestAuthority(
+    {
+      directory: laptop.path("/opt"),
+      address: gatewayAddress,
+      ports: [14000, 15000, 8053, 8055],
+      named: named.address,
+      httpPort: 80,
+      enter,
+      isListening: async (port) => (await command([...enter, "ss", "-Hltn", `sport = :${port}`])).stdout !== "",
+    },
+    stack,
+  );
+  await laptop.until(`curl -sf --cacert /opt/pebble.crt -o root.pem https://${gatewayAddress}:15000/roots/0`, "");
+  return { options: `--ca ${directoryUrl} --ca-root /opt/pebble.crt`, rootPem: await laptop.ok("cat root.pem") };
 }
 
 /** Runs the command with this machine's npm, on the laptop's files. */

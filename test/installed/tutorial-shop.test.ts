@@ -1,0 +1,67 @@
+// Follows docs/tutorial-shop.md from a laptop to three bare servers. They have no internet, so Pebble stands in for
+// Let's Encrypt, rclone for S3, and images made of Debian's packages for Docker Hub's.
+import assert from "node:assert/strict";
+import { appendFileSync, readFileSync } from "node:fs";
+import { test } from "node:test";
+import { parse } from "yaml";
+import { shell } from "../../src/base/foreign-text.ts";
+import { home } from "../../src/base/installation.ts";
+import { namespacePath } from "../../src/lab/model.ts";
+import { checkOut, loadBaseImages } from "../shop/checkout.ts";
+import { openStorage, withoutS3 } from "../support/backup-storage.ts";
+import { BootedHosts } from "../support/booted-host.ts";
+import { followTutorial, readTutorial } from "../support/tutorial.ts";
+import { codeBlocksOf } from "./manual.ts";
+import { bootLaptop, bootServer, gatewayAddress, installClient, startAuthority } from "./ssh-hosts.ts";
+
+const page = "docs/tutorial-shop.md";
+
+test("the tutorial quotes the shop's Compose file", () => {
+  const { services } = parse(readFileSync(`${home}/examples/shop/compose.yaml`, "utf8"));
+  const excerpt = codeBlocksOf(page).find((code) => code.includes("depends_on")) ?? assert.fail("no excerpt");
+  assert.partialDeepStrictEqual(services, parse(excerpt));
+});
+
+test("a new user follows the tutorial of the shop", { skip: withoutS3 }, async (t) => {
+  await using group = await BootedHosts.open("tutorial");
+  const a = await bootServer(group, { name: "a", suite: "bookworm" });
+  const b = await bootServer(group, { name: "b", suite: "trixie" });
+  const c = await bootServer(group, { name: "c", suite: "bookworm" });
+  const laptop = await bootLaptop(group, [a, b, c]);
+  await laptop.apt("install --no-install-recommends openssl");
+  await using stack = new AsyncDisposableStack();
+  const authority = await startAuthority({ laptop, named: b }, stack);
+  await using storage = await openStorage("s3", {
+    namespace: namespacePath(await laptop.router()),
+    address: gatewayAddress,
+  });
+  await checkOut(laptop.path("/root/examples/shop"));
+  laptop.write("/root/.curlrc", "silent\nshow-error\nmax-time 20\ncacert /root/root.pem\n");
+  appendFileSync(laptop.path("/etc/hosts"), [a, b, c].map(({ address }) => `${address} shop.example.com\n`).join(""));
+
+  // The laptop has no npm.
+  const [npmInstall = ""] = /^npm install .*/m.exec(readTutorial(page)) ?? [];
+  await installClient(laptop, npmInstall);
+  const text = readTutorial(page, {
+    [npmInstall]: "",
+    "--email me@example.com": `--email me@example.com ${authority.options} <<<y`,
+    "AWS_ACCESS_KEY_ID=YOUR_KEY AWS_SECRET_ACCESS_KEY=YOUR_SECRET": storage.variables.join(" "),
+    "s3:https://s3.example.com/backups/shop": storage.location,
+  });
+  const dockerOnManager = (...words: readonly string[]) =>
+    a.ok(`docker ${words.map((word) => (word.endsWith(".tar") ? a.copyIn(word) : shell`${word}`)).join(" ")}`);
+  const deleteServer = async () => {
+    await c.destroy();
+    await laptop.ok(`sed -i '/^${c.address} shop/d' /etc/hosts`);
+  };
+
+  await followTutorial(t, text, {
+    run: (script) => laptop.run(script),
+    stateFile: "/root/.shell",
+    mayRepeat: /^(curl https|docker node ls)/,
+    after: new Map([
+      ["Set up the servers", () => loadBaseImages(dockerOnManager)],
+      ["Lose a server", deleteServer],
+    ]),
+  });
+});
