@@ -103,6 +103,7 @@ export const ownMachines: readonly string[] = [
 /** Files that need Chromium. */
 export const inBrowser: readonly string[] = [
   "installed/setup-readme",
+  "integration/cli/site",
   "integration/ui/dashboard",
   "integration/ui/dashboard-of-a-swarm",
   "integration/ui/dashboard-of-edges",
@@ -125,6 +126,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/reboots": ["daemon", "edge/proxy-addresses", "manager/dispatcher", "node/agent"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/setup-readme": ["setup", "cli", "deploy"],
+  "installed/tutorial-shop": ["setup", "cli", "deploy", "swarm-backup"],
   "installed/setup-formats": ["setup"],
   "installed/setup-public-hosts": ["setup"],
   "installed/setup-upgrade": ["setup"],
@@ -168,6 +170,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "kernel/nftables/older-nft": ["network", "edge", "underlay"],
   "kernel/user-namespace": ["network", "engine/runtime-spec"],
   lab: ["cli"],
+  "lab/tutorial-network": ["doctor/path", "underlay", "flows"],
   manager: ["node/agent", "swarm"],
   "manager/dispatcher": ["gossip"],
   "manager/quorum": ["node", "store/etcd"],

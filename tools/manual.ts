@@ -11,6 +11,7 @@ import { helpText } from "../src/daemon/help.ts";
 import { openApiFile } from "./api/openapi.ts";
 import { apiPage } from "./api/reference-page.ts";
 import { dataPlanePage } from "./data-plane-page.ts";
+import { anchorOf } from "./site/anchor.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 const generated = Object.entries({
@@ -77,12 +78,7 @@ function brokenLinks(path: string): readonly string[] {
 /** The anchors of a page, which GitHub makes from its headings. */
 function anchorsIn(path: string): readonly string[] {
   const headings = readFileSync(path, "utf8").matchAll(/^#+ (.+)$/gm);
-  return [...headings].map(([, text = ""]) =>
-    text
-      .toLowerCase()
-      .replace(/[^\p{L}\p{N} _-]/gu, "")
-      .replaceAll(" ", "-"),
-  );
+  return [...headings].map(([, text = ""]) => anchorOf(text));
 }
 
 if (import.meta.main) for (const [page, make] of generated) writeFileSync(join(home, page), make());

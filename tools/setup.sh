@@ -404,6 +404,10 @@ setup_mutation() {
   install_locked tools/mutation/libraries mutation
 }
 
+setup_site() {
+  install_locked tools/site/libraries site
+}
+
 # install_locked DIRECTORY NAME: installs the npm packages of a directory's lockfile into .weft/tools/NAME.
 install_locked() {
   locked=$home/.weft/tools/$2

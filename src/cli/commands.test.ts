@@ -130,7 +130,7 @@ test("harmless extra options, which release 0.2.0 accepted, only get a warning",
 test("an installed weft lists all commands but those that need the sources", () => {
   const help = overview("package");
   for (const { name } of commands)
-    assert.equal(help.includes(`\n  ${name}  `), !/^(test|bench|package)\b/.test(name), name);
+    assert.equal(help.includes(`\n  ${name}  `), !/^(test|bench|site|package)\b/.test(name), name);
 });
 
 test("every command that lists something has --json", () => {

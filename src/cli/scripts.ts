@@ -127,6 +127,17 @@ export const scriptCommands: readonly Command[] = [
     },
   },
   {
+    name: "site",
+    summary: "Build the manual as a web site with search, in .weft/site",
+    options: {
+      base: { value: "PATH", about: "the path at which the site will be served (default /)" },
+      serve: { about: "then serve it on 127.0.0.1 until Ctrl-C" },
+    },
+    example: "weft site --serve",
+    run: (given) =>
+      runScript("tools/site/build.ts", [...flagsOf(given, "base"), ...(given.has("serve") ? ["--serve"] : [])]),
+  },
+  {
     name: "package",
     summary: "Build a deb, an RPM and a tarball for amd64 and arm64, their install script, and archives for npm",
     takes: [{ name: "DIRECTORY", about: "where to write them (default dist)", isOptional: true }],

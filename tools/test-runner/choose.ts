@@ -236,6 +236,7 @@ function needsOf(parts: readonly Part[]): readonly string[] {
     ...(isFirst ? [] : ["all_tests"]),
     ...(hasHosts ? ["installed_tests", "installed_apps"] : []),
     ...(hasPages ? ["browser"] : []),
+    ...(files.includes(pathOf("integration/cli/site")) ? ["site"] : []),
     ...(isMachine ? ["full_kernel"] : []),
   ];
 }
