@@ -1,8 +1,10 @@
+import { existsSync } from "node:fs";
 import { glob, mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { cgroupParentOf, processesInCgroups, removeUnusedCgroups } from "../base/cgroup.ts";
 import { EngineError, runAll } from "../base/errors.ts";
-import { launcher } from "../base/installation.ts";
+import { shell } from "../base/foreign-text.ts";
+import { cacheDirectory, launcher } from "../base/installation.ts";
 import { silentLog } from "../base/log.ts";
 import { weftdIn } from "../base/weftd-process.ts";
 import {
@@ -181,5 +183,8 @@ export async function labEnv(lab: Lab, chosen: number | undefined): Promise<read
   if (chosen !== undefined && host === undefined) {
     throw new EngineError("not-found", `no host ${chosen} in this lab: found ${hosts.map((h) => h.number).join(", ")}`);
   }
-  return environmentLines(lab, hosts, host);
+  // On a machine without the docker command, ./weft has unpacked one here.
+  const dockerDirectory = `${cacheDirectory}/tools/docker-cli/usr/bin`;
+  const path = existsSync(dockerDirectory) ? [shell`export PATH="$PATH":${dockerDirectory}`] : [];
+  return [...environmentLines(lab, hosts, host), ...path];
 }
