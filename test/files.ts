@@ -105,6 +105,7 @@ export const inBrowser: readonly string[] = [
   "installed/setup-readme",
   "integration/cli/site",
   "integration/ui/dashboard",
+  "integration/ui/dashboard-of-a-project",
   "integration/ui/dashboard-of-a-swarm",
   "integration/ui/dashboard-of-edges",
 ];

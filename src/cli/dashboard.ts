@@ -2,6 +2,8 @@ import { EngineError } from "../base/errors.ts";
 import { type Daemon, openDashboard, readPage } from "../ui/mod.ts";
 import type { Command } from "./command.ts";
 import { callDaemon, jsonLines, sendToDaemon } from "./daemon.ts";
+import { loadDeploy } from "./deploy-project.ts";
+import { dockerApi } from "./docker-api.ts";
 import { printLine } from "./output.ts";
 import { readSecret } from "./secret-file.ts";
 
@@ -16,6 +18,7 @@ export const dashboardCommand: Command = {
 It connects to DOCKER_HOST, or to the local weftd. On a manager it shows the whole swarm.`,
   options: {
     listen: { value: "ADDRESS:PORT", about: `the address to listen on (default 127.0.0.1:${usualPort})` },
+    logs: { about: "also show the last output of failed tasks, which may contain secrets" },
     tlscert: {
       value: "FILE",
       about: "the TLS certificate; required except on a loopback address",
@@ -24,7 +27,7 @@ It connects to DOCKER_HOST, or to the local weftd. On a manager it shows the who
     tlskey: { value: "FILE", about: "the TLS private key", requires: ["tlscert"] },
   },
   example: "weft dashboard",
-  run: async ({ value }, signal) => {
+  run: async ({ has, value }, signal) => {
     const where = parseListen(value("listen"));
     const tls = await readTls(value("tlscert"), value("tlskey"));
     if (tls === undefined && !loopback.test(where.host)) {
@@ -36,7 +39,14 @@ It connects to DOCKER_HOST, or to the local weftd. On a manager it shows the who
     // If the daemon does not answer, the user should see it here and not only on the page.
     await callDaemon("/info", process.env, signal);
     const files = await readPage();
-    await using dashboard = await openDashboard({ ...where, tls, files, daemon });
+    await using dashboard = await openDashboard({
+      ...where,
+      tls,
+      files,
+      daemon,
+      readReleases,
+      readOutput: has("logs") ? readOutput : undefined,
+    });
     printLine(`The dashboard is open at\n\n  ${dashboard.url}\n`);
     if (loopback.test(where.host)) {
       printLine(
@@ -53,6 +63,17 @@ const daemon: Daemon = {
   get: (path, signal) => callDaemon(path, process.env, signal),
   lines: async (path, signal) => jsonLines(await sendToDaemon({ path }, process.env, signal)),
 };
+
+async function readReleases(stack: string, signal: AbortSignal) {
+  const { listReleases, summarizeReleases } = await loadDeploy();
+  return summarizeReleases(await listReleases(dockerApi(signal), stack));
+}
+
+async function readOutput(taskId: string, signal: AbortSignal) {
+  const { lastLogLines } = await loadDeploy();
+  const api = dockerApi(signal);
+  return await lastLogLines(api, await api.call("GET", `/tasks/${taskId}`));
+}
 
 /**
  * Parses the address to listen on.

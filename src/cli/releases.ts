@@ -15,13 +15,7 @@ const releasesCommand: Command = {
   run: async (given, signal) => {
     const deploy = await loadDeploy();
     const stack = await stackNameOf(given, signal);
-    const all = await deploy.listReleases(dockerApi(signal), stack);
-    const current = all.findLast(({ isDeployed }) => isDeployed);
-    const releases = all.toReversed().map((release) => {
-      const { number, createdAt, isDeployed, origin } = release;
-      const state = release === current ? "current" : isDeployed ? "earlier" : "incomplete";
-      return { number, state, createdAt, ...origin };
-    });
+    const releases = deploy.summarizeReleases(await deploy.listReleases(dockerApi(signal), stack));
     const rows = releases.map(({ number, state, createdAt, by, commit, note }) =>
       [String(number), state, `${createdAt.slice(0, 19)}Z`, by, commit || "-", note].map(visible),
     );

@@ -10,6 +10,7 @@ export { checkFoldersArrived, checkReleasedFolders, sendFolders, translateForSwa
 export { listAddresses } from "./observe/addresses.ts";
 export { type DockerApi, orRefusal } from "./observe/docker-api.ts";
 export { observeSwarm, type SwarmState } from "./observe/observe.ts";
+export { lastLogLines } from "./observe/task-log.ts";
 export { checkOneOff, selectForOneOff } from "./one-off/one-off.ts";
 export { awaitOneOff, awaitServices, createOneOff, hasEnded, holdOneOff } from "./one-off/run-one-off.ts";
 export { type ChangedValue, withChangedValues } from "./plan/changed-values.ts";
@@ -30,6 +31,7 @@ export {
   type Origin,
   releaseContentOf,
   stackOfRelease,
+  summarizeReleases,
   withRollbackObjection,
 } from "./releases/releases.ts";
 export { adviseOnFailedJob, selectForRollback } from "./releases/rollback-jobs.ts";

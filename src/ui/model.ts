@@ -114,6 +114,27 @@ export interface ContainerView extends ContainerFacts {
   readonly networks: readonly Attachment[];
 }
 
+/** A line of `weft releases`. */
+export interface ReleaseView {
+  readonly number: number;
+  readonly state: "current" | "earlier" | "incomplete";
+  readonly createdAt: string;
+  readonly by: string;
+  readonly commit: string;
+  readonly note: string;
+}
+
+/** The data at `/releases/STACK` and `/output/TASK`. */
+export interface Details {
+  readonly releases: readonly ReleaseView[];
+  readonly output: readonly string[];
+}
+
+/** The page shows an error in the place of the value. */
+export type DetailReply<K extends keyof Details> =
+  | { readonly value: Details[K]; readonly error?: never }
+  | { readonly value?: never; readonly error: string };
+
 /** How long the traffic page shows a refusal. */
 export const refusalsMs = 3_600_000;
 

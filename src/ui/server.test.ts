@@ -3,16 +3,18 @@ import { request } from "node:http";
 import { test } from "node:test";
 import { withHeldConnections } from "../base/testing-connections.ts";
 import { sendEndless } from "../base/testing-endless.ts";
-import { FakeDaemon } from "./fake.ts";
+import { FakeDaemon, taskOf } from "./fake.ts";
 import { readPage } from "./page-files.ts";
-import { openDashboard } from "./server.ts";
+import { type DashboardOptions, openDashboard } from "./server.ts";
 
 const files = await readPage();
 
-async function open() {
+async function open(readOutput?: DashboardOptions["readOutput"]) {
   const daemon = new FakeDaemon();
   const dashboard = await openDashboard({
     daemon,
+    readReleases: async () => [],
+    readOutput,
     files,
     host: "127.0.0.1",
     port: 0,
@@ -41,6 +43,22 @@ test("without the key of this run nobody learns anything of the swarm", async ()
   const inAddress = await fetch(`${origin}/live?key=${key}`, { headers: { cookie: `key=${key}` } });
   assert.equal(inAddress.status, 401, "a page of another origin could send these");
   assert.deepEqual(daemon.asked, []);
+});
+
+test("output needs the key, the operator's consent, and a task that has failed", async () => {
+  for (const readOutput of [undefined, async () => ["secret", "x".repeat(5000)]]) {
+    const { daemon, dashboard, origin, key } = await open(readOutput);
+    await using _closed = dashboard;
+    daemon.answers["/tasks/t1"] = taskOf("t1", 1);
+    daemon.answers["/tasks/t2"] = taskOf("t2", 2, { Status: { State: "failed" } });
+    const get = async (path: string) =>
+      (await fetch(origin + path, { headers: { authorization: `Bearer ${key}` } })).json();
+    for (const path of ["/output/t2", "/releases/shop"]) assert.equal((await fetch(origin + path)).status, 401);
+    assert.deepEqual(await get("/output/t2%2f..%2f..%2fswarm"), { message: "page not found" });
+    assert.deepEqual(daemon.asked, []);
+    assert.deepEqual(Object.keys(await get("/output/t1")), ["error"]);
+    assert.deepEqual((await get("/output/t2")).value, readOutput && ["secret", `${"x".repeat(2000)}…`]);
+  }
 });
 
 test("it only reads, and has nothing but its page and the stream", async () => {

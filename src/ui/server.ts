@@ -10,12 +10,12 @@ import type { AddressInfo } from "node:net";
 import { discardBody } from "../base/discard.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { PendingConnections } from "../base/pending-connections.ts";
+import { type DetailRequest, type DetailSources, parseDetailPath, readDetail } from "./details.ts";
 import { type Daemon, follow } from "./follow.ts";
 import type { Message } from "./model.ts";
 import type { PageFile } from "./page-files.ts";
 
-export interface DashboardOptions {
-  readonly daemon: Daemon;
+export interface DashboardOptions extends DetailSources {
   /** The files of the page, by path. */
   readonly files: ReadonlyMap<string, PageFile>;
   readonly host: string;
@@ -34,6 +34,7 @@ export interface Dashboard extends AsyncDisposable {
 
 /** The number of pages that may be open at the same time. Each has its own connections to the daemon. */
 const maximumPages = 32;
+const maximumDetailReads = 2 * maximumPages;
 const quietMs = 10_000;
 /** The limit for a request's body. No request that is answered has one. */
 const maxBodyBytes = 1024 * 1024;
@@ -62,8 +63,20 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
   const key = randomBytes(24).toString("base64url");
   const stop = new AbortController();
   let pages = 0;
+  let detailReads = 0;
   const pendingConnections = new PendingConnections();
 
+  const sendDetail = async (detail: DetailRequest, response: ServerResponse) => {
+    if (detailReads >= maximumDetailReads) return refuse(response, 503, "too many requests wait for the daemon");
+    const gone = new AbortController();
+    response.once("close", () => gone.abort(new Error("the page was closed")));
+    detailReads += 1;
+    const reply = await readDetail(options, detail, gone.signal);
+    detailReads -= 1;
+    response
+      .writeHead(200, { "Content-Type": "application/json", "Cache-Control": "no-store" })
+      .end(JSON.stringify(reply));
+  };
   const answer = (request: IncomingMessage, response: ServerResponse) => {
     discardBody(request, maxBodyBytes);
     for (const [name, value] of Object.entries(headers)) response.setHeader(name, value);
@@ -73,9 +86,12 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
     }
     const path = (request.url ?? "/").replace(/\?.*$/, "");
     const file = files.get(path);
+    const detail = parseDetailPath(path);
     if (file !== undefined) sendFile(request, response, file);
-    else if (path !== "/live") refuse(response, 404, "page not found");
+    else if (path !== "/live" && detail === undefined) refuse(response, 404, "page not found");
     else if (!holdsKey(request, key)) refuse(response, 401, "the key is missing, or belongs to an earlier dashboard");
+    else if (detail !== undefined)
+      void sendDetail(detail, response); // never rejects
     else if (pages >= maximumPages) refuse(response, 503, `${maximumPages} pages are open: close one`);
     else {
       pages += 1;

@@ -43,11 +43,18 @@ export function openBrowser(): Promise<Browser> {
 }
 
 /** Starts `weft dashboard` as users do, for the daemon at `socketPath`. */
-export async function startDashboard(socketPath: string): Promise<AsyncDisposable & { readonly url: string }> {
-  const child = spawn(process.execPath, [`${home}src/cli/main.ts`, "dashboard", "--listen", "127.0.0.1:0"], {
-    env: { ...process.env, DOCKER_HOST: `unix://${socketPath}` },
-    stdio: ["ignore", "pipe", "inherit"],
-  });
+export async function startDashboard(
+  socketPath: string,
+  ...options: readonly string[]
+): Promise<AsyncDisposable & { readonly url: string }> {
+  const child = spawn(
+    process.execPath,
+    [`${home}src/cli/main.ts`, "dashboard", "--listen", "127.0.0.1:0", ...options],
+    {
+      env: { ...process.env, DOCKER_HOST: `unix://${socketPath}` },
+      stdio: ["ignore", "pipe", "inherit"],
+    },
+  );
   const ended = new Promise<void>((resolve) => child.once("close", () => resolve()));
   const stop = async () => {
     child.kill("SIGINT");

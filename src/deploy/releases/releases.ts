@@ -66,6 +66,16 @@ export function releasesIn(configs: readonly StoredFile[], stack: string): reado
     .sort((a, b) => a.number - b.number);
 }
 
+/** The newest comes first. The contents are left out, because they have the services' variables. */
+export function summarizeReleases(releases: readonly Release[]) {
+  const current = releases.findLast(({ isDeployed }) => isDeployed);
+  return releases.toReversed().map((release) => {
+    const { number, createdAt, isDeployed, origin } = release;
+    const state = release === current ? "current" : isDeployed ? "earlier" : "incomplete";
+    return { number, state, createdAt, ...origin } as const;
+  });
+}
+
 /** The spec of the config that stores a release. */
 export function encodeRelease(
   content: ReleaseContent,

@@ -1,26 +1,13 @@
 import { h, render } from "preact";
 import { App } from "./app.tsx";
+import { takeKey } from "./key.ts";
 import { type Link, listen } from "./live.ts";
 import { parseRoute } from "./route.ts";
 import { applyMessage, emptyState, indexOf } from "./state.ts";
 import { noTraffic, stepMs, TrafficHistory } from "./traffic.ts";
 
-const storedKey = "weft-key";
 /** How often the page is drawn even if nothing happens, so that "5 min" becomes "6 min". */
 const clockMs = 5000;
-
-/**
- * Takes the key from the link. It is then removed from the address bar and the browser's history, and other tabs find
- * it in the storage of this origin.
- */
-function takeKey(): string {
-  const given = /^#key=([\w-]+)$/.exec(location.hash)?.[1];
-  if (given !== undefined) {
-    localStorage.setItem(storedKey, given);
-    history.replaceState(null, "", "#/");
-  }
-  return localStorage.getItem(storedKey) ?? "";
-}
 
 const key = takeKey();
 let world = emptyState;

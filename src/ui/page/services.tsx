@@ -4,6 +4,7 @@ import { countTasks } from "../../problems/mod.ts";
 import type { ServiceView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
 import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./components.tsx";
+import { LastOutput, Releases } from "./details.tsx";
 import { duration } from "./format.ts";
 import { lastBackupOf } from "./last-backup.ts";
 import { linkTo } from "./route.ts";
@@ -110,6 +111,7 @@ export function Service({
   const { tone, text } = stateOf(service, index);
   const current = index.current.get(service.id) ?? [];
   const earlier = (index.history.get(service.id) ?? []).filter((one) => !current.includes(one)).slice(0, 20);
+  const failed = index.history.get(service.id)?.find(({ task }) => task.state === "failed");
   const volumes = index.world.volumes.filter((volume) => volume.service === service.name);
   const addresses = service.networks.flatMap(({ network, address }) => {
     const known = index.world.networks.get(network);
@@ -152,6 +154,7 @@ export function Service({
       />
       <h2>Tasks</h2>
       {current.length === 0 ? <Empty>None are running.</Empty> : <Tasks all={current} nowMs={nowMs} />}
+      {failed && <LastOutput failed={failed} nowMs={nowMs} />}
       {earlier.length > 0 && (
         <>
           <h2>Earlier</h2>
@@ -164,6 +167,7 @@ export function Service({
           <Volumes all={volumes} nowMs={nowMs} />
         </>
       )}
+      {service.stack !== "" && <Releases stack={service.stack} nowMs={nowMs} />}
       <h2>Commands</h2>
       <div class="commands">
         <Command text={shell`docker service logs --follow --tail 50 ${service.name}`} />
