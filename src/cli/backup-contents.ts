@@ -67,7 +67,7 @@ export function formatTaken(
     ? "Only the swarm's unlock key opens it (docker swarm unlock-key). Keep that key somewhere else."
     : isSealed
       ? "Only the passphrase opens it. Keep the passphrase somewhere else."
-      : "It contains this host's keys and its containers' environments unencrypted. Keep it as safe as the host, or use --passphrase-file.";
+      : "It contains this host's keys and its containers' environments unencrypted. Keep it as safe as the host, or use --password-file.";
   return [
     formatContents(contents),
     `Written: ${file === "-" ? "standard output" : file}${bytes === undefined ? "" : `, ${humanSize(bytes)}`}`,

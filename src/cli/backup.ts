@@ -10,21 +10,23 @@ import { EngineError, messageOf } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import { changedWarning, formatContents, formatTaken } from "./backup-contents.ts";
+import { swarmBackupCommands } from "./backups.ts";
 import type { Command, ParsedArguments } from "./command.ts";
-import { restartOf } from "./daemon.ts";
+import { confirm } from "./confirm.ts";
+import { restartOf, restartTimeoutMs } from "./daemon.ts";
 import type { OptionValue } from "./option-values.ts";
-import { print } from "./output.ts";
+import { print, warn } from "./output.ts";
 import { readPassword } from "./secret-file.ts";
+import { isWatched } from "./status-line.ts";
 import { callWeft, noTimeout, openWeft } from "./weft-api.ts";
 
 const passphrase = {
-  "passphrase-file": {
-    value: "PATH",
+  "password-file": {
+    alias: "passphrase-file",
+    value: "FILE",
     about: "a file whose first line is the passphrase; to read a locked manager's backup, use its unlock key",
   },
 } as const;
-/** How long weftd may take to restart. A host with many containers can need this long. */
-export const restartTimeoutMs = 120_000;
 const pauseLimit: OptionValue = {
   expected: "a duration from 1ms to 1h, such as 30s",
   fits: (text) => {
@@ -40,7 +42,8 @@ export const backupCommands: readonly Command[] = [
     name: "backup",
     summary: "Back up this host's swarm, containers, networks and images to a file, without downtime",
     details: `${asks} Volume data is included only with --volumes. Databases also need --consistent.
-If autolock is on, the backup is encrypted with the unlock key. Otherwise it contains the host's keys unencrypted: use --passphrase-file, or store it securely.`,
+If autolock is on, the backup is encrypted with the unlock key. Otherwise it contains the host's keys unencrypted: use --password-file, or store it securely.
+For the regular backups of a whole swarm, see 'weft backups'.`,
     takes: [
       { name: "FILE", about: "the file to write; - for standard output" },
       { name: "VOLUME", about: "only these volumes", requires: ["volumes"], isOptional: true, isRepeated: true },
@@ -99,11 +102,21 @@ If autolock is on, the backup is encrypted with the unlock key. Otherwise it con
   },
 ];
 
+/** `weft backup status` is one letter from `weft backups status`. Scripts may mean the file, so they are only warned. */
+async function checkFileName(file: string, signal: AbortSignal): Promise<void> {
+  if (!swarmBackupCommands.some(({ name }) => name === `backups ${file}`)) return;
+  warn(
+    `this writes the host's state and keys to the file ./${file}; for the swarm's backups, run: weft backups ${file}`,
+  );
+  if (isWatched() && process.stdin.isTTY) await confirm("Write the file?", signal, `to write it, name it ./${file}`);
+}
+
 async function backup(
   { words: [file = "", ...names], has, value }: ParsedArguments,
   signal: AbortSignal,
 ): Promise<void> {
-  const key = await readPassword(value("passphrase-file"), "passphrase");
+  await checkFileName(file, signal);
+  const key = await readPassword(value("password-file"), "passphrase");
   const maxPauseMs = parseGoDuration(value("max-pause") ?? "");
   const body = {
     volumes: has("volumes") ? (names.length > 0 ? names : ("all" as const)) : [],
@@ -223,7 +236,7 @@ function nextSteps({ swarm }: BackupContents): string {
 }
 
 async function uploadOf({ words: [file = ""], value }: ParsedArguments) {
-  const key = await readPassword(value("passphrase-file"), "passphrase");
+  const key = await readPassword(value("password-file"), "passphrase");
   const upload = file === "-" ? process.stdin : await opened(file);
   const headers = {
     ...(key && { "weft-backup-key": Buffer.from(key.text).toString("base64") }),

@@ -5,9 +5,9 @@ import type { ParsedArguments } from "./command.ts";
 import { readPassword, readSecret } from "./secret-file.ts";
 
 export const repositoryOptions = {
-  "password-file": { value: "PATH", about: "a file whose first line is the repository's password" },
-  "ssh-key": { value: "PATH", about: "for SFTP: a private key without a passphrase" },
-  "known-hosts": { value: "PATH", about: "for SFTP: a file with the server's key (default ~/.ssh/known_hosts)" },
+  "password-file": { value: "FILE", about: "a file whose first line is the repository's password" },
+  "ssh-key": { value: "FILE", about: "for SFTP: a private key without a passphrase" },
+  "known-hosts": { value: "FILE", about: "for SFTP: a file with the server's key (default ~/.ssh/known_hosts)" },
 } as const;
 
 export const repositoryHelp = `REPOSITORY is s3:https://HOST/BUCKET/PATH, sftp:USER@HOST:/PATH or rest:https://HOST/PATH.

@@ -1,15 +1,14 @@
 import { randomBytes } from "node:crypto";
 import type { InputOf } from "../api/mod.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
-import { parseGoDuration } from "../base/go-values.ts";
 import { ageOf } from "../base/human-duration.ts";
 import { humanSize } from "../base/human-size.ts";
 import { describeData, isUnsaved } from "../problems/mod.ts";
-import { restartTimeoutMs } from "./backup.ts";
 import { type RepositoryBody, repositoryHelp, repositoryOptions, withRepository } from "./backups-repository.ts";
 import { areBackupsWell, formatBackups, formatSettings, formatUnsaved, resumeAdvice } from "./backups-status.ts";
 import type { Command, Option, ParsedArguments } from "./command.ts";
-import { restartOf } from "./daemon.ts";
+import { restartOf, restartTimeoutMs } from "./daemon.ts";
+import { parseAge } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
 import { callWeft, noTimeout, openWeft } from "./weft-api.ts";
 
@@ -38,7 +37,7 @@ ${onManager}`,
       every: {
         value: "DURATION",
         about: "the time between backups (at first 1h)",
-        takes: { expected: "a duration such as 15m or 24h", fits: (text) => parseGoDuration(text) !== undefined },
+        takes: { expected: "a duration such as 15m or 24h", fits: (text) => parseAge(text) !== undefined },
       },
       keep: {
         value: "DAYS",
@@ -195,7 +194,7 @@ async function enableAt(
     }
   }
   const keepDays = value("keep") === undefined ? undefined : Number(value("keep"));
-  const body = { repository, intervalMs: parseGoDuration(value("every") ?? ""), keepDays };
+  const body = { repository, intervalMs: parseAge(value("every") ?? ""), keepDays };
   const backups = await callWeft("POST /weft/backups/enable", { body, timeoutMs: noTimeout }, signal);
   printLine(formatSettings(backups));
   if (backups.mode !== "on") return 0;
@@ -307,7 +306,7 @@ async function follow<Name extends ProgressRoute>(
 
 /** A time without a zone is refused, because the hosts' zone and the user's may differ. */
 function timeOf(text = ""): string | undefined {
-  const ageMs = parseGoDuration(text);
+  const ageMs = parseAge(text);
   const [, day] = /^(\d{4}-\d\d-\d\d)[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/.exec(text) ?? [];
   // Date takes the 30th of February for a day in March.
   const isDay = day !== undefined && new Date(day).toJSON()?.startsWith(day) === true;

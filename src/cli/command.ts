@@ -51,6 +51,8 @@ export interface Option extends Relations {
   readonly about: string;
   readonly isRequired?: boolean;
   readonly short?: string;
+  /** Another long name, which an earlier release had. */
+  readonly alias?: string;
   /** The value's name in the help text; undefined for a flag. */
   readonly value?: string;
   /** Describes the values that are accepted. If it is missing, any text is. */
@@ -85,7 +87,12 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
   const { own, rest } = splitArguments(command, args);
   let parsed: ReturnType<typeof parseArgs<ParseArgsConfig>>;
   try {
-    parsed = parseArgs({ args: [...own], options: optionTypes(command), allowPositionals: true, tokens: true });
+    parsed = parseArgs({
+      args: resolveAliases(command, own),
+      options: optionTypes(command),
+      allowPositionals: true,
+      tokens: true,
+    });
   } catch (error) {
     throw new UsageError(command, optionProblem(messageOf(error), Object.keys(options)));
   }
@@ -113,6 +120,17 @@ export function parseArguments(command: Command, args: readonly string[], onWarn
 /** Quotes a word of the command line for an error. A URL is left out, because it may be a secret. Pure. */
 export function quotedWord(word: string): string {
   return word.includes("://") ? "(a URL)" : `"${word}"`;
+}
+
+function resolveAliases(command: Command, args: readonly string[]): string[] {
+  const { tokens } = parseArgs({ args: [...args], options: optionTypes(command), strict: false, tokens: true });
+  const resolved = [...args];
+  for (const token of tokens) {
+    if (token.kind !== "option") continue;
+    const [name] = Object.entries(command.options ?? {}).find(([, { alias }]) => alias === token.name) ?? [];
+    if (name !== undefined) resolved[token.index] = token.inlineValue ? `--${name}=${token.value}` : `--${name}`;
+  }
+  return resolved;
 }
 
 function optionTypes({ options = {} }: Command): ParseArgsConfig["options"] {
@@ -182,12 +200,13 @@ function spell(name: string): string {
 }
 
 /** The help text of an option or argument, with the rules for combining it. */
-function describe({ about, isRequired, requires = [], excludes = [] }: Option): string {
+function describe({ about, alias, isRequired, requires = [], excludes = [] }: Option): string {
   return [
     about,
     ...(isRequired === true ? ["required"] : []),
     ...(requires.length > 0 ? [`requires ${requires.map(spell).join(" and ")}`] : []),
     ...(excludes.length > 0 ? [`not with ${excludes.map(spell).join(" or ")}`] : []),
+    ...(alias === undefined ? [] : [`also spelled --${alias}`]),
   ].join("; ");
 }
 

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type Command, helpOf, parseArguments, UsageError } from "./command.ts";
-import { commands, findCommand, overview } from "./commands.ts";
+import { commands, findCommand } from "./commands.ts";
+import { fullOverview, overview } from "./overview.ts";
 
 /** Makes as many words as the command needs. */
 const needed = ({ takes = [] }: Command) => takes.filter(({ isOptional }) => isOptional !== true).map(() => "word");
@@ -20,7 +21,7 @@ for (const command of commands) {
       assert.ok(other === command || !help.includes(`${other.summary}\n`), `it tells of ${other.name} too`);
     }
     assert.ok(help.includes(example));
-    assert.ok(overview("checkout").includes(`  ${name} `));
+    assert.ok(fullOverview("checkout").includes(`  ${name} `));
     // The example ends at a redirection. In `eval "$(…)"` only the command inside counts.
     const [, words = ""] = /weft ([^<)]+)/.exec(example) ?? [];
     const found = findCommand(words.trim().split(/\s+/));
@@ -92,9 +93,9 @@ test("options that contradict or need each other are refused before anything run
     parseArguments(command, rest);
   };
   for (const [line, message] of [
-    ["take-over --json", /--json requires --check/],
-    ["take-over --back --json", /--json requires --check/],
-    ["take-over --finish --json", /--json requires --check/],
+    ["take-over --json", /--json requires --dry-run/],
+    ["take-over --back --json", /--json requires --dry-run/],
+    ["take-over --finish --json", /--json requires --dry-run/],
     ["take-over --finish --back", /--back cannot be used with --finish/],
     ["backup file data", /VOLUME requires --volumes/],
     ["dashboard --tlscert file", /--tlscert requires --tlskey/],
@@ -117,7 +118,7 @@ test("harmless extra options, which release 0.2.0 accepted, only get a warning",
     ["backup --list --images file data", "--images is ignored with --list", "VOLUME is ignored with --list"],
     ["doctor --port 80", "--port is ignored without A and B"],
     ["doctor web db --port 80"],
-    ["take-over --check --back --finish", "--back is ignored with --check", "--finish is ignored with --check"],
+    ["take-over --check --back --finish", "--back is ignored with --dry-run", "--finish is ignored with --dry-run"],
     ["http enable --staging --ca production", "--staging is ignored with --ca"],
   ] as const) {
     const { command, rest } = findCommand(line.split(" "));
@@ -128,9 +129,57 @@ test("harmless extra options, which release 0.2.0 accepted, only get a warning",
 });
 
 test("an installed weft lists all commands but those that need the sources", () => {
-  const help = overview("package");
+  const help = fullOverview("package");
   for (const { name } of commands)
     assert.equal(help.includes(`\n  ${name}  `), !/^(test|bench|site|package)\b/.test(name), name);
+});
+
+test("the help has at most 50 lines, begins with deploy, and describes each first word", () => {
+  assert.ok(overview("checkout").trimEnd().split("\n").length <= 50);
+  assert.match(overview("checkout"), /: test, bench, site, package$/m);
+  const wordsOf = (help: string) => [...help.matchAll(/^ {2}([a-z-]+) +\w/gm)].map(([, word]) => word);
+  for (const installation of ["package", "client"] as const) {
+    const words = wordsOf(overview(installation));
+    assert.equal(words[0], "deploy");
+    assert.deepEqual([...words, "help", "version"], [...new Set(wordsOf(fullOverview(installation)))]);
+  }
+});
+
+test("an option has the same letter in every command, unless Docker uses it for another there", () => {
+  const all = commands.flatMap(({ options = {} }) => Object.entries(options));
+  const letters = new Map(all.flatMap(([name, { short }]) => (short === undefined ? [] : [[name, short] as const])));
+  const differing = commands.flatMap(({ name, options = {} }) =>
+    Object.entries(options).flatMap(([option, { short }]) =>
+      short === letters.get(option) ? [] : `${name} --${option}`,
+    ),
+  );
+  assert.deepEqual(differing, ["logs --file"]);
+});
+
+test("the spellings of earlier releases work, and are not replaced in values or arguments", () => {
+  for (const [line, option, ...expected] of [
+    ["take-over --check --json", "dry-run", "true"],
+    ["forward --address ::1 db 80", "listen", "::1", "db", "80"],
+    ["backup --passphrase-file=a=b file", "password-file", "a=b", "file"],
+    ["restore --passphrase-file key -- --passphrase-file", "password-file", "key", "--passphrase-file"],
+    ["restore --password-file=--passphrase-file -", "password-file", "--passphrase-file", "-"],
+  ] as const) {
+    const { command, rest } = findCommand(line.split(" "));
+    const { value, words } = parseArguments(command, rest, assert.fail);
+    assert.deepEqual([value(option), ...words], expected);
+  }
+});
+
+test("ages and intervals may be given in days", () => {
+  for (const line of ["logs --since 2d", "volume restore data --at 2d", "backups enable --every 1d"]) {
+    const { command, rest } = findCommand(line.split(" "));
+    assert.doesNotThrow(() => parseArguments(command, rest), line);
+  }
+});
+
+test("a line that only weft backups could take points there", () => {
+  for (const line of ["enable s3:host/bucket", "status --json", "ls shop_data"])
+    assert.throws(() => findCommand(["backup", ...line.split(" ")]), /run: weft backups (enable|status|ls)$/);
 });
 
 test("every command that lists something has --json", () => {

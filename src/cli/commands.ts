@@ -4,7 +4,7 @@ import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
 import { swarmBackupCommands, volumeRestoreCommand } from "./backups.ts";
 import { bugReportCommand } from "./bugreport.ts";
-import { type Command, columns, quotedWord } from "./command.ts";
+import { type Command, parseArguments, quotedWord } from "./command.ts";
 import { connectCommand } from "./connect.ts";
 import { dashboardCommand } from "./dashboard.ts";
 import { dataCommands } from "./data.ts";
@@ -38,41 +38,50 @@ import { underlayCommands } from "./underlay.ts";
 import { volumeCommands } from "./volume.ts";
 
 interface Section {
+  /** The heading in the short list of `weft help`. */
+  readonly topic: "Applications" | "Network" | "Servers" | "Development";
   readonly title: string;
   readonly commands: readonly Command[];
 }
 
 /** The commands by what an operator wants to do, in the order of `weft help`. */
 export const sections: readonly Section[] = [
-  { title: "Set up servers", commands: [setupCommand, connectCommand] },
-  { title: "Run this host", commands: [...hostCommands, takeOverCommand] },
-  { title: "Back up a swarm", commands: swarmBackupCommands },
-  { title: "Back up a host", commands: backupCommands },
-  { title: "Troubleshoot", commands: [...doctorCommands, dashboardCommand, firewallCommand, bugReportCommand] },
-  { title: "Get notified of problems", commands: notifyCommands },
   {
-    title: "Manage services",
-    commands: [
-      deployCommand,
-      ...releaseCommands,
-      psCommand,
-      logsCommand,
-      execCommand,
-      runCommand,
-      schedulesCommand,
-      drainCommand,
-      rebalanceCommand,
-      ...volumeCommands,
-      volumeRestoreCommand,
-      ...dataCommands,
-      ...registryCommands,
-    ],
+    topic: "Applications",
+    title: "Run a project",
+    commands: [deployCommand, psCommand, logsCommand, execCommand, runCommand, ...releaseCommands, schedulesCommand],
   },
-  { title: "Publish services", commands: [...httpCommands, httpAddressesCommand, ...addressCommands] },
-  { title: "Protect traffic", commands: [...policyCommands, flowsCommand, rotateKeysCommand] },
-  { title: "Connect hosts and laptops", commands: [...underlayCommands, forwardCommand, ...peerCommands] },
-  { title: "Try Weft on one machine", commands: [...demoCommands, ...labCommands] },
-  { title: "Develop Weft", commands: scriptCommands },
+  { topic: "Applications", title: "Find problems", commands: [...doctorCommands, dashboardCommand, ...notifyCommands] },
+  { topic: "Applications", title: "Back up a swarm", commands: swarmBackupCommands },
+  {
+    topic: "Applications",
+    title: "Manage data and credentials",
+    commands: [...volumeCommands, volumeRestoreCommand, ...dataCommands, ...registryCommands],
+  },
+  {
+    topic: "Network",
+    title: "Publish services",
+    commands: [...httpCommands, httpAddressesCommand, ...addressCommands],
+  },
+  {
+    topic: "Network",
+    title: "Protect traffic",
+    commands: [firewallCommand, ...policyCommands, flowsCommand, rotateKeysCommand],
+  },
+  {
+    topic: "Network",
+    title: "Connect hosts and laptops",
+    commands: [...underlayCommands, forwardCommand, ...peerCommands],
+  },
+  {
+    topic: "Servers",
+    title: "Manage servers",
+    commands: [setupCommand, connectCommand, drainCommand, rebalanceCommand, bugReportCommand],
+  },
+  { topic: "Servers", title: "Run this host", commands: [...hostCommands, takeOverCommand] },
+  { topic: "Servers", title: "Back up a host", commands: backupCommands },
+  { topic: "Servers", title: "Try Weft on one machine", commands: [...demoCommands, ...labCommands] },
+  { topic: "Development", title: "Develop Weft", commands: scriptCommands },
 ];
 
 export const commands: readonly Command[] = sections.flatMap((section) => section.commands);
@@ -105,9 +114,9 @@ export function findCommand(args: readonly string[]): Found {
   // Names with two words are searched first, because `demo cluster-store` is another command than `demo`.
   const two = commands.find(({ name }) => name === `${first} ${second}`);
   if (two !== undefined) return { command: two, rest: args.slice(2) };
-  // `weft backup enable` alone writes a file of that name. With a repository it was never valid.
-  if (first === "backup" && /^(enable|recover)$/.test(second) && /^(s3|sftp|rest):/.test(args[2] ?? "")) {
-    throw new Error(`weft backup writes a file; for a repository, run: weft backups ${second}`);
+  // A valid line, such as `weft backup status`, names a file. The command itself warns of that.
+  if (first === "backup" && isCommand(`backups ${second}`) && !accepts(commandOf("backup"), args.slice(1))) {
+    throw new Error(`weft backup writes a file; for the swarm's backups, run: weft backups ${second}`);
   }
   const one = commands.find(({ name }) => name === first);
   if (one !== undefined) return { command: one, rest: args.slice(1) };
@@ -123,6 +132,15 @@ export function findCommand(args: readonly string[]): Found {
   const words = known.join(", ");
   if (second === "" || second.startsWith("-")) throw new Error(`weft ${first}: expected one of: ${words}`);
   throw new Error(`unknown ${first} command ${quotedWord(second)}: ${orMeant(second, known)}expected one of: ${words}`);
+}
+
+function accepts(command: Command, args: readonly string[]): boolean {
+  try {
+    parseArguments(command, args, () => {});
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function orMeant(typed: string, known: readonly string[]): string {
@@ -144,38 +162,4 @@ function commandOf(name: string): Command {
   const found = commands.find((command) => command.name === name);
   if (found === undefined) throw new TypeError(`no command ${name}`);
   return found;
-}
-
-/** The text of `weft help`. Pure. */
-export function overview(installation: Installation): string {
-  const isAvailable = (command: Command) => whyUnavailable(command, installation) === undefined;
-  const shown = sections
-    .map((section) => ({ title: section.title, commands: section.commands.filter(isAvailable) }))
-    .filter((section) => section.commands.length > 0);
-  const builtIn = [
-    { name: "help", summary: "Show this list, or the help of a command" },
-    { name: "version", summary: "Show Weft's version and commit" },
-  ];
-  const list = listSections([...shown, { title: "About Weft", commands: builtIn }]);
-  return `Weft: one network for containers on many Linux hosts, driven by the docker command.\n\n${list}`;
-}
-
-/** The help of a group, such as `weft lab --help`. Pure. */
-export function groupOverview(group: readonly Command[]): string {
-  return listSections([{ title: "Commands", commands: group }]);
-}
-
-function listSections(
-  shown: readonly { title: string; commands: readonly Pick<Command, "name" | "summary">[] }[],
-): string {
-  const width = Math.max(...shown.flatMap((section) => section.commands.map(({ name }) => name.length)));
-  const blocks = shown.map((section) => {
-    return `${section.title}:\n${columns(section.commands.map(({ name, summary }) => [name.padEnd(width), summary]))}`;
-  });
-  return `Usage:  weft COMMAND [OPTIONS] [ARGUMENTS]
-
-${blocks.join("\n\n")}
-
-'weft COMMAND --help' shows the options of a command. The daemon has its own: 'weftd --help'.
-`;
 }

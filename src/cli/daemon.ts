@@ -14,6 +14,8 @@ import { type Endpoint, endpointOf } from "./endpoint.ts";
 import { withSharedLogins } from "./ssh-sharing.ts";
 
 export const responseTimeoutMs = 30_000;
+/** How long weftd may take to restart. A host with many containers can need this long. */
+export const restartTimeoutMs = 120_000;
 const retryMs = 100;
 
 /**

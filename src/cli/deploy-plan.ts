@@ -23,11 +23,15 @@ const time = { expected: "a time such as 90s or 5m", fits: (text: string) => (pa
 export const planOptions = {
   unmount: { value: "SERVICE:PATH", about: "confirm that this path loses its current data", isRepeated: true },
   timeout: {
-    value: "TIME",
+    value: "DURATION",
     about: "how long to wait for healthy services, and again for routes or a rollback (default 10m)",
     takes: time,
   },
-  "lock-timeout": { value: "TIME", about: "how long to wait for another deployment of the stack to end", takes: time },
+  "lock-timeout": {
+    value: "DURATION",
+    about: "how long to wait for another deployment of the stack to end",
+    takes: time,
+  },
   verbose: { about: "print all progress, also at a terminal" },
 } satisfies Command["options"];
 

@@ -1,16 +1,9 @@
 import type { Flow, FlowEnd, FlowsReport, InputOf } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
-import { parseGoDuration } from "../base/go-values.ts";
 import type { Command } from "./command.ts";
-import type { OptionValue } from "./option-values.ts";
+import { type OptionValue, parseAge } from "./option-values.ts";
 import { print, printLine, table, warn } from "./output.ts";
 import { callWeft, openWeft } from "./weft-api.ts";
-
-/** Go's durations, and days. */
-function parseAge(text: string): number | undefined {
-  const days = /^(\d{1,4})d$/.exec(text)?.[1];
-  return days === undefined ? parseGoDuration(text) : Number(days) * 86_400_000;
-}
 
 const age: OptionValue = { expected: "a duration such as 10m, 12h or 2d", fits: (text) => (parseAge(text) ?? 0) > 0 };
 

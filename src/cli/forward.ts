@@ -27,7 +27,8 @@ service's first healthy task.`,
     },
   ],
   options: {
-    address: {
+    listen: {
+      alias: "address",
       value: "IP",
       about: "the local address to listen on (default 127.0.0.1)",
       takes: { expected: "an IP address", fits: (text) => tryParseIp(text) !== undefined },
@@ -36,7 +37,7 @@ service's first healthy task.`,
   example: "weft forward db 5432",
   run: async ({ words: [typed = "", ...words], value }, signal) => {
     const pairs = words.map(parsePortPair);
-    const address = parseIp(value("address") ?? "127.0.0.1");
+    const address = parseIp(value("listen") ?? "127.0.0.1");
     const locate = async ([term = ""]: readonly string[]) => ({
       term,
       target: await callWeft("GET /weft/forward", { query: { target: term } }, signal),

@@ -88,7 +88,11 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
         about: "like --traefik-labels, with Traefik's YAML or TOML file, or a directory of them; can be repeated",
         isRepeated: true,
       },
-      detach: { about: "exit when the options are stored, without waiting for the proxies", excludes: ["dry-run"] },
+      detach: {
+        short: "d",
+        about: "exit when the options are stored, without waiting for the proxies",
+        excludes: ["dry-run"],
+      },
       "dry-run": { about: "show which routes would be served; change nothing" },
       json: { about: "print JSON", requires: ["dry-run"] },
       entrypoint: {

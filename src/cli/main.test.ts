@@ -8,6 +8,8 @@ import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { shell } from "../base/foreign-text.ts";
+import { needsProgram } from "../base/testing-programs.ts";
 
 const program = fileURLToPath(new URL("main.ts", import.meta.url));
 
@@ -23,6 +25,24 @@ test("a command whose reader has gone ends without a word", async () => {
   child.stdout.destroy();
   const [output, [code]] = await Promise.all([text(child.stderr), once(child, "exit")]);
   assert.deepEqual([output, code], ["", 141]);
+});
+
+test("weft backup status asks at a terminal, and only warns a script", needsProgram("script"), async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "weft-cli-"));
+  const socket = join(directory.path, "sock");
+  await using server = createServer((_, response) => response.writeHead(409).end('{"message": "requested"}'));
+  await once(server.listen(socket), "listening");
+  const options = { cwd: directory.path, env: { DOCKER_HOST: `unix://${socket}`, TERM: "xterm" } };
+  const atTerminal = (file: string, answer: string) => {
+    const child = spawn("script", ["-qc", shell`${process.execPath} ${program} backup ${file}`, "/dev/null"], options);
+    child.stdin.write(answer);
+    return text(child.stdout);
+  };
+  assert.match(await atTerminal("status", "\n"), /run: weft backups status.*\[y\/N\].*nothing was changed/s);
+  assert.match(await atTerminal("status", "y\n"), /\[y\/N\].*requested/s);
+  assert.match(await atTerminal("./status", ""), /^weft: .*requested/);
+  const { stderr } = spawn(process.execPath, [program, "backup", "status"], options);
+  assert.match(await text(stderr), /^warning: .*run: weft backups status\n.*requested/);
 });
 
 test("an ignored option gets a warning, and the command does what it would without it", async () => {

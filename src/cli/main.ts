@@ -1,9 +1,10 @@
 import { allowSlowConnections } from "../base/connect-attempts.ts";
 import { messageOf } from "../base/errors.ts";
 import { installation, packageVersion, sourceCommit } from "../base/installation.ts";
-import { helpOf, parseArguments, splitArguments, UsageError, usageOf } from "./command.ts";
-import { findCommand, groupOf, groupOverview, isCommand, overview, whyUnavailable } from "./commands.ts";
+import { type Command, columns, helpOf, parseArguments, splitArguments, UsageError, usageOf } from "./command.ts";
+import { findCommand, groupOf, isCommand, whyUnavailable } from "./commands.ts";
 import { printLine } from "./output.ts";
+import { fullOverview, groupOverview, overview } from "./overview.ts";
 
 async function main(args: readonly string[], signal: AbortSignal): Promise<number> {
   const [first = "help", second] = args;
@@ -17,7 +18,7 @@ async function main(args: readonly string[], signal: AbortSignal): Promise<numbe
   if (isGroup && isHelp(second)) return printHelp([first]);
   const { command, rest } = findCommand(args);
   if (splitArguments(command, rest).own.some(isHelp)) {
-    process.stdout.write(helpOf(command));
+    printCommandHelp(command);
     return 0;
   }
   const reason = whyUnavailable(command, installation);
@@ -31,9 +32,16 @@ function printHelp(words: readonly string[]): number {
   const group = words.length === 1 && !isCommand(first) ? groupOf(first) : [];
   const [only, another] = group;
   if (first === "") process.stdout.write(overview(installation));
+  else if (first === "--all") process.stdout.write(fullOverview(installation));
   else if (another !== undefined) process.stdout.write(groupOverview(group));
-  else process.stdout.write(helpOf(only ?? findCommand(words).command));
+  else printCommandHelp(only ?? findCommand(words).command);
   return 0;
+}
+
+function printCommandHelp(command: Command): void {
+  process.stdout.write(helpOf(command));
+  const below = groupOf(command.name);
+  if (below.length > 0) printLine(`\nCommands:\n${columns(below.map(({ name, summary }) => [name, summary]))}`);
 }
 
 function isHelp(word: string | undefined): boolean {

@@ -1,3 +1,4 @@
+import { parseGoDuration } from "../base/go-values.ts";
 import { tryParseCidr, tryParseIp } from "../base/ip.ts";
 
 /** Describes the values that an option accepts. */
@@ -29,6 +30,12 @@ export const networks = listOf(
 
 export function oneOf(...words: readonly string[]): OptionValue {
   return { expected: words.join(" or "), fits: (text) => words.includes(text) };
+}
+
+/** Go's durations, and days. */
+export function parseAge(text: string): number | undefined {
+  const days = /^(\d{1,4})d$/.exec(text)?.[1];
+  return days === undefined ? parseGoDuration(text) : Number(days) * 86_400_000;
 }
 
 export function isPort(text: string): boolean {

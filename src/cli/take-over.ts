@@ -7,17 +7,21 @@ export const takeOverCommand: Command = {
   name: "take-over",
   summary: "Migrate this host from Docker, including its containers, images, volumes and networks",
   details: `Nothing is copied, and you can roll back. Containers are down while Docker stops and Weft starts.
---check changes nothing, and Docker keeps running.`,
+--dry-run changes nothing, and Docker keeps running.`,
   options: {
-    check: { about: "only report what can and cannot be migrated, and why", overrides: ["back", "finish"] },
-    json: { about: "print JSON", requires: ["check"] },
+    "dry-run": {
+      alias: "check",
+      about: "only report what can and cannot be migrated, and why",
+      overrides: ["back", "finish"],
+    },
+    json: { about: "print JSON", requires: ["dry-run"] },
     leave: { about: "continue even if something cannot be migrated" },
     "accept-exposure": { about: "continue even if a protection is lost, such as the rules in DOCKER-USER" },
-    "unlock-key-file": { value: "PATH", about: "a file containing the unlock key of a locked swarm" },
+    "unlock-key-file": { value: "FILE", about: "a file containing the unlock key of a locked swarm" },
     back: { about: "roll back to Docker, keeping the latest files in containers and volumes", excludes: ["finish"] },
     finish: { about: "make Weft independent of Docker's directories; you cannot roll back afterwards" },
   },
-  example: "weft take-over --check",
+  example: "weft take-over --dry-run",
   run: async (given, signal) => {
     // This module is large, and other commands do not need it.
     const migration = await import("../take-over/mod.ts");
@@ -27,7 +31,7 @@ export const takeOverCommand: Command = {
       acceptsExposure: given.has("accept-exposure"),
       unlockKey: key && new Secret(key.text),
     };
-    if (given.has("check")) {
+    if (given.has("dry-run")) {
       const report = await migration.checkTakeOver(options, signal);
       print(migration.formatReport(report), report, given.has("json"));
       return report.isPossible ? 0 : 1;

@@ -22,7 +22,7 @@ export const underlayCommands: readonly Command[] = [
         takes: { expected: "a port from 1 to 65535, or 0 for none", fits: (text) => text === "0" || isPort(text) },
         about: "a second port, such as 443, for hosts whose firewall blocks other outbound ports (TCP or UDP)",
       },
-      subnet: { value: "SUBNET", about: "a free IPv4 /16 for the hosts' tunnel addresses (default 198.19.0.0/16)" },
+      subnet: { value: "CIDR", about: "a free IPv4 /16 for the hosts' tunnel addresses (default 198.19.0.0/16)" },
       "allow-partial": {
         about: "allow both dockerd nodes and nodes behind NAT, although they cannot reach each other",
       },

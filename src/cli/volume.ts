@@ -39,7 +39,7 @@ ${onManager}`,
     takes: [volume, { name: "NODE", about: "the destination node" }],
     options: {
       service: { value: "NAME", about: "move this service's copy, if several nodes have one" },
-      detach: { about: "do not wait for the move to finish" },
+      detach: { short: "d", about: "do not wait for the move to finish" },
       json: { about: "print JSON" },
     },
     example: "weft volume move shop_data host3",

@@ -77,11 +77,12 @@ async function addBuiltPrograms(root: string, work: string): Promise<void> {
   mkdirSync(completions, { recursive: true });
   for (const { name, section, about } of commands) {
     const program = join(work, "lib", `${name}.mjs`);
-    writeFileSync(join(completions, name), completionOf(name, await run(work, process.execPath, program, "--help")));
+    const help = name === "weft" ? ["--help", "--all"] : ["--help"];
+    writeFileSync(join(completions, name), completionOf(name, await run(work, process.execPath, program, ...help)));
     const pages = join(root, "usr/share/man", `man${section}`);
     mkdirSync(pages, { recursive: true });
     const words = ["--no-info", `--name=${about}`, `--section=${section}`, `--output=${name}.${section}`];
-    await run(pages, "help2man", ...words, `${process.execPath} ${program}`);
+    await run(pages, "help2man", ...words, `--help-option=${help.join(" ")}`, `${process.execPath} ${program}`);
   }
   await run(root, "gzip", "-9nr", "usr/share/man");
 }

@@ -90,7 +90,7 @@ test("the client package", { timeout: 600_000 }, async (t) => {
     });
 
     await t.test("says what to do about a command for hosts, a missing ssh and a missing daemon", async () => {
-      assert.doesNotMatch((await weft(["help"])).stdout, /take-over|lab up/);
+      assert.doesNotMatch((await weft(["help", "--all"])).stdout, /take-over|lab up/);
       assert.match((await weft(["take-over", "--help"])).stdout, /^Usage: {2}weft take-over/);
       const refusals = [
         [["up"], {}, /^weft up works on the Linux host where it runs/],
