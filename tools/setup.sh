@@ -231,6 +231,10 @@ setup_labs() { # COMMAND
   setup_system
   setup_engine
   setup_test_cli
+  [ -n "${WEFT_CONTAINERD-}" ] || return 0
+  unpack_packages "$WEFT_CONTAINERD" "containerd-$WEFT_CONTAINERD" containerd
+  PATH="$home/.weft/tools/containerd-$WEFT_CONTAINERD/usr/bin:$PATH"
+  say "testing with $(containerd --version)"
 }
 
 # Installs what unit tests, the simulation and the first tier (test/files.ts) use. dockerd is never started by its
@@ -319,6 +323,9 @@ setup_test_peers() {
   unpack_packages bookworm etcd-3.4 etcd-server
   unpack_packages trixie etcd-3.5 etcd-server
   unpack_packages sid docker-28 docker.io docker-cli
+  unpack_packages bookworm containerd-1.6 containerd
+  unpack_packages sid containerd-sid containerd
+  install_conda compose-5 docker-compose
   # Debian 11 is the last release with Consul, and with a dockerd that can use it.
   unpack_packages bullseye consul consul
   unpack_packages bullseye docker-20-consul docker.io/bullseye
