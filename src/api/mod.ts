@@ -4,6 +4,7 @@
  */
 
 export { BuildClients } from "./buildkit/mod.ts";
+export { composeImageLabels } from "./compose-labels.ts";
 export type * from "./contract/mod.ts";
 export { EventLog } from "./event-log.ts";
 export { type Listener, socketPathsOf, type TlsFiles } from "./listener.ts";

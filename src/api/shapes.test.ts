@@ -352,6 +352,20 @@ test("images have their manifests for clients that ask, which add up the content
   assert.deepEqual(inspected["Manifests"], [manifest]);
 });
 
+test("Compose gets no manifest of an image that its containers record only by id", async () => {
+  await using api = await openFixture();
+  const inspect = async (client: string) =>
+    (await api.request("GET", "/images/toolbox/json?manifests=1", undefined, { "User-Agent": client })).json<Json>();
+  const create = (Labels: object) => api.request("POST", "/containers/create", { Image: "toolbox", Labels });
+  const image = await inspect("compose/v5.5.1");
+  assert.ok("Manifests" in image);
+  await create({ "com.docker.compose.image-volume-digest": `/data=${image["Id"]}` });
+  assert.ok(!("Manifests" in (await inspect("compose/v5.5.1"))));
+  assert.deepEqual(Object.keys(await inspect("Docker-Client/29.5.2")), Object.keys(image));
+  await create({ "com.docker.compose.image": `sha256:${"4".repeat(64)}` });
+  assert.ok("Manifests" in (await inspect("compose/v5.5.1")));
+});
+
 test("the version is Docker's, three numbers, and Weft's own is among the components", async () => {
   await using api = await openFixture();
   const version = (await api.request("GET", "/version")).json<{ Version: string; Components: readonly Json[] }>();

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { currentVersion, parseContainer } from "../api/mod.ts";
+import { composeImageLabels, currentVersion, parseContainer } from "../api/mod.ts";
 import { zeroTime } from "../base/go-time.ts";
 import { shortId } from "../base/ids.ts";
 import {
@@ -67,16 +67,15 @@ export function convertContainer(
   return containerCodec.upgrade(record, containerCodec.version);
 }
 
-/** Compose makes a container anew if this label is not the id of its service's image. */
-const composeImageLabel = "com.docker.compose.image";
-
 /** Replaces the image ids of Docker's containerd image store by Weft's. Pure. */
 export function withImageIds(container: DockerContainer, ids: ReadonlyMap<string, string>): DockerContainer {
   const { file } = container;
   const labels = textMap.parse(file.Config["Labels"]);
-  const ofCompose = ids.get(labels[composeImageLabel] ?? "");
+  const ofCompose = Object.entries(labels)
+    .filter(([label]) => composeImageLabels.includes(label))
+    .map(([label, value]) => [label, value.replace(/sha256:\w+/g, (digest) => ids.get(digest) ?? digest)]);
   const Config =
-    ofCompose === undefined ? file.Config : { ...file.Config, Labels: { ...labels, [composeImageLabel]: ofCompose } };
+    ofCompose.length === 0 ? file.Config : { ...file.Config, Labels: { ...labels, ...Object.fromEntries(ofCompose) } };
   const Image = ids.get(file.ImageManifest?.digest ?? file.Image) ?? file.Image;
   return { ...container, file: { ...file, Config, Image } };
 }

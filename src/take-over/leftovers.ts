@@ -9,16 +9,21 @@ import { run, stopProcess, unmountBelow } from "../host/mod.ts";
 import { gatewayBridgeName } from "../network/mod.ts";
 import { type DockerNetwork, readContainers } from "./formats/docker-files.ts";
 
+/** The tables of dockerd's nftables backend. They drop packets to bridges by name, and those of overlays by VNI. */
+const dockerTables = ["ip docker-bridges", "ip6 docker-bridges", "ip docker-overlay", "ip6 docker-overlay"];
+
 /**
  * Removes what a stopped dockerd leaves in the kernel and what would be in weftd's way: a mount, its bridges, whose
- * names weftd uses too, and the rules that lead published ports to its containers. Docker's other rules decide nothing
- * for weftd's packets. dockerd makes all of it again when it starts. Idempotent.
+ * names weftd uses too, its nftables tables, and the iptables rules that lead published ports to its containers. Its
+ * other rules decide nothing for weftd's packets. dockerd makes all of it again when it starts. Idempotent.
  */
 export async function removeLeftovers(root: string, networks: readonly DockerNetwork[], log: Log): Promise<void> {
   if (isMountedOnItself(root)) await run(["umount", "--lazy", root]);
   const bridges = [gatewayBridgeName, ...networks.flatMap((network) => bridgeOf(network) ?? [])];
   const names = await listLinks("bridge");
   for (const name of new Set(bridges)) if (names.includes(name)) await run(["ip", "link", "delete", name]);
+  // Adding a table first lets the deletion succeed where there is none.
+  await run(["nft", dockerTables.map((table) => `add table ${table}; delete table ${table}`).join("; ")]);
   for (const program of ["iptables", "ip6tables"]) {
     if (findProgram(program) === undefined) continue;
     // The chain is missing if dockerd used no firewall.

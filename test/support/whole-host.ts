@@ -25,6 +25,12 @@ export const dockerTools: readonly string[] = ["sbin", "bin"].map((name) =>
 export const startDockerd = `setsid dockerd >>/var/log/docker.log 2>&1 </dev/null &
   until docker version >/dev/null 2>&1; do sleep 0.2; kill -0 $! || exit 1; done`;
 
+/** Gives the host the address 198.51.100.1, and a neighbour in the network namespace `client`. */
+export const addClient = `ip netns add client
+  ip link add outside type veth peer name eth0 netns client
+  ip address add 198.51.100.1/24 dev outside; ip link set outside up
+  ip -n client address add 198.51.100.2/24 dev eth0; ip -n client link set eth0 up`;
+
 /** A container's command that waits, and ends when it is asked to. */
 export const waits = "trap exit TERM; sleep 100000 & wait";
 

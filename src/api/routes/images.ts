@@ -4,6 +4,7 @@ import { EngineError } from "../../base/errors.ts";
 import { createdMs, type ImageSummary } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
+import { isKnownToComposeById } from "../compose-labels.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
@@ -84,7 +85,10 @@ function usersOf(image: ImageSummary, modules: ApiModules): readonly string[] {
 /** The manifests, for clients that request them. This exists since 1.47. */
 function manifestsOf(image: ImageSummary, call: Call, modules: ApiModules): Readonly<Record<string, unknown>> {
   const isRequested = call.version >= 47 && call.query.flag("manifests");
-  return isRequested ? { Manifests: imageManifests(image, usersOf(image, modules)) } : {};
+  if (!isRequested) return {};
+  const isCompose = call.headers["user-agent"]?.startsWith("compose/");
+  if (isCompose && isKnownToComposeById(image, modules.containers.list())) return {};
+  return { Manifests: imageManifests(image, usersOf(image, modules)) };
 }
 
 function namesOf(image: ImageSummary): readonly string[] {

@@ -3,12 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toolboxArchive } from "../../../src/lab/mod.ts";
 import { eventually } from "../../support/lab.ts";
-import { dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
+import { addClient, dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
 
-const addClient = `ip netns add client
-  ip link add outside type veth peer name eth0 netns client
-  ip address add 198.51.100.1/24 dev outside; ip link set outside up
-  ip -n client address add 198.51.100.2/24 dev eth0; ip -n client link set eth0 up`;
 const userTable = `table inet user-weft {
   chain forward {
     type filter hook forward priority filter - 20;
