@@ -4,16 +4,18 @@ import type { HostFacts } from "../api/mod.ts";
 import { packageVersion, sourceCommit } from "../base/installation.ts";
 import { getOwn } from "../base/records.ts";
 import type { Runtime } from "../doctor/mod.ts";
-import { cgroupFacts, hasAppArmor } from "../engine/mod.ts";
+import { type ContainerdProcess, cgroupFacts, hasAppArmor } from "../engine/mod.ts";
 
 /** Collects the facts about this machine for `docker version` and `docker info`. */
 export async function gatherHostFacts(options: {
   readonly id: string;
   readonly containerdAddress: string;
+  readonly own: Pick<ContainerdProcess, "build"> | undefined;
   readonly runtimes: () => Promise<readonly Runtime[]>;
 }): Promise<HostFacts> {
   const [system, runtimes, weftVersion] = await Promise.all([operatingSystem(), options.runtimes(), packageVersion()]);
-  const containerd = runtimes.find(({ name }) => name === "containerd");
+  // Our own containerd can be upgraded while weftd runs.
+  const containerd = () => options.own?.build ?? runtimes.find(({ name }) => name === "containerd");
   return {
     id: options.id,
     hostname: hostname(),
@@ -29,8 +31,12 @@ export async function gatherHostFacts(options: {
     memoryBytes: totalmem(),
     cgroupVersion: `${cgroupFacts().version}`,
     hasAppArmor: hasAppArmor(),
-    containerdVersion: containerd?.version ?? "",
-    containerdCommit: containerd?.source ?? "",
+    get containerdVersion() {
+      return containerd()?.version ?? "";
+    },
+    get containerdCommit() {
+      return containerd()?.source ?? "";
+    },
     containerdAddress: options.containerdAddress,
     snapshotter: "overlayfs",
     storageStatus: [["driver-type", "io.containerd.snapshotter.v1"]],

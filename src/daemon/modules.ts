@@ -62,7 +62,7 @@ export interface OpenedModules extends AsyncDisposable {
   readonly policy: PolicyControl;
   /** The unix sockets of the API. */
   readonly socketFiles: SocketFiles;
-  readonly runtime: Pick<Runtime, "containerdAddress" | "runtimes">;
+  readonly runtime: Pick<Runtime, "containerdAddress" | "own" | "runtimes">;
 }
 
 /**

@@ -45,7 +45,7 @@ export class Links implements AsyncDisposable {
   static async open(options: LinksOptions, signal: AbortSignal): Promise<Links> {
     const places = { root: containerdRoot, state: join(hostPaths.execRoot, "containerd") };
     const started = await startContainerd({ ...places, log: options.log, clock: systemClock }, signal);
-    const client = openContainerd({ socketPath: started.socketPath, namespace: "moby" });
+    const client = openContainerd({ socketPath: started.socketPath, namespace: "moby", supervisor: started });
     return new Links(options, client, async () => {
       await client[Symbol.asyncDispose]();
       // weftd uses a containerd that runs. But one that systemd's weftd needs belongs into that unit.

@@ -1,7 +1,9 @@
 // Libraries and programs of the host are upgraded and removed while containers run.
 import assert from "node:assert/strict";
+import { cpSync } from "node:fs";
 import { test } from "node:test";
 import { BootedHosts } from "../support/booted-host.ts";
+import { containerdVersion, newestContainerd, whileContainersStart } from "../support/containerd-upgrade.ts";
 import { currentPackage, importToolbox, install } from "./weft-package.ts";
 
 const weftdPid = "systemctl show -P MainPID weftd";
@@ -57,14 +59,32 @@ test("maintenance of the host stops no container", async (t) => {
     assert.notEqual(await host.ok(weftdPid), pid);
   });
 
-  await t.test("an upgraded containerd is reported, and weft restart starts it", async () => {
+  await t.test("apt upgrades containerd while containers start, and no start fails", async () => {
+    // The files of Debian's newest package, without its dependencies on that suite.
+    cpSync(`${newestContainerd}/usr`, host.path("/opt/newest/usr"), { recursive: true, verbatimSymlinks: true });
+    const control = "Package: containerd\nVersion: 99\nArchitecture: all\nMaintainer: Weft\nDescription: for a test\n";
+    host.write("/opt/newest/DEBIAN/control", control);
+    await host.ok("dpkg-deb -Znone --build /opt/newest");
+    assert.match(await host.ok(containerdVersion), /^1\.7/);
+    const pid = await host.ok(weftdPid);
+    const upgrade = async () => {
+      await host.ok("NEEDRESTART_SUSPEND=1 apt-get -y install /opt/newest.deb");
+      await host.until(containerdVersion, /^[2-9]/);
+    };
+    const { runs, failures } = await whileContainersStart((script) => host.ok(script), upgrade);
+    t.diagnostic(`${runs} containers ran`);
+    assert.deepEqual(failures, []);
+    assert.equal(await host.ok(weftdPid), pid);
+  });
+
+  await t.test("the old containerd stays while the installed one is missing or broken", async () => {
     const pid = await host.ok(containerdPid);
-    await host.ok(replace("/usr/bin/containerd"));
-    assert.match(await doctor(), /containerd was upgraded.*WEFT330/);
-    await host.until("journalctl -u weftd", /containerd's program was replaced/);
-    await host.ok("mv /usr/bin/containerd /opt; weft restart");
-    assert.equal(await host.ok(containerdPid), pid, "the old one stays while there is no other");
+    await host.ok("cp -a /usr/bin/containerd /opt; rm /usr/bin/containerd; weft restart");
     assert.match(await doctor(), /containerd is not installed.*WEFT331/);
+    await host.ok("cp /bin/false /usr/bin/containerd");
+    assert.match(await doctor(), /containerd was upgraded.*WEFT330/);
+    await host.until("journalctl -u weftd", /the installed programs do not run/);
+    assert.equal(await host.ok(containerdPid), pid);
     await host.ok("mv /opt/containerd /usr/bin; weft restart; docker run --rm toolbox true");
     assert.notEqual(await host.ok(containerdPid), pid);
     assert.doesNotMatch(await doctor(), /WEFT33[01]/);

@@ -128,7 +128,9 @@ export async function openEngineWorld(): Promise<EngineWorld> {
       never,
     );
     stack.defer(() => process.stop());
-    const containerd = stack.use(openContainerd({ socketPath: process.socketPath, namespace: "weft" }));
+    const containerd = stack.use(
+      openContainerd({ socketPath: process.socketPath, namespace: "weft", supervisor: process }),
+    );
     const image = await makeImage(root, containerd);
     const store = stack.use(await openSqliteStore({ path: join(root, "store.db"), log: silentLog }, never));
     const networks = new BareNetworks();

@@ -38,7 +38,9 @@ export async function openImagesWorld(options: Partial<ImagesDeps> = {}, data?: 
       never,
     );
     stack.defer(() => process.stop());
-    const containerd = stack.use(openContainerd({ socketPath: process.socketPath, namespace: "weft" }));
+    const containerd = stack.use(
+      openContainerd({ socketPath: process.socketPath, namespace: "weft", supervisor: process }),
+    );
     const deps = {
       containerd,
       clock: systemClock,

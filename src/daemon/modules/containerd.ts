@@ -14,6 +14,8 @@ import type { ModulesOptions } from "./context.ts";
 export interface Runtime extends AsyncDisposable {
   readonly client: Containerd;
   readonly containerdAddress: string;
+  /** Undefined with an outside containerd. */
+  readonly own: ContainerdProcess | undefined;
   readonly runtimes: ReturnType<typeof runtimesOf>;
 }
 
@@ -47,7 +49,7 @@ export async function openRuntime(
     own = started;
     address = started.socketPath;
   }
-  const client = stack.use(openContainerd({ socketPath: address, namespace: containerdNamespace }));
+  const client = stack.use(openContainerd({ socketPath: address, namespace: containerdNamespace, supervisor: own }));
   try {
     await client.version.version({}, { signal });
   } catch (cause) {
@@ -55,7 +57,7 @@ export async function openRuntime(
   }
   const owned = stack.move();
   const runtimes = runtimesOf(client, () => own?.pid);
-  return { client, containerdAddress: address, runtimes, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return { client, containerdAddress: address, own, runtimes, [Symbol.asyncDispose]: () => owned.disposeAsync() };
 }
 
 /** Only the engine on Docker's socket may use Docker's namespace in the host's containerd. */

@@ -23,7 +23,8 @@ export const programCheck: HostCheck = {
       cause("WEFT330", "warning", {
         what: `${basename(path)} was upgraded, but the old version still runs`,
         evidence: [`process ${pid} was started before ${path} was replaced`],
-        remedy: advise`${run`weft restart`}; containers keep running`,
+        remedy:
+          "weftd restarts it within a minute, and containers keep running; if it does not, its log says why and what to do",
       }),
     ),
   ],

@@ -1,4 +1,5 @@
 import { connect as connectSocket } from "node:net";
+import { dirname, join } from "node:path";
 import type { DescMethod } from "@bufbuild/protobuf";
 import { type Client, Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { createGrpcTransport } from "@connectrpc/connect-node";
@@ -16,6 +17,8 @@ import { Namespaces } from "../../wire/gen/github.com/containerd/containerd/api/
 import { Snapshots } from "../../wire/gen/github.com/containerd/containerd/api/services/snapshots/v1/snapshots_pb.ts";
 import { Tasks } from "../../wire/gen/github.com/containerd/containerd/api/services/tasks/v1/tasks_pb.ts";
 import { Version } from "../../wire/gen/github.com/containerd/containerd/api/services/version/v1/version_pb.ts";
+import type { CallGate } from "./call-gate.ts";
+import { waitAtShim } from "./shim-wait.ts";
 import { ContentWrite } from "./content-write.ts";
 import { callError, directUnary } from "./grpc.ts";
 
@@ -35,6 +38,8 @@ export interface Containerd extends AsyncDisposable {
   readonly version: Client<typeof Version>;
   /** Called with the container's id before each call about its task. */
   readonly taskCalls: Hub<string>;
+  /** Called when weftd restarts containerd, with the end of that attempt. */
+  readonly restarts: Hub<Promise<void>>;
   /** Begins a write into the content store. */
   openWrite(signal: AbortSignal): Promise<ContentWrite>;
   /** The directory of one of containerd's plugins; undefined if it has none here, like a snapshotter behind a socket. */
@@ -46,43 +51,81 @@ export interface Containerd extends AsyncDisposable {
 export interface ContainerdOptions {
   readonly socketPath: string;
   readonly namespace: string;
+  /** Undefined for a containerd that somebody else runs. */
+  readonly supervisor?: Supervision | undefined;
+}
+
+/** The supervisor of a containerd process, as its clients use it. */
+export interface Supervision {
+  readonly gate: CallGate;
+  readonly restarts: Containerd["restarts"];
+  /** Has shims started in the ordinary way from now on, because that of this container could not be used. */
+  stopSpareShims(containerId: string, reason: string): void;
 }
 
 /**
- * Connects at first use, and again after a restart of containerd. Calls that were in progress then fail with
- * `Unavailable`.
+ * Connects at first use, and again after a restart of containerd. If that was not planned, calls that were in progress
+ * fail with `Unavailable`.
  */
 export function openContainerd(options: ContainerdOptions): Containerd {
-  const session = new Http2Sessions(
-    // createConnection decides where to connect, so the authority does not matter.
-    "http://containerd",
-    {},
-    {
-      createConnection: () => connectSocket(options.socketPath),
-      settings: { initialWindowSize: 4 << 20 },
-      // In megabytes. Above it Node refuses responses, and the content that waits in many parallel writes counts.
-      maxSessionMemory: 1024,
-    },
-  );
-  return clientsOver(session, options.namespace, { leaseId: undefined, taskCalls: new Hub(), roots: new Map() });
+  const closed = new AbortController();
+  const session = new GatedSessions(options);
+  return clientsOver({ ...options, session, closed, taskCalls: new Hub(), roots: new Map() }, undefined);
 }
 
-function clientsOver(
-  session: Http2Sessions,
-  namespace: string,
-  {
-    leaseId,
-    taskCalls,
-    roots,
-  }: {
-    readonly leaseId: string | undefined;
-    readonly taskCalls: Hub<string>;
-    readonly roots: Map<string, string | undefined>;
-  },
-): Containerd {
+/** The state that the clients of all leases share. */
+interface Connection extends ContainerdOptions {
+  readonly session: Http2Sessions;
+  readonly closed: AbortController;
+  readonly taskCalls: Hub<string>;
+  readonly roots: Map<string, string | undefined>;
+}
+
+function pathOf({ parent, name }: DescMethod): string {
+  return `/${parent.typeName}/${name}`;
+}
+
+/** A restart does not wait for these calls, which may never end. They are made again. */
+const endlessCalls = [Tasks.method.wait, Events.method.subscribe].map(pathOf);
+
+class GatedSessions extends Http2Sessions {
+  readonly #gate: CallGate | undefined;
+
+  constructor({ socketPath, supervisor }: ContainerdOptions) {
+    super(
+      // createConnection decides where to connect, so the authority does not matter.
+      "http://containerd",
+      {},
+      {
+        createConnection: () => connectSocket(socketPath),
+        settings: { initialWindowSize: 4 << 20 },
+        // In megabytes. Above it Node refuses responses, and the content that waits in many parallel writes counts.
+        maxSessionMemory: 1024,
+      },
+    );
+    this.#gate = supervisor?.gate;
+  }
+
+  override async request(...request: Parameters<Http2Sessions["request"]>) {
+    const [, path] = request;
+    const call = await this.#gate?.enter();
+    const end = () => call?.[Symbol.dispose]();
+    try {
+      const stream = await super.request(...request);
+      if (endlessCalls.includes(path)) end();
+      return stream.once("close", end);
+    } catch (error) {
+      end();
+      throw error;
+    }
+  }
+}
+
+function clientsOver(connection: Connection, leaseId: string | undefined): Containerd {
+  const { session, namespace, taskCalls, roots } = connection;
   const metadata = { "containerd-namespace": namespace, ...(leaseId !== undefined && { "containerd-lease": leaseId }) };
   const headers = { ...metadata, "content-type": "application/grpc", te: "trailers" };
-  const open = ({ parent, name }: DescMethod) => session.request("POST", `/${parent.typeName}/${name}`, headers, {});
+  const open = (method: DescMethod) => session.request("POST", pathOf(method), headers, {});
   const library = createGrpcTransport({ baseUrl: "http://containerd", sessionManager: session });
   const direct = directUnary(open);
   const transport: Transport = {
@@ -104,9 +147,10 @@ function clientsOver(
     leases: createClient(Leases, transport),
     namespaces: createClient(Namespaces, transport),
     snapshots: createClient(Snapshots, transport),
-    tasks: createClient(Tasks, transport),
+    tasks: withFallbacks(createClient(Tasks, transport), connection),
     version: createClient(Version, transport),
     taskCalls,
+    restarts: connection.supervisor?.restarts ?? new Hub(),
     async openWrite(signal) {
       try {
         return new ContentWrite(await open(Content.method.write), signal);
@@ -122,9 +166,40 @@ function clientsOver(
       }
       return roots.get(filter);
     },
-    withLease: (lease) => clientsOver(session, namespace, { leaseId: lease, taskCalls, roots }),
+    withLease: (lease) => clientsOver(connection, lease),
     async [Symbol.asyncDispose]() {
+      connection.closed.abort();
       session.abort();
+    },
+  };
+}
+
+function withFallbacks(tasks: Client<typeof Tasks>, connection: Connection): Client<typeof Tasks> {
+  const { supervisor, socketPath, namespace, closed } = connection;
+  if (supervisor === undefined) return tasks;
+  return {
+    ...tasks,
+    async create(request, options) {
+      try {
+        return await tasks.create(request, options);
+      } catch (error) {
+        // At this step nothing of the container has been made.
+        if (!rawMessage(error).startsWith("failed to start shim: start failed")) throw error;
+        supervisor.stopSpareShims(request.containerId ?? "", rawMessage(error));
+        return await tasks.create(request, options);
+      }
+    },
+    async wait(request, options) {
+      try {
+        return await tasks.wait(request, options);
+      } catch (error) {
+        if (!isUnavailable(error)) throw error;
+        // Since 1.7, a starting containerd deletes the tasks that have ended, with their exit codes.
+        const bundle = join(dirname(socketPath), "io.containerd.runtime.v2.task", namespace, request.containerId ?? "");
+        const timeout = options?.timeoutMs === undefined ? undefined : AbortSignal.timeout(options.timeoutMs);
+        const signal = AbortSignal.any([closed.signal, options?.signal, timeout].filter((one) => one !== undefined));
+        return await waitAtShim(bundle, request, signal).catch(() => Promise.reject(error));
+      }
     },
   };
 }
@@ -162,6 +237,8 @@ export function isNotFrozen(error: unknown): boolean {
 /** Whether the connection broke, because containerd is down or restarting. */
 export function isUnavailable(error: unknown): boolean {
   if (!(error instanceof ConnectError)) return false;
+  // Node cancels the streams of a connection that the other side has closed.
+  if (error.code === Code.Canceled) return error.rawMessage.startsWith("http/2 stream closed");
   return error.code === Code.Unavailable || error.code === Code.Aborted || error.code === Code.Internal;
 }
 

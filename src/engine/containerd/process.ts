@@ -1,19 +1,8 @@
 import { execFile, spawn } from "node:child_process";
-import {
-  closeSync,
-  existsSync,
-  mkdirSync,
-  openSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  rmSync,
-  type Stats,
-  statSync,
-  writeFileSync,
-} from "node:fs";
+import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
+import { Hub } from "../../base/async.ts";
 import type { Clock, Instant } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
@@ -22,7 +11,10 @@ import { replacedProgram } from "../../base/programs.ts";
 import { Scope } from "../../base/scope.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import { watchExit } from "../../kernel/mod.ts";
-import { openContainerd } from "./client.ts";
+import { CallGate } from "./call-gate.ts";
+import { openContainerd, type Supervision } from "./client.ts";
+import { installedFingerprint, pinShim, upgradeBlocker } from "./installed.ts";
+import { refuseOtherRoot } from "./other-root.ts";
 import { containerdConfig } from "./config.ts";
 import { endWaitingShim, offerWaitingShim } from "./waiting-shim.ts";
 
@@ -38,9 +30,11 @@ export interface ContainerdProcessOptions {
 }
 
 /** A containerd of our own. It survives weftd: only `stop` ends it; disposing just stops watching. */
-export interface ContainerdProcess extends AsyncDisposable {
+export interface ContainerdProcess extends Supervision, AsyncDisposable {
   readonly socketPath: string;
   readonly pid: number;
+  /** The version of the running process, and its commit. */
+  readonly build: { readonly version: string; readonly source: string };
   /** Ends containerd. Running containers continue under their shims. */
   stop(): Promise<void>;
 }
@@ -61,12 +55,10 @@ const endTimeoutMs = 10_000;
 /** The pause before a new containerd, and between checks of one whose exit cannot be watched. */
 const restartDelayMs = 500;
 const programCheckMs = 10_000;
-/** A file below containerd's root that is open as long as containerd runs. */
-const database = "io.containerd.metadata.v1.bolt/meta.db";
 
 /**
  * Uses the containerd that an earlier weftd left running, unless it is outdated, or starts one. Restarts it
- * if it dies.
+ * if it dies or is upgraded.
  *
  * @throws {EngineError} `unavailable` if it cannot be started, `conflict` if one of another data root still runs; the
  * message says why.
@@ -87,12 +79,17 @@ type State = "answers" | "hangs" | "cannot be reached" | "has not created its so
 
 class Supervisor implements ContainerdProcess {
   readonly socketPath: string;
+  readonly gate = new CallGate();
+  readonly restarts = new Hub<Promise<void>>();
+  build = { version: "", source: "" };
   readonly #options: ContainerdProcessOptions;
   readonly #scope: Scope;
   readonly #configPath: string;
   readonly #pidPath: string;
   readonly #logPath: string;
   #pid = 0;
+  /** That of the programs that were installed when containerd was started or adopted. */
+  #fingerprint = "";
 
   constructor(options: ContainerdProcessOptions) {
     this.#options = options;
@@ -126,7 +123,6 @@ class Supervisor implements ContainerdProcess {
     log.info(`containerd ${reason}; starting the installed one`, { pid });
     this.#pid = pid;
     if (isAlive(pid)) await this.#end("SIGTERM");
-    endWaitingShim(this.#options);
   }
 
   /** Keeps our containerd if it answers. Replaces it, once, if it hangs or cannot be reached. */
@@ -134,12 +130,13 @@ class Supervisor implements ContainerdProcess {
     const adopted = this.#runningPid();
     if (adopted === undefined) {
       this.#refuseOthers();
-      this.#spawn();
+      await this.#start();
     } else {
       refuseOtherRoot(adopted, this.#configPath, this.#options.root);
       this.#pid = adopted;
+      if (replacedProgram(adopted) === undefined) await this.#pinInstalled();
+      offerWaitingShim(this.#options);
     }
-    offerWaitingShim(this.#options);
     const state =
       adopted !== undefined && isDeleted(this.socketPath)
         ? "cannot be reached"
@@ -150,7 +147,7 @@ class Supervisor implements ContainerdProcess {
       await this.#end("SIGQUIT");
       const facts = { pid, log: this.#logPath, doing: mainStackIn(this.#log()) };
       this.#options.log.error(`containerd ${state}; starting another (its log ends with what it was doing)`, facts);
-      this.#spawn();
+      await this.#start();
       const again = await this.#ready(signal, readyTimeoutMs);
       if (again !== "answers") {
         const text = `containerd (process ${this.#pid}) ${again} on ${this.socketPath}, like the one before it; its log is ${this.#logPath}`;
@@ -162,26 +159,59 @@ class Supervisor implements ContainerdProcess {
 
   watch(): void {
     this.#scope.keep("containerd-watch", async (signal) => {
-      let reportedPid: number | undefined;
+      let reported: string | undefined;
       while (!signal.aborted) {
         const exit = new Wakeup();
         using watch = watchExit(this.#pid, () => exit.notify());
         if (watch !== undefined) await exit.waitAtMost(programCheckMs, this.#options.clock, signal);
         await this.#options.clock.sleep(restartDelayMs, signal);
-        if (reportedPid !== this.#pid && replacedProgram(this.#pid) !== undefined) {
-          reportedPid = this.#pid;
-          this.#options.log.warn("containerd's program was replaced or removed; see 'weft doctor'", { pid: this.#pid });
-        }
-        if (isAlive(this.#pid)) continue;
-        this.#options.log.error("containerd exited; restarting it", { pid: this.#pid });
         try {
-          await this.ensure(signal);
+          if (isAlive(this.#pid)) {
+            const reason = await this.#followUpgrade(signal);
+            // Errors of programs have the time in them.
+            const kind = reason?.split(":", 1)[0];
+            if (reason !== undefined && kind !== reported) {
+              this.#options.log.warn("containerd's programs were replaced; keeping the old process", { reason });
+            }
+            reported = kind;
+          } else {
+            this.#options.log.error("containerd exited; restarting it", { pid: this.#pid });
+            await this.#restart(signal);
+          }
         } catch (error) {
           if (signal.aborted) return;
           this.#options.log.error("cannot start containerd; trying again", { error });
         }
       }
     });
+  }
+
+  /**
+   * Restarts containerd if its programs were replaced.
+   * @returns why that is not possible now.
+   */
+  async #followUpgrade(signal: AbortSignal): Promise<string | undefined> {
+    if (installedFingerprint() === this.#fingerprint && replacedProgram(this.#pid) === undefined) return undefined;
+    const blocker = await upgradeBlocker({ version: this.build.version, configPath: this.#configPath }, signal);
+    if (blocker !== undefined) return blocker;
+    const restart = async () => {
+      this.#options.log.info("containerd was upgraded; starting the installed one", { pid: this.#pid });
+      if (isAlive(this.#pid)) await this.#end("SIGTERM");
+      await this.#restart(signal);
+    };
+    const isRestarted = await this.gate.whileDrained(restart, this.#options.clock, signal);
+    return isRestarted ? undefined : "waiting for the end of a slow call, such as a pull";
+  }
+
+  #restart(signal: AbortSignal): Promise<void> {
+    const started = this.ensure(signal);
+    this.restarts.emit(started.catch(() => {}));
+    return started;
+  }
+
+  stopSpareShims(containerId: string, reason: string): void {
+    this.#options.log.warn("cannot start a shim; trying again without spare shims", { container: containerId, reason });
+    endWaitingShim(this.#options, containerId);
   }
 
   async stop(): Promise<void> {
@@ -236,10 +266,18 @@ class Supervisor implements ContainerdProcess {
     }
   }
 
-  #spawn(): void {
+  async #pinInstalled(): Promise<void> {
+    this.#fingerprint = installedFingerprint();
+    await pinShim(this.#options);
+  }
+
+  /** Starts the installed containerd, with shims of its own version. */
+  async #start(): Promise<void> {
     mkdirSync(this.#options.root, { recursive: true, mode: 0o711 });
     mkdirSync(this.#options.state, { recursive: true, mode: 0o711 });
-    mkdirSync(dirname(this.socketPath), { recursive: true });
+    await this.#pinInstalled();
+    endWaitingShim(this.#options);
+    offerWaitingShim(this.#options);
     rmSync(this.socketPath, { force: true });
     rmSync(`${this.socketPath}.ttrpc`, { force: true });
     const oomScore = mayLowerOomScore() ? -999 : undefined;
@@ -285,7 +323,8 @@ class Supervisor implements ContainerdProcess {
         const late = clock.timeout(timeoutMs);
         try {
           await using client = openContainerd({ socketPath: this.socketPath, namespace: "weft" });
-          await client.version.version({}, { signal: AbortSignal.any([signal, late]) });
+          const { version, revision } = await client.version.version({}, { signal: AbortSignal.any([signal, late]) });
+          this.build = { version: version.replace(/^v/, ""), source: revision };
           return "answers";
         } catch {
           if (late.aborted) silences++;
@@ -325,54 +364,6 @@ function outdatedReason(pid: number): string | undefined {
 function mainStackIn(log: string): string {
   const at = log.lastIndexOf("goroutine 1 [");
   return at < 0 ? "" : (log.slice(at).split("\n\n", 1)[0] ?? "").slice(0, 2000);
-}
-
-/**
- * Refuses a running containerd with another data root. The records here would not have its containers, which would then
- * be removed as strangers. If another disk was mounted over containerd's files, the path is the same, so the open
- * database is compared too.
- */
-function refuseOtherRoot(pid: number, configPath: string, root: string): void {
-  const found = rootIn(configPath) ?? root;
-  const isNamed = found === root || isSameFile(check(found), check(root));
-  const open = openDatabase(pid);
-  if (isNamed && (open === undefined || isSameFile(open, check(join(root, database))))) return;
-  const own = dirname(root);
-  const owner = isNamed ? `what was at ${own} before another disk was mounted there` : dirname(found);
-  throw new EngineError(
-    "conflict",
-    `cannot use ${own} as the data root: containerd (process ${pid}) still runs for ${owner}; use that data root again, or first stop its containers with 'weft down --all', which keeps their files`,
-  );
-}
-
-function check(path: string): Stats | undefined {
-  return statSync(path, { throwIfNoEntry: false });
-}
-
-function isSameFile(a: Stats | undefined, b: Stats | undefined): boolean {
-  return a !== undefined && a.dev === b?.dev && a.ino === b.ino;
-}
-
-function rootIn(configPath: string): string | undefined {
-  try {
-    const root: unknown = JSON.parse(/^root = (.*)$/m.exec(readFileSync(configPath, "utf8"))?.[1] ?? "");
-    return typeof root === "string" ? root : undefined;
-  } catch {
-    return undefined;
-  }
-}
-
-/** The database that containerd has open; undefined if it has only just been started. */
-function openDatabase(pid: number): Stats | undefined {
-  for (const fd of readdirSync(`/proc/${pid}/fd`)) {
-    const path = `/proc/${pid}/fd/${fd}`;
-    try {
-      if (readlinkSync(path).includes(`/${database}`)) return statSync(path);
-    } catch {
-      // The file was closed meanwhile.
-    }
-  }
-  return undefined;
 }
 
 /** A zombie counts as dead. Its pid remains until its parent collects it. */

@@ -1,20 +1,14 @@
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  realpathSync,
-  renameSync,
-  rmSync,
-} from "node:fs";
+import { existsSync, mkdirSync, readdirSync, readlinkSync, realpathSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { writeFileAtomicSync } from "../../base/atomic-file.ts";
 import type { Log } from "../../base/log.ts";
-import { findProgram, mayExecute } from "../../base/programs.ts";
+import { mayExecute } from "../../base/programs.ts";
+import { readOrUndefined } from "../../base/read-text.ts";
+import { shimFor, shimName } from "./installed.ts";
 
-const name = "containerd-shim-runc-v2";
 const directoryName = "waiting";
+/** Finds the socket in a shim's output, which is plain text, JSON or protobuf. */
+const addressPattern = "unix://[-A-Za-z0-9_./]+";
 
 interface Place {
   /** containerd's root directory. */
@@ -31,10 +25,10 @@ interface Place {
  */
 export function offerWaitingShim({ root, state, log }: Place): void {
   try {
-    const shim = findProgram(name);
+    const shim = shimFor(root);
     if (shim === undefined) return;
     // containerd remembers where it found its shim, so the script is replaced and never missing.
-    const path = join(root, "opt/bin", name);
+    const path = join(root, "opt/bin", shimName);
     mkdirSync(join(root, "opt/bin"), { recursive: true });
     mkdirSync(join(state, directoryName), { recursive: true, mode: 0o700 });
     writeFileAtomicSync(path, script(shim), { mode: 0o755, flush: false });
@@ -45,8 +39,15 @@ export function offerWaitingShim({ root, state, log }: Place): void {
   }
 }
 
-/** Ends the waiting shim, and one that the script is just starting. Called when containerd is stopped for good. */
-export function endWaitingShim({ state }: Pick<Place, "state">): void {
+/**
+ * Ends the waiting shim, and one that the script is just starting. No other is started until the next offer.
+ * @param unusedBy a container that may have taken a shim, which containerd could not use. That shim ends too.
+ */
+export function endWaitingShim({ state }: Pick<Place, "state">, unusedBy?: string): void {
+  if (unusedBy !== undefined) {
+    const own = `${realpathSync(state)}/`;
+    killWorkingIn((path) => path.startsWith(own) && path.endsWith(`${unusedBy}/shim (deleted)`));
+  }
   const directory = join(state, directoryName);
   const ended = `${directory}.ended`;
   // A weftd that was killed after the rename has left this.
@@ -57,17 +58,22 @@ export function endWaitingShim({ state }: Pick<Place, "state">): void {
   removeWithShims(realpathSync(ended));
 }
 
-function removeWithShims(ended: string): void {
-  const places = [join(ended, "next"), join(ended, "new")];
+function killWorkingIn(isMeant: (directory: string) => boolean): void {
   for (const pid of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry))) {
     try {
-      if (places.includes(readlinkSync(`/proc/${pid}/cwd`))) process.kill(Number(pid), "SIGKILL");
+      if (isMeant(readlinkSync(`/proc/${pid}/cwd`))) process.kill(Number(pid), "SIGKILL");
     } catch {
       // The process has ended meanwhile.
     }
   }
-  for (const address of places.map((place) => join(place, "address")).filter((path) => existsSync(path))) {
-    rmSync(readFileSync(address, "utf8").replace("unix://", ""), { force: true });
+}
+
+function removeWithShims(ended: string): void {
+  const places = [join(ended, "next"), join(ended, "new")];
+  killWorkingIn((directory) => places.includes(directory));
+  for (const place of places) {
+    const address = readOrUndefined(join(place, "answer"))?.match(addressPattern)?.[0];
+    if (address !== undefined) rmSync(address.replace("unix://", ""), { force: true });
   }
   // A shim may write one last file before it gets the signal.
   rmSync(ended, { recursive: true, force: true, maxRetries: 3 });
@@ -75,7 +81,8 @@ function removeWithShims(ended: string): void {
 
 /**
  * containerd calls a shim with `-namespace NAME -address SOCKET … -id CONTAINER … start` in the container's directory
- * and reads from its output where the shim listens. This is documented, and the same in its versions 1 and 2.
+ * and reads from its output where the shim listens. Since 2.3 the input has the same parameters in protobuf, and the
+ * shim refuses it if they differ.
  */
 const script = (shim: string) => `#!/bin/sh
 shim='${shim.replaceAll("'", `'\\''`)}'
@@ -87,18 +94,22 @@ for word; do
   esac
   before=$word
 done
+# A later containerd may leave these out.
+[ -n "$namespace" ] && [ -n "$waiting" ] && [ -n "$id" ] || exec "$shim" "$@"
 
 # Takes the shim that waits. Its directory moves into the container's and is removed with it.
 take() {
   [ -e "$waiting/next" ] && mv -T "$waiting/next" shim || return
   read -r pid <shim/pid
   [ "/proc/$pid/cwd" -ef shim ] || return
+  if ! { read -r address <shim/socket && [ -S "\${address#unix://}" ]; }; then
+    kill -9 "$pid"
+    return 1
+  fi
   # containerd waits until somebody opens this.
   exec 8<>log
-  read -r address <shim/address
-  [ -z "$address" ] || printf %s "$address" >address
-  read -r answer <shim/answer
-  printf %s "$answer"
+  [ ! -e shim/address ] || printf %s "$address" >address
+  cat shim/answer
 }
 
 # Finds the process that works in a directory.
@@ -125,13 +136,22 @@ prepare() {
   mkdir "$new" || return
   echo '{}' >"$new/config.json"
   : >"$new/log"
+  name=waiting-$$
+  cat <&7 >"$new/input"
+  if grep -qF "$id" "$new/input"; then
+    # The id is field 1, and in protobuf the last value of a field counts.
+    printf '\\n%b%s' "\\\\0$(printf %o \${#name})" "$name" >>"$new/input"
+  else
+    : >"$new/input"
+  fi
   for word; do
     shift
-    [ "$before" != -id ] || word=waiting-$$
+    [ "$before" != -id ] || word=$name
     set -- "$@" "$word"
     before=$word
   done
-  (cd "$new" && exec "$shim" "$@" 9>&-) >"$new/answer" || return
+  (cd "$new" && exec "$shim" "$@" 7<&- 9>&-) <"$new/input" >"$new/answer" || return
+  LC_ALL=C grep -aoE '${addressPattern}' "$new/answer" >"$new/socket"
   find_in "$new"
   echo "$pid" >"$new/pid"
   mv -T "$new" "$waiting/next" || kill -9 "$pid"
@@ -151,9 +171,14 @@ case $word in
   *) exec "$shim" "$@" ;;
 esac
 
-if ! take 2>/dev/null; then
+[ -d "$waiting" ] || exec "$shim" "$@"
+# Descriptor 7 keeps the input for the next shim.
+if take 2>/dev/null; then
+  exec 7<&0
+else
   [ ! -e shim ] || rm -rf shim
-  "$shim" "$@" || exit
+  cat >shim-input && "$shim" "$@" <shim-input || exit
+  exec 7<shim-input
 fi
 # Nothing may hold the pipe from which containerd reads the answer.
 {

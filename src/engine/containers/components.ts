@@ -170,7 +170,14 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
       volumes.unclaim(volumesAmong(record.mounts), id);
     },
   });
-  const taskCalls = containerd.taskCalls.listen((id) => directory.get(id)?.throttle.lift());
+  const throttleLifts = new DisposableStack();
+  throttleLifts.use(containerd.taskCalls.listen((id) => directory.get(id)?.throttle.lift()));
+  // A starting containerd kills the containers whose shims do not respond.
+  throttleLifts.use(
+    containerd.restarts.listen((ended) => {
+      for (const { throttle } of directory.all()) throttle.liftUntil(ended);
+    }),
+  );
   const probes = new Probes({
     execs,
     save: (container, health) =>
@@ -242,7 +249,7 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
     creation,
     links,
     probes,
-    taskCalls,
+    throttleLifts,
     emit,
     save,
     live,

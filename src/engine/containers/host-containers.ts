@@ -260,7 +260,7 @@ export class EngineContainers implements HostContainers {
     }
     await this.#components.forwarders[Symbol.asyncDispose]();
     this.#components.watch[Symbol.dispose]();
-    this.#components.taskCalls[Symbol.dispose]();
+    this.#components.throttleLifts[Symbol.dispose]();
     removeUnusedCgroups(cgroupParentOf(this.#components.options.execRoot));
   }
 }

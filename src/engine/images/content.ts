@@ -225,12 +225,27 @@ export async function ensureLabels(
 export async function readBlob(containerd: Containerd, digest: string, maxBytes: number): Promise<Uint8Array> {
   const chunks: Uint8Array[] = [];
   let length = 0;
-  for await (const { data } of containerd.content.read({ digest, offset: 0n, size: 0n })) {
+  for await (const data of readThroughContainerd(containerd, digest, undefined)) {
     length += data.length;
     if (length > maxBytes) throw new RangeError(`content ${digest} is longer than ${maxBytes} bytes`);
     chunks.push(data);
   }
   return Buffer.concat(chunks, length);
+}
+
+/** Cancels the call if the reader stops early. The library would leave it open, and an upgrade of containerd would wait. */
+async function* readThroughContainerd(
+  containerd: Containerd,
+  digest: string,
+  cancelled: AbortSignal | undefined,
+): AsyncGenerator<Uint8Array> {
+  const ended = new AbortController();
+  const signal = cancelled === undefined ? ended.signal : AbortSignal.any([cancelled, ended.signal]);
+  try {
+    for await (const { data } of containerd.content.read({ digest, offset: 0n, size: 0n }, { signal })) yield data;
+  } finally {
+    ended.abort();
+  }
 }
 
 /** The size of stored content; undefined if it does not exist. */
@@ -287,7 +302,7 @@ export async function* streamBlobThrough(
   using _closing = addAbortListener(signal, () => file?.close().catch(() => {}));
   const sizeBytes = Number(info?.size);
   if (file === undefined || (await file.stat()).size !== sizeBytes) {
-    for await (const { data } of containerd.content.read({ digest, offset: 0n, size: 0n }, { signal })) yield data;
+    yield* readThroughContainerd(containerd, digest, signal);
     return;
   }
   for (let at = 0; at < sizeBytes; ) {

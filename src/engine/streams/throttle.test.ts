@@ -61,6 +61,26 @@ test("who writes faster than its log gets signals at once, and its end is report
   assert.equal(await shim.nextLine(), "ended 137", "the shim is not stopped again before it has told");
 });
 
+test("a shim runs while containerd restarts, and is stopped again afterwards", async (t) => {
+  await using shim = await openShim();
+  let now = 0;
+  const clock = { ...systemClock, now: () => now };
+  const throttle = new Throttle({ containerId: "c1", clock, initPid: () => shim.pid });
+  const kill = t.mock.method(process, "kill");
+  const signalsAfterOutput = () => {
+    now += 60_000;
+    throttle.waiting("stdout", 5 * mebibyte);
+    return kill.mock.calls.map((call) => call.arguments[1]);
+  };
+  assert.deepEqual(signalsAfterOutput(), ["SIGSTOP"]);
+  const restarted = Promise.resolve();
+  throttle.liftUntil(restarted);
+  assert.deepEqual(signalsAfterOutput(), ["SIGSTOP", "SIGCONT"]);
+  await restarted;
+  assert.deepEqual(signalsAfterOutput(), ["SIGSTOP", "SIGCONT", "SIGSTOP"]);
+  throttle.resume();
+});
+
 test("a process that is not the container's gets no signal", async () => {
   await using shim = await openShim();
   const throttle = new Throttle({ containerId: "other", clock: systemClock, initPid: () => shim.pid });

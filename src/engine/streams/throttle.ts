@@ -58,6 +58,14 @@ export class Throttle {
     this.#liftFor(liftMs);
   }
 
+  /** Lets the shim run until `ended` resolves. It must not reject. */
+  liftUntil(ended: Promise<void>): void {
+    this.#liftFor(Number.POSITIVE_INFINITY);
+    void ended.then(() => {
+      this.#liftedUntil = this.#clock.now() + liftMs;
+    });
+  }
+
   /**
    * Sends a signal directly to the first process of a container whose log is behind. If the shim had to pass it on, the
    * container could meanwhile write output that takes many seconds to log.

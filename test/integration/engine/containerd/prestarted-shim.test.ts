@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import {
@@ -85,4 +85,22 @@ describe("a shim that waits for the next container", { skip, timeout: 300_000 },
     assert.equal(await exited, 137);
     assert.ok(!existsSync(`/proc/${running.pid}/cwd`));
   });
+
+  const fileOf = (name: string) => join(world.root, "run/waiting/next", name);
+  const removeSocket = (address: string) => rmSync(address.trim().replace("unix://", ""), { force: true });
+  // No shim waits after the last of these.
+  for (const [harm, cause] of [
+    ["has lost its socket", removeSocket],
+    ["gave a response that containerd cannot use", () => writeFileSync(fileOf("answer"), "unix:///dev/null")],
+  ] as const) {
+    test(`is replaced by an ordinary one if it ${harm}`, async (t) => {
+      await makeOneWait();
+      const waiting = waitingPid();
+      const address = readFileSync(fileOf("socket"), "utf8");
+      t.after(() => removeSocket(address));
+      cause(address);
+      assert.partialDeepStrictEqual(await runToEnd(world, specOf(["echo", "ran"])), { exitCode: 0, stdout: "ran\n" });
+      await eventually("it has ended", () => !existsSync(`/proc/${waiting}/cwd`));
+    });
+  }
 });
