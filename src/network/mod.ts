@@ -29,6 +29,7 @@ export type { Claim, NetworkInspector } from "./inspector.ts";
 export { assignPools } from "./ipam/addresses.ts";
 export { globalDefaultPools, ipam, poolUsage } from "./ipam/mod.ts";
 export { predefinedNames } from "./local/check-spec.ts";
+export { misspeltOptions } from "./misspelt-options.ts";
 export type * from "./model.ts";
 export { bareSandbox, plainEndpoint, unlessIdPrefixMatch } from "./model.ts";
 export type { NetworkMember, Networks } from "./networks.ts";

@@ -17,6 +17,7 @@ import { withConfigFrom } from "./local/config-from.ts";
 import { withDefaultOptions } from "./local/default-options.ts";
 import type { LocalNetworks } from "./local/local-networks.ts";
 import { isRemote } from "./local/remote-networks.ts";
+import { misspeltOptions } from "./misspelt-options.ts";
 import type { Network, NetworkEvent, NetworkSpec, Sandbox } from "./model.ts";
 import { checkNetworkPolicy } from "./policy/mod.ts";
 import type { FirewallReport } from "./reach/explain.ts";
@@ -159,7 +160,9 @@ export class HostNetworks implements Networks {
         ? await this.#createInSwarm(requested, signal)
         : await local.create(requested, signal, (act) => this.#exclusively(requested, act));
       events.emit({ action: "create", network });
-      return { network, warning: "" };
+      const warning = misspeltOptions(requested).join(" ");
+      if (warning !== "") this.#deps.log.warn("a network has a misspelt option", { network: requested.name, warning });
+      return { network, warning };
     });
   }
 

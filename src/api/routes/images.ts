@@ -3,8 +3,8 @@
 import { EngineError } from "../../base/errors.ts";
 import { createdMs, type ImageSummary } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
-import { invalid } from "../errors.ts";
 import { isKnownToComposeById } from "../compose-labels.ts";
+import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";

@@ -53,8 +53,10 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
   const actionFor = (kind: Change["kind"], name: string) =>
     changes.find((one) => one.kind === kind && one.name === name)?.action;
   for (const network of stack.networks) {
-    if (actionFor("network", network.Name) === "create")
-      await api.call("POST", "/networks/create", withDynamicRange(network, stack));
+    if (actionFor("network", network.Name) !== "create") continue;
+    const spec = withDynamicRange(network, stack);
+    const created = await api.call<{ readonly Warning?: string }>("POST", "/networks/create", spec);
+    if (created.Warning) report(`${network.Name}: warning: ${created.Warning}`);
   }
   for (const { kind, spec } of stack.files) {
     if (actionFor(kind, spec.Name) === "create") await api.call("POST", `/${kind}s/create`, spec);

@@ -8,6 +8,7 @@ import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../ker
 import {
   type FirewallReport,
   misroutedCounter,
+  misspeltOptions,
   type NetworkInspector,
   type Networks,
   type SwarmNetworks,
@@ -204,6 +205,7 @@ async function readNetworks({ networks, examiner }: ReadOptions): Promise<readon
     members: networks.endpoints(id).length,
     vnis,
     isEncrypted: spec.driver === "overlay" && spec.options["encrypted"] !== undefined,
+    optionWarnings: misspeltOptions(spec),
     claims: withOwnMacs.has(spec.driver) ? examiner.claims(id) : [],
   }));
 }

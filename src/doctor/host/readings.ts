@@ -109,6 +109,7 @@ export interface ReadNetwork {
   /** The VNIs of an overlay; empty for other networks. */
   readonly vnis: readonly number[];
   readonly isEncrypted: boolean;
+  readonly optionWarnings: readonly string[];
   /** The addresses of containers. Empty where containers share a hardware address by design. */
   readonly claims: readonly Claim[];
 }

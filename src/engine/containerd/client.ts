@@ -18,9 +18,9 @@ import { Snapshots } from "../../wire/gen/github.com/containerd/containerd/api/s
 import { Tasks } from "../../wire/gen/github.com/containerd/containerd/api/services/tasks/v1/tasks_pb.ts";
 import { Version } from "../../wire/gen/github.com/containerd/containerd/api/services/version/v1/version_pb.ts";
 import type { CallGate } from "./call-gate.ts";
-import { waitAtShim } from "./shim-wait.ts";
 import { ContentWrite } from "./content-write.ts";
 import { callError, directUnary } from "./grpc.ts";
+import { waitAtShim } from "./shim-wait.ts";
 
 /** containerd's services in one containerd namespace, over one open HTTP/2 connection. */
 export interface Containerd extends AsyncDisposable {

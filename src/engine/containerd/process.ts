@@ -13,9 +13,9 @@ import { Wakeup } from "../../base/wakeup.ts";
 import { watchExit } from "../../kernel/mod.ts";
 import { CallGate } from "./call-gate.ts";
 import { openContainerd, type Supervision } from "./client.ts";
+import { containerdConfig } from "./config.ts";
 import { installedFingerprint, pinShim, upgradeBlocker } from "./installed.ts";
 import { refuseOtherRoot } from "./other-root.ts";
-import { containerdConfig } from "./config.ts";
 import { endWaitingShim, offerWaitingShim } from "./waiting-shim.ts";
 
 export interface ContainerdProcessOptions {

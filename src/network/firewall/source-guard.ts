@@ -8,23 +8,29 @@ import type { Endpoint, NetworkSpec } from "../model.ts";
 import { ingressSandboxId } from "../scope.ts";
 import { guardTable, type PortMode, portElements } from "./source-guard-table.ts";
 
-const optionKey = "weft.source-guard";
+export const sourceGuardKey = "weft.source-guard";
 
 /** Whether the network's options turn the guard on. */
 export function hasSourceGuard({ options }: Pick<NetworkSpec, "options">): boolean {
-  return parseGoBool(options[optionKey] ?? "") === true;
+  return parseGoBool(options[sourceGuardKey] ?? "") === true;
 }
 
 /** @throws {EngineError} `invalid` if a new network's option is malformed, or would have no effect. */
 export function checkSourceGuardOption({ driver, options }: Pick<NetworkSpec, "driver" | "options">): void {
-  const value = options[optionKey];
+  const value = options[sourceGuardKey];
   if (value === undefined) return;
   const isOn = parseGoBool(value);
   if (isOn === undefined) {
-    throw new EngineError("invalid", `invalid ${optionKey} value ${JSON.stringify(value)}: expected true or false`);
+    throw new EngineError(
+      "invalid",
+      `invalid ${sourceGuardKey} value ${JSON.stringify(value)}: expected true or false`,
+    );
   }
   if (isOn && driver !== "bridge" && driver !== "overlay") {
-    throw new EngineError("invalid", `${optionKey} needs the driver bridge or overlay, not ${JSON.stringify(driver)}`);
+    throw new EngineError(
+      "invalid",
+      `${sourceGuardKey} needs the driver bridge or overlay, not ${JSON.stringify(driver)}`,
+    );
   }
 }
 

@@ -4,7 +4,7 @@ import { getOwn } from "../../base/records.ts";
 import type { NetworksConfig } from "../config.ts";
 import type { NetworkSpec } from "../model.ts";
 
-const enableKeys = { ipv4: "com.docker.network.enable_ipv4", ipv6: "com.docker.network.enable_ipv6" } as const;
+export const enableKeys = { ipv4: "com.docker.network.enable_ipv4", ipv6: "com.docker.network.enable_ipv6" } as const;
 
 /**
  * A spec with the options that the daemon gives to every new network of its driver, and with the families they name.

@@ -1,4 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -11,6 +12,7 @@ import type { NetworksConfig } from "../config.ts";
 import { hostNameServers } from "../dns/host-resolv-conf.ts";
 import { checkBridgeConflicts } from "../drivers/bridge/bridge.ts";
 import type { BridgeDefaults } from "../drivers/bridge/desired.ts";
+import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
 import type { Driver } from "../drivers/driver.ts";
 import { assignPools, hostCidr } from "../ipam/addresses.ts";
 import type { DefaultPool } from "../ipam/ipam.ts";
@@ -198,7 +200,12 @@ export class LocalNetworks {
 
   refuseSameName(name: string): void {
     if (this.#deps.isNamed(name)) {
-      throw new EngineError("conflict", `network with name ${name} already exists`);
+      // Docker's manual has users delete only the interface, which both engines make again.
+      const advice =
+        name === gatewayBridgeName
+          ? `: to replace it, run 'docker network rm ${name}' while this host is in no swarm`
+          : "";
+      throw new EngineError("conflict", `network with name ${name} already exists${advice}`);
     }
   }
 

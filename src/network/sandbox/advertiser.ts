@@ -19,6 +19,7 @@ const settings = {
   "com.docker.network.advertise_addr_ms": { first: 100, last: 2000, usual: 1000 },
 } as const satisfies Readonly<Record<string, Limits>>;
 type Setting = keyof typeof settings;
+export const advertisingKeys: readonly string[] = Object.keys(settings);
 
 /** Refuses the values that dockerd refuses. Pure. @throws {EngineError} in its words. */
 export function checkAdvertising({ options }: Pick<NetworkSpec, "options">): void {

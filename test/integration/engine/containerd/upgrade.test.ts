@@ -1,6 +1,6 @@
 // containerd's programs are replaced under a running weftd: 1.6 by Debian's newest, whose shim 1.6 cannot start.
 import assert from "node:assert/strict";
-import { cpSync, rmSync, existsSync, mkdtempDisposableSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, mkdtempDisposableSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 import { containerdVersion, newestContainerd, whileContainersStart } from "../../../support/containerd-upgrade.ts";
