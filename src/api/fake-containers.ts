@@ -219,8 +219,8 @@ export class FakeContainers implements Containers {
     };
   }
 
-  async *logs(): AsyncIterable<LogLine> {
-    yield* this.lines;
+  async *logs(): AsyncIterable<readonly LogLine[]> {
+    yield this.lines;
   }
 
   /** Ends the process of an exec. */

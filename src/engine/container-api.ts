@@ -52,7 +52,8 @@ export interface ContainerLifecycle extends ContainerList {
 
 /** The interface for services' tasks. */
 export interface TaskContainers extends ContainerLifecycle {
-  logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine>;
+  /** Yields the lines in batches, because a promise for each would cost more than reading it. */
+  logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<readonly LogLine[]>;
   /** Makes a container that an earlier weftd created the task that it is. */
   adopt(id: string, task: TaskIdentity): Promise<void>;
   readonly usage: ContainerUsage;

@@ -392,8 +392,8 @@ export async function logText(
 ): Promise<{ readonly stdout: string; readonly stderr: string }> {
   const text = { stdout: "", stderr: "" };
   const options = { stdout: true, stderr: true, follow: false, tail, since: undefined, until: undefined };
-  for await (const line of world.containers.logs(id, options, never)) {
-    text[line.stream] += new TextDecoder().decode(line.data);
+  for await (const lines of world.containers.logs(id, options, never)) {
+    for (const line of lines) text[line.stream] += new TextDecoder().decode(line.data);
   }
   return text;
 }

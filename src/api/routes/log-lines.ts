@@ -21,19 +21,27 @@ export function logOptionsOf({ query }: Call): Omit<LogOptions, "until"> {
 }
 
 /** Answers with the lines, in frames that name their stream unless they come from a terminal. */
-export function logReply({ query, version, gone }: Call, lines: AsyncIterable<LogLine>, tty: boolean): Reply {
+export function logReply(
+  { query, version, gone }: Call,
+  batches: AsyncIterable<readonly LogLine[]>,
+  tty: boolean,
+): Reply {
   const [timestamps, details] = [query.flag("timestamps"), query.flag("details")];
+  // compat: each line has its own frame, because SDKs pass frames on as lines.
+  const encode = (line: LogLine) => {
+    // compat: details come before the line. If there are none, only the space remains.
+    const before = (timestamps ? `${line.time} ` : "") + (details ? `${detailsText(line.attributes)} ` : "");
+    const data = before === "" ? line.data : Buffer.concat([Buffer.from(before), line.data]);
+    return tty ? data : encodeFrame(line.stream === "stderr" ? 2 : 1, data);
+  };
   return {
     kind: "stream",
     contentType:
       tty || version < 42 ? "application/vnd.docker.raw-stream" : "application/vnd.docker.multiplexed-stream",
     run: async (out) => {
       try {
-        for await (const line of lines) {
-          // compat: details come before the line. If there are none, only the space remains.
-          const before = (timestamps ? `${line.time} ` : "") + (details ? `${detailsText(line.attributes)} ` : "");
-          const data = before === "" ? line.data : Buffer.concat([Buffer.from(before), line.data]);
-          if (!out.write(tty ? data : encodeFrame(line.stream === "stderr" ? 2 : 1, data))) await drained(out);
+        for await (const lines of batches) {
+          if (!out.write(Buffer.concat(lines.map(encode)))) await drained(out);
         }
       } catch (error) {
         if (!gone.aborted) throw error;

@@ -31,13 +31,13 @@ function isTty(spec: TaskSpec | undefined): boolean {
 }
 
 /** compat: the details say which task a line belongs to. The CLI reads the names of the task and node from them. */
-async function* withTasks(lines: AsyncIterable<ServiceLogLine>): AsyncGenerator<LogLine> {
+async function* withTasks(lines: AsyncIterable<ServiceLogLine>): AsyncGenerator<readonly LogLine[]> {
   for await (const line of lines) {
     const task = {
       "com.docker.swarm.node.id": line.nodeId,
       "com.docker.swarm.service.id": line.serviceId,
       "com.docker.swarm.task.id": line.taskId,
     };
-    yield { ...line, attributes: { ...line.attributes, ...task } };
+    yield [{ ...line, attributes: { ...line.attributes, ...task } }];
   }
 }

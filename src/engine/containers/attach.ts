@@ -31,7 +31,8 @@ function outputOf(container: LiveContainer, stream: "stdout" | "stderr", options
   };
   const both = Readable.from(
     (async function* () {
-      for await (const line of readLog(source, wanted, new AbortController().signal)) yield Buffer.from(line.data);
+      for await (const lines of readLog(source, wanted, new AbortController().signal))
+        yield Buffer.concat(lines.map(({ data }) => data));
       if (unlogged.length > 0) yield unlogged;
       if (live !== undefined) yield* live as AsyncIterable<Buffer>;
     })(),

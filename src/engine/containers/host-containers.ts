@@ -192,7 +192,7 @@ export class EngineContainers implements HostContainers {
     return attached;
   }
 
-  logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<LogLine> {
+  logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<readonly LogLine[]> {
     const container = this.#components.directory.find(id);
     if (!container.log.isReadable) {
       throw new EngineError("unsupported", "configured logging driver does not support reading");

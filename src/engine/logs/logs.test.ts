@@ -57,11 +57,15 @@ function openLog(limits: Omit<LogLimits, "compress"> = { maximumBytes: undefined
 
 async function read(options: Partial<LogOptions> = {}): Promise<{ stdout: string; stderr: string; lines: number }> {
   const out = { stdout: "", stderr: "", lines: 0 };
-  for await (const line of readLog(source(), { ...all, ...options }, new AbortController().signal)) {
+  for await (const line of readLines(source(), { ...all, ...options }, new AbortController().signal)) {
     out[line.stream] += new TextDecoder().decode(line.data);
     out.lines += 1;
   }
   return out;
+}
+
+async function* readLines(...request: Parameters<typeof readLog>) {
+  for await (const lines of readLog(...request)) yield* lines;
 }
 
 test("what is written comes back byte for byte, however it was cut", async () => {
@@ -267,7 +271,7 @@ test("who follows reads on over rotations, and ends where it was told", async ()
   const end = { rotations, offset: statSync(path).size };
   const seen: string[] = [];
   const reading = (async () => {
-    for await (const { data } of readLog(following, { ...all, follow: true }, new AbortController().signal)) {
+    for await (const { data } of readLines(following, { ...all, follow: true }, new AbortController().signal)) {
       seen.push(new TextDecoder().decode(data).trim());
     }
   })();
@@ -289,7 +293,7 @@ test("who follows reads on over rotations, and ends where it was told", async ()
   );
   const bounded: string[] = [];
   // The file of this position was rotated away long ago. Nothing is shown, rather than something newer.
-  for await (const { data } of readLog({ ...source(), end }, all, new AbortController().signal))
+  for await (const { data } of readLines({ ...source(), end }, all, new AbortController().signal))
     bounded.push(String(data));
   assert.deepEqual(bounded, []);
 });
@@ -300,7 +304,7 @@ test("who follows more slowly than files are rotated misses nothing, or learns w
     const log = openLog({ maximumBytes: 500, maximumFiles: 1 });
     log.write("stdout", Buffer.from("0\n"));
     let isOver = false;
-    const following = readLog(
+    const following = readLines(
       { ...source(), isFinished: () => isOver },
       { ...all, follow: true },
       new AbortController().signal,
@@ -390,7 +394,7 @@ test("files that were put aside are compressed, and read as before", async () =>
   assert.equal((await read()).stdout, before);
   assert.equal((await read({ tail: 30 })).lines, 30);
   assert.deepEqual(readdirSync(directory).sort(), ["x-json.log", "x-json.log.1.gz", "x-json.log.2.gz"]);
-  for await (const { attributes } of readLog(source(), all, new AbortController().signal)) {
+  for await (const { attributes } of readLines(source(), all, new AbortController().signal)) {
     assert.deepEqual(attributes, { empty: "" });
   }
 });
@@ -421,7 +425,7 @@ test("files that are put aside while others are being compressed keep what is th
   }
   await compressor.done();
   let seen = "";
-  for await (const { data } of readLog({ ...source(), maximumFiles }, all, new AbortController().signal)) {
+  for await (const { data } of readLines({ ...source(), maximumFiles }, all, new AbortController().signal)) {
     seen += new TextDecoder().decode(data);
   }
   assert.equal(seen, expected);

@@ -23,8 +23,12 @@ interface Position {
   readonly offset: number;
 }
 
-/** Reads a json-file log from the oldest line; with `follow` until the run has ended. */
-export async function* readLog(source: LogSource, options: LogOptions, signal: AbortSignal): AsyncGenerator<LogLine> {
+/** Reads a json-file log from the oldest line, a block at a time; with `follow` until the run has ended. */
+export async function* readLog(
+  source: LogSource,
+  options: LogOptions,
+  signal: AbortSignal,
+): AsyncGenerator<readonly LogLine[]> {
   await using stack = new AsyncDisposableStack();
   const ahead = options.follow ? stack.use(new UnreadFiles(source)) : undefined;
   let knownEdit = source.lastEdit?.();
@@ -67,9 +71,10 @@ export async function* readLog(source: LogSource, options: LogOptions, signal: A
         const entry = parseEntry(bytes.toString("utf8", lineStart, at));
         lineStart = at + 1;
         if (entry === undefined) continue;
-        if (options.until !== undefined && entry.time > options.until) return;
-        yield* joiner.push(entry);
+        if (options.until !== undefined && entry.time > options.until) return yield* joiner.take();
+        joiner.push(entry);
       }
+      yield* joiner.take();
       rest = bytes.subarray(lineStart);
     }
     if (source.end?.rotations === file.number) break;
@@ -192,39 +197,42 @@ async function skipOlder(
 class LineJoiner {
   readonly #options: LogOptions;
   readonly #partial = new Map<LogStream, Entry>();
+  readonly #lines: LogLine[] = [];
   #lastTime = "";
 
   constructor(options: LogOptions) {
     this.#options = options;
   }
 
-  *push(entry: Entry): Generator<LogLine> {
+  push(entry: Entry): void {
     this.#lastTime = entry.time;
     if (!this.#options[entry.stream]) return;
     if (this.#options.since !== undefined && entry.time < this.#options.since) return;
     const before = this.#partial.get(entry.stream);
     const whole = before === undefined ? entry : { ...before, log: before.log + entry.log };
-    if (whole.log.endsWith("\n")) {
+    if (whole.log.endsWith("\n") || whole.log.length >= blockBytes) {
       this.#partial.delete(entry.stream);
-      yield lineOf(whole);
-    } else if (whole.log.length >= blockBytes) {
-      this.#partial.delete(entry.stream);
-      yield lineOf(whole);
+      this.#lines.push(lineOf(whole));
     } else {
       this.#partial.set(entry.stream, whole);
     }
   }
 
+  /** Yields the lines that were completed since the last call, if there are any. */
+  *take(): Generator<readonly LogLine[]> {
+    if (this.#lines.length > 0) yield this.#lines.splice(0);
+  }
+
   /** Yields a line that says how many files were gone before they could be read. */
-  *gap(files: number): Generator<LogLine> {
+  *gap(files: number): Generator<readonly LogLine[]> {
     yield* this.flush();
     const stream = this.#options.stderr ? "stderr" : "stdout";
     const log = `[weftd: ${files} files of this log were rotated before they were read; their lines are missing here]\n`;
-    yield lineOf({ stream, log, time: this.#lastTime });
+    yield [lineOf({ stream, log, time: this.#lastTime })];
   }
 
-  *flush(): Generator<LogLine> {
-    for (const entry of this.#partial.values()) yield lineOf(entry);
+  *flush(): Generator<readonly LogLine[]> {
+    for (const entry of this.#partial.values()) yield [lineOf(entry)];
     this.#partial.clear();
   }
 }
@@ -233,7 +241,7 @@ function lineOf(entry: Entry): LogLine {
   return {
     stream: entry.stream,
     time: entry.time,
-    data: new TextEncoder().encode(entry.log),
+    data: Buffer.from(entry.log),
     attributes: entry.attrs ?? {},
   };
 }

@@ -57,7 +57,7 @@ async function reported(
       // Like the engine, this does not follow a container that does not run.
       if (starting.has(id)) return;
       for (const text of logs[id] ?? []) {
-        yield { stream: "stdout", time: "2026-01-02T03:04:05.000000006Z", data: Buffer.from(text), attributes: {} };
+        yield [{ stream: "stdout", time: "2026-01-02T03:04:05.000000006Z", data: Buffer.from(text), attributes: {} }];
       }
       if (options.follow) await new Promise((resolve) => signal.addEventListener("abort", resolve, { once: true }));
     },

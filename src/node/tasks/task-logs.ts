@@ -177,16 +177,22 @@ async function nextOf(id: string, rest: AsyncIterator<LogMessage>): Promise<Step
 type Context = NonNullable<LogMessage["context"]>;
 
 /** The messages of one log. If its driver keeps nothing to read, one line says so. */
-async function* messages(open: () => AsyncIterable<LogLine>, context: Omit<Context, "$typeName">, clock: Clock) {
+async function* messages(
+  open: () => AsyncIterable<readonly LogLine[]>,
+  context: Omit<Context, "$typeName">,
+  clock: Clock,
+) {
   try {
-    for await (const line of open()) {
-      yield create(LogMessageSchema, {
-        context,
-        timestamp: timestampOf(line.time),
-        stream: line.stream === "stderr" ? LogStream.STDERR : LogStream.STDOUT,
-        data: line.data,
-        attrs: Object.entries(line.attributes).map(([key, value]) => ({ key, value })),
-      });
+    for await (const lines of open()) {
+      for (const line of lines) {
+        yield create(LogMessageSchema, {
+          context,
+          timestamp: timestampOf(line.time),
+          stream: line.stream === "stderr" ? LogStream.STDERR : LogStream.STDOUT,
+          data: line.data,
+          attrs: Object.entries(line.attributes).map(([key, value]) => ({ key, value })),
+        });
+      }
     }
   } catch (error) {
     if (!hasCode(error, "unsupported")) throw error;

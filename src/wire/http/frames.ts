@@ -12,15 +12,20 @@ const maximumPayloadBytes = 16 * 1024 * 1024;
 
 /** Encodes one frame of `application/vnd.docker.multiplexed-stream`. */
 export function encodeFrame(stream: FrameStream, payload: Uint8Array): Buffer {
-  return Buffer.concat([encodeFrameHeader(stream, payload.length), payload]);
+  const frame = withHeader(Buffer.allocUnsafe(headerBytes + payload.length), stream, payload.length);
+  frame.set(payload, headerBytes);
+  return frame;
 }
 
 /** Encodes the header alone, for a payload that is too large to copy. */
 export function encodeFrameHeader(stream: FrameStream, payloadBytes: number): Buffer {
-  const header = Buffer.allocUnsafe(headerBytes);
-  header.writeUInt32BE(stream * 0x1000000, 0);
-  header.writeUInt32BE(payloadBytes, 4);
-  return header;
+  return withHeader(Buffer.allocUnsafe(headerBytes), stream, payloadBytes);
+}
+
+function withHeader(bytes: Buffer, stream: FrameStream, payloadBytes: number): Buffer {
+  bytes.writeUInt32BE(stream * 0x1000000, 0);
+  bytes.writeUInt32BE(payloadBytes, 4);
+  return bytes;
 }
 
 /** Splits a multiplexed stream into frames. Chunks may have any size. */

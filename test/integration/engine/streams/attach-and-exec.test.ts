@@ -166,8 +166,8 @@ describe("streams of containers over a private containerd", { skip, timeout: 1_8
     const follow = async () => {
       const options = { stdout: true, stderr: true, follow: true, tail: undefined, since: undefined, until: undefined };
       const lines: string[] = [];
-      for await (const line of world.containers.logs(id, options, never))
-        lines.push(new TextDecoder().decode(line.data));
+      for await (const batch of world.containers.logs(id, options, never))
+        lines.push(...batch.map(({ data }) => new TextDecoder().decode(data)));
       return lines;
     };
     assert.deepEqual(await follow(), []);
