@@ -88,7 +88,7 @@ export class LearntNames implements AsyncDisposable {
     for (const pair of added) this.#save(pair, "put");
     const learnt = this.#workloads.get(workloadId);
     if (learnt !== undefined && learnt.size > maxLearntPairs) {
-      const evicted = evictionOrder(learnt, lists).slice(0, learnt.size - maxLearntPairs + freedPairs);
+      const evicted = chooseEvicted(learnt, lists, learnt.size - maxLearntPairs + freedPairs);
       for (const pair of evicted) this.#evict(learnt, { workloadId, ...pair });
     }
     if (added.length > 0 && lists.length > 0) this.#flush();
@@ -166,14 +166,33 @@ export class LearntNames implements AsyncDisposable {
  * first, so look-ups of other names cost a database's name nothing. Within it, the names that were not looked up for
  * longest go, after the old addresses of names that keep changing them.
  */
-function evictionOrder({ byName }: Learnt, lists: readonly RuleList[]): readonly Omit<Pair, "workloadId">[] {
+function chooseEvicted({ byName }: Learnt, lists: readonly RuleList[], count: number): readonly NamedAddress[] {
   const rulesFor = indexByName(lists.flatMap(({ rules }) => rules));
-  const groups = Map.groupBy(byName, ([name]) => rulesFor(name)[0]);
-  const ranked = [...groups.values()].flatMap((names) => {
-    const pairs = (start: number, end?: number) =>
-      names.flatMap(([name, addresses]) => [...addresses].slice(start, end).map((address) => ({ name, address })));
-    const ordered = [...pairs(0, -stableAddresses), ...pairs(-stableAddresses)];
-    return ordered.map((pair, index) => ({ pair, groupSize: ordered.length - index }));
-  });
-  return ranked.sort((a, b) => b.groupSize - a.groupSize).map(({ pair }) => pair);
+  const groups = new Map<unknown, EvictionGroup>();
+  const newGroup = (): EvictionGroup => ({ size: 0, outdated: [], oldest: [] });
+  for (const [name, addresses] of byName) {
+    const group = valueFor(groups, lists.length === 0 ? undefined : rulesFor(name)[0], newGroup);
+    group.size += addresses.size;
+    if (group.oldest.length >= count && addresses.size <= stableAddresses) continue;
+    const pairs = [...addresses].map((address) => ({ name, address }));
+    group.outdated.push(...pairs.slice(0, -stableAddresses));
+    group.oldest.push(...pairs.slice(-stableAddresses));
+  }
+  const ranked = [...groups.values()].flatMap(({ size, outdated, oldest }) =>
+    [...outdated, ...oldest].slice(0, count).map((pair, index) => ({ pair, groupSize: size - index })),
+  );
+  return ranked
+    .sort((a, b) => b.groupSize - a.groupSize)
+    .slice(0, count)
+    .map(({ pair }) => pair);
+}
+
+type NamedAddress = Omit<Pair, "workloadId">;
+
+interface EvictionGroup {
+  size: number;
+  /** The old addresses of names that keep changing them. */
+  readonly outdated: NamedAddress[];
+  /** The other pairs, as far as they can be chosen. */
+  readonly oldest: NamedAddress[];
 }

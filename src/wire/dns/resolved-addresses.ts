@@ -9,6 +9,7 @@ const addressBytes = new Map<number, number>([
 ]);
 /** A name has at most 127 labels (RFC 1035 s3.1), so more steps mean a loop of pointers. */
 const maxSteps = 255;
+const maxLabelBytes = 63;
 
 /**
  * The addresses that an answer gives for the query's name, at the end of its chain of aliases. Records of other names
@@ -42,28 +43,32 @@ export function readRecords(query: Query, response: Uint8Array, count?: number) 
   if (response.length < headerSize) throw new DecodeError("header", response.length, "cut off");
   const view = new DataView(response.buffer, response.byteOffset, response.byteLength);
   let offset = query.questionEnd;
-  return Array.from({ length: count ?? view.getUint16(6) }, () => {
+  const records = [];
+  for (let left = count ?? view.getUint16(6); left > 0; left--) {
     const name = readName(response, offset);
     const fixed = skipName(response, offset);
     if (fixed + 10 > response.length) throw new DecodeError("record", fixed, "cut off");
     const record = { name, type: view.getUint16(fixed), length: view.getUint16(fixed + 8), at: fixed + 10 };
     offset = record.at + record.length;
     if (offset > response.length) throw new DecodeError("record data", record.at, "cut off");
-    return record;
-  });
+    records.push(record);
+  }
+  return records;
 }
 
 /** The name in a form for comparing: lower case, with the length before each label. */
 function readName(bytes: Uint8Array, start: number): string {
-  let name = "";
+  const codes: number[] = [];
   let at = start;
   for (let step = 0; step < maxSteps; step++) {
     const length = bytes[at];
     if (length === undefined) throw new DecodeError("name", at, "cut off");
-    if (length === 0) return name.toLowerCase();
+    if (length === 0) return String.fromCharCode(...codes).toLowerCase();
     if (length >= 0xc0) at = ((length & 0x3f) << 8) | (bytes[at + 1] ?? 0);
+    else if (length > maxLabelBytes) throw new DecodeError("name", at, "unknown type of label");
     else {
-      name += `${length}:${String.fromCharCode(...bytes.subarray(at + 1, at + 1 + length))}`;
+      // A length is below 64, so it is no letter.
+      for (let i = at; i <= at + length; i++) codes.push(bytes[i] ?? 0);
       at += 1 + length;
     }
   }
