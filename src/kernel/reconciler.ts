@@ -2,6 +2,7 @@ import { KeyedMutex } from "../base/async.ts";
 import { crashPoint } from "../base/crash-point.ts";
 import { InvariantError } from "../base/errors.ts";
 import { type Claim, Claims, tags } from "./claims.ts";
+import { serveUrgentSockets } from "./ffi/urgent-sockets.ts";
 import { type KernelObject, type Netns, type NftElement, type NftTable, nsKey, objectKey } from "./model.ts";
 import { type Applied, type Appliers, ensuredBy, type KernelStep, removedBy, type StepContext } from "./ops.ts";
 import { linkKey, linkKeys, plan } from "./plan.ts";
@@ -80,6 +81,7 @@ export class Reconciler {
     const done: KernelStep[] = [];
     const fresh: KernelObject[] = [];
     for (let round = 1; ; round++) {
+      serveUrgentSockets();
       const held = this.claims.of(unit);
       const steps = plan(held, desired, (key) => this.claims.countOf(key) > (held.has(key) ? 1 : 0));
       if (steps.length === 0) return { steps: done, fresh };
@@ -104,6 +106,7 @@ export class Reconciler {
     for (const [index, step] of steps.entries()) {
       signal.throwIfAborted();
       if (index > 0 && index % stepsPerTurn === 0) await new Promise(setImmediate);
+      serveUrgentSockets();
       const ensured = ensuredBy(step);
       const removed = removedBy(step);
       const adopts = this.#adopts(unit, step);

@@ -7,6 +7,7 @@ import {
   bindSocket,
   closeFd,
   connectedAddress,
+  interfaceIndex,
   listenSocket,
   openSocketFd,
   SOCK,
@@ -107,14 +108,16 @@ export function sourceAddressFor(destination: IpAddress): IpAddress | undefined 
 
 /**
  * struct sockaddr_in: u16 family (host order), u16 port, 4 bytes address, 8 zero.
- * struct sockaddr_in6: u16 family, u16 port, u32 flow, 16 bytes address, u32 scope. Pure.
+ * struct sockaddr_in6: u16 family, u16 port, u32 flow, 16 bytes address, u32 scope.
+ * @param zone the host's interface on which a link-local IPv6 address is.
  */
-export function socketAddress(address: IpAddress, portHostOrder: number): Uint8Array {
+export function socketAddress(address: IpAddress, portHostOrder: number, zone?: string): Uint8Array {
   const four = familyOf(address) === 4;
-  const bytes = new Uint8Array(four ? 16 : 28);
-  const view = new DataView(bytes.buffer);
-  view.setUint16(0, four ? AF.inet : AF.inet6, true);
-  view.setUint16(2, portHostOrder, false);
+  // Node's pool of memory is quicker than a new typed array.
+  const bytes = Buffer.allocUnsafe(four ? 16 : 28).fill(0);
+  bytes.writeUInt16LE(four ? AF.inet : AF.inet6, 0);
+  bytes.writeUInt16BE(portHostOrder, 2);
+  if (!four && zone !== undefined) bytes.writeUInt32LE(interfaceIndex(zone), 24);
   bytes.set(ipToBytes(address), four ? 4 : 8);
   return bytes;
 }

@@ -4,6 +4,7 @@ import { dirname, join } from "node:path";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, joinFailures } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
+import { serveUrgentSockets } from "../../kernel/mod.ts";
 import type { ContainerNetworks, SandboxRequest } from "../../network/mod.ts";
 import type { Change } from "../../store/mod.ts";
 import { devicesFor, readCdiDevices, withDevices } from "../cdi/mod.ts";
@@ -177,6 +178,7 @@ export class StepRunner {
   }
 
   async #run(kind: StepKind, input: StepInput, outcome: Outcome, signal: AbortSignal): Promise<void> {
+    serveUrgentSockets();
     await this.#appliers[kind](input, outcome, signal);
     crashPoint(kind);
   }

@@ -4,6 +4,7 @@ import type { KernelError } from "../kernel.ts";
 import { errno } from "./errno.ts";
 import { AF, closeFd, setSocketOption, socketName, systemError } from "./libc.ts";
 import { watchReadable } from "./poll.ts";
+import { watchUrgent } from "./urgent-sockets.ts";
 
 const MSG_DONTWAIT = 0x40;
 /** The most datagrams for one system call. */
@@ -37,7 +38,7 @@ export function serveDatagrams(
     }
     sendAll(answers);
   };
-  return serveBatches(fd, answerAll, onError);
+  return serveBatches(fd, answerAll, { onError, watch: watchUrgent });
 }
 
 /** The datagrams between one port of a client and one address of this host. */
@@ -73,18 +74,22 @@ export function serveDatagramFlows(
       onDatagram(bytes, { id, source, reply: (answer) => sendAll([{ bytes: answer, peer, control }]) });
     }
   };
-  return serveBatches(fd, passOn, onError);
+  return serveBatches(fd, passOn, { onError, watch: watchReadable });
 }
 
 /** `sendAll` does nothing once the socket is closed. */
 type BatchHandler = (received: readonly Datagram[], sendAll: (datagrams: readonly Datagram[]) => void) => void;
 
-function serveBatches(fd: number, handle: BatchHandler, onError: (error: KernelError) => void): DatagramServer {
+function serveBatches(
+  fd: number,
+  handle: BatchHandler,
+  { onError, watch }: { readonly onError: (error: KernelError) => void; readonly watch: typeof watchReadable },
+): DatagramServer {
   let isOpen = true;
   const sendAll = (datagrams: readonly Datagram[]) => {
     if (isOpen) send(fd, datagrams);
   };
-  const poll = watchReadable(fd, () => {
+  const poll = watch(fd, () => {
     for (let batch = 0; batch < batchesInRow && isOpen; batch++) {
       const received = receive(fd);
       if (typeof received === "number") {

@@ -17,6 +17,10 @@ const prototypes = {
   inotify_init1: "int inotify_init1(int flags)",
   inotify_add_watch: "int inotify_add_watch(int fd, const char *path, uint32_t mask)",
   inotify_rm_watch: "int inotify_rm_watch(int fd, int watch)",
+  epoll_create1: "int epoll_create1(int flags)",
+  epoll_ctl: "int epoll_ctl(int epoll, int operation, int fd, const uint8_t *event)",
+  epoll_wait: "int epoll_wait(int epoll, _Out_ uint8_t *events, int count, int timeout)",
+  if_nametoindex: "unsigned int if_nametoindex(const char *name)",
   setns: "int setns(int fd, int type)",
   unshare: "int unshare(int flags)",
   mount: "int mount(const char *source, const char *target, const char *type, unsigned long flags, const char *data)",
@@ -201,6 +205,15 @@ export function bindSocket(step: string, fd: number, address: Uint8Array): void 
   checked(step, call("bind", fd, address, address.length));
 }
 
+export function connectSocket(step: string, fd: number, address: Uint8Array): void {
+  checked(step, call("connect", fd, address, address.length));
+}
+
+/** The index of an interface in the thread's namespace; 0 if there is none of this name. */
+export function interfaceIndex(name: string): number {
+  return call("if_nametoindex", name);
+}
+
 export function listenSocket(step: string, fd: number, backlog: number): void {
   checked(step, call("listen", fd, backlog));
 }
@@ -297,6 +310,27 @@ export function receiveFrom(fd: number, buffer: Uint8Array, address: Uint8Array)
     Uint8Array.of(address.length, 0, 0, 0),
   );
   return got < 0 ? undefined : got;
+}
+
+const EPOLL_CTL_ADD = 1;
+const EPOLL_CTL_DEL = 2;
+
+export function openEpoll(step: string): number {
+  return checked(step, call("epoll_create1", O_CLOEXEC));
+}
+
+export function addToEpoll(step: string, epoll: number, fd: number, event: Uint8Array): void {
+  checked(step, call("epoll_ctl", epoll, EPOLL_CTL_ADD, fd, event));
+}
+
+/** Closing the descriptor is not enough if another process has a copy. */
+export function removeFromEpoll(epoll: number, fd: number): void {
+  call("epoll_ctl", epoll, EPOLL_CTL_DEL, fd, null);
+}
+
+/** Reads the events that are ready now, and returns their number. */
+export function readEpoll(epoll: number, events: Uint8Array, maxEvents: number): number {
+  return Math.max(0, call("epoll_wait", epoll, events, maxEvents, 0));
 }
 
 const O_NONBLOCK = 0o4000;

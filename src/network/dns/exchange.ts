@@ -1,9 +1,8 @@
-import { createSocket } from "node:dgram";
 import { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
 import { anyAddress, familyOf } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
-import { giveToDgram, type Kernel } from "../../kernel/mod.ts";
+import { type ConnectedDatagrams, connectDatagrams, type Kernel, socketAddress } from "../../kernel/mod.ts";
 import { FrameDecoder, frame, idOf, isAnswerTo, type Query, withId } from "../../wire/dns/mod.ts";
 import type { Upstream } from "./dns.ts";
 
@@ -35,43 +34,34 @@ export function queryOverUdp(
   const family = familyOf(upstream.address);
   const id = deps.random.below(0x10000);
   const address = upstream.source ?? anyAddress[family];
+  const peer = socketAddress(upstream.address, upstream.portHostOrder, upstream.zone);
   const fd = deps.kernel.openSocket(upstream.from, { type: "udp", address, portHostOrder: 0 });
-  const socket = createSocket({
-    type: family === 4 ? "udp4" : "udp6",
-    // Addresses need no look-up, and Node's default one would go through the thread pool's queue.
-    lookup: (host, _options, done) => done(null, host, family),
-  });
   return new Promise((resolve) => {
-    let resend: Disposable | undefined;
+    let socket: ConnectedDatagrams | undefined;
+    let timer: Disposable | undefined;
     const settle = (response: Uint8Array | undefined) => {
-      timer[Symbol.dispose]();
-      resend?.[Symbol.dispose]();
+      timer?.[Symbol.dispose]();
+      socket?.[Symbol.dispose]();
       signal.removeEventListener("abort", giveUp);
-      socket.removeAllListeners("message");
-      // The socket must be closed only once.
-      if (!isSettled) socket.close();
-      isSettled = true;
       resolve(response);
     };
-    let isSettled = false;
     const giveUp = () => settle(undefined);
-    const timer = deps.clock.after(Math.min(exchangeTimeoutMs, upstream.timeoutMs ?? exchangeTimeoutMs), giveUp);
-    const send = () => {
-      if (isSettled) return;
-      socket.send(withId(query.bytes, id), (error) => {
-        if (error !== null) giveUp();
-      });
-      resend = deps.clock.after(resendMs, send);
+    const receive = (bytes: Uint8Array | undefined) => {
+      if (bytes === undefined) giveUp();
+      else if (bytes.length >= 2 && idOf(bytes) === id && isAnswerTo(query, bytes)) settle(withId(bytes, query.id));
     };
-    signal.addEventListener("abort", giveUp, { once: true });
-    // The kernel reports at once that the port is closed or there is no route.
-    socket.on("error", giveUp);
-    socket.once("connect", send);
-    socket.on("message", (bytes) => {
-      if (bytes.length >= 2 && idOf(bytes) === id && isAnswerTo(query, bytes)) settle(withId(bytes, query.id));
-    });
-    giveToDgram(socket, fd);
-    socket.connect(upstream.portHostOrder, hostOf(upstream));
+    const send = (leftMs: number) => {
+      timer = deps.clock.after(Math.min(leftMs, resendMs), leftMs > resendMs ? () => send(leftMs - resendMs) : giveUp);
+      try {
+        socket ??= connectDatagrams(fd, peer, receive);
+        socket.send(withId(query.bytes, id));
+      } catch {
+        // The kernel reports at once that there is no route, or that a firewall forbids it.
+        giveUp();
+      }
+    };
+    signal.addEventListener("abort", giveUp);
+    send(Math.min(exchangeTimeoutMs, upstream.timeoutMs ?? exchangeTimeoutMs));
   });
 }
 
