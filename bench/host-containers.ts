@@ -1,14 +1,19 @@
 // The parts of `./weft bench host` about running containers: exec, logs, names, and a host that only runs health checks.
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 import { command, eventually } from "../test/support/lab.ts";
 import { docker, type Engine, home, must } from "./engines.ts";
+import { quantile } from "./figures.ts";
 import type { Samples } from "./host-samples.ts";
 import { inContainer, withServer } from "./measure.ts";
 
 const inRow = 20;
+const startedContainers = 30;
 const checkedContainers = 30;
 /** Longer than the interval of the checks, so that every container is healthy. */
 const settleMs = 15_000;
@@ -69,6 +74,9 @@ export async function logs(samples: Samples): Promise<void> {
     await samples.time(turn, { name: "docker logs --since 0s, two million lines", target: 0.1 }, () =>
       discardOutput(turn.engine, "logs --since 0s talker", 0),
     );
+    await samples.time(turn, { name: "docker logs, two million lines", target: 0.8 }, () =>
+      discardOutput(turn.engine, "logs talker", 14_888_896),
+    );
   }
 }
 
@@ -89,7 +97,7 @@ export async function outsideNames(samples: Samples): Promise<void> {
       const dig = [...inClient, "dig", "+short", "+time=1", "+tries=1", "@127.0.0.11", "ready.test"];
       await eventually("the name server answers", async () => (await command(dig)).stdout.startsWith("192.0.2.1"));
       for (const [questions, heading] of [
-        [distinct, { name: "look-ups of outside names" }],
+        [distinct, { name: "look-ups of outside names", target: 1 }],
         [repeated, { name: "look-ups of one outside name", target: 5 }],
       ] as const) {
         const output = await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
@@ -97,6 +105,49 @@ export async function outsideNames(samples: Samples): Promise<void> {
         samples.add(turn, { ...heading, unit: "queries/s", better: "more" }, rate);
       }
     });
+  }
+}
+
+/** Asks for the container "client" 200 times a second during `act`. Returns the 99th percentile, in milliseconds. */
+export async function whileResolving(engine: Engine, act: () => Promise<unknown>): Promise<number> {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
+  const questions = join(directory.path, "questions");
+  await writeFile(questions, "client A\n");
+  const [program = "", ...words] = await inContainer(engine, 0, "client");
+  const dnsperf = ["dnsperf", "-s", "127.0.0.11", "-d", questions, "-Q", "200", "-l", "3600", "-v"];
+  const child = spawn(program, [...words, ...dnsperf], { stdio: ["ignore", "pipe", "inherit"] });
+  const output = text(child.stdout);
+  await once(child, "spawn");
+  try {
+    await act();
+  } finally {
+    child.kill("SIGINT");
+  }
+  const times = [...(await output).matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, seconds]) => Number(seconds) * 1000);
+  return quantile(times, 0.99);
+}
+
+/** Look-ups of a container's name while other containers start on its network: in a row, and all at once. */
+export async function namesDuringStarts(samples: Samples): Promise<void> {
+  await using _ = await runContainers(samples, ["client"], () => sleeper);
+  const names = Array.from({ length: startedContainers }, (_, i) => `started${i}`);
+  for (const turn of samples.turns()) {
+    const { engine } = turn;
+    const start = (name: string) => docker(engine, 0, "run", "-d", "--name", name, "--network", "bench", ...sleeper);
+    const orders = {
+      "in a row": async () => {
+        for (const name of names) await start(name);
+      },
+      "at once": () => Promise.all(names.map(start)),
+    };
+    for (const [order, startAll] of Object.entries(orders)) {
+      const name = `DNS while ${startedContainers} containers start ${order}, 99th percentile`;
+      try {
+        samples.add(turn, { name, unit: "ms", target: 1 }, await whileResolving(engine, startAll));
+      } finally {
+        await docker(engine, 0, "rm", "-f", ...names);
+      }
+    }
   }
 }
 

@@ -1,18 +1,14 @@
 // The part of `./weft bench host` about images: one is built, pushed, saved, loaded and pulled, each for the first time.
-import { spawn } from "node:child_process";
-import { once } from "node:events";
 import { copyFile, mkdir, mkdtempDisposable, readdir, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { text } from "node:stream/consumers";
 import * as z from "zod";
 import { openPlugins } from "../test/support/buildx.ts";
 import { type LabRegistry, withRegistryIn } from "../test/support/lab-registry.ts";
 import { docker, home, must } from "./engines.ts";
-import { quantile } from "./figures.ts";
-import { runContainers, sleeper } from "./host-containers.ts";
-import type { Samples, Turn } from "./host-samples.ts";
-import { inContainer, withServer } from "./measure.ts";
+import { runContainers, sleeper, whileResolving } from "./host-containers.ts";
+import type { Samples } from "./host-samples.ts";
+import { withServer } from "./measure.ts";
 
 const dockerPrograms = `${home}/.weft/tools/docker-28/usr`;
 const node = `${home}/node_modules/node-linux-${process.arch}`;
@@ -51,7 +47,10 @@ export async function images(samples: Samples, { sizeBytes, hasSlowLink, isBuild
         await docker(engine, 0, "rmi", name);
         await cli("builder", "prune", "--all", "--force");
       };
-      await time("docker build", 0.9, () => whileResolving(samples, turn, () => cli("build", "-t", name, context)));
+      await time("docker build", 0.9, async () => {
+        const slowMs = await whileResolving(engine, () => cli("build", "-t", name, context));
+        samples.add(turn, { name: "DNS during the build, 99th percentile", unit: "ms", target: 2 }, slowMs);
+      });
       if (isBuildOnly) return await forget();
       await time("first docker push", 0.8, () => cli("push", name));
       const accepted =
@@ -90,25 +89,6 @@ export async function makeContext(context: string, sizeBytes: number): Promise<v
   }
   const copies = layerSources.map((_, at) => `COPY ${at} /${at}\n`);
   await writeFile(join(context, "Dockerfile"), `FROM scratch\n${copies.join("")}`);
-}
-
-/** Asks for a container's name 200 times a second during `act`, and adds the row of the answers' times. */
-async function whileResolving(samples: Samples, turn: Turn, act: () => Promise<unknown>): Promise<void> {
-  await using directory = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
-  const questions = join(directory.path, "questions");
-  await writeFile(questions, "client A\n");
-  const [program = "", ...words] = await inContainer(turn.engine, 0, "client");
-  const dnsperf = ["dnsperf", "-s", "127.0.0.11", "-d", questions, "-Q", "200", "-l", "3600", "-v"];
-  const child = spawn(program, [...words, ...dnsperf], { stdio: ["ignore", "pipe", "inherit"] });
-  const output = text(child.stdout);
-  await once(child, "spawn");
-  try {
-    await act();
-  } finally {
-    child.kill("SIGINT");
-  }
-  const times = [...(await output).matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, seconds]) => Number(seconds) * 1000);
-  samples.add(turn, { name: "DNS during the build, 99th percentile", unit: "ms", target: 2 }, quantile(times, 0.99));
 }
 
 /** Runs `body` with a registry on the host's loopback. The engine reaches it at `address`. */

@@ -5,7 +5,7 @@ import * as z from "zod";
 import { messageOf } from "../src/base/errors.ts";
 import { openDocker, openWeft } from "./engines.ts";
 import { table } from "./figures.ts";
-import { execs, idleHost, logs, outsideNames } from "./host-containers.ts";
+import { execs, idleHost, logs, namesDuringStarts, outsideNames } from "./host-containers.ts";
 import { images } from "./host-images.ts";
 import { Samples } from "./host-samples.ts";
 
@@ -15,6 +15,7 @@ const { values: options } = parseArgs({
     "image-mb": { type: "string", default: "342" },
     engine: { type: "string" },
     "slow-link": { type: "boolean", default: false },
+    "no-dns-cache": { type: "boolean", default: false },
     parts: { type: "string" },
   },
 });
@@ -27,6 +28,7 @@ const parts = new Map<string, (samples: Samples) => Promise<void>>([
   ["exec", execs],
   ["logs", logs],
   ["names", outsideNames],
+  ["starts", namesDuringStarts],
   ["idle", idleHost],
 ]);
 
@@ -35,10 +37,9 @@ async function main(signal: AbortSignal): Promise<void> {
   const unknown = wanted.find((name) => !parts.has(name));
   if (unknown !== undefined) throw new RangeError(`no part "${unknown}": expected ${[...parts.keys()].join(", ")}`);
   await using stack = new AsyncDisposableStack();
+  const cache = options["no-dns-cache"] ? [] : ["--dns-cache"];
   const engines = [
-    ...(options.engine === "docker"
-      ? []
-      : [stack.use(await openWeft(1, ["--default-runtime", "runc", "--dns-cache"]))]),
+    ...(options.engine === "docker" ? [] : [stack.use(await openWeft(1, ["--default-runtime", "runc", ...cache]))]),
     ...(options.engine === "weft" ? [] : [stack.use(await openDocker(1))]),
   ];
   const samples = new Samples(engines, count.parse(options.runs), signal);

@@ -94,10 +94,7 @@ export async function benchPackets(runs: number): Promise<void> {
   await using plain = await openPlainHosts();
   await joinHosts(weft);
   using servers = new DisposableStack();
-  const onOneCore = async ({ client, server, address }: Ends) => {
-    const pinned = ["taskset", "-c", "0"];
-    return servers.use(await openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], address }));
-  };
+  const onOneCore = async (ends: Ends) => servers.use(await openOnOneCore(ends));
   const hosts = await onOneCore(bareHosts(plain));
   const paths = new Map<string, Traffic>([["Docker 28, overlay", await onOneCore(await startContainers(dockerd))]]);
   for (const [index, [name, variant]] of Object.entries(variants).entries())
@@ -117,6 +114,29 @@ export async function benchPackets(runs: number): Promise<void> {
     ["path", ...head],
     lines.map(({ cells }) => cells),
   );
+}
+
+/** Only the routing mesh, as a share of a virtual IP: ./weft bench RUNS mesh. */
+export async function benchMesh(runs: number): Promise<void> {
+  await using weft = await openWeft();
+  await joinHosts(weft);
+  using virtual = await openOnOneCore(await startPair(weft, 0, { via: "virtual IP" }));
+  const ends = await startPair(weft, 1, { via: "mesh" });
+  const kinds = ["requests", "connections"] as const;
+  const lines: string[][] = [];
+  for (const [index, { address }] of weft.hosts.entries()) {
+    using mesh = await openOnOneCore({ ...ends, address });
+    for (const kind of kinds) virtual.samples[kind].length = 0;
+    for (let run = 0; run < runs; run++) await sampleInTurn([virtual, mesh], run, kinds);
+    const shares = kinds.map((kind) => medianShare(mesh, { of: virtual, kind, by: "cpu" }));
+    lines.push([index === 0 ? "task on another node" : "task on the node that is called", ...shares]);
+  }
+  printTable(["routing mesh, of a virtual IP", ...kinds], lines);
+}
+
+function openOnOneCore({ client, server, address }: Ends): Promise<Traffic> {
+  const pinned = ["taskset", "-c", "0"];
+  return openTraffic({ client: [...pinned, ...client], server: [...pinned, ...server], address });
 }
 
 /** Two hosts on a switch, without an engine's rules and connection tracking. */

@@ -112,18 +112,20 @@ export const scriptCommands: readonly Command[] = [
     name: "bench host",
     summary: "Measure images, exec, logs and health checks on a Weft host and a Docker 28 host",
     details:
-      "Both engines use runc. The parts are images, exec, logs, names and idle; build is the first step of images.",
+      "Both engines use runc. The parts are images, exec, logs, names, starts and idle; build is the first step of images.",
     options: {
       parts: { about: "run only these parts, separated by commas", value: "NAMES" },
       runs: { about: "the number of runs per measurement (default 5)", value: "COUNT", takes: wholeNumber },
       "image-mb": { about: "the size of the image (default 342)", value: "MB", takes: wholeNumber },
+      "no-dns-cache": { about: "run weftd without --dns-cache" },
       "slow-link": { about: "limit the registry link to 100 Mbit/s, with a 50 ms round trip" },
       engine: { about: "run only this engine", value: "NAME", takes: oneOf("weft", "docker") },
     },
     example: "weft bench host --parts images --image-mb 3420 --runs 1",
     run: (given) => {
       const flags = flagsOf(given, "parts", "runs", "image-mb", "engine");
-      return runScript("bench/host-run.ts", given.has("slow-link") ? [...flags, "--slow-link"] : flags);
+      const switches = ["slow-link", "no-dns-cache"].filter((name) => given.has(name)).map((name) => `--${name}`);
+      return runScript("bench/host-run.ts", [...flags, ...switches]);
     },
   },
   {
