@@ -106,7 +106,8 @@ class ApiServer {
       // their connections to be closed.
       requestTimeout: 0,
       keepAliveTimeout: 0,
-      maxHeaderSize: 64 * 1024,
+      // compat: Go's limit. dockerode repeats a service's whole spec in the query.
+      maxHeaderSize: 1024 * 1024 + 4096,
       // An `Upgrade` on other routes is ignored, as HTTP allows. curl --http2 sends one with every request.
       shouldUpgradeCallback: (request) => this.#isHijackRoute(request.method ?? "", request.url ?? ""),
     });
@@ -294,7 +295,9 @@ class ApiServer {
   }
 
   /** A request that ends because its client has disconnected is not an error of the daemon. */
-  #logFailure({ method, url }: IncomingMessage, error: unknown, isGone: boolean): void {
+  #logFailure({ method, url: target }: IncomingMessage, error: unknown, isGone: boolean): void {
+    // The query can be large, and can have a container's variables or a build's arguments.
+    const url = target?.split("?", 1)[0];
     if (isGone) this.#log.debug("a client disconnected early", { url, error: messageOf(error) });
     else this.#log.error("a request failed", { method, url, error });
   }

@@ -99,6 +99,8 @@ export interface HostSpec {
   /** Rules such as `c 1:3 rwm`. */
   readonly deviceRules: readonly string[];
   readonly oomScoreAdjustment: number;
+  /** Without it, the runtime chooses. */
+  readonly umask?: number;
   /** Empty: the daemon's parent cgroup. */
   readonly cgroupParent: string;
   readonly cgroupNamespace: "host" | "private";

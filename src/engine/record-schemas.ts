@@ -105,6 +105,7 @@ const hostSpec = schemaOf<model.HostSpec>({
   deviceRequests: z.array(deviceRequest).optional(),
   deviceRules: strings,
   oomScoreAdjustment: number,
+  umask: number.optional(),
   cgroupParent: string,
   cgroupNamespace: stringAs(),
   annotations: stringMap,

@@ -1,6 +1,17 @@
 import * as z from "zod";
 import { endpointBody } from "./endpoints.ts";
-import { flag, integer, optionalFlag, optionalInteger, text, textMap, textOrTexts, textSet, texts } from "./go-json.ts";
+import {
+  anything,
+  flag,
+  integer,
+  optionalFlag,
+  optionalInteger,
+  text,
+  textMap,
+  textOrTexts,
+  textSet,
+  texts,
+} from "./go-json.ts";
 import { healthcheckBody } from "./healthcheck.ts";
 import { mountBody } from "./mounts.ts";
 import { confinementFields, resourceFields } from "./resources.ts";
@@ -49,6 +60,8 @@ export const hostConfigBody = z.object({
   ShmSize: integer,
   Init: optionalFlag,
   GroupAdd: texts,
+  // Its type is checked later, because API versions without this field ignore any value.
+  Umask: anything,
   Tmpfs: textMap,
   PidMode: text,
   IpcMode: text,

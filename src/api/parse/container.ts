@@ -159,6 +159,7 @@ function parseHost(host: HostBody, defaults: Defaults, version: ApiVersion): Hos
     shmSizeBytes: host.ShmSize === 0 ? defaults.shmSizeBytes : host.ShmSize,
     init: host.Init ?? defaults.init,
     groupAdd: host.GroupAdd,
+    ...parseUmask(host.Umask),
     tmpfs,
     pidMode: host.PidMode,
     ipcMode: host.IpcMode === "" ? defaults.ipcMode : host.IpcMode,
@@ -167,6 +168,12 @@ function parseHost(host: HostBody, defaults: Defaults, version: ApiVersion): Hos
     ...runtimeOf(runtime, defaults),
     ...logSettingsOf({ driver: log.Type, options: log.Config }, defaults),
   };
+}
+
+function parseUmask(umask: unknown): Pick<HostSpec, "umask"> {
+  if (umask === undefined || umask === null) return {};
+  if (typeof umask === "number" && Number.isInteger(umask) && umask >= 0 && umask <= 0o777) return { umask };
+  throw invalid(`invalid umask ${JSON.stringify(umask)}: expected a number from 0 to 511 (octal 0777)`);
 }
 
 function parseEndpoints(body: Body, networkMode: string, version: ApiVersion): readonly EndpointRequest[] {

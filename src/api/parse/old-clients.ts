@@ -5,7 +5,7 @@ import type { ApiVersion } from "../version.ts";
 type Json = Readonly<Record<string, unknown>>;
 
 /** The API version that added each field. If an older client sends the field, it is ignored. */
-const hostFields = { AutoRemove: 25, ConsoleSize: 42, Annotations: 43 };
+const hostFields = { AutoRemove: 25, ConsoleSize: 42, Annotations: 43, Umask: 56 };
 const bindOptions = { NonRecursive: 40, CreateMountpoint: 42 };
 const healthFields = { StartInterval: 44 };
 const endpointFields = { GwPriority: 48 };

@@ -34,7 +34,7 @@ const accepted = [
 const statuses = ["created", "running", "paused", "restarting", "removing", "exited", "dead"];
 
 async function list(call: Call, modules: ApiModules): Promise<Reply> {
-  const filters = Filters.parse(call.query.text("filters"), accepted);
+  const filters = Filters.parse(call.query.text("filters"), call.version < 56 ? accepted : [...accepted, "annotation"]);
   checkFilters(filters);
   const limit = call.query.integer("limit") ?? 0;
   const findNetwork = await networkFinder(modules);
@@ -93,6 +93,7 @@ function isWanted(
     filters.match("id", record.id) &&
     (filters.match("name", record.name) || filters.match("name", `/${record.name}`)) &&
     filters.labels(spec.labels) &&
+    filters.labels(spec.host.annotations, "annotation") &&
     filters.exact("status", statusName(state)) &&
     filters.any("exited", (code) => state.kind === "exited" && String(state.exitCode) === code) &&
     filters.any("ancestor", () => imageIds?.has(record.imageId) ?? false) &&

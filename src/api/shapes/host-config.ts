@@ -107,6 +107,7 @@ export function completeHostConfig(record: ContainerRecord, facts: { readonly cg
     ShmSize: host.shmSizeBytes,
     Ulimits: host.ulimits.map(ulimitJson),
     UTSMode: host.utsMode,
+    ...(host.umask === undefined ? {} : { Umask: host.umask }),
   });
   for (const [field, kind] of deviceLimitFields) {
     const name = kind === "blkioWeightDevices" ? "Weight" : "Rate";

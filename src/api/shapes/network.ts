@@ -1,4 +1,4 @@
-import { familyOf, formatCidr, type IpFamily } from "../../base/ip.ts";
+import { familyOf, formatCidr, type IpFamily, isUnspecified } from "../../base/ip.ts";
 import {
   type IpamPool,
   type IpamPoolSpec,
@@ -62,15 +62,7 @@ function ipamOf(network: Network): Readonly<Record<string, unknown>> {
   const { ipam } = network.spec;
   if (isOfOtherNodes(network)) return { Driver: "", Options: null, Config: [] };
   const hasNone = network.pools.length === 0 && ipam.pools.length === 0;
-  // compat: a local network shows the requested pools, and then the assigned ones of the address families that were not
-  // requested.
-  const requested = ipam.pools.filter((pool) => pool.subnet !== undefined);
-  const families = [4, 6] as const;
-  const isRequested = (family: IpFamily) => requested.some((pool) => isOfFamily(pool, family));
-  const ofFamily = <T extends IpamPool | IpamPoolSpec>(pools: readonly T[]) =>
-    families.flatMap((family) => pools.filter((pool) => isOfFamily(pool, family)));
-  const assigned = network.pools.filter((pool) => !families.some((f) => isRequested(f) && isOfFamily(pool, f)));
-  const shown = network.scope === "local" ? [...ofFamily(requested), ...ofFamily(assigned)] : network.pools;
+  const shown = network.scope === "local" ? localPools(network) : network.pools;
   // compat: without options this is null if a swarm's manager gives the addresses, and for the predefined networks.
   const isNull =
     predefinedNames.has(network.spec.name) || (network.scope !== "local" && Object.keys(ipam.options).length === 0);
@@ -79,6 +71,24 @@ function ipamOf(network: Network): Readonly<Record<string, unknown>> {
     Options: isNull ? null : ipam.options,
     Config: hasNone ? null : shown.map(poolOf),
   };
+}
+
+/**
+ * compat: a local network shows the requested pools, and then the assigned ones of the address families that were not
+ * requested. A request for a size (`0.0.0.0/26`) is shown as the pool that it got.
+ */
+function localPools({ spec, pools }: Network): readonly (IpamPool | IpamPoolSpec)[] {
+  const families = ([4, 6] as const).map((family) => ({
+    requested: spec.ipam.pools.filter((pool) => isOfFamily(pool, family)),
+    assigned: pools.filter((pool) => isOfFamily(pool, family)),
+  }));
+  const isSize = ({ subnet }: IpamPoolSpec) => subnet !== undefined && isUnspecified(subnet.address);
+  return [
+    ...families.flatMap(({ requested, assigned }) =>
+      requested.map((pool, index) => (isSize(pool) ? (assigned[index] ?? pool) : pool)),
+    ),
+    ...families.flatMap(({ requested, assigned }) => (requested.length === 0 ? assigned : [])),
+  ];
 }
 
 /**

@@ -20,7 +20,7 @@ import { encodeSpec } from "../runtime-spec/encode.ts";
 import type { OciProcess } from "../runtime-spec/oci.ts";
 import type { Accounts } from "../runtime-spec/rootfs.ts";
 import { parseSecurityOptions } from "../runtime-spec/security.ts";
-import { resolveUser } from "../runtime-spec/users.ts";
+import { resolveUser, withUmask } from "../runtime-spec/users.ts";
 import { attachedTo } from "../streams/attached.ts";
 import { pipeOutputs } from "../streams/outputs.ts";
 import { ProcessIo } from "../streams/process-io.ts";
@@ -244,10 +244,11 @@ export class Execs implements ContainerExecs {
       drop: host.capDrop,
       available: this.#options.capabilities,
     });
+    const user = resolveUser(spec.user === "" ? record.process.user : spec.user, host.groupAdd, accounts);
     return {
       terminal: spec.tty,
       ...(size === undefined ? {} : { consoleSize: { height: size.rows, width: size.columns } }),
-      user: resolveUser(spec.user === "" ? record.process.user : spec.user, host.groupAdd, accounts),
+      user: withUmask(user, host.umask),
       args: spec.command,
       env: mergeEnv(spec.tty ? [defaultTerm] : [], this.#environmentOf(container), spec.env),
       cwd: spec.workingDirectory !== "" ? spec.workingDirectory : record.process.workingDirectory,

@@ -24,7 +24,7 @@ import type { OciDevice, OciMount, OciProcess, OciResources, OciSpec } from "./o
 import { isRuncShim } from "./runtimes.ts";
 import { parseSecurityOptions, type SecurityOptions } from "./security.ts";
 import { propagationOf, tmpfsMount, userMount } from "./user-mounts.ts";
-import type { OciUser } from "./users.ts";
+import { type OciUser, withUmask } from "./users.ts";
 
 /** Properties of this machine that a specification depends on. */
 export interface HostFacts {
@@ -123,7 +123,7 @@ function processSpec(input: SpecInput, security: SecurityOptions): OciProcess {
   return {
     terminal: container.spec.tty,
     ...(input.consoleSize === undefined ? {} : { consoleSize: input.consoleSize }),
-    user: input.user,
+    user: withUmask(input.user, options.umask),
     args: usesInit(input) ? [initDestination, "--", ...command] : command,
     env: container.process.env,
     cwd: container.process.workingDirectory === "" ? "/" : container.process.workingDirectory,

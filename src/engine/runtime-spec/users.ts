@@ -6,6 +6,12 @@ export interface OciUser {
   readonly uid: number;
   readonly gid: number;
   readonly additionalGids: readonly number[];
+  readonly umask?: number;
+}
+
+/** Adds a container's umask, which the runtime takes as a part of the user. */
+export function withUmask(user: OciUser, umask: number | undefined): OciUser {
+  return umask === undefined ? user : { ...user, umask };
 }
 
 /** The user files of the container, not of the host. Missing files are empty texts. */

@@ -1,4 +1,4 @@
-// Tests what the API versions 1.52 to 1.55 have added.
+// Tests what the API versions 1.52 to 1.56 have added.
 import assert from "node:assert/strict";
 import { globSync } from "node:fs";
 import { test } from "node:test";
@@ -58,6 +58,69 @@ test("the API of Docker 29", async (t) => {
       assert.match(await curl("/v1.55/images/toolbox/attestations", "-i"), /^HTTP\/1.1 501 .*attestations/s);
       assert.match(await curl("/v1.55/images/json?identity=1"), /identity requires manifests=1/);
       assert.match(await curl("/v1.55/images/json?identity=1&manifests=1"), /"Manifests"/);
+    });
+
+    await t.test("a network that asks for a size shows the subnet that it got", async () => {
+      await docker("network", "create", "--ipv6", "--subnet", "0.0.0.0/26", "--subnet", "::/80", "sized");
+      const shown = await docker("inspect", "-f", "{{range .IPAM.Config}}{{.Subnet}} {{.Gateway}} {{end}}", "sized");
+      const [subnet, gateway, subnet6] = shown.split(" ");
+      assert.match(shown, /^[1-9][\d.]+\/26 \S+ fd\S+\/80 /);
+      const routes = await docker("run", "--rm", "--network", "sized", "toolbox", "sh", "-c", "ip route; ip -6 route");
+      for (const route of [`${subnet} dev`, `via ${gateway} `, `${subnet6} dev`])
+        assert.ok(routes.includes(route), routes);
+    });
+
+    await t.test("a service's update may repeat 70 KB of variables in the query, as dockerode does", async () => {
+      await docker("service", "create", "-d", "--no-resolve-image", "--name", "large", "--replicas", "0", "toolbox");
+      const { Spec, Version } = JSON.parse(await curl("/services/large"));
+      const variable = `LARGE=${"x".repeat(70_000)}`;
+      Spec.TaskTemplate.ContainerSpec.Env = [variable];
+      const query = new URLSearchParams({ version: Version.Index, TaskTemplate: JSON.stringify(Spec.TaskTemplate) });
+      assert.match(await post(`/services/large/update?${query}`, Spec), /"Warnings"/);
+      assert.ok((await curl("/services/large")).includes(variable));
+    });
+
+    await t.test("a umask holds for the command", async () => {
+      const create = (version: string, name: string, Umask: unknown) =>
+        post(`/${version}/containers/create?name=${name}`, {
+          Image: "toolbox",
+          Cmd: ["sleep", "1000"],
+          Healthcheck: { Test: ["CMD-SHELL", "umask"], StartPeriod: 60e9, StartInterval: 1e8 },
+          HostConfig: { Umask, NetworkMode: "none" },
+        });
+      for (const wrong of [777, -1, 1.5, "027"]) assert.match(await create("v1.56", "wrong", wrong), /invalid umask/);
+      for (const [version, name, sent, shown, inForce] of [
+        ["v1.56", "strict", 0o027, 0o027, "0027"],
+        ["v1.56", "open", 0, 0, "0000"],
+        ["v1.55", "ignored", "027", undefined, "0022"],
+      ] as const) {
+        await create(version, name, sent);
+        await docker("start", name);
+        assert.equal(await docker("exec", name, "grep", "Umask", "/proc/1/status"), `Umask:\t${inForce}`);
+        assert.equal(JSON.parse(await curl(`/v1.56/containers/${name}/json`)).HostConfig.Umask, shown);
+      }
+    });
+
+    const isOldRunc = /^runc version 1\.[01]\./.test((await lab.inHost(1, "runc", "--version")).stdout);
+    await t.test("a umask holds for exec and health checks", { skip: isOldRunc && "needs runc 1.2" }, async () => {
+      assert.equal(await docker("exec", "-u", "1000", "strict", "sh", "-c", "umask"), "0027");
+      const checked = () => docker("inspect", "-f", "{{range .State.Health.Log}}{{.Output}}{{end}}", "strict");
+      await eventually("a health check has run", async () => (await checked()) !== "");
+      assert.match(await checked(), /^0027/);
+    });
+
+    await t.test("containers are found by their annotations", async () => {
+      await docker("create", "--name", "first", "--annotation", "team=a", "--annotation", "tier=web", "toolbox");
+      await docker("create", "--name", "second", "--annotation", "team=b", "--label", "tier=web", "toolbox");
+      const list = (version: string, annotation: readonly string[]) =>
+        curl(`/${version}/containers/json?all=1&filters=${encodeURIComponent(JSON.stringify({ annotation }))}`);
+      const names = async (...annotation: readonly string[]) =>
+        (await list("v1.56", annotation)).match(/(?<="Names":\["\/)\w+/g);
+      assert.deepEqual(await names("team"), ["second", "first"]);
+      assert.deepEqual(await names("team=b"), ["second"]);
+      assert.deepEqual(await names("team", "tier=web"), ["first"]);
+      assert.equal(await names("team=c"), null);
+      assert.match(await list("v1.55", ["team"]), /invalid filter 'annotation'/);
     });
 
     const [Path] = globSync("/dev/{loop0,?da,nvme0n1}");
