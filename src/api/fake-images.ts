@@ -60,6 +60,8 @@ export class FakeImages implements Images {
     return [];
   }
   async recordParent() {}
+
+  async reportBuilt() {}
   async addDigestNames() {}
   async *readPart() {}
   async receive() {}

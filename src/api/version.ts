@@ -14,6 +14,14 @@ const unnamedVersion: ApiVersion = 50;
  */
 export const dockerVersion = "28.5.2";
 
+/**
+ * Whether a request gets those of dockerd's rules that refuse or remove more than Weft 0.4 did. Programs with that
+ * release's API versions must keep working. docs/docker-differences.md lists the rules.
+ */
+export function hasDockersRules(version: ApiVersion): boolean {
+  return version >= 56;
+}
+
 export function formatVersion(version: ApiVersion): string {
   return `1.${version}`;
 }

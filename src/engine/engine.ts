@@ -45,6 +45,8 @@ export interface Images {
   ancestorsOf(id: string): Promise<readonly string[]>;
   /** Notes that an image was made from another one. Both are given by their ids. Idempotent. */
   recordParent(id: string, parent: string): Promise<void>;
+  /** Sends the event `create` for the result of a build. */
+  reportBuilt(id: string): Promise<void>;
   pull(
     reference: string,
     options: {
@@ -158,6 +160,8 @@ export interface Images {
   /** Removes unused images that `isWanted` accepts, with all their names. */
   prune(options: {
     readonly isWanted: (image: ImageSummary) => boolean;
+    /** Whether an image in use loses the tags that none of its containers names. */
+    readonly removesUnusedTags: boolean;
     readonly usedBy: (imageId: string) => readonly ContainerRecord[];
   }): Promise<{
     readonly removed: readonly ({ readonly untagged: string } | { readonly deleted: string })[];

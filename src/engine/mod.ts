@@ -88,6 +88,7 @@ export {
   LinkedImages,
   type LinkedLayer,
   openImages,
+  parsePlatform,
   parseReference as parseImageReference,
   parseRegistryAuth,
   recordMovedLinks,

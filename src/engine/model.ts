@@ -241,6 +241,8 @@ export interface MountPoint {
   readonly subpath?: string;
   /** containerd's name for the unpacked layers of the image that is mounted. */
   readonly layers?: string;
+  /** The id of that image. Records of 0.4 lack it. */
+  readonly imageId?: string;
   /**
    * Set for a volume that was made for this mount, or for the mount of `--volumes-from`. It is removed with its last
    * container.

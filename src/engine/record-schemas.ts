@@ -62,6 +62,7 @@ const mountPoint = schemaOf<model.MountPoint>({
   driver: string,
   mode: string,
   layers: string.optional(),
+  imageId: string.optional(),
   anonymous: mark,
   isOtherwiseMade: mark,
 });

@@ -21,7 +21,7 @@ import type { ApiModules } from "../modules.ts";
 import { withFieldNames } from "../parse/go-json.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
 import { ulimitList } from "../parse/resources.ts";
-import { pruneBoundary } from "./containers-lifecycle.ts";
+import { pruneBoundary } from "../parse/until.ts";
 import { withProgress } from "./images-create.ts";
 
 /** The endpoints for `docker build` with the classic builder, which compose uses as well. */
@@ -172,14 +172,14 @@ function requestOf(call: Call, modules: ApiModules): BuildRequest {
   };
 }
 
-async function prune({ query }: Call, modules: ApiModules): Promise<Reply> {
+async function prune({ query, version }: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(query.text("filters"), [
     ...["until", "unused-for", "id", "parent", "type", "description", "inuse", "shared", "private"],
     // compat: `docker system prune` passes these on. The cache has no labels, and dockerd ignores them too.
     ...["label", "label!"],
   ]);
   if (!filters.exact("id", cacheId) || !filters.exact("type", cacheType)) return json(pruned(0));
-  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, modules.clock.wall());
+  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, modules.clock.wall(), version);
   const kept = ["keep-storage", "reserved-space", "max-used-space"].map((name) => query.integer(name) ?? 0);
   return json(pruned(await pruneCache(modules.builds, { until, keptBytes: Math.max(...kept) })));
 }

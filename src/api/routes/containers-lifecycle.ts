@@ -1,11 +1,11 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../base/errors.ts";
-import { parseGoDuration } from "../../base/go-values.ts";
 import { type ContainerRecord, parseSignal } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
+import { pruneBoundary } from "../parse/until.ts";
 import type { Query } from "../query.ts";
 import { publishPrune } from "./container-event.ts";
 
@@ -121,7 +121,7 @@ async function removeContainer(term: string, { query, signal }: Call, modules: A
 
 async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["label", "label!", "until"]);
-  const until = pruneBoundary(filters, modules.clock.wall());
+  const until = pruneBoundary(filters, modules.clock.wall(), call.version);
   const stopped = modules.containers
     .list()
     .filter((record) => record.state.kind !== "running" && record.state.kind !== "removing")
@@ -142,19 +142,6 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   }
   publishPrune(modules, "container", reclaimedBytes);
   return json({ ContainersDeleted: deleted.length === 0 ? null : deleted, SpaceReclaimed: reclaimedBytes });
-}
-
-/** Reads the filter `until` of a prune: RFC 3339, Unix seconds, or a duration before the current time. */
-export function pruneBoundary(filters: Filters, now: Date): Date {
-  const [text] = filters.get("until");
-  if (text === undefined) return now;
-  const duration = parseGoDuration(text);
-  const time =
-    duration === undefined ? (/^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text)) : now.getTime() - duration;
-  if (!Number.isFinite(time)) {
-    throw invalid(`failed to parse value as time or duration: ${JSON.stringify(text)}`);
-  }
-  return new Date(time);
 }
 
 export function parseSize(query: Query): { readonly rows: number; readonly columns: number } {

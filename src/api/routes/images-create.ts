@@ -1,10 +1,11 @@
 import { AsyncQueue } from "../../base/async.ts";
 import { messageOf } from "../../base/errors.ts";
-import { BuildError, type Progress, parseRegistryAuth } from "../../engine/mod.ts";
+import { BuildError, hostPlatform, type Progress, parsePlatform, parseRegistryAuth } from "../../engine/mod.ts";
 import type { Call, Reply, Route } from "../call.ts";
 import { invalid } from "../errors.ts";
 import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
+import { hasDockersRules } from "../version.ts";
 import { drained } from "./stream-pump.ts";
 
 export const imageCreateRoutes: readonly Route[] = [
@@ -34,6 +35,10 @@ function create(call: Call, modules: ApiModules): Promise<Reply> {
   if (source === "") throw invalid("either fromImage or fromSrc must be given");
   const [repository, tag] = [query.text("repo"), query.text("tag")];
   const platform = parsePlatformQuery(query.text("platform"));
+  if (hasDockersRules(call.version) && parsePlatform(platform ?? "linux", hostPlatform(process.arch)).os !== "linux") {
+    // compat: dockerd's words
+    throw invalid("operating system is not supported");
+  }
   return withProgress(async (progress) => {
     // compat: an address without a scheme means http.
     const url = /^[a-z]+:\/\//i.test(source) ? source : `http://${source}`;

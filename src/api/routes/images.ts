@@ -1,16 +1,16 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { EngineError } from "../../base/errors.ts";
-import { createdMs, type ImageSummary } from "../../engine/mod.ts";
+import { type ContainerRecord, createdMs, type ImageSummary } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { isKnownToComposeById } from "../compose-labels.ts";
 import { invalid } from "../errors.ts";
 import { Filters } from "../filters.ts";
 import type { ApiModules } from "../modules.ts";
 import { parsePlatformQuery } from "../parse/platform.ts";
+import { parseUntil, pruneBoundary } from "../parse/until.ts";
 import { historyLine, imageInspect, imageManifests, imageSummary } from "../shapes/image.ts";
-import type { ApiVersion } from "../version.ts";
-import { pruneBoundary } from "./containers-lifecycle.ts";
+import { type ApiVersion, hasDockersRules } from "../version.ts";
 import { neededImages, serviceImages } from "./local-image.ts";
 
 export const imageRoutes: readonly Route[] = [
@@ -41,11 +41,11 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   }
   const images = await modules.images.list();
   const [before, since] = await Promise.all([
-    boundary(filters.get("before"), modules),
-    boundary(filters.get("since"), modules),
+    creationTimes(filters.get("before"), modules),
+    creationTimes(filters.get("since"), modules),
   ]);
   const dangling = filters.truth("dangling");
-  const until = filters.get("until").length === 0 ? undefined : pruneBoundary(filters, modules.clock.wall()).getTime();
+  const until = parseUntil(filters, modules.clock.wall());
   const usage = call.query.flag("shared-size") ? await modules.images.usage() : undefined;
   const wanted = images.filter((image) => {
     const created = createdMs(image);
@@ -53,9 +53,9 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
       filters.labels(image.labels) &&
       isDanglingOrNot(image, dangling) &&
       filters.any("reference", (pattern) => namesOf(image).some((name) => referenceMatches(pattern, name))) &&
-      (until === undefined || created <= until) &&
-      (before === undefined || created < before) &&
-      (since === undefined || created > since)
+      until.every((time) => created < time) &&
+      before.every((time) => created < time) &&
+      since.every((time) => created > time)
     );
   });
   return json(
@@ -74,12 +74,17 @@ async function list(call: Call, modules: ApiModules): Promise<Reply> {
   );
 }
 
-/** The ids of the containers that use an image. */
+/** The ids of the containers that were made from an image. */
 function usersOf(image: ImageSummary, modules: ApiModules): readonly string[] {
   return modules.containers
     .list()
     .filter(({ imageId }) => imageId === image.id)
     .map(({ id }) => id);
+}
+
+/** Whether a container was made from the image, or mounts it. */
+function usesImage({ imageId, mounts }: ContainerRecord, id: string): boolean {
+  return imageId === id || mounts.some((mount) => mount.imageId === id);
 }
 
 /** The manifests, for clients that request them. This exists since 1.47. */
@@ -149,7 +154,10 @@ async function remove(call: Call, modules: ApiModules): Promise<Reply> {
     force: call.query.flag("force"),
     noPrune: call.query.flag("noprune"),
     services: await serviceImages(modules),
-    usedBy: (imageId) => modules.containers.list().filter((record) => record.imageId === imageId),
+    usedBy: (id) =>
+      modules.containers
+        .list()
+        .filter((record) => (hasDockersRules(call.version) ? usesImage(record, id) : record.imageId === id)),
   });
   return json(removed.map((one) => ("untagged" in one ? { Untagged: one.untagged } : { Deleted: one.deleted })));
 }
@@ -157,7 +165,7 @@ async function remove(call: Call, modules: ApiModules): Promise<Reply> {
 async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["dangling", "label", "label!", "until"]);
   const onlyDangling = filters.truth("dangling") ?? true;
-  const until = pruneBoundary(filters, modules.clock.wall()).getTime();
+  const until = pruneBoundary(filters, modules.clock.wall(), call.version).getTime();
   const needed = await neededImages(modules);
   const { removed, reclaimedBytes } = await modules.images.prune({
     isWanted: (image) =>
@@ -165,15 +173,15 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
       (!onlyDangling || image.repoTags.length === 0) &&
       filters.labels(image.labels) &&
       createdMs(image) <= until,
-    usedBy: (imageId) => modules.containers.list().filter((record) => record.imageId === imageId),
+    usedBy: (id) => modules.containers.list().filter((record) => usesImage(record, id)),
+    removesUnusedTags: hasDockersRules(call.version),
   });
   const deleted = removed.map((one) => ("untagged" in one ? { Untagged: one.untagged } : { Deleted: one.deleted }));
   return json({ ImagesDeleted: deleted.length === 0 ? null : deleted, SpaceReclaimed: reclaimedBytes });
 }
 
-async function boundary(terms: readonly string[], modules: ApiModules): Promise<number | undefined> {
-  const [term] = terms;
-  return term === undefined ? undefined : createdMs(await modules.images.find(term));
+function creationTimes(terms: readonly string[], modules: ApiModules): Promise<readonly number[]> {
+  return Promise.all(terms.map(async (term) => createdMs(await modules.images.find(term))));
 }
 
 /** Whether a name matches a pattern such as `name` or `name:tag`, in which `*` and `?` do not match a slash. */

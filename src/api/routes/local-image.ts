@@ -75,10 +75,13 @@ export async function serviceImages({ swarm }: Pick<ApiModules, "swarm">): Promi
   }
 }
 
-/** The ids of the images that services or releases need. It is empty unless this node is a manager. */
+/** The ids of the images that services or releases need. It is empty on an active worker. */
 export async function neededImages(modules: Pick<ApiModules, "swarm">): Promise<ReadonlySet<string>> {
   const { swarm } = modules;
-  const released = swarm.info().controlAvailable ? swarm.resources.list(releaseImageKind) : [];
+  const { state, controlAvailable } = swarm.info();
+  // A manager that is locked or still starts has no control either, and may have the only copy.
+  const isWorker = state === "active" && !controlAvailable;
+  const released = isWorker ? [] : swarm.resources.list(releaseImageKind);
   const ids = released.flatMap(({ name, value }) => (value.expiry === undefined ? name : []));
   return new Set([...ids, ...(await serviceImages(modules)).keys()]);
 }

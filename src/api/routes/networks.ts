@@ -10,12 +10,12 @@ import type { ApiModules } from "../modules.ts";
 import { endpointBody, parseEndpoint } from "../parse/endpoints.ts";
 import { decodeBody, flag, text } from "../parse/go-json.ts";
 import { parseNetwork } from "../parse/network.ts";
+import { pruneBoundary } from "../parse/until.ts";
 import { networkEncryption } from "../shapes/encryption.ts";
 import { requestsOf } from "../shapes/endpoint.ts";
 import { type NetworkView, networkJson } from "../shapes/network.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
 import { publishPrune } from "./container-event.ts";
-import { pruneBoundary } from "./containers-lifecycle.ts";
 import { networkStatus } from "./network-status.ts";
 
 export const networkRoutes: readonly Route[] = [
@@ -132,7 +132,7 @@ async function disconnect(call: Call, modules: ApiModules): Promise<Reply> {
 
 async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["label", "label!", "until"]);
-  const until = pruneBoundary(filters, modules.clock.wall()).getTime();
+  const until = pruneBoundary(filters, modules.clock.wall(), call.version).getTime();
   const names = await modules.networks.prune(
     (network) => filters.labels(network.spec.labels) && Date.parse(network.createdAt) <= until,
     call.signal,

@@ -14,6 +14,7 @@ import {
   openImages,
 } from "../../engine/mod.ts";
 import type { ContainerNetworks } from "../../network/mod.ts";
+import { containerDefaults } from "../container-defaults.ts";
 import { openRuntimeSettings } from "../runtime-settings.ts";
 import type { ModuleContext } from "./context.ts";
 
@@ -94,6 +95,7 @@ export async function openBuildModule(
     directory: join(dataRoot, "builds"),
     execRoot,
     runtime: await openRuntimeSettings(() => config().runtime, execRoot, log("builds")),
+    cgroupNamespace: () => containerDefaults(config()).cgroupNamespace,
     environment: () => ({ ...process.env, ...config().registry.proxyEnvironment }),
     networkOf: (term) => {
       const { id, sandboxId = "", name } = containers.find(term);

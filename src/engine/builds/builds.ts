@@ -69,6 +69,8 @@ export interface BuildsOptions extends BuildNetworkDeps {
   readonly execRoot: string;
   /** The settings for containers. Without them: the built-in seccomp filter, no AppArmor, runc. */
   readonly runtime: Partial<Pick<RuntimeSettings, "seccompProfile" | "apparmorProfile" | "crun">>;
+  /** The daemon's default for containers. */
+  readonly cgroupNamespace: () => "host" | "private";
   /** The daemon's environment, with its proxies. */
   readonly environment: () => Readonly<Record<string, string | undefined>>;
   readonly clock: Clock;

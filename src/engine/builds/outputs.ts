@@ -60,6 +60,7 @@ export class Outputs {
   /** Adds the target to the images, without a name. @returns its id. */
   async addImage(made: BuiltOutput, signal: AbortSignal): Promise<string> {
     const id = await this.#addTarget(made, signal);
+    await this.#deps.images.reportBuilt(id);
     for (const to of made.request.cacheTo ?? []) if (to.kind === "registry") await this.#exportCache(made, to, signal);
     return id;
   }

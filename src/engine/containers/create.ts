@@ -184,12 +184,7 @@ async function resolveOrUndo(
   signal: AbortSignal,
 ): Promise<ResolvedMounts> {
   try {
-    return await resolveMounts(
-      wanted,
-      context.volumes,
-      async (image) => (await context.images.toRun(image)).chainId,
-      signal,
-    );
+    return await resolveMounts(wanted, context.volumes, (image) => context.images.toRun(image), signal);
   } catch (error) {
     await releaseVolumes(context.volumes, wanted.anonymous, id);
     if (wanted.anonymous.length > 0) await context.intents.delete(id);

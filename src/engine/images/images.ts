@@ -168,6 +168,10 @@ class OpenImages implements Images, AsyncDisposable {
     return catalog.exclusively(async () => await catalog.publish(await catalog.find(id), [], [parent]));
   }
 
+  reportBuilt(id: string): Promise<void> {
+    return this.#emitWithLabels("create", id, id);
+  }
+
   async pull(reference: string, options: Options<"pull">, signal: AbortSignal): Promise<void> {
     const named = parseReference(reference);
     if (options.allTags === true && named.tag === undefined && named.digest === undefined) {
@@ -192,7 +196,7 @@ class OpenImages implements Images, AsyncDisposable {
 
   async receive(id: string, read: ImageReader, signal: AbortSignal): Promise<void> {
     await this.#work((all) => receiveImage(this.#downloadDeps(), { id, read }, all), signal);
-    this.#emit("load", id, { name: id });
+    await this.#emitWithLabels("load", id, id);
   }
 
   #downloadDeps() {
@@ -218,7 +222,7 @@ class OpenImages implements Images, AsyncDisposable {
     const loaded = await this.#work((all) => loadImages(deps, archive, progress, all), signal);
     for (const { id, names } of loaded) {
       const shown = names.length === 0 ? [id] : names.map(familiarOf);
-      for (const name of shown) this.#emit("load", id, { name });
+      for (const name of shown) await this.#emitWithLabels("load", id, name);
     }
   }
 
@@ -247,7 +251,9 @@ class OpenImages implements Images, AsyncDisposable {
       ...(platform === undefined ? {} : { platform: parsePlatform(platform, this.#platform) }),
     };
     const { id, name } = await this.#work((all) => importImage(deps, archive, options, all), signal);
-    this.#emit("import", id, { name: name === undefined ? "" : familiarOf(name) });
+    const familiar = name === undefined ? "" : familiarOf(name);
+    if (name !== undefined) await this.#emitWithLabels("tag", id, familiar);
+    await this.#emitWithLabels("import", id, familiar);
     return id;
   }
 
@@ -272,7 +278,7 @@ class OpenImages implements Images, AsyncDisposable {
   #save(images: readonly Saved[], signal: AbortSignal): AsyncIterable<Uint8Array> {
     const all = AbortSignal.any([signal, this.#closed.signal]);
     const archive = saveImages(this.#localDeps(), images, all);
-    for (const { entry } of images) this.#emit("save", entry.id, { name: entry.id });
+    for (const { entry } of images) this.#emit("save", entry.id, { ...entry.document.config.labels, name: entry.id });
     return archive;
   }
 
@@ -311,7 +317,8 @@ class OpenImages implements Images, AsyncDisposable {
     const deps = this.#localDeps();
     const { id, name } = await this.#work((all) => commitContainer(deps, container, options, all), signal);
     const familiar = name === undefined ? "" : familiarOf(name);
-    if (name !== undefined) this.#emit("tag", id, { name: familiar });
+    await this.#emitWithLabels("create", id, id);
+    if (name !== undefined) await this.#emitWithLabels("tag", id, familiar);
     return { id, reference: familiar };
   }
 
@@ -381,7 +388,7 @@ class OpenImages implements Images, AsyncDisposable {
       await this.#catalog.publish(image, [canonicalString(reference)]);
       return image.id;
     });
-    this.#emit("tag", id, { name: familiarString(reference) });
+    await this.#emitWithLabels("tag", id, familiarString(reference));
   }
 
   async addDigestNames(id: string, references: readonly string[]): Promise<void> {
@@ -475,6 +482,10 @@ class OpenImages implements Images, AsyncDisposable {
   /** There are none if the image has been removed again. */
   async #labelsOf(reference: Reference): Promise<Readonly<Record<string, string>>> {
     return (await this.#catalog.named(canonicalString(withDefaultTag(reference))))?.document.config.labels ?? {};
+  }
+
+  async #emitWithLabels(action: string, id: string, name: string): Promise<void> {
+    this.#emit(action, id, { ...(await this.#catalog.named(id))?.document.config.labels, name });
   }
 
   #emit(action: string, id: string, attributes: Readonly<Record<string, string>>): void {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import type { ContainerRecord } from "../model.ts";
-import { planRemoval } from "./removal.ts";
+import { planRemoval, unusedNames } from "./removal.ts";
 
 const imageId = `sha256:${"ab".repeat(32)}`;
 const digest = `sha256:${"0".repeat(64)}`;
-const stopped = { id: "d".repeat(64), state: { kind: "exited" } } as ContainerRecord;
-const running = { id: "e".repeat(64), state: { kind: "running" } } as ContainerRecord;
+const stopped = { id: "d".repeat(64), imageId, state: { kind: "exited" } } as ContainerRecord;
+const running = { id: "e".repeat(64), imageId, state: { kind: "running" } } as ContainerRecord;
 
 function plan(term: string, references: string[], options: { force?: boolean; containers?: ContainerRecord[] } = {}) {
   const { force = false, containers = [] } = options;
@@ -27,6 +27,13 @@ describe("planRemoval()", () => {
     assert.deepEqual(plan("x:1", [one, two, byDigest]), { untag: [one], deleteImage: false });
     assert.deepEqual(plan("x:1", [one, other, byDigest]), { untag: [one, byDigest], deleteImage: false });
     assert.deepEqual(plan(`x@${digest}`, [one, byDigest]), { untag: [byDigest], deleteImage: false });
+  });
+
+  it("removes an image that a running container mounts only when forced", () => {
+    const containers = [{ ...running, imageId: digest }];
+    assert.throws(() => plan("x:1", [one], { containers }), /must force/);
+    assert.throws(() => plan("abab", [], { containers }), /\(must be forced\) - image is being used by running/);
+    assert.deepEqual(plan("abab", [one], { containers, force: true }), { untag: [one], deleteImage: true });
   });
 
   it("removes by id what has one name at most, or when forced", () => {
@@ -55,4 +62,21 @@ describe("planRemoval()", () => {
     });
     assert.deepEqual(plan("x:1", [one], { containers: [running], force: true }), { untag: [one], deleteImage: false });
   });
+});
+
+it("unusedNames() spares the names that containers use, or else the last tag", () => {
+  const hub = "docker.io/library/";
+  const tags = ["y:1", "x:1", "x:latest"].map((name) => hub + name);
+  const digests = ["x", "z"].map((name) => `${hub}${name}@${digest}`);
+  const unused = (image: string, mounts: readonly object[] = []) =>
+    unusedNames({ tags, digests }, [{ spec: { image }, mounts } as ContainerRecord]).map((name) =>
+      name.slice(hub.length),
+    );
+  assert.deepEqual(unused("x"), ["x:1", "y:1"]);
+  assert.deepEqual(unused(`x:1@${digest}`), ["x:latest", "y:1"]);
+  assert.deepEqual(unused("y:1", [{ type: "image", name: "x:1" }]), ["x:latest"]);
+  assert.deepEqual(unused(`x:moved@${digest}`), ["x:1", "x:latest"]);
+  for (const term of [imageId, imageId.slice(7), "abab", "y:1"]) {
+    assert.deepEqual(unused(term), ["x:1", "x:latest", `x@${digest}`]);
+  }
 });

@@ -2,6 +2,7 @@ import { EngineError } from "../../base/errors.ts";
 import { shortId } from "../../base/ids.ts";
 import type { ContainerRecord } from "../model.ts";
 import { shortDigest } from "./codec.ts";
+import type { CatalogEntry } from "./record-index.ts";
 import { familiarString, parseReference, type Reference, repositoryName, withDefaultTag } from "./reference.ts";
 
 export interface RemovalRequest {
@@ -11,6 +12,7 @@ export interface RemovalRequest {
   /** The name or id that the user typed. */
   readonly term: string;
   readonly force: boolean;
+  /** Those that were made from the image, or mount it. */
   readonly containers: readonly ContainerRecord[];
 }
 
@@ -55,6 +57,40 @@ export function planRemoval(request: RemovalRequest): RemovalPlan {
   return { untag: names, deleteImage: blocker(request, [], request.force) === undefined };
 }
 
+/**
+ * The names that a prune takes from an image in use: the tags that none of its containers names, and the digests of
+ * repositories that lose all tags. If the containers name no tag, the last one stays. Pure.
+ */
+export function unusedNames(
+  image: Pick<CatalogEntry, "tags" | "digests">,
+  containers: readonly ContainerRecord[],
+): readonly string[] {
+  const used = new Set(
+    containers
+      .flatMap(({ spec, mounts }) => [
+        spec.image,
+        ...mounts.flatMap(({ type, name }) => (type === "image" ? name : [])),
+      ])
+      .flatMap(namesIn),
+  );
+  const unused = image.tags.filter((tag) => !used.has(tag)).sort();
+  if (unused.length === image.tags.length) unused.pop();
+  const repositoryOf = (name: string) => repositoryName(parseReference(name));
+  const kept = new Set(image.tags).difference(new Set(unused));
+  const emptied = new Set(unused.map(repositoryOf)).difference(new Set(kept.values().map(repositoryOf)));
+  return [...unused, ...image.digests.filter((name) => !used.has(name) && emptied.has(repositoryOf(name)))];
+}
+
+/** The canonical names in what a user typed: two in `app:1@sha256:…`, and none in a whole id. */
+function namesIn(term: string): readonly string[] {
+  try {
+    return [term, term.replace(/@.*/, "")].map((name) => canonical(withDefaultTag(parseReference(name))));
+  } catch (error) {
+    if (error instanceof EngineError) return [];
+    throw error;
+  }
+}
+
 function byId(request: RemovalRequest, all: readonly Reference[]): RemovalPlan {
   const remaining = isOneName(all) ? [] : all;
   const found = blocker(request, remaining, request.force);
@@ -64,7 +100,10 @@ function byId(request: RemovalRequest, all: readonly Reference[]): RemovalPlan {
 
 function blocker(request: RemovalRequest, names: readonly Reference[], force: boolean): EngineError | undefined {
   const id = shortDigest(request.imageId);
-  const running = request.containers.find(({ state }) => state.kind === "running");
+  // A mount keeps the layers by itself, so the removal of a mounted image can be forced.
+  const running = request.containers.find(
+    ({ state, imageId }) => state.kind === "running" && imageId === request.imageId,
+  );
   if (running !== undefined) {
     return conflict(
       `conflict: unable to delete ${id} (cannot be forced) - ` +
@@ -75,10 +114,11 @@ function blocker(request: RemovalRequest, names: readonly Reference[], force: bo
   if (names.length > 0) {
     return conflict(`conflict: unable to delete ${id} (must be forced) - image is referenced in multiple repositories`);
   }
-  const stopped = request.containers[0];
-  if (stopped === undefined) return undefined;
+  const user = request.containers[0];
+  if (user === undefined) return undefined;
+  const state = user.state.kind === "running" ? "running" : "stopped";
   return conflict(
-    `conflict: unable to delete ${id} (must be forced) - image is being used by stopped container ${shortId(stopped.id)}`,
+    `conflict: unable to delete ${id} (must be forced) - image is being used by ${state} container ${shortId(user.id)}`,
   );
 }
 

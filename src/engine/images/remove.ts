@@ -3,7 +3,7 @@ import type { Images } from "../engine.ts";
 import type { Catalog } from "./catalog.ts";
 import type { CatalogEntry } from "./record-index.ts";
 import { familiarOf } from "./reference.ts";
-import { isIdPrefix, planRemoval } from "./removal.ts";
+import { isIdPrefix, planRemoval, unusedNames } from "./removal.ts";
 import { type SizesDeps, snapshotBytes } from "./sizes.ts";
 
 export interface RemoveDeps extends SizesDeps {
@@ -47,7 +47,12 @@ export async function pruneImages(
   let reclaimedBytes = 0;
   await catalog.exclusively(async () => {
     for (const entry of await catalog.entries()) {
-      if (options.usedBy(entry.id).length > 0 || !options.isWanted(await catalog.detail(entry))) continue;
+      if (!options.isWanted(await catalog.detail(entry))) continue;
+      const containers = options.usedBy(entry.id);
+      if (containers.length > 0) {
+        if (options.removesUnusedTags) removed.push(...(await untag(deps, entry, unusedNames(entry, containers))));
+        continue;
+      }
       const released = await catalog.ownSnapshots(entry);
       for (const size of (await snapshotBytes(deps, released)).values()) reclaimedBytes += size;
       removed.push(...(await removeWhole(deps, entry, [...entry.tags, ...entry.digests])));

@@ -12,7 +12,8 @@ import { defaultPath } from "../runtime-spec/defaults.ts";
 export function mergeProcess(spec: ContainerSpec, image: ImageConfig, hostname: string): ProcessConfig {
   const { entrypoint = [], command = [] } = mergeCommand(spec, image);
   const [path, ...args] = [...entrypoint, ...command];
-  if (path === undefined || path === "") throw new EngineError("invalid", "no command specified");
+  // compat: an empty word counts as a command. Tools create such containers only to copy an image's files.
+  if (path === undefined) throw new EngineError("invalid", "no command specified");
   const workingDirectory = spec.workingDirectory !== "" ? spec.workingDirectory : image.workingDirectory;
   checkWorkingDirectory(workingDirectory);
   return {

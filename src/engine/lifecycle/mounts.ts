@@ -3,7 +3,15 @@
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
 import { EngineError, messageOf } from "../../base/errors.ts";
-import type { ContainerRecord, ContainerSpec, ImageConfig, MountPoint, MountSpec, Volume } from "../model.ts";
+import type {
+  ContainerRecord,
+  ContainerSpec,
+  ImageConfig,
+  ImageToRun,
+  MountPoint,
+  MountSpec,
+  Volume,
+} from "../model.ts";
 import { checkPropagation } from "../runtime-spec/user-mounts.ts";
 import { isWithin } from "../user-paths/locate.ts";
 import { UserPath } from "../user-paths/user-path.ts";
@@ -13,8 +21,8 @@ import { isOtherwiseMade } from "../volumes/model.ts";
 /** A container's mounts, and the volumes to fill from the image. */
 export interface ResolvedMounts {
   readonly mounts: readonly MountPoint[];
-  /** Volumes that get the image's files at `destination` if they are empty. */
-  readonly toFill: readonly { readonly volume: Volume; readonly destination: string }[];
+  /** Volumes, or subpaths of them, that get the image's files at `destination` if they are empty. */
+  readonly toFill: readonly { readonly volume: Volume; readonly subpath: string; readonly destination: string }[];
 }
 
 /** The requested mounts and the image's `VOLUME`s, with a name for each anonymous volume. */
@@ -105,20 +113,21 @@ function inheritedMounts(
 }
 
 /**
- * Creates the volumes and bind sources of a container. `layersOf` gives the unpacked layers of an image.
+ * Creates the volumes and bind sources of a container.
  * @throws {EngineError} in Docker's words: `not-found` for an unknown volume driver, otherwise `invalid`.
  */
 export async function resolveMounts(
   wanted: WantedMounts,
   volumes: HostVolumes,
-  layersOf: (image: string) => Promise<string>,
+  findImage: (term: string) => Promise<ImageToRun>,
   signal: AbortSignal,
 ): Promise<ResolvedMounts> {
   const mounts: MountPoint[] = [...wanted.inherited];
-  const toFill: { volume: Volume; destination: string }[] = [];
+  const toFill: ResolvedMounts["toFill"][number][] = [];
   for (const mount of wanted.mounts) {
     if (mount.type === "image") {
-      mounts.push({ ...pointOf(mount, "", mount.source, ""), layers: await layersOf(mount.source) });
+      const { id, chainId } = await findImage(mount.source);
+      mounts.push({ ...pointOf(mount, "", mount.source, ""), layers: chainId, imageId: id });
       continue;
     }
     if (mount.type !== "volume") {
@@ -131,8 +140,7 @@ export async function resolveMounts(
     const volume = isAnonymous
       ? await volumes.createAnonymous(mount.source, made)
       : await volumes.create({ name: mount.source, ...made });
-    // compat: a subpath of a volume is not filled.
-    if (!mount.noCopy && (mount.subpath ?? "") === "") toFill.push({ volume, destination: mount.target });
+    if (!mount.noCopy) toFill.push({ volume, subpath: mount.subpath ?? "", destination: mount.target });
     mounts.push({
       ...pointOf(mount, volume.mountpoint, volume.name, volume.driver),
       ...(isAnonymous ? { anonymous: true } : {}),

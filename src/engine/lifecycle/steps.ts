@@ -229,8 +229,10 @@ export class StepRunner {
 
   async #fillVolumes({ container, fill }: StepInput): Promise<void> {
     const rootfs = await this.rootfsOf(container);
-    for (const { volume, destination } of fill ?? []) {
-      await this.#context.volumes.fill(volume.name, { rootfs, destination, scratch: this.#context.scratchDirectory });
+    const { volumes, scratchDirectory: scratch } = this.#context;
+    const mountDirectory = join(this.#context.subpathDirectory, `fill-${container.id}`);
+    for (const { volume, subpath, destination } of fill ?? []) {
+      await volumes.fill(volume.name, { rootfs, subpath, destination, scratch, mountDirectory });
     }
   }
 

@@ -1,16 +1,12 @@
 import { join } from "node:path";
 import { crashPoint } from "../../base/crash-point.ts";
-import { EngineError } from "../../base/errors.ts";
-import { startHelper } from "../files/process.ts";
 import { mountSubpath, unmountSubpaths } from "../files/subpath.ts";
-import type { ContainerRecord, MountPoint, Volume } from "../model.ts";
+import type { ContainerRecord, MountPoint } from "../model.ts";
 import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
-import { locate } from "../user-paths/locate.ts";
-import { withPathTimeout } from "../user-paths/program.ts";
-import { volumesRoot } from "./directories.ts";
 import type { HostVolumes } from "./host-volumes.ts";
 import { mountImage } from "./image-mount.ts";
 import { volumesAmong } from "./model.ts";
+import { mountVolumeSubpath } from "./subpath-mount.ts";
 
 export interface HoldContext {
   readonly volumes: HostVolumes;
@@ -61,17 +57,6 @@ export async function holdMounts(context: HoldContext, holder: Holder): Promise<
     points.push({ ...mount, source: place });
   }
   return points;
-}
-
-async function mountVolumeSubpath(
-  volume: Volume,
-  { subpath, place }: { readonly subpath: string; readonly place: string },
-): Promise<void> {
-  const path = `${volume.mountpoint}/${subpath}`;
-  if (!locate(path, volumesRoot(volume)).isExternal) return mountSubpath(volume.mountpoint, subpath, place);
-  const request = { task: { kind: "subpath", volumePath: volume.mountpoint, subpath, place }, scratch: "" } as const;
-  const missing = () => new EngineError("invalid", `cannot access path ${JSON.stringify(path)}`);
-  await withPathTimeout(path, (signal) => startHelper({ request, missing }, signal).done, new AbortController().signal);
 }
 
 /** Unmounts what `holdMounts` has mounted. Idempotent. */

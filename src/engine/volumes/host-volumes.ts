@@ -1,6 +1,6 @@
 import type { EngineEvent, Volumes } from "../engine.ts";
 import type { Volume, VolumeIdentity } from "../model.ts";
-import type { SnapshotMount } from "../runtime-spec/rootfs.ts";
+import type { FillRequest } from "./fill.ts";
 import type { StagedVolume } from "./staging.ts";
 
 /** Volumes of this host, with their events. */
@@ -41,11 +41,8 @@ export interface HostVolumes extends Volumes {
   unclaim(names: readonly string[], containerId: string): void;
   /** Records after a restart which volumes are in use, by volume and user. */
   recovered(users: ReadonlyMap<string, ReadonlySet<string>>): Promise<void>;
-  /** Copies the image's files at `destination` into the volume if it is empty. */
-  fill(
-    name: string,
-    from: { readonly rootfs: readonly SnapshotMount[]; readonly destination: string; readonly scratch: string },
-  ): Promise<void>;
+  /** Copies the image's files at `destination` into the volume, or its subpath, if that is empty. */
+  fill(name: string, request: FillRequest): Promise<void>;
   /**
    * Called when a container does not need an anonymous volume any more. The volume is deleted with its last user.
    * Idempotent.

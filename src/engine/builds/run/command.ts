@@ -34,11 +34,12 @@ export interface CommandDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly runtime: Pick<RuntimeSettings, "seccompProfile" | "apparmorProfile" | "crun">;
+  readonly cgroupNamespace: () => RunContainer["cgroupNamespace"];
   /** The environment for the runtime, with its PATH. */
   readonly environment: () => Readonly<Record<string, string | undefined>>;
 }
 
-export interface Command extends Omit<RunContainer, "id" | "cgroupParent"> {
+export interface Command extends Omit<RunContainer, "id" | "cgroupParent" | "cgroupNamespace"> {
   /** An empty directory for this command, on the file system of `upper`. No part of its path is a link. */
   readonly place: string;
   /** The files that the command sees. */
@@ -132,10 +133,10 @@ export async function runCommand(
 const exitTimeoutMs = 2000;
 const pollIntervalMs = 20;
 
-async function specOf(deps: CommandDeps, command: Command & RunContainer) {
+async function specOf(deps: CommandDeps, command: Command & Pick<RunContainer, "id">) {
   const { tree, user } = command;
   const spec = buildSpec({
-    container: containerFor(command),
+    container: containerFor({ ...command, cgroupNamespace: deps.cgroupNamespace() }),
     host: observeHost(),
     user: resolveUser(user, [], {
       passwd: readTextFile(tree, "/etc/passwd"),

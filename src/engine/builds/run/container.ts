@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { noLimits } from "../../cgroups/mod.ts";
 import type { ContainerRecord, HostSpec, MountPoint } from "../../model.ts";
 import type { BuildLimits, BuildRequest } from "../request.ts";
@@ -16,12 +15,13 @@ export interface RunContainer {
   readonly user: string;
   readonly mounts: readonly RunMount[];
   readonly cgroupParent: string;
+  readonly cgroupNamespace: HostSpec["cgroupNamespace"];
   readonly request: Pick<BuildRequest, "limits" | "ulimits" | "shmBytes">;
 }
 
 /**
  * Describes a command of a Dockerfile as `docker run` would, so that it has the same rights. The container has no
- * record in the store, so it is not among the user's containers. Pure, apart from the cgroups' version.
+ * record in the store, so it is not among the user's containers. Pure.
  */
 export function containerFor(
   run: RunContainer,
@@ -34,7 +34,7 @@ export function containerFor(
     ulimits: request.ulimits,
     shmSizeBytes: request.shmBytes,
     cgroupParent: run.cgroupParent,
-    cgroupNamespace: existsSync("/sys/fs/cgroup/cgroup.controllers") ? "private" : "host",
+    cgroupNamespace: run.cgroupNamespace,
   };
   return {
     id,

@@ -56,9 +56,11 @@ function messageOf(status: number, text: string, self: string): string {
   return users === undefined ? message : `${what} in use by ${users.split(", ").sort().join(", ")}`;
 }
 
-function send(socketPath: string, method: string, path: string, body?: string) {
+/** Sends one request. A text is sent as JSON, and bytes as an archive. */
+export function send(socketPath: string, method: string, path: string, body?: string | Uint8Array) {
   return new Promise<{ readonly status: number; readonly text: string }>((resolve, reject) => {
-    const headers = body === undefined ? {} : { "Content-Type": "application/json" };
+    const type = typeof body === "string" ? "application/json" : "application/x-tar";
+    const headers = body === undefined ? {} : { "Content-Type": type };
     const sent = request({ socketPath, method, path, headers }, (response) => {
       const chunks: Buffer[] = [];
       response.on("data", (chunk: Buffer) => chunks.push(chunk));

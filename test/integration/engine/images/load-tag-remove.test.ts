@@ -229,7 +229,7 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
 
     it("keeps what a container uses, unless forced", async () => {
       const id = await importTar(await makeTar({ used: "1" }), { reference: "used:1" });
-      const container = { id: "c".repeat(64), state: { kind: "created" } } as ContainerRecord;
+      const container = { id: "c".repeat(64), imageId: id, state: { kind: "created" } } as ContainerRecord;
       const used = { ...noUser, usedBy: () => [container] };
       const [short, user] = [id.slice(7, 19), "c".repeat(12)];
       await assert.rejects(world.images.remove("used:1", used), {
@@ -260,6 +260,7 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
       assert.deepEqual(
         world.events.map((event) => [event.type, event.action, event.id, event.attributes["name"]]),
         [
+          ["image", "tag", id, "told:1"],
           ["image", "import", id, "told:1"],
           ["image", "tag", id, "told:2"],
           ["image", "untag", id, id],

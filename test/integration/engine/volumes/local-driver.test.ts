@@ -217,6 +217,7 @@ test("a volume that was filled from an image is whole after a power cut", async 
   const volume = { directory: at("volume"), mountpoint: at("volume/_data") };
   await mkdir(volume.mountpoint, { recursive: true });
   const rootfs = [{ type: "bind", source: at("image"), options: ["rbind", "ro"] }];
-  await fillVolume({ rootfs, destination: "/files", volume, scratch: at("scratch") }, new AbortController().signal);
+  const places = { scratch: at("scratch"), mountDirectory: at("mounts") };
+  await fillVolume({ rootfs, destination: "/files", volume, subpath: "", ...places }, new AbortController().signal);
   assert.ok((await readFile(join(disk.afterPowerCut(), "volume/_data/file"))).equals(content));
 });
