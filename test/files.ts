@@ -58,6 +58,7 @@ export const heavyFiles: readonly string[] = [
 export const longFiles: readonly string[] = [
   "integration/engine/builds/against-dockerd",
   "integration/api/containers-against-dockerd",
+  "integration/api/images-against-dockerd",
   "integration/api/services-against-dockerd",
   "integration/network/connectivity-pairs",
   "integration/edge/floating-address",
@@ -140,6 +141,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/unlike-hosts": ["network/firewall"],
   "installed/remove-docker": ["take-over"],
   "api/containers-against-dockerd": ["engine"],
+  "api/images-against-dockerd": ["engine/images", "engine/volumes"],
   "api/remote-tasks": ["cli", "swarm/calls", "engine/exec"],
   "api/services-against-dockerd": ["node", "manager", "swarm"],
   "api/swarm-cli-versions": ["manager"],

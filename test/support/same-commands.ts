@@ -1,4 +1,4 @@
-// Runs the same shell commands on two engines, and compares their exit codes, errors and output.
+// Runs the same shell commands or API requests on two engines, and compares their exit codes, errors and output.
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -16,11 +16,17 @@ export interface Script {
   readonly withStatuses?: boolean;
 }
 
+/** A step that uses the API, which costs much less than a command. Its result is compared field by field. */
+export interface ApiStep {
+  readonly line: string;
+  run(socket: string): Promise<unknown>;
+}
+
 /** A difference that is natural, or where ours is better. */
 export interface Tolerated {
   /** Matches the commands in question; undefined for all. */
   readonly at?: RegExp;
-  /** Matches a differing line: `stdout | …`, `stderr | …`, `code | …`, `status | …`. */
+  /** Matches a differing line: `stdout | …`, `stderr | …`, `code | …`, `status | …`, `api | …`. */
   readonly line: RegExp;
   readonly why: string;
 }
@@ -29,7 +35,7 @@ export interface Tolerated {
  * Runs every script on both engines and returns the unexplained differences. The first engine's lines begin with `-`.
  */
 export async function differences(
-  scripts: readonly Script[],
+  scripts: readonly (Script | ApiStep)[],
   sockets: { readonly theirs: string; readonly ours: string },
   tolerated: readonly Tolerated[],
 ): Promise<readonly string[]> {
@@ -55,11 +61,17 @@ interface Outcome {
   readonly said: readonly string[];
 }
 
-async function runAll(scripts: readonly Script[], socket: string): Promise<readonly Outcome[]> {
+async function runAll(scripts: readonly (Script | ApiStep)[], socket: string): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [];
   const directory = await mkdtemp(join(tmpdir(), "weft-same-"));
   try {
-    for (const { lines, withStatuses } of scripts) {
+    for (const script of scripts) {
+      if ("run" in script) {
+        const fields = flat("", await script.run(socket));
+        outcomes.push({ line: script.line, said: fields.map((field) => `api | ${normal(field)}`) });
+        continue;
+      }
+      const { lines, withStatuses } = script;
       await using recorder = withStatuses === true ? await openStatusRecorder(socket) : undefined;
       for (const line of lines.split("\n").map((text) => text.trim())) {
         if (line === "" || line.startsWith("#")) continue;
