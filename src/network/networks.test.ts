@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, mkdtempDisposable, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -289,6 +289,20 @@ test("recovered() releases the dead and keeps the living with their addresses", 
   );
   await second[Symbol.asyncDispose]();
   await rm(directory, { recursive: true });
+});
+
+test("a removal of a network that outlasts weftd's stop takes no running container for dead", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "wn-networks-"));
+  const kernel = openFakeKernel();
+  const store = new MemoryStore();
+  const first = await openFakeNetworks({ kernel, store }, signal);
+  await first.containers.recovered(new Set(), signal);
+  for (const name of ["front", "unused"]) await first.networks.create(testSpec(name), signal);
+  await first.containers.openSandbox(requests(directory.path)("a", "front"), signal);
+  await first[Symbol.asyncDispose]();
+  for (const name of ["unused", "front"]) await assert.rejects(first.networks.remove(name, signal), /is stopping/);
+  await using second = await openFakeNetworks({ kernel: kernel.restart(), store }, signal);
+  assert.equal(second.networks.endpoints((await second.networks.find("front")).id).length, 1);
 });
 
 test("every new address on a bridge is announced, whoever chose it, and not again without a new one", async () => {

@@ -342,6 +342,8 @@ export class Sandboxes {
 
   /** Deletes endpoint records whose sandbox no longer exists. The kernel's sweep removes their objects. */
   async releaseDead(isAlive: (sandboxId: string) => boolean): Promise<void> {
+    // A request can outlast the stop, after which no sandbox is known.
+    this.#refuseIfStopping();
     const dead = this.#deps.catalogue.endpoints().filter((endpoint) => !isAlive(endpoint.sandboxId));
     if (dead.length === 0) return;
     this.#deps.log.info("releasing endpoints of dead containers", { count: dead.length });
@@ -391,8 +393,12 @@ export class Sandboxes {
     await this.#applier.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
   }
 
-  #enter(request: SandboxRequest, kind: LiveSandbox["kind"]): LiveSandbox {
+  #refuseIfStopping(): void {
     if (this.#isStopping) throw new EngineError("unavailable", "weftd is stopping");
+  }
+
+  #enter(request: SandboxRequest, kind: LiveSandbox["kind"]): LiveSandbox {
+    this.#refuseIfStopping();
     const found = this.#live.get(request.sandboxId);
     if (found !== undefined) return found;
     const path = request.mode === "host" ? hostPath() : this.pathOf(request.sandboxId);
