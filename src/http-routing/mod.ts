@@ -10,6 +10,7 @@ export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/s
 export { KnownCertificates } from "./known-certificates.ts";
 export { drainLabel, drainMsOf } from "./labels/weft.ts";
 export type { RoutedService } from "./model.ts";
+export { httpAffinityLabel } from "./model.ts";
 export * from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";
 export { orderCertificate } from "./orders/authority.ts";

@@ -142,6 +142,8 @@ export interface EntryOptions {
   readonly healthCheck?: HealthCheck;
   /** How long a request waits while no task is ready. */
   readonly holdMs?: number;
+  /** The tasks that a proxy prefers: those on its node, or those that `weft.affinity` prefers there. */
+  readonly affinity?: "node" | "inherit";
 }
 
 /** A request that each proxy sends to each task. A task gets other requests only while it passes. */
@@ -206,3 +208,6 @@ export interface Reading {
 
 /** The label that names the tasks' HTTP port without publishing it. */
 export const namedPortLabel = "weft.port.http";
+
+/** It is not below `weft.http.`, because a leader of release 0.4.0 serves no route with an unknown label there. */
+export const httpAffinityLabel = "weft.http-affinity";

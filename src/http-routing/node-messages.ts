@@ -52,6 +52,7 @@ const entryOptions = messageOf<EntryOptions>({
   outage: z.object({ failures: countField, withinMs: countField }).exactOptional(),
   healthCheck: healthCheck.exactOptional(),
   holdMs: countField.exactOptional(),
+  affinity: z.enum(["node", "inherit"]).exactOptional(),
 });
 
 const condition = messageOf<Condition>({

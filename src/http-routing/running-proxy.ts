@@ -344,7 +344,10 @@ function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Join
     if (options.isByVirtualIp === true && service?.virtualIp !== undefined) {
       return living.length === 0 ? [] : [serverOf(`vip-${target.serviceId}`, service.virtualIp)];
     }
-    return living.map(({ endpointId, address }) => serverOf(endpointId.slice(0, nameLength), address));
+    return living.map(({ endpointId, address, isLocal, isPreferred }) => {
+      const isNear = options.affinity === "inherit" ? isPreferred : isLocal;
+      return { ...serverOf(endpointId.slice(0, nameLength), address), ...(isNear && { isNear }) };
+    });
   });
 }
 

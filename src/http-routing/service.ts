@@ -158,7 +158,7 @@ function checkedEntry(entry: Entry): {
 } {
   const { options, path, certificate } = entry;
   if (options.passesTls !== true) return { entry };
-  const { sticky, isByVirtualIp, outage, holdMs } = options;
+  const { sticky, isByVirtualIp, outage, holdMs, affinity } = options;
   // These options would need the content of the connections, which only the tasks can read.
   const requested = [
     path !== "/" && `the path ${path}`,
@@ -179,6 +179,7 @@ function checkedEntry(entry: Entry): {
     ...(isByVirtualIp === true && { isByVirtualIp }),
     ...(outage !== undefined && { outage }),
     ...(holdMs !== undefined && { holdMs }),
+    ...(affinity !== undefined && { affinity }),
   };
   const { needsTls: _always, ...rest } = entry;
   return { entry: { ...rest, options: kept } };

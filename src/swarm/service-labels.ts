@@ -1,6 +1,7 @@
 import { nearestName } from "../base/nearest-name.ts";
 import { readyPortLabel, readyPortOf } from "../base/ready-port.ts";
 import { getOwn } from "../base/records.ts";
+import { httpAffinityLabel } from "../http-routing/mod.ts";
 import { confiningLabels } from "../network/mod.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import { localImageLabel } from "./state/local-image.ts";
@@ -18,6 +19,7 @@ export const serviceLabels = {
   backupMaxPause: "weft.backup.max-pause",
   clientAddress: "weft.client-address",
   drainTimeout: "weft.drain-timeout",
+  httpAffinity: httpAffinityLabel,
   image: localImageLabel.name,
   ipv6: "weft.ipv6",
   outdatedRun: "weft.outdated-run",
@@ -66,6 +68,7 @@ const values: Readonly<Record<string, readonly string[]>> = {
   [serviceLabels.affinity]: ["source", "node", "label:KEY"],
   [serviceLabels.backup]: ["off"],
   [serviceLabels.clientAddress]: ["hide"],
+  [serviceLabels.httpAffinity]: ["node", "inherit"],
   [serviceLabels.image]: [localImageLabel.value],
   [serviceLabels.ipv6]: ["direct"],
   [serviceLabels.rebalance]: ["auto"],

@@ -1,5 +1,6 @@
 import type { Backend, ConditionalRoute } from "../table.ts";
 import { connectionLogLines, requestLogLines } from "./access-log.ts";
+import { affinityLines, hasAffinity } from "./affinity.ts";
 import { chainPrefix, protectedPrefix, unroutedBackend } from "./backend-names.ts";
 import { bufferLines } from "./buffers.ts";
 import { calleeLines, callsFrontend, resolversSection } from "./calls.ts";
@@ -85,6 +86,7 @@ export function slotName(index: number): string {
 export function isPlain({ options, stripped, clients, chain, callee, isConditional }: Backend): boolean {
   if ([clients, chain, callee, isConditional, options.healthCheck, options.holdMs].some((one) => one !== undefined))
     return false;
+  if (hasAffinity(options)) return false;
   const { sticky, passesTls, hidesHost, outage } = options;
   return sticky === undefined && passesTls !== true && hidesHost !== true && outage === undefined && stripped === "/";
 }
@@ -390,6 +392,7 @@ function ownLines(
   const { sticky, passesTls, hidesHost, outage, healthCheck } = options;
   const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend, settings), ...chain];
   if (healthCheck !== undefined) lines.push(...healthCheckLines(healthCheck));
+  if (hasAffinity(options)) lines.push(...affinityLines(retries));
   if (stripped !== "/") lines.push(...strippingLines(stripped));
   // `serverOf` (running-proxy.ts) names these servers by their addresses.
   if (hidesHost === true) lines.push("http-send-name-header host");

@@ -15,7 +15,7 @@ import { certificatesText, type MapFile, type Maps, mapCommands, mapFiles, mapsO
 import { Processes } from "./processes.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
-import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands } from "./server.ts";
+import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands, serversOf } from "./server.ts";
 import { parseServerStates, type ServerState, serverStatesCommand } from "./server-states.ts";
 import type { ProxySettings } from "./settings.ts";
 import { countedRoutes, TrafficReader } from "./traffic-reader.ts";
@@ -98,7 +98,8 @@ export class Haproxy {
    * @throws {Refusal} if HAProxy does not accept some of it. What it served before is still served.
    */
   async serve(wanted: Served, signal: AbortSignal): Promise<void> {
-    const served = this.#withCertificates(wanted);
+    const tasksOf = (backend: Backend) => serversOf(wanted.tasksOf(backend), backend.options);
+    const served = this.#withCertificates({ ...wanted, tasksOf });
     const isFree = (slot: string) => !this.#servers.has(slot) && !this.#draining.isIn(slot);
     const { slots, isThere } = assignSlots(served.table, this.#slots, isFree);
     this.#slots = undefined;

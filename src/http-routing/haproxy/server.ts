@@ -1,4 +1,5 @@
 import type { EntryOptions } from "../model.ts";
+import { hasAffinity, nearOptions } from "./affinity.ts";
 import { healthCheckOptions } from "./health-check.ts";
 import { outageOptions } from "./outage.ts";
 
@@ -8,6 +9,14 @@ export interface ProxyServer {
   readonly name: string;
   readonly address: string;
   readonly port: number;
+  readonly isNear?: true;
+}
+
+/** The servers for a backend's tasks. Only the second server of a near task keeps `isNear`. Pure. */
+export function serversOf(tasks: readonly ProxyServer[], options: EntryOptions): readonly ProxyServer[] {
+  return tasks.flatMap(({ isNear, ...task }) =>
+    isNear && hasAffinity(options) ? [task, { ...task, name: `${task.name}-near`, isNear }] : task,
+  );
 }
 
 /**
@@ -52,7 +61,7 @@ export function readyCommands(server: string, { isDown }: { readonly isDown: boo
 }
 
 /** The words after a server's address, in the configuration and in `add server`. Pure. */
-export function serverOptions({ address }: ProxyServer, options: EntryOptions): string {
+export function serverOptions({ address, isNear }: ProxyServer, options: EntryOptions): string {
   const { sticky, protocol, healthCheck } = options;
   const words = [reuse];
   if (protocol === "h2c") words.push("proto h2");
@@ -60,6 +69,7 @@ export function serverOptions({ address }: ProxyServer, options: EntryOptions): 
   if (healthCheck !== undefined) words.push(...healthCheckOptions(healthCheck, protocol));
   else if (beginsDown(options)) words.push(`${watch} on-error mark-down`);
   else words.push(...outageOptions(options));
+  if (isNear) words.push(nearOptions(options));
   // Servers without a number of their own would share one point of the hash ring. The numbers must be the same on all
   // nodes.
   if (sticky?.kind === "header" || sticky?.kind === "address") words.push(`id ${ringNumber(address)}`);

@@ -16,6 +16,7 @@ export interface TestTask extends AsyncDisposable {
   readonly server: ProxyServer;
   /** Resolves when a request for `/held` is there. */
   readonly held: Promise<void>;
+  heldCount(): number;
   release(): void;
   /** Begins to accept connections. */
   listen(): Promise<void>;
@@ -40,10 +41,12 @@ export async function startTestTask(name: string, address: string, options: Test
   const released = Promise.withResolvers<void>();
   const held = Promise.withResolvers<void>();
   let isClosing = false;
+  let heldCount = 0;
   const answer: RequestListener = async (incoming, reply) => {
     if (isClosing) return void incoming.socket.destroy();
     if (incoming.url === "/500") reply.statusCode = 500;
     if (incoming.url === "/held") {
+      heldCount += 1;
       held.resolve();
       await released.promise;
     }
@@ -66,6 +69,7 @@ export async function startTestTask(name: string, address: string, options: Test
   return {
     server: { name, address, port },
     held: held.promise,
+    heldCount: () => heldCount,
     listen,
     refuse,
     release: () => released.resolve(),

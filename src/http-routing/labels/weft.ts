@@ -1,5 +1,5 @@
 import { getOwn } from "../../base/records.ts";
-import type { EntryOptions, Stickiness } from "../model.ts";
+import { type EntryOptions, httpAffinityLabel, type Stickiness } from "../model.ts";
 import { LabelError, parseDuration, parseFlag, parseTarget, parseToken, refuseUnknown } from "./values.ts";
 import { headerLabels, middlewareLabels } from "./weft-middlewares.ts";
 
@@ -34,6 +34,7 @@ export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryO
   const health = labels[healthLabel];
   const holdMs = readDurationMs(labels, { label: holdLabel, max: "5m" });
   const sticky = labels[stickyLabel];
+  const affinity = labels[httpAffinityLabel];
   const protocol = labels[protocolLabel] ?? "http1";
   if (protocol !== "http1" && protocol !== "h2c") {
     throw new LabelError(protocolLabel, `${JSON.stringify(protocol)} is neither http1 nor h2c`);
@@ -47,6 +48,7 @@ export function readWeftLabels(labels: Readonly<Record<string, string>>): EntryO
     ...(parseFlag(plainLabel, labels[plainLabel]) && { isPlain: true }),
     ...(health !== undefined && { healthCheck: { ...healthCheck, path: parseTarget(healthLabel, health) } }),
     ...(holdMs !== undefined && { holdMs }),
+    ...((affinity === "node" || affinity === "inherit") && { affinity }),
   };
 }
 

@@ -18,6 +18,8 @@ export interface Backend {
   readonly isDraining: boolean;
   /** Set if the service's affinity makes this node's clients prefer the task. */
   readonly isPreferred?: true;
+  /** Set if the task runs on this node. */
+  readonly isLocal?: true;
   /** Whether the task's node does not answer. */
   readonly isUnreachable: boolean;
   /** Set if packets between this node and the task's get lost. Other nodes may reach it. */
@@ -223,6 +225,7 @@ export class ServiceTable {
         ...(record.ipv6 !== undefined && { ipv6: record.ipv6.address }),
         isDraining: record.disabled || (sparesLost && isLost(record)),
         ...(this.#isPreferred(record) && { isPreferred: true }),
+        ...(this.#localTask(endpointId) !== undefined && { isLocal: true }),
         isUnreachable: isLost(record),
         ...(this.#dataPath?.isBlocked(networkId, endpointId) === true && { isBlocked: true }),
         isWeft: record.isWeft,
