@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { hostAccessOption, tryParsePermission } from "../base/host-access.ts";
 import { currentVersion, formatVersion, type Listener, minimumVersion } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import { parseGoSize } from "../base/go-values.ts";
@@ -47,6 +48,7 @@ export interface DaemonConfig {
   readonly authorizationPlugins: readonly string[];
   readonly labels: readonly string[];
   readonly genericResources: readonly GenericResource[];
+  readonly allowedHostAccess: readonly string[];
   readonly liveRestore: boolean;
   readonly shutdownTimeoutSeconds: number;
   readonly init: boolean;
@@ -116,6 +118,7 @@ export function buildConfig(
     authorizationPlugins: get.list("authorization-plugin"),
     labels: parseLabels(get),
     genericResources: parseGenericResources(get.list("node-generic-resource")),
+    allowedHostAccess: parseAllowedHostAccess(get),
     liveRestore: get.flag("live-restore"),
     shutdownTimeoutSeconds: get.integer("shutdown-timeout", -1, 86_400),
     init: get.flag("init"),
@@ -391,4 +394,12 @@ export function reloaded(running: DaemonConfig, fresh: DaemonConfig): DaemonConf
     },
     warnings: fresh.warnings,
   };
+}
+
+function parseAllowedHostAccess(get: Reader): readonly string[] {
+  return get.list(hostAccessOption).map((text) => {
+    const permission = tryParsePermission(text);
+    if (permission !== undefined) return permission;
+    throw get.refuse(hostAccessOption, `${JSON.stringify(text)} is not privileged, pid or a path in /dev`);
+  });
 }

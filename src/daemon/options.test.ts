@@ -348,6 +348,7 @@ test("the default bridge's addresses are read in both families", () => {
     "host-gateway-ips": ["192.0.2.1", "2001:db8::1"],
     "default-network-opts": { bridge: { "com.docker.network.driver.mtu": "1400" } },
     "userland-proxy": false,
+    "allow-host-access": ["/dev/net/tun"],
     "dns-cache": true,
     "allow-direct-routing": true,
   });

@@ -303,6 +303,7 @@ export const options: readonly Option[] = [
     key: undefined,
   }),
   // These are Weft's own options.
+  option("allow-host-access", "list", "Let services use a device, 'privileged' or the host's 'pid' namespace", done),
   option("dns-cache", "flag", "Cache the addresses of external names for a few seconds", done),
   option("published-ports-obey-input", "flag", "Apply the host's input firewall rules to published ports", done),
   option(

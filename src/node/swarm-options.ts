@@ -29,4 +29,6 @@ export interface SwarmOptions extends HostOptions {
   readonly labels: Readonly<Record<string, string>>;
   /** Further resources that services can reserve here. */
   readonly genericResources?: readonly NodeResource[];
+  /** The devices and privileges that services' tasks may have here. By default none. */
+  readonly allowedHostAccess?: readonly string[];
 }

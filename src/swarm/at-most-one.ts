@@ -3,8 +3,8 @@
 import { EngineError } from "../base/errors.ts";
 import type { Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
-import { type Annotations, NodeRole } from "../wire/gen/swarm_types_pb.ts";
-import { hasCapability } from "./capabilities.ts";
+import type { Annotations } from "../wire/gen/swarm_types_pb.ts";
+import { earlierManagerOf } from "./capabilities.ts";
 import { serviceLabels } from "./service-labels.ts";
 import type { View } from "./state/objects.ts";
 
@@ -28,8 +28,6 @@ export function checkAtMostOneLabel({ annotations, mode }: ServiceSpec, view: Pi
   if (mode.case === "global" || mode.case === "globalJob") throw refuse("a global service has a task on every node");
   const count = mode.case === "replicatedJob" ? mode.value.totalCompletions : (mode.value?.replicas ?? 0n);
   if (count > 1n) throw refuse(`the service has ${count} replicas, expected 0 or 1`);
-  const earlier = view
-    .list("node")
-    .find((node) => node.role === NodeRole.MANAGER && node.description && !hasCapability(node, "at-most-one"));
+  const earlier = earlierManagerOf(view.list("node"), "at-most-one");
   if (earlier !== undefined) throw refuse(`manager ${earlier.description?.hostname} would ignore it: upgrade it first`);
 }

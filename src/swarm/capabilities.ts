@@ -2,7 +2,7 @@
 // none, because the call fails with `unsupported`.
 
 import type { Node } from "../wire/gen/swarm_objects_pb.ts";
-import type { NodeDescription } from "../wire/gen/swarm_types_pb.ts";
+import { type NodeDescription, NodeRole } from "../wire/gen/swarm_types_pb.ts";
 
 const capabilities = [
   /** Floating addresses, egress gateways, multicast, `weft forward` and `weft peer`. */
@@ -35,6 +35,8 @@ const capabilities = [
   "backups",
   /** Runs jobs with `weft.schedule` at their times as the leader. */
   "schedules",
+  /** Gives tasks the devices and privileges that it allows. As the leader, it chooses such nodes. */
+  "host-access",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 
@@ -52,6 +54,11 @@ export function hasCapability({ description }: Node, capability: Capability): bo
   const field = legacyFields[capability];
   if (field !== undefined && description?.[field] === true) return true;
   return description?.weftCapabilities.includes(capability) === true;
+}
+
+/** A manager that would lack the capability as the leader. */
+export function earlierManagerOf(nodes: readonly Node[], capability: Capability): Node | undefined {
+  return nodes.find((node) => node.role === NodeRole.MANAGER && node.description && !hasCapability(node, capability));
 }
 
 // Two capabilities decide which assignments a node gets. They are headers of that call, because they must be those of

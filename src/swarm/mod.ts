@@ -107,3 +107,4 @@ export type { DataLocation } from "./volumes/inventory.ts";
 export { volumesLeftBehind } from "./volumes/left-behind.ts";
 export { containerOf, hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
 export { outdatedJobsOf } from "./volumes/outdated-jobs.ts";
+export { hostAccessEngineLabels, hostAccessWarnings } from "./host-access.ts";

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { hostAccessWarnings } from "../../swarm/mod.ts";
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
@@ -119,6 +120,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
     ...labelWarnings(labels),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...serviceVolumeWarnings(service.spec),
+    ...hostAccessWarnings(service.spec),
   ];
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
   return await withRouteProblems(

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { hostAccessEngineLabels } from "../../swarm/mod.ts";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { dockerVersion, taskHandlers } from "../../api/mod.ts";
@@ -135,9 +136,10 @@ export function openNode(
       get labels() {
         const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};
         const disk = diskProblem();
-        return { ...engineLabels(config().labels), ...able, ...(disk !== undefined && { [diskLabel]: disk }) };
+        return { ...engineLabels(config().labels), ...able, ...hostAccessEngineLabels(config().allowedHostAccess), ...(disk !== undefined && { [diskLabel]: disk }) };
       },
       genericResources: config().genericResources,
+      allowedHostAccess: config().allowedHostAccess,
       routeListener: later.routes,
     },
     signal,

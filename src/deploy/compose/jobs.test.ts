@@ -41,7 +41,7 @@ test("what a job cannot follow is refused or noted", () => {
     "triggers.schedule.concurrency": job({ schedule: [{ ...nightly, concurrency: "allow" }] }),
     "triggers.webhook": job({ webhook: {} }),
     depends_on: job({ manual: true }, { depends_on: { other: {} } }),
-    privileged: job({ manual: true }, { privileged: true }),
+    ipc: job({ manual: true }, { ipc: "host" }),
   };
   for (const [key, report] of Object.entries(cases)) {
     const { refusals } = parse({ report, other: job({ manual: true }) }, "report");

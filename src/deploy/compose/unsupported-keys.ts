@@ -6,8 +6,6 @@ const generic = "request a GPU with deploy.resources.reservations.generic_resour
 const namespace = `tasks cannot share this namespace: remove the key, ${plainContainer}`;
 
 const advice: Readonly<Record<string, string>> = {
-  privileged: `services cannot be privileged: list what it needs in cap_add, ${plainContainer}`,
-  devices: `services cannot have devices: ${generic}, ${plainContainer}`,
   gpus: generic,
   "deploy.resources.reservations.devices": generic,
   runtime: `tasks use their node's default runtime: ${generic}, or remove the key`,
@@ -28,6 +26,7 @@ const advice: Readonly<Record<string, string>> = {
   external_links: "join the other service's network as an external one",
   volumes_from: "mount the same named volumes in both services",
   post_start: "run the command in the entrypoint, or in a service with depends_on",
+  pre_start: "make each step a service, and wait for it with depends_on and condition: service_completed_successfully",
   pre_stop: "run the command in the entrypoint when it gets the stop signal",
 };
 

@@ -1,3 +1,4 @@
+import { hostAccessKeysOf } from "../stack/host-access.ts";
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
@@ -14,12 +15,8 @@ type Plan = Deployment & { readonly swarm: SwarmState; readonly changes: readonl
 /** Lets the manager try all writes of the plan, without making them. */
 export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readonly Finding[]> {
   const { stack, swarm, changes } = plan;
-  const scheduled = stack.services.filter(({ spec }) => isScheduled(spec));
-  // An earlier manager would accept the label, and run the job at once.
-  if (scheduled.length > 0 && !(await managersSupport(api, "schedules"))) {
-    const text = "a manager would ignore it: upgrade all managers first";
-    return scheduled.map(({ name }) => ({ owner: `service ${name}`, key: scheduleLabel, text }));
-  }
+  const ignored = await findIgnoredKeys(api, stack.services);
+  if (ignored.length > 0) return ignored;
   const isPlanned = (kind: Change["kind"], name: string) =>
     changes.some((one) => one.kind === kind && one.name === name);
   const handovers = planHandovers(stack, swarm.services);
@@ -47,6 +44,20 @@ export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readon
     key: "refused by the manager",
     text: reason,
   }));
+}
+
+/** An earlier manager would accept the labels, and run a scheduled job at once, or a task without its devices. */
+async function findIgnoredKeys(api: DockerApi, services: readonly StackService[]): Promise<readonly Finding[]> {
+  const keysByCapability = {
+    schedules: (spec: ServiceSpec) => (isScheduled(spec) ? [scheduleLabel] : []),
+    "host-access": hostAccessKeysOf,
+  };
+  const text = "a manager would ignore it: upgrade all managers first";
+  for (const [capability, keysOf] of Object.entries(keysByCapability)) {
+    const found = services.flatMap(({ name, spec }) => keysOf(spec).map((key) => ({ owner: `service ${name}`, key, text })));
+    if (found.length > 0 && !(await managersSupport(api, capability))) return found;
+  }
+  return [];
 }
 
 /** Names its networks, and leaves out the secrets and configs that do not exist yet. */

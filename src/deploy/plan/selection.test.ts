@@ -9,7 +9,7 @@ const project = (version: string) =>
     services: {
       migrate: { image: `app:${version}`, networks: { back: {} } },
       web: { image: `app:${version}`, depends_on: { migrate: { condition: "service_completed_successfully" } } },
-      other: { image: `app:${version}`, privileged: true, secrets: [{ source: "key" }] },
+      other: { image: `app:${version}`, ipc: "host", secrets: [{ source: "key" }] },
     },
     networks: { back: { name: "shop_back" } },
     secrets: { key: { name: "key", external: true } },

@@ -16,7 +16,7 @@ function web(service: object, ...rest: readonly [project?: object, paths?: Param
 
 test("every key that a swarm cannot follow is refused in one run, with its service and advice", () => {
   const service = {
-    privileged: true,
+    cpuset: "0",
     brand_new: 1,
     "x-note": 1,
     network_mode: "service:vpn",
@@ -27,13 +27,13 @@ test("every key that a swarm cannot follow is refused in one run, with its servi
     new Set(refusals.map(({ owner, key }) => `${owner} ${key}`)),
     new Set([
       "the project models",
-      "service web privileged",
+      "service web cpuset",
       "service web brand_new",
       "service web deploy.resources.reservations.devices",
       "service web network_mode",
     ]),
   );
-  assert.match(web(service).refused, /privileged: .*cap_add.*weft\.egress=service:vpn/s);
+  assert.match(web(service).refused, /cpuset: limit the CPU.*weft\.egress=service:vpn/s);
 });
 
 test("a port for one address never becomes public", () => {

@@ -1,3 +1,4 @@
+import { isHostAccessLabel, translateHostAccess } from "./host-access.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
@@ -90,17 +91,18 @@ function translateService(
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
   const Ports = translatePorts({ serviceName, service }, translation);
   const { moved = [], kept = [] } = Object.groupBy(Object.entries(service.labels ?? {}), ([key]) =>
-    serviceLabelPattern.test(key) ? "moved" : "kept",
+    serviceLabelPattern.test(key) && !isHostAccessLabel(key) ? "moved" : "kept",
   );
   const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
   const image = imageOf(named, project);
   const volumes = translateVolumeUse({ service, mounts, isJob: isJob({ Mode }) }, translation);
-  // Two tasks must not have the same data, port, name, address or place at once. All others are replaced without a gap.
+  // Two tasks must not have the same data, device, port, name, address or place at once. Others are replaced without a gap.
   const isExclusive =
     mounts.some(
       (mount) => mount.Type !== "tmpfs" && mount.ReadOnly !== true && !isSharedVolume(mount, volumes.labels),
     ) ||
     Ports.some(({ PublishMode }) => PublishMode === "host") ||
+    (service.devices ?? []).length > 0 ||
     service.network_mode === "host" ||
     service.container_name !== undefined ||
     Object.keys(labels).some((label) => label.startsWith("weft.slot-ip.")) ||
@@ -127,7 +129,7 @@ function translateService(
     TaskTemplate: {
       ContainerSpec: {
         ...translateContainer(withOwnName(named), translation),
-        Labels: { ...Object.fromEntries(kept), [stackLabel]: project.name },
+        Labels: { ...Object.fromEntries(kept), ...translateHostAccess(service, translation), [stackLabel]: project.name },
         Mounts: mounts,
       },
       Networks: attachments,

@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { checkHostAccessLabels } from "../../swarm/host-access.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
@@ -150,6 +151,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
     checkBackupLabels(spec);
     checkAtMostOneLabel(spec, draft);
     checkScheduleLabels(spec, draft);
+    checkHostAccessLabels(spec, draft);
     checkNamedPorts(spec.annotations);
     checkEdgeLabels(draft, spec, serviceId);
   } catch (error) {

@@ -1,11 +1,10 @@
 import { Cron } from "croner";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { hasCapability } from "../../swarm/capabilities.ts";
+import { earlierManagerOf } from "../../swarm/capabilities.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
-import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 
 export interface Schedule {
   readonly expression: string;
@@ -52,9 +51,7 @@ export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> 
     const reason = messageOf(error).replace("CronPattern: ", "");
     throw refuse(`${JSON.stringify(schedule.expression)} is not a cron expression such as "0 3 * * *": ${reason}`);
   }
-  const earlier = view
-    .list("node")
-    .find((node) => node.role === NodeRole.MANAGER && node.description && !hasCapability(node, "schedules"));
+  const earlier = earlierManagerOf(view.list("node"), "schedules");
   if (earlier !== undefined) throw refuse(`manager ${earlier.description?.hostname} would ignore it: upgrade it first`);
 }
 

@@ -1,5 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { hostAccessOption, isPermitted } from "../../base/host-access.ts";
+import { advertisedPermissionsOf, neededPermissionsOf } from "../../swarm/host-access.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { type DiskProblem, diskProblemOf } from "../../swarm/state/disk-problem.ts";
@@ -73,6 +75,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   content,
   sharedVolumes,
   networkPolicy,
+  hostAccess,
 ];
 
 function ready(): Filter {
@@ -267,6 +270,22 @@ function networkPolicy(task: Task): Filter {
       return !isNeeded;
     },
     explain: (n) => `network policy cannot be enforced on ${counted(n)}: ${[...problems].join(", or ")}`,
+  };
+}
+
+function hostAccess(task: Task): Filter | undefined {
+  const needed = neededPermissionsOf(task.spec);
+  if (needed.length === 0) return undefined;
+  const missing = new Set<string>();
+  return {
+    fits: ({ node }) => {
+      const allowed = advertisedPermissionsOf(node);
+      const refused = needed.filter((one) => !isPermitted(one, allowed));
+      for (const one of refused) missing.add(one);
+      return refused.length === 0;
+    },
+    explain: (n) =>
+      `${[...missing].join(", ")} not allowed or not present on ${counted(n)}: see ${hostAccessOption} in daemon.json`,
   };
 }
 

@@ -24,11 +24,16 @@ export function rawHostConfig(
     ...some("ExtraHosts", host.extraHosts),
     ...some("CapAdd", host.capAdd),
     ...some("CapDrop", host.capDrop),
+    ...some("Devices", host.devices.map(deviceJson)),
     ...some("GroupAdd", host.groupAdd),
     ...some("Mounts", mounts.map(mountJson)),
     ...(Object.keys(host.sysctls).length > 0 ? { Sysctls: host.sysctls } : {}),
     PortBindings: portBindings(host.publish),
   };
+}
+
+function deviceJson({ hostPath, containerPath, permissions }: ContainerSpec["host"]["devices"][number]): Json {
+  return { PathOnHost: hostPath, PathInContainer: containerPath, CgroupPermissions: permissions };
 }
 
 function portBindings(publish: readonly PortPublish[]): Readonly<Record<string, readonly Json[]>> {

@@ -29,6 +29,7 @@ export interface RunnerContext {
   readonly ensureNetworks: (task: Task, signal: AbortSignal) => Promise<void>;
   /** @throws {EngineError} if this host cannot join one of the task's networks. */
   readonly checkAble: (task: Task) => void;
+  readonly allowedHostAccess?: readonly string[];
   /** Gets an image from a manager, unless it is here. */
   readonly ensureLocalImage: (id: string, signal: AbortSignal) => Promise<void>;
   /** Another task that the manager assigns to this node. */

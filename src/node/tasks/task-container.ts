@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { parseHostAccess } from "../../base/host-access.ts";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
 import { TemplateExpander } from "../../base/go-template/mod.ts";
@@ -77,7 +78,7 @@ export function taskContainer(
     extraHosts: container.hosts.flatMap(extraHosts),
     links: [],
     ...runtimeOf("", defaults),
-    privileged: false,
+    ...parseHostAccess(container.labels),
     readonlyRootfs: container.readOnly,
     capAdd: parseCapabilities(container.capabilityAdd, "CapAdd"),
     capDrop: parseCapabilities(container.capabilityDrop, "CapDrop"),
@@ -89,7 +90,6 @@ export function taskContainer(
       container.ulimits.map(({ name, soft, hard }) => ({ name, soft: Number(soft), hard: Number(hard) })),
       defaults.ulimits,
     ),
-    devices: [],
     ...deviceRequestsOf(task),
     deviceRules: [],
     oomScoreAdjustment: Number(container.oomScoreAdj),
@@ -100,7 +100,6 @@ export function taskContainer(
     init: container.init ?? defaults.init,
     groupAdd: container.groups,
     tmpfs: {},
-    pidMode: "",
     ipcMode: defaults.ipcMode,
     utsMode: "",
     ...logSettingsOf(log && { driver: log.name, options: log.options }, defaults),

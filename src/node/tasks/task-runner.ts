@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { checkHostAccess } from "../../swarm/host-access.ts";
 import { create } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
@@ -159,6 +160,8 @@ export class TaskRunner {
 
   async #runToEnd(signal: AbortSignal): Promise<void> {
     if (this.isOver) return;
+    // A task from before a restart passes here too, so its container stops if the permission has been withdrawn.
+    checkHostAccess(this.#task, this.#context.allowedHostAccess ?? []);
     const engine = await withSignal(this.#context.engine(), signal);
     let container = findContainer(engine.containers, this.#task.id);
     if (this.#status.state >= TaskState.STARTING && container === undefined) {

@@ -74,7 +74,7 @@ services:
   debug:
     <<: *common
     profiles: [debug]
-    privileged: true
+    ipc: host
 volumes: { data: }
 secrets: { password: { file: password.txt }, token: { environment: TOKEN } }
 configs: { inline: { file: app.env } }
@@ -92,7 +92,7 @@ test("weft deploy beside docker compose", { timeout: 1_200_000 }, async (t) => {
 
     await t.test("a refused key and a dry run change nothing", async () => {
       const { code, stderr } = await project.tryDeploy("--profile", "debug");
-      assert.match(stderr, /nothing was changed:\n {2}service debug, privileged: .*cap_add/);
+      assert.match(stderr, /nothing was changed:\n {2}service debug, ipc: .*remove the key/);
       assert.equal(code, 1);
       assert.match(await project.deploy("--dry-run"), /^create +service +shop_app$/m);
       assert.equal(await lab.ok(1, "stack", "ls", "--format", "{{.Name}}"), "");

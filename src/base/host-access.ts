@@ -1,0 +1,75 @@
+// Container labels that give a service's tasks devices, privileges or the host's processes. They are part of the task's
+// spec, so a change replaces the tasks, and an image's labels are never among them.
+import { posix } from "node:path";
+import { EngineError } from "./errors.ts";
+
+export const hostAccessLabels = { devices: "weft.devices", privileged: "weft.privileged", pid: "weft.pid" } as const;
+
+/** The option of weftd that lists what a node allows: `privileged`, `pid`, and devices or their directories. */
+export const hostAccessOption = "allow-host-access";
+
+export interface HostAccess {
+  readonly devices: readonly Device[];
+  readonly privileged: boolean;
+  readonly pidMode: "" | "host";
+}
+
+interface Device {
+  readonly hostPath: string;
+  readonly containerPath: string;
+  readonly permissions: string;
+}
+
+/** @throws {EngineError} `invalid` */
+export function parseHostAccess(labels: Readonly<Record<string, string>> = {}): HostAccess {
+  const privileged = labels[hostAccessLabels.privileged] ?? "false";
+  if (privileged !== "true" && privileged !== "false") {
+    throw invalid(hostAccessLabels.privileged, `${JSON.stringify(privileged)} is not true or false`);
+  }
+  const pidMode = labels[hostAccessLabels.pid] ?? "";
+  if (pidMode !== "" && pidMode !== "host") throw invalid(hostAccessLabels.pid, `${JSON.stringify(pidMode)} is not host`);
+  const list = labels[hostAccessLabels.devices] ?? "";
+  const devices = (list === "" ? [] : list.split(",")).map((text) => {
+    const device = tryParseDevice(text.trim());
+    if (device !== undefined) return device;
+    throw invalid(hostAccessLabels.devices, `${JSON.stringify(text)} is not ${deviceSyntax}`);
+  });
+  return { devices, privileged: privileged === "true", pidMode };
+}
+
+export const deviceSyntax = "/dev/DEVICE[:/PATH][:rwm]";
+
+/** Parses a value as of `docker run --device`. */
+export function tryParseDevice(text: string): Device | undefined {
+  const [, source = "", target, permissions = "rwm"] = /^([^:]+)(?::(\/[^:,]+))?(?::([rwm]{1,3}))?$/.exec(text) ?? [];
+  const hostPath = tryParseDevicePath(source);
+  return hostPath === undefined ? undefined : { hostPath, containerPath: target ?? hostPath, permissions };
+}
+
+/** The path without `..` and a final slash, if it is in /dev. */
+function tryParseDevicePath(text: string): string | undefined {
+  const path = posix.normalize(text).replace(/\/$/, "");
+  return /^\/dev(?:\/[^,:\p{Cc}]+)?$/u.test(path) ? path : undefined;
+}
+
+/** Parses one value of the option. */
+export function tryParsePermission(text: string): string | undefined {
+  return text === "privileged" || text === "pid" ? text : tryParseDevicePath(text);
+}
+
+/** The values of the option that this access needs. */
+export function permissionsFor({ devices, privileged, pidMode }: HostAccess): readonly string[] {
+  return [
+    ...(privileged ? ["privileged"] : []),
+    ...(pidMode === "host" ? ["pid"] : []),
+    ...devices.map(({ hostPath }) => hostPath),
+  ];
+}
+
+export function isPermitted(needed: string, allowed: readonly string[]): boolean {
+  return allowed.some((one) => needed === one || needed.startsWith(`${one}/`));
+}
+
+function invalid(label: string, reason: string): EngineError {
+  return new EngineError("invalid", `container label ${label}: ${reason}`);
+}
