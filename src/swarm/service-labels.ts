@@ -31,6 +31,7 @@ export const serviceLabels = {
   schedule: "weft.schedule",
   scheduleTimezone: "weft.schedule.timezone",
   startAfter: "weft.start-after",
+  volumeGroup: "weft.volumes.group",
   volumes: "weft.volumes",
 } as const;
 

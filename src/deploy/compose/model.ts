@@ -192,6 +192,9 @@ export const projectSchema = section({
   configs: entries,
 });
 
+/** Weft's own keys at the top of a file. */
+export const extensionsSchema = z.object({ "x-weft-volumes": z.literal("together").optional() });
+
 export type ComposeService = z.output<typeof serviceSchema>;
 export type ComposeJob = z.output<typeof jobSchema>;
 export type ComposeMount = z.output<typeof mount>;
@@ -207,6 +210,7 @@ export interface Project {
   readonly jobNames: ReadonlySet<string>;
   readonly networks: ReadonlyMap<string, ComposeNetwork>;
   readonly volumes: ReadonlyMap<string, ComposeVolume>;
+  readonly keepsVolumesTogether: boolean;
   readonly secrets: ReadonlyMap<string, ComposeFile>;
   readonly configs: ReadonlyMap<string, ComposeFile>;
   /** The bind sources that are on this computer and not on a node, with their paths relative to the project. */

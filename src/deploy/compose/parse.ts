@@ -2,6 +2,7 @@ import * as z from "zod";
 import { getOwn, setOwn } from "../../base/records.ts";
 import { servicesOfJobs } from "./jobs.ts";
 import {
+  extensionsSchema,
   type Finding,
   fileSchema,
   jobSchema,
@@ -37,6 +38,7 @@ export function parseProject({ resolved, unresolved }: ComposeOutput, toRun?: st
       }),
     );
   const project = parse(projectSchema, { owner: "the project", value: decode(resolved) }) ?? {};
+  const extensions = parse(extensionsSchema, { owner: "the project", value: decode(resolved) });
   const jobs = servicesOfJobs(parseAll("service", jobSchema, project.jobs), toRun);
   refusals.push(...jobs.refusals);
   return {
@@ -45,6 +47,7 @@ export function parseProject({ resolved, unresolved }: ComposeOutput, toRun?: st
     jobNames: new Set(jobs.services.keys()),
     networks: parseAll("network", networkSchema, project.networks),
     volumes: parseAll("volume", volumeSchema, project.volumes),
+    keepsVolumesTogether: extensions?.["x-weft-volumes"] === "together",
     secrets: parseAll("secret", fileSchema, project.secrets),
     configs: parseAll("config", fileSchema, project.configs),
     localPaths: findLocalPaths(decode(withJobsAsServices(resolved)), decode(withJobsAsServices(unresolved))),

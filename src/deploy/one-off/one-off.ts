@@ -36,7 +36,7 @@ export interface OneOffCommand {
 
 /** Other labels of Weft and of proxies would give it the service's routes, addresses or start order. */
 const featureLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/i;
-const inheritedLabelPattern = /^weft\.(?:allow\.|policy|egress$|volumes$)/;
+const inheritedLabelPattern = /^weft\.(?:allow\.|policy|egress$|volumes$|volumes\.group$)/;
 
 /** Splits the service's dependencies into those that are deployed, and those that are selected for a plan with it. */
 export function selectForOneOff(

@@ -79,3 +79,20 @@ test("a service that only uses its host leaves a node that was removed, and one 
   assert.deepEqual(warned([{ ID: "other" }]), ["service db"]);
   assert.deepEqual(warned([{ ID: "manager" }]), []);
 });
+
+test("x-weft-volumes leaves the node to the scheduler, unless a later service decides it", () => {
+  const plan = (services: object, swarm = swarmOf(), value = "together") =>
+    withPlacement(stackOf({ services, volumes: { a: { name: "a" }, b: { name: "b" } }, "x-weft-volumes": value }), swarm);
+  const firstOf = (...args: Parameters<typeof plan>) => plan(...args).services[0]?.firstConstraints;
+  const two = { db: using("a"), web: using("b") };
+  assert.equal(plan(two).services[1]?.spec.Labels["weft.volumes.group"], "shop");
+  assert.equal(firstOf(two), undefined);
+  assert.deepEqual(firstOf(two, having({ b: "worker" })), ["node.id==worker"]);
+  assert.deepEqual(firstOf({ ...two, web: using("b", "/srv") }), ["node.id==manager"]);
+  const onSsd = { ...using("b"), deploy: { placement: { constraints: ["node.labels.ssd==1"] } } };
+  assert.deepEqual(firstOf({ ...two, web: onSsd }), ["node.labels.ssd==1"]);
+  assert.equal(firstOf({ ...two, web: { ...onSsd, labels: { "weft.volumes.group": "" } } }), undefined);
+  assert.deepEqual(plan(two, having({ a: "one", b: "one" })).notes, []);
+  assert.match(plan(two, having({ a: "one", b: "two" })).notes[0]?.text ?? "", /weft volume move b .*one/);
+  assert.equal(plan(two, swarmOf(), "togther").refusals[0]?.key, "x-weft-volumes");
+});

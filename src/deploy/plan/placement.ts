@@ -1,5 +1,6 @@
 // Puts services that share volumes or host paths on one node. The scheduler places one task at a time, and does not know
 // what a later service will need. Pure.
+import { getOwn } from "../../base/records.ts";
 import { shell } from "../../base/foreign-text.ts";
 import type { Finding } from "../compose/model.ts";
 import type { Service, Task } from "../observe/docker-api.ts";
@@ -13,6 +14,8 @@ import {
   type ServiceSpec,
   type Stack,
   type StackService,
+  volumeGroupLabel,
+  volumesLabel,
 } from "../stack/model.ts";
 
 const pinPrefix = "node.id==";
@@ -30,12 +33,7 @@ export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
       const constraints = pin === undefined ? (former ?? constraintsFor(group, swarm)) : [`${pinPrefix}${pin}`];
       return { ...service, spec: withConstraints(service.spec, constraints) };
     }
-    // One volume that all members have brings them together by itself.
-    const isSimple =
-      group.every(({ isBoundToHost, spec }) => !isBoundToHost && constraintsOf(spec) === undefined) &&
-      service.localVolumes.some((name) => group.every(({ localVolumes }) => localVolumes.includes(name))) &&
-      group.every((member) => volumeNodesOf(member, swarm).size === 0);
-    if (group.length === 1 || volumeNode !== undefined || isSimple) return service;
+    if (group.length === 1 || volumeNode !== undefined || isLeftToScheduler(service, { group, swarm })) return service;
     return { ...service, firstConstraints: constraintsFor(group, swarm) };
   });
   const placed = services.filter(({ name }) => movable.some((one) => one.name === name));
@@ -49,6 +47,7 @@ export function withPlacement(stack: Stack, swarm: SwarmState): Stack {
         ...noteLeftPaths(service, swarm),
         ...noteRemovedHost(service, swarm),
       ]),
+      ...noteSplitGroups(placed, swarm),
     ],
     refusals: [...stack.refusals, ...placed.flatMap((service) => checkOneNode(service, swarm))],
   };
@@ -66,11 +65,51 @@ function groupOf(service: StackService, all: readonly StackService[]): readonly 
   const group = new Set([service]);
   for (const { localVolumes, spec } of group) {
     for (const other of all) {
-      if (other.localVolumes.some((name) => localVolumes.includes(name)) || sharePath(spec, other.spec))
+      if (other.localVolumes.some((name) => localVolumes.includes(name)) || sharePath(spec, other.spec) || shareGroup(spec, other.spec))
         group.add(other);
     }
   }
   return [...group];
+}
+
+/** One volume or one `weft.volumes.group` that all members have brings them together by itself. */
+function isLeftToScheduler(
+  service: StackService,
+  { group, swarm }: { readonly group: readonly StackService[]; readonly swarm: SwarmState },
+): boolean {
+  if (group.some(({ isBoundToHost, spec }) => isBoundToHost || constraintsOf(spec) !== undefined)) return false;
+  const located = group.filter((member) => volumeNodesOf(member, swarm).size > 0);
+  if (group.every(({ spec }) => shareGroup(service.spec, spec))) {
+    // The scheduler knows only the members that are deployed with the label.
+    return located.length === 0 || located.some(({ spec }) => shareGroup(spec, findService(swarm, spec.Name)?.Spec));
+  }
+  const isCommon = (name: string) => group.every(({ localVolumes }) => localVolumes.includes(name));
+  return located.length === 0 && service.localVolumes.some(isCommon);
+}
+
+/** The same rule as the managers' in swarm/volumes/groups.ts, for the API's form of a spec. */
+function groupNameOf({ Labels, Mode }: ServiceSpec): string {
+  const value = getOwn(Labels, volumesLabel);
+  const slots = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 0;
+  return value === "share" || (value === "keep" && slots <= 1) ? (getOwn(Labels, volumeGroupLabel) ?? "") : "";
+}
+
+function shareGroup(one: ServiceSpec, other: ServiceSpec | undefined): boolean {
+  return other !== undefined && groupNameOf(one) !== "" && groupNameOf(one) === groupNameOf(other);
+}
+
+/** A deployment moves no data, because that stops services. */
+function noteSplitGroups(services: readonly StackService[], swarm: SwarmState): readonly Finding[] {
+  return services.flatMap((service) => {
+    const members = services.filter(({ spec }) => shareGroup(service.spec, spec));
+    const tied = members.filter(({ spec }) => constraintsOf(spec) !== undefined);
+    const [home] = [...tied, ...members].flatMap((member) => [...volumeNodesOf(member, swarm).values()]);
+    const [name, nodeId = ""] = [...volumeNodesOf(service, swarm)].find(([, id]) => id !== home) ?? [];
+    if (home === undefined || name === undefined) return [];
+    const command = shell`weft volume move ${name} ${hostnameOf(swarm, home)}`;
+    const text = `${name} is on ${hostnameOf(swarm, nodeId)}, apart from other volumes of its group: run '${command}'`;
+    return { owner: `service ${service.name}`, key: "volumes", text, isWarning: true };
+  });
 }
 
 function sharePath(one: ServiceSpec, other: ServiceSpec): boolean {

@@ -13,6 +13,7 @@ export const stackLabel = "com.docker.stack.namespace";
 export const imageLabel = "com.docker.stack.image";
 export const localImageLabel = "weft.image";
 export const volumesLabel = "weft.volumes";
+export const volumeGroupLabel = "weft.volumes.group";
 /** Marks a service of `weft run`, and names the service that it stands for. */
 export const oneOffLabel = "weft.one-off";
 /** Marks the secrets and configs that a deployment may remove when no service uses them, and the volumes of images. */

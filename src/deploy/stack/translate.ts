@@ -13,6 +13,7 @@ import {
   stackLabel,
   swarmName,
   type Translation,
+  volumeGroupLabel,
   volumesLabel,
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
@@ -113,12 +114,15 @@ function translateService(
     UpdateConfig: { ...updateConfigOf(deploy.update_config, order), ...enforced },
     RollbackConfig: { ...updateConfigOf(deploy.rollback_config, order), ...enforced },
   };
+  // A server may get volumes from its image later. A job does not, and a new label would run it again.
+  const isGrouped = project.keepsVolumesTogether && (!isJob({ Mode }) || volumesLabel in volumes.labels);
   const spec = {
     Name: serviceName,
     Labels: {
       ...defaultLabels,
       ...(!isJob({ Mode }) && serverLabels),
       ...volumes.labels,
+      ...(isGrouped && { [volumeGroupLabel]: project.name }),
       ...labels,
       [stackLabel]: project.name,
       [imageLabel]: image.name,

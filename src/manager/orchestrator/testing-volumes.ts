@@ -36,6 +36,7 @@ interface Leader {
 interface Deployment {
   readonly name?: string;
   readonly label?: string | undefined;
+  readonly labels?: Readonly<Record<string, string>>;
   /** The names of its volumes, and its host paths, with spaces between them. */
   readonly source?: string;
   readonly replicas?: number;
@@ -44,8 +45,8 @@ interface Deployment {
   readonly order?: UpdateConfig_UpdateOrder;
 }
 
-export const withLabel = (value: string | undefined) => (spec: ServiceSpec) => {
-  const labels = value === undefined ? {} : { "weft.volumes": value };
+export const withLabel = (value: string | undefined, others: Deployment["labels"] = {}) => (spec: ServiceSpec) => {
+  const labels = value === undefined ? others : { ...others, "weft.volumes": value };
   return { ...spec, annotations: create(AnnotationsSchema, { name: spec.annotations?.name ?? "", labels }) };
 };
 
@@ -89,7 +90,7 @@ export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Dispos
       resources: { reservations: { memoryBytes } },
     });
     const id = await world.createService(name, { replicas: 0, task, update: updateConfig({ order }) });
-    await world.updateService(id, (spec) => withLabel(label)(withReplicas(replicas)(spec)));
+    await world.updateService(id, (spec) => withLabel(label, wanted.labels)(withReplicas(replicas)(spec)));
     await world.settle();
     return id;
   };

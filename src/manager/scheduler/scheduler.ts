@@ -1,5 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
+import { groupNameOf } from "../../swarm/volumes/groups.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
@@ -255,7 +256,7 @@ function mayStartFirst(service: Service | undefined): boolean {
 /** The values of the labels that can keep a task pending. */
 function holdingLabelsOf(service: Service | undefined): string {
   const labels = service?.spec?.annotations?.labels;
-  return [labels?.[serviceLabels.volumes], labels?.[serviceLabels.atMostOne]].join();
+  return [labels?.[serviceLabels.volumes], groupNameOf(service), labels?.[serviceLabels.atMostOne]].join();
 }
 
 function isPlaceable(task: Task): boolean {

@@ -1,4 +1,6 @@
 // Narrows the nodes for a task to those that have its volumes.
+import { groupMembersOf, groupNameOf } from "../../swarm/volumes/groups.ts";
+import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { dataProblemOf, restoreAdviceOf } from "../../swarm/volumes/claims.ts";
 import {
@@ -10,7 +12,7 @@ import {
   type VolumeUse,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
-import { boundVolumesOf, sharedVolumesOf } from "../../swarm/volumes/mounts.ts";
+import { boundVolumesOf, exampleTask, sharedVolumesOf } from "../../swarm/volumes/mounts.ts";
 import { isDrainedNode, movesOf, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -39,14 +41,14 @@ interface LocatedUse extends VolumeUse {
 }
 
 export function nodesByVolumes(view: View, task: Task, loads: readonly NodeLoad[]): VolumeNodes {
-  const uses = volumeUsesOf(view, task).map((use) => ({ ...use, nodeIds: dataNodesOf(view, use, task) }));
+  const uses = locatedUsesOf(view, task);
   const moving = uses.find(({ name }) => movesOf(view, name).some(({ phase }) => phase === VolumeMove_Phase.STOPPED));
   if (moving !== undefined) return { loads: [], reason: `waiting for the move of volume "${moving.name}"` };
   const all = loads.map((load) =>
     isDrainedNode(view, load.node.id) && staysWithVolumes(view, task, load.node.id) ? asActive(view, load) : load,
   );
   const nodes = uses.some(({ isKept }) => isKept)
-    ? requiredNodes(view, { task, uses, all })
+    ? keptNodes(view, { task, uses, all })
     : preferredNodes(view, { task, uses, all });
   const busy = uses.find((use) => {
     const candidates = nodes.loads.map(({ node }) => node.id).filter((id) => use.nodeIds.includes(id));
@@ -57,6 +59,10 @@ export function nodesByVolumes(view: View, task: Task, loads: readonly NodeLoad[
   });
   if (busy === undefined) return nodes;
   return { loads: [], reason: `waiting for the previous task to release volume "${busy.name}"` };
+}
+
+function locatedUsesOf(view: View, task: Task): readonly LocatedUse[] {
+  return volumeUsesOf(view, task).map((use) => ({ ...use, nodeIds: dataNodesOf(view, use, task) }));
 }
 
 /** The load of a drained node, as if it took tasks. */
@@ -111,6 +117,34 @@ interface Request {
   readonly task: Task;
   readonly uses: readonly LocatedUse[];
   readonly all: readonly NodeLoad[];
+}
+
+/** A task's own data decides. If it has none yet, that of its group does. */
+function keptNodes(view: View, request: Request): VolumeNodes {
+  const hasData = request.uses.some(({ nodeIds }) => nodeIds.length > 0);
+  const group = hasData ? undefined : groupNodes(view, request);
+  const { loads, reason } = requiredNodes(view, { ...request, all: group?.loads ?? request.all });
+  return { loads, reason: reason ?? group?.reason };
+}
+
+function groupNodes(view: View, { task, uses, all }: Request): VolumeNodes | undefined {
+  const members = groupMembersOf(view, task.serviceId).flatMap(({ id, spec }) =>
+    spec === undefined ? [] : { ...exampleTask(spec), serviceId: id },
+  );
+  if (members.length === 0) return undefined;
+  // A service that has given up its data does not wait for the rest that was lost with it.
+  const startsAgain = uses.some(({ binding }) => binding.claim !== undefined || binding.outdatedNodeIds.length > 0);
+  const located = members
+    .flatMap((member) => locatedUsesOf(view, member))
+    .filter(({ nodeIds }) => nodeIds.some((id) => !(startsAgain && isLostNode(view, id))));
+  if (located.length === 0) {
+    const filters = [task, ...members].map((member) => new Filters(member));
+    const loads = all.filter((load) => filters.every((one) => one.fits(load)));
+    return loads.length > 0 ? { loads, reason: undefined } : undefined;
+  }
+  const loads = all.filter(({ node }) => located.some(({ nodeIds }) => nodeIds.includes(node.id)));
+  const label = `${serviceLabels.volumeGroup}=${groupNameOf(view.get("service", task.serviceId))}`;
+  return { loads, reason: `${label}: ${waitingReason(view, { task, uses: located.slice(0, 1), all: loads })}` };
 }
 
 function requiredNodes(view: View, { task, uses, all }: Request): VolumeNodes {

@@ -102,11 +102,13 @@ export function hasUnprotectedVolumes(spec: ServiceSpec | undefined): boolean {
 /** Warnings about settings that do not protect the service's data as they seem to. */
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
-  const misplaced = [label, serviceLabels.atMostOne, ...backupLabels]
+  const misplaced = [label, serviceLabels.volumeGroup, serviceLabels.atMostOne, ...backupLabels]
     .filter((name) => getOwn(containerOf(spec.task)?.labels, name) !== undefined)
     .filter((name) => getOwn(spec.annotations?.labels, name) === undefined)
     .map((name) => `label ${name} has no effect on containers: set it on the service, in a compose file under deploy`);
-  return [...misplaced, ...(keepsVolumes(spec) ? keepWarnings(spec) : startFirstWarnings(spec))];
+  const isGroupIgnored = spec.annotations?.labels[serviceLabels.volumeGroup] && hasUnprotectedVolumes(spec);
+  const ignored = isGroupIgnored ? [`label ${serviceLabels.volumeGroup} has no effect without ${label}=keep`] : [];
+  return [...misplaced, ...ignored, ...(keepsVolumes(spec) ? keepWarnings(spec) : startFirstWarnings(spec))];
 }
 
 function keepWarnings(spec: ServiceSpec): readonly string[] {

@@ -4,7 +4,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { newSwarmId } from "../../../base/ids.ts";
 import type { Random } from "../../../base/random.ts";
 import { type Draft, specIndexOf, type View } from "../../../swarm/state/objects.ts";
-import { hasCopyOn, nodeNameOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import { nodeNameOf } from "../../../swarm/volumes/locations.ts";
 import { hasFailed, isKeptOn, isUndecided, type Move, movesOf } from "../../../swarm/volumes/moves.ts";
 import type { Node } from "../../../wire/gen/swarm_objects_pb.ts";
 import { VolumeMove_Phase as Phase, VolumeMove_DrainSchema } from "../../../wire/gen/volumes_pb.ts";
@@ -72,7 +72,7 @@ function nextAttemptMs(last: Move | undefined, nowMs: number): number {
   return endOfDelayMs({ nowMs }, timestampMs(last.meta.updatedAt), pauseMs);
 }
 
-/** Prefers the nodes that were tried least often, and then those without a volume of the same name. */
+/** Prefers the nodes that were tried least often. */
 export function chooseTarget(
   view: View,
   group: VolumeGroup,
@@ -88,8 +88,7 @@ export function chooseTarget(
   const attemptsOn = ({ id }: Node) => triedIds.filter((tried) => tried === id).length;
   const fewest = Math.min(...able.map(attemptsOn));
   const candidates = able.filter((node) => attemptsOn(node) === fewest);
-  const free = candidates.filter(({ id }) => !group.volumes.some((name) => hasCopyOn(volumeRecordOf(view, name), id)));
-  const target = preferredTarget(view, group, free.length > 0 ? free : candidates);
+  const target = preferredTarget(view, group, candidates);
   if (target !== undefined) return { targetId: target.id };
   const reasons = others
     .map(({ node, problem }) => `node ${nodeNameOf(view, node.id)} ${problem}`)

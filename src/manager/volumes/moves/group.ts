@@ -1,4 +1,5 @@
 // Which volumes of a node move together.
+import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
 import type { View } from "../../../swarm/state/objects.ts";
 import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
 import { boundVolumesOf, slotCountOf } from "../../../swarm/volumes/mounts.ts";
@@ -17,7 +18,7 @@ export interface VolumeGroup {
 }
 
 /**
- * A volume, the other volumes of the tasks that use it, and so on.
+ * A volume, the other volumes of the tasks that use it and of their `weft.volumes.group`, and so on.
  * @param nodeId is empty for services that have given their data up.
  */
 export function groupOf(view: View, name: string, nodeId: string): VolumeGroup {
@@ -28,11 +29,13 @@ export function groupOf(view: View, name: string, nodeId: string): VolumeGroup {
   // The loop also visits the volumes that it adds.
   for (const volume of volumes) {
     for (const service of servicesOf(view, boundOn(volume)).values()) {
+      const grouped = groupVolumesOf(view, service.id).filter((other) => other.nodeId === nodeId);
       const current = view.tasksOf("service", service.id).filter(isCurrent);
       for (const task of [...plannedTasks(view, service), ...current]) {
         const names = boundVolumesOf(service.spec, task);
         if (!names.includes(volume)) continue;
         for (const other of names) if (boundOn(other).length > 0) volumes.add(other);
+        for (const other of grouped) volumes.add(other.name);
         // A current task adds what was allocated for it.
         const planned = tasks.get(slotKeyOf(task));
         tasks.set(slotKeyOf(task), { ...(planned ?? task), networks: task.networks, endpoint: task.endpoint });

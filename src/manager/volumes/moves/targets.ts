@@ -1,5 +1,6 @@
 // Which nodes can give and take a group of volumes. The nodes themselves check rsync and free space.
 
+import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
 import { shell } from "../../../base/foreign-text.ts";
 import { hasCapability } from "../../../swarm/capabilities.ts";
 import type { View } from "../../../swarm/state/objects.ts";
@@ -87,8 +88,16 @@ function constraintAdviceOf(task: Task, node: Node): string {
   return isAllowed ? "" : ": remove the constraint, and add a new one only after the move";
 }
 
-/** The node that the scheduler would choose among these for the group's first task. */
-export function preferredTarget(view: View, { tasks: [task] }: VolumeGroup, nodes: readonly Node[]): Node | undefined {
+/**
+ * Prefers the nodes with more of the same `weft.volumes.group`, then those without a volume of the same name, and then
+ * the one that the scheduler would choose for the first task.
+ */
+export function preferredTarget(view: View, { tasks, volumes }: VolumeGroup, all: readonly Node[]): Node | undefined {
+  const grouped = tasks.flatMap(({ serviceId }) => groupVolumesOf(view, serviceId));
+  const joining = all.filter(({ id }) => grouped.some(({ nodeId }) => nodeId === id));
+  const free = all.filter(({ id }) => !volumes.some((name) => hasCopyOn(volumeRecordOf(view, name), id)));
+  const nodes = [joining, free].find(({ length }) => length > 0) ?? all;
+  const [task] = tasks;
   const loads = nodes.map((node) => loadOf(view, node));
   return (task && new Placement(task, loads).next(task)?.load.node) ?? nodes[0];
 }

@@ -8,7 +8,6 @@ import type { RestorePlan, RestoreRequest } from "../../../swarm/swarm.ts";
 import {
   bindingsAt,
   copyOn,
-  hasCopyOn,
   isLostNode,
   nodeNameOf,
   servicesOf,
@@ -116,8 +115,7 @@ function targetOf(view: View, group: VolumeGroup, wantedId: string): string {
   const chosenId = wantedId || (isSourceUp || !isLostNode(view, group.nodeId) ? group.nodeId : "");
   const nodes = view.list("node").filter(({ id }) => chosenId === "" || id === chosenId);
   const fitting = nodes.filter(({ id }) => problemOf(view, group, id) === undefined);
-  const free = fitting.filter(({ id }) => !group.volumes.some((name) => hasCopyOn(volumeRecordOf(view, name), id)));
-  const target = preferredTarget(view, group, free.length > 0 ? free : fitting);
+  const target = preferredTarget(view, group, fitting);
   if (target !== undefined) return target.id;
   const reasons = nodes.slice(0, 5).map(({ id }) => `node ${nodeNameOf(view, id)} ${problemOf(view, group, id)}`);
   throw new EngineError("conflict", `cannot restore ${group.volumes.join(", ")}: ${reasons.join("; ")}`);
