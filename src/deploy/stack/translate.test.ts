@@ -177,3 +177,13 @@ test("a service is always restarted unless its file says otherwise", () => {
   assert.equal(web({}).spec.TaskTemplate.RestartPolicy?.Condition, "any");
   assert.equal(web({ restart: "no" }).spec.TaskTemplate.RestartPolicy?.Condition, "none");
 });
+
+test("devices in both forms become a container label, and their task stops before it is replaced", () => {
+  const devices = ["/dev/dri", { source: "/dev/ttyUSB0", target: "/dev/zigbee", permissions: "rw" }];
+  const spec = stackOf({ services: { hub: { image: "hub", devices } } }).services[0]?.spec;
+  assert.equal(spec?.TaskTemplate.ContainerSpec.Labels?.["weft.devices"], "/dev/dri,/dev/ttyUSB0:/dev/zigbee:rw");
+  assert.partialDeepStrictEqual(spec?.UpdateConfig, { Order: "stop-first" });
+  assert.match(web({ devices: ["nvidia.com/gpu=all"] }).refused, /devices: .*generic_resources/);
+  assert.match(web({ pid: "service:db" }).refused, /pid: tasks cannot share/);
+  assert.match(web({ pre_start: [] }).refused, /pre_start: .*service_completed_successfully/);
+});

@@ -15,7 +15,7 @@ import { roleOf } from "../../swarm/ca/model.ts";
 import { swarmDefaults } from "../../swarm/defaults.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { isSameToken } from "../../swarm/tokens/tokens.ts";
-import { earlierManagerProblemOf } from "../../swarm/volumes/sharing.ts";
+import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import {
   type IssueNodeCertificateRequest,
   type IssueNodeCertificateResponse,

@@ -21,7 +21,7 @@ import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined } from "../../swarm/state/tasks.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";
 import { newJoinToken } from "../../swarm/tokens/tokens.ts";
-import { earlierManagerProblemOf } from "../../swarm/volumes/sharing.ts";
+import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import { type Cluster, type Network, NetworkSchema, type Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, NetworkSpec, NodeSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {

@@ -402,3 +402,10 @@ test("a task adopts the anonymous volume that it mounts by name", async () => {
   stop.abort();
   assert.equal(fake.volumes.records.get("earlier")?.anonymous, false);
 });
+
+test("a task with host access that the node does not allow gets no container, whoever has assigned it", async () => {
+  const { until, calls, stop } = world(testTask({ labels: { "weft.privileged": "true" } }));
+  assert.equal((await until(TaskState.REJECTED)).err, "this node's allow-host-access does not list privileged");
+  assert.ok(!calls.includes("create"));
+  stop.abort();
+});

@@ -1,9 +1,10 @@
+import { earlierManagerProblemOf } from "../earlier-managers.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import { ownCapabilities } from "../capabilities.ts";
 import type { Draft } from "../state/objects.ts";
-import { checkSharing, earlierManagerProblemOf } from "./sharing.ts";
+import { checkSharing } from "./sharing.ts";
 import { putNode, putService, putTask, withRecords } from "./testing.ts";
 
 /** Checks an update that gives `db` the label. */

@@ -5,7 +5,7 @@ import { shell } from "../../base/foreign-text.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
-import { type Capability, hasCapability } from "../capabilities.ts";
+import { hasCapability } from "../capabilities.ts";
 import { serviceLabels } from "../service-labels.ts";
 import type { View } from "../state/objects.ts";
 import { nodeNameOf, volumeRecordOf } from "./locations.ts";
@@ -38,16 +38,6 @@ export function checkSharing(view: View, spec: ServiceSpec, serviceId: string): 
       throw refuse(`node ${nodeNameOf(view, earlier)} has volume "${name}" and cannot share it: upgrade it first`);
     }
   }
-}
-
-/** Why a node with these capabilities must not become a manager; undefined if it may. */
-export function earlierManagerProblemOf(
-  view: Pick<View, "list">,
-  capabilities: readonly string[] = [],
-): string | undefined {
-  if (capabilities.includes("shared-volumes" satisfies Capability)) return undefined;
-  const name = view.list("service").find(({ spec }) => sharesVolumes(spec))?.spec?.annotations?.name;
-  return name && `its release would ignore ${serviceLabels.volumes}=share of service ${name}: upgrade it first`;
 }
 
 function cannotShare(node: Node | undefined): boolean {

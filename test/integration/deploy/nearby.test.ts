@@ -1,0 +1,71 @@
+// A project that keeps its data on one node, and its requests on the node that receives them.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { formSwarm } from "../../support/app-image.ts";
+import { idle, openProject } from "../../support/deploy.ts";
+import { requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
+import { eventually, withLab } from "../../support/lab.ts";
+import { runPrinted } from "../../support/remedies.ts";
+
+const keeping = (volume: string) => ({ ...idle, volumes: [`${volume}:/data`] });
+const top = { "x-weft-volumes": "together", volumes: { data: {}, queue: {}, uploads: {} } };
+
+test("a project does not cross the network without need", { timeout: 1_500_000 }, async (t) => {
+  await withLab("wnearby", 2, async (lab) => {
+    await formSwarm(lab);
+    await using project = await openProject(lab, "shop");
+    const hostsOf = async (...names: readonly string[]) => {
+      const options = ["--filter=desired-state=running", "--format={{.Node}}"];
+      return [...new Set((await lab.ok(1, "service", "ps", ...options, ...names.map((one) => `shop_${one}`))).split("\n"))];
+    };
+    const first = { db: keeping("data"), redis: keeping("queue") };
+
+    await t.test("volumes start together, and a move takes all of them", async () => {
+      await project.define(first, top);
+      await project.deploy();
+      const hosts = await hostsOf("db", "redis");
+      assert.equal(hosts.length, 1);
+      await project.exec("redis", "echo kept >/data/file");
+      const target = hosts[0] === "host1" ? "host2" : "host1";
+      await weft(lab, 1, "volume", "move", "shop_data", target);
+      assert.deepEqual(await hostsOf("db", "redis"), [target]);
+      assert.equal(await project.exec("redis", "cat /data/file"), "kept");
+    });
+
+    await t.test("the advice for a volume that is apart brings it to the others", async () => {
+      await project.define({ ...first, store: { ...keeping("uploads"), labels: { "weft.volumes.group": "" } } }, top);
+      await project.deploy();
+      assert.equal((await hostsOf("db", "store")).length, 2);
+      await project.define({ ...first, store: keeping("uploads") }, top);
+      const { output } = await project.tryDeploy();
+      await runPrinted(lab, /run '(weft volume move .*)'/.exec(output)?.[1] ?? assert.fail(output));
+      assert.equal((await hostsOf("db", "redis", "store")).length, 1);
+    });
+
+    await t.test("each proxy follows the affinity of a running service", async () => {
+      await weft(lab, 1, "http", "enable", "--ca", "none");
+      await untilProxiesRun(lab);
+      const web = {
+        ...idle,
+        command: ["sh", "-c", "printenv NODE >/tmp/index.html; exec httpd -f -h /tmp"],
+        environment: { NODE: "{{.Node.Hostname}}" },
+        labels: { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" },
+        deploy: { mode: "global" },
+      };
+      await project.define({ web });
+      await project.deploy();
+      const untilLocal = async (label: string, count: number) => {
+        await lab.ok(1, "service", "update", "-d", "--label-add", label, "shop_web");
+        for (const { address, hostname } of lab.hosts) {
+          await eventually(`with ${label}, ${hostname} answers ${count} of 20 requests itself`, async () => {
+            const responses = await requestFrom(lab, `http://${address}/?[1-20]`, "a.example");
+            return responses.split(`${hostname} 200`).length - 1 === count;
+          });
+        }
+      };
+      await untilLocal("weft.http-affinity=node", 20);
+      await untilLocal("weft.http-affinity=inherit", 10);
+      await untilLocal("weft.affinity=node", 20);
+    });
+  });
+});
