@@ -27,7 +27,8 @@ export function parseHostAccess(labels: Readonly<Record<string, string>> = {}): 
     throw invalid(hostAccessLabels.privileged, `${JSON.stringify(privileged)} is not true or false`);
   }
   const pidMode = labels[hostAccessLabels.pid] ?? "";
-  if (pidMode !== "" && pidMode !== "host") throw invalid(hostAccessLabels.pid, `${JSON.stringify(pidMode)} is not host`);
+  if (pidMode !== "" && pidMode !== "host")
+    throw invalid(hostAccessLabels.pid, `${JSON.stringify(pidMode)} is not host`);
   const list = labels[hostAccessLabels.devices] ?? "";
   const devices = (list === "" ? [] : list.split(",")).map((text) => {
     const device = tryParseDevice(text.trim());

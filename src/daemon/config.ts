@@ -1,9 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { hostAccessOption, tryParsePermission } from "../base/host-access.ts";
 import { currentVersion, formatVersion, type Listener, minimumVersion } from "../api/mod.ts";
 import { EngineError } from "../base/errors.ts";
 import { parseGoSize } from "../base/go-values.ts";
+import { hostAccessOption, tryParsePermission } from "../base/host-access.ts";
 import {
   type Cidr,
   containsCidr,

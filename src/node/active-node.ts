@@ -61,7 +61,8 @@ const keysPerSubsystem = 3;
 /** How many former peers a node contacts to get back into the gossip. One living node is enough. */
 const gossipPeers = 5;
 
-export interface ActiveNodeOptions extends Pick<SwarmOptions, "continuity" | "services" | "images" | "allowedHostAccess"> {
+export interface ActiveNodeOptions
+  extends Pick<SwarmOptions, "continuity" | "services" | "images" | "allowedHostAccess"> {
   readonly facts: EngineFacts;
   /** Checks now why this host's kernel cannot encrypt. */
   readonly encryptionProblem: (family: IpFamily) => string | undefined;

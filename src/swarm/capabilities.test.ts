@@ -27,6 +27,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "notifications",
     "backups",
     "schedules",
+    "host-access",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -13,11 +13,18 @@ interface Setting {
 
 const settings: readonly Setting[] = [
   { capability: "shared-volumes", name: `${serviceLabels.volumes}=share`, isUsedBy: sharesVolumes },
-  { capability: "host-access", name: "the host access", isUsedBy: (spec) => neededPermissionsOf(spec?.task).length > 0 },
+  {
+    capability: "host-access",
+    name: "the host access",
+    isUsedBy: (spec) => neededPermissionsOf(spec?.task).length > 0,
+  },
 ];
 
 /** Why a node with these capabilities must not become a manager; undefined if it may. */
-export function earlierManagerProblemOf(view: Pick<View, "list">, capabilities: readonly string[] = []): string | undefined {
+export function earlierManagerProblemOf(
+  view: Pick<View, "list">,
+  capabilities: readonly string[] = [],
+): string | undefined {
   for (const { capability, name, isUsedBy } of settings) {
     if (capabilities.includes(capability)) continue;
     const service = view.list("service").find(({ spec }) => isUsedBy(spec))?.spec?.annotations?.name;

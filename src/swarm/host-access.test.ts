@@ -6,11 +6,19 @@ import { ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
 import { ownCapabilities } from "./capabilities.ts";
 import { earlierManagerProblemOf } from "./earlier-managers.ts";
-import { advertisedPermissionsOf, checkHostAccess, checkHostAccessLabels, hostAccessEngineLabels } from "./host-access.ts";
+import {
+  advertisedPermissionsOf,
+  checkHostAccess,
+  checkHostAccessLabels,
+  hostAccessEngineLabels,
+} from "./host-access.ts";
 import { withRecords } from "./volumes/testing.ts";
 
 function specWith(labels: Record<string, string>) {
-  return create(ServiceSpecSchema, { annotations: { name: "vpn" }, task: { runtime: { case: "container", value: { labels } } } });
+  return create(ServiceSpecSchema, {
+    annotations: { name: "vpn" },
+    task: { runtime: { case: "container", value: { labels } } },
+  });
 }
 
 test("a node grants what it lists, and the devices in a listed directory", () => {

@@ -2,7 +2,13 @@
 // setting, with `checkHostAccess`.
 import { existsSync } from "node:fs";
 import { EngineError, hasCode } from "../base/errors.ts";
-import { hostAccessLabels, hostAccessOption, isPermitted, parseHostAccess, permissionsFor } from "../base/host-access.ts";
+import {
+  hostAccessLabels,
+  hostAccessOption,
+  isPermitted,
+  parseHostAccess,
+  permissionsFor,
+} from "../base/host-access.ts";
 import { getOwn } from "../base/records.ts";
 import type { Node, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec, TaskSpec } from "../wire/gen/swarm_specs_pb.ts";

@@ -16,6 +16,7 @@ export {
 } from "./calls/channel.ts";
 export { hasCapability } from "./capabilities.ts";
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
+export { hostAccessEngineLabels, hostAccessWarnings } from "./host-access.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
 export { awaitProxies } from "./http-proxies/await-proxies.ts";
 export {
@@ -107,4 +108,3 @@ export type { DataLocation } from "./volumes/inventory.ts";
 export { volumesLeftBehind } from "./volumes/left-behind.ts";
 export { containerOf, hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
 export { outdatedJobsOf } from "./volumes/outdated-jobs.ts";
-export { hostAccessEngineLabels, hostAccessWarnings } from "./host-access.ts";

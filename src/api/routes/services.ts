@@ -1,10 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { hostAccessWarnings } from "../../swarm/mod.ts";
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
-import { edgeLabelWarnings, labelWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
+import { edgeLabelWarnings, hostAccessWarnings, labelWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";

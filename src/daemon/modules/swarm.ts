@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { hostAccessEngineLabels } from "../../swarm/mod.ts";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import { dockerVersion, taskHandlers } from "../../api/mod.ts";
@@ -24,7 +23,7 @@ import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers, volumeHandlers } from "../../node/mod.ts";
 import { policyHandlers } from "../../policy/mod.ts";
 import { meteredStore } from "../../store/mod.ts";
-import { type DiskProblem, diskLabel, probeHost, provide } from "../../swarm/mod.ts";
+import { type DiskProblem, diskLabel, hostAccessEngineLabels, probeHost, provide } from "../../swarm/mod.ts";
 import type { SwarmBackups } from "../../swarm-backup/mod.ts";
 import { openTunnels } from "../../underlay/mod.ts";
 import { BackupCalls } from "../../wire/gen/node_backups_pb.ts";
@@ -136,7 +135,12 @@ export function openNode(
       get labels() {
         const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};
         const disk = diskProblem();
-        return { ...engineLabels(config().labels), ...able, ...hostAccessEngineLabels(config().allowedHostAccess), ...(disk !== undefined && { [diskLabel]: disk }) };
+        return {
+          ...engineLabels(config().labels),
+          ...able,
+          ...hostAccessEngineLabels(config().allowedHostAccess),
+          ...(disk !== undefined && { [diskLabel]: disk }),
+        };
       },
       genericResources: config().genericResources,
       allowedHostAccess: config().allowedHostAccess,

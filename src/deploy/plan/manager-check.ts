@@ -1,10 +1,10 @@
-import { hostAccessKeysOf } from "../stack/host-access.ts";
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
 import { managersSupport } from "../observe/capabilities.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import type { SwarmState } from "../observe/observe.ts";
+import { hostAccessKeysOf } from "../stack/host-access.ts";
 import type { ServiceSpec, StackService } from "../stack/model.ts";
 import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
 import { addressLabelPattern, planHandovers, prerequisitesOf } from "./handovers.ts";
@@ -54,7 +54,9 @@ async function findIgnoredKeys(api: DockerApi, services: readonly StackService[]
   };
   const text = "a manager would ignore it: upgrade all managers first";
   for (const [capability, keysOf] of Object.entries(keysByCapability)) {
-    const found = services.flatMap(({ name, spec }) => keysOf(spec).map((key) => ({ owner: `service ${name}`, key, text })));
+    const found = services.flatMap(({ name, spec }) =>
+      keysOf(spec).map((key) => ({ owner: `service ${name}`, key, text })),
+    );
     if (found.length > 0 && !(await managersSupport(api, capability))) return found;
   }
   return [];

@@ -82,7 +82,10 @@ test("a service that only uses its host leaves a node that was removed, and one 
 
 test("x-weft-volumes leaves the node to the scheduler, unless a later service decides it", () => {
   const plan = (services: object, swarm = swarmOf(), value = "together") =>
-    withPlacement(stackOf({ services, volumes: { a: { name: "a" }, b: { name: "b" } }, "x-weft-volumes": value }), swarm);
+    withPlacement(
+      stackOf({ services, volumes: { a: { name: "a" }, b: { name: "b" } }, "x-weft-volumes": value }),
+      swarm,
+    );
   const firstOf = (...args: Parameters<typeof plan>) => plan(...args).services[0]?.firstConstraints;
   const two = { db: using("a"), web: using("b") };
   assert.equal(plan(two).services[1]?.spec.Labels["weft.volumes.group"], "shop");

@@ -1,7 +1,8 @@
 // Puts services that share volumes or host paths on one node. The scheduler places one task at a time, and does not know
 // what a later service will need. Pure.
-import { getOwn } from "../../base/records.ts";
+
 import { shell } from "../../base/foreign-text.ts";
+import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
 import type { Service, Task } from "../observe/docker-api.ts";
 import { findService, hostnameOf, type SwarmState } from "../observe/observe.ts";
@@ -65,7 +66,11 @@ function groupOf(service: StackService, all: readonly StackService[]): readonly 
   const group = new Set([service]);
   for (const { localVolumes, spec } of group) {
     for (const other of all) {
-      if (other.localVolumes.some((name) => localVolumes.includes(name)) || sharePath(spec, other.spec) || shareGroup(spec, other.spec))
+      if (
+        other.localVolumes.some((name) => localVolumes.includes(name)) ||
+        sharePath(spec, other.spec) ||
+        shareGroup(spec, other.spec)
+      )
         group.add(other);
     }
   }

@@ -5,7 +5,10 @@ import { adviceFor } from "../compose/unsupported-keys.ts";
 import type { Labels, ServiceSpec, Translation } from "./model.ts";
 
 /** The container labels for the keys `devices`, `privileged` and `pid`. */
-export function translateHostAccess({ devices = [], privileged, pid }: ComposeService, { refuse }: Translation): Labels {
+export function translateHostAccess(
+  { devices = [], privileged, pid }: ComposeService,
+  { refuse }: Translation,
+): Labels {
   const texts = devices.map((one) =>
     typeof one === "string" ? one : [one.source, one.target, one.permissions].filter(Boolean).join(":"),
   );

@@ -1,8 +1,8 @@
-import { isHostAccessLabel, translateHostAccess } from "./host-access.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
 import { translateFiles } from "./files.ts";
+import { isHostAccessLabel, translateHostAccess } from "./host-access.ts";
 import {
   imageLabel,
   isJob,
@@ -133,7 +133,11 @@ function translateService(
     TaskTemplate: {
       ContainerSpec: {
         ...translateContainer(withOwnName(named), translation),
-        Labels: { ...Object.fromEntries(kept), ...translateHostAccess(service, translation), [stackLabel]: project.name },
+        Labels: {
+          ...Object.fromEntries(kept),
+          ...translateHostAccess(service, translation),
+          [stackLabel]: project.name,
+        },
         Mounts: mounts,
       },
       Networks: attachments,

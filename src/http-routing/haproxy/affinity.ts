@@ -15,8 +15,7 @@ export function hasAffinity({ affinity, sticky, hidesHost, outage }: EntryOption
 /** The last words of a near task's second server, which override earlier ones. */
 export function nearOptions({ passesTls }: EntryOptions): string {
   const observed = passesTls === true ? "layer4" : "layer7";
-  // After it has marked a server down, HAProxy waits `fastinter` for the next check.
-  return `weight ${weight} maxconn ${maxOpenRequests} observe ${observed} fastinter ${cooldownMs}ms`;
+  return `weight ${weight} maxconn ${maxOpenRequests} observe ${observed} fastinter ${cooldownMs}ms downinter ${cooldownMs}ms`;
 }
 
 /**

@@ -13,9 +13,9 @@ import type { ExternalCas } from "../../swarm/ca/external-cas.ts";
 import type { Identity } from "../../swarm/ca/model.ts";
 import { roleOf } from "../../swarm/ca/model.ts";
 import { swarmDefaults } from "../../swarm/defaults.ts";
+import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { isSameToken } from "../../swarm/tokens/tokens.ts";
-import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import {
   type IssueNodeCertificateRequest,
   type IssueNodeCertificateResponse,

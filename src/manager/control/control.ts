@@ -8,6 +8,7 @@ import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
+import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import { resourceId } from "../../swarm/resources/kind.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
 import { diskProblemOf, diskProblemTexts } from "../../swarm/state/disk-problem.ts";
@@ -21,7 +22,6 @@ import type { Sealing } from "../../swarm/state/swarm-keys.ts";
 import { isIngress, isLive, isPredefined } from "../../swarm/state/tasks.ts";
 import type { UnderlayRequest } from "../../swarm/swarm.ts";
 import { newJoinToken } from "../../swarm/tokens/tokens.ts";
-import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import { type Cluster, type Network, NetworkSchema, type Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, NetworkSpec, NodeSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {

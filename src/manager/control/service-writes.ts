@@ -1,12 +1,12 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { checkHostAccessLabels } from "../../swarm/host-access.ts";
 import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { isRouted, misspeltSignIns } from "../../http-routing/mod.ts";
 import { checkAtMostOneLabel } from "../../swarm/at-most-one.ts";
+import { checkHostAccessLabels } from "../../swarm/host-access.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";

@@ -45,10 +45,12 @@ interface Deployment {
   readonly order?: UpdateConfig_UpdateOrder;
 }
 
-export const withLabel = (value: string | undefined, others: Deployment["labels"] = {}) => (spec: ServiceSpec) => {
-  const labels = value === undefined ? others : { ...others, "weft.volumes": value };
-  return { ...spec, annotations: create(AnnotationsSchema, { name: spec.annotations?.name ?? "", labels }) };
-};
+export const withLabel =
+  (value: string | undefined, others: Deployment["labels"] = {}) =>
+  (spec: ServiceSpec) => {
+    const labels = value === undefined ? others : { ...others, "weft.volumes": value };
+    return { ...spec, annotations: create(AnnotationsSchema, { name: spec.annotations?.name ?? "", labels }) };
+  };
 
 /** Three nodes with 1000 bytes each. Of equal nodes the scheduler takes n1. */
 export async function openSwarm(seed = 1, startMore?: (leader: Leader) => Disposable) {

@@ -1,8 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { hostAccessOption, isPermitted } from "../../base/host-access.ts";
-import { advertisedPermissionsOf, neededPermissionsOf } from "../../swarm/host-access.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
+import { advertisedPermissionsOf, neededPermissionsOf } from "../../swarm/host-access.ts";
 import { contentMountsOf } from "../../swarm/state/content-mounts.ts";
 import { type DiskProblem, diskProblemOf } from "../../swarm/state/disk-problem.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";

@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { groupNameOf } from "../../swarm/volumes/groups.ts";
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
@@ -11,6 +10,7 @@ import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
+import { groupNameOf } from "../../swarm/volumes/groups.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { missingDataReason } from "../../swarm/volumes/missing-data.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";

@@ -1,8 +1,9 @@
 // Narrows the nodes for a task to those that have its volumes.
-import { groupMembersOf, groupNameOf } from "../../swarm/volumes/groups.ts";
+
 import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { dataProblemOf, restoreAdviceOf } from "../../swarm/volumes/claims.ts";
+import { groupMembersOf, groupNameOf } from "../../swarm/volumes/groups.ts";
 import {
   bindingsAt,
   describeLocation,

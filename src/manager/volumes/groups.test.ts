@@ -2,10 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seededRandom } from "../../base/random.ts";
+import type { Draft } from "../../swarm/state/objects.ts";
+import { bound, copy, putNode, putRecord, putService, putTask, withRecords } from "../../swarm/volumes/testing.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
-import { bound, copy, putNode, putRecord, putService, putTask, withRecords } from "../../swarm/volumes/testing.ts";
-import type { Draft } from "../../swarm/state/objects.ts";
 import { nodes } from "../orchestrator/testing-volumes.ts";
 import { NodeLoad } from "../scheduler/nodes.ts";
 import { nodesByVolumes } from "../scheduler/volumes.ts";
@@ -53,7 +53,7 @@ test("a new volume waits for its group's node, with the reason", async () => {
 test("after any moves and drains, with services added meanwhile, one disk has all volumes", async () => {
   for (let seed = 1; seed <= 4; seed++) {
     const random = seededRandom(seed);
-    const pick = <T>(all: readonly T[]) => all[random.integer(all.length)] ?? assert.fail();
+    const pick = <T>(all: readonly T[]) => all[random.below(all.length)] ?? assert.fail();
     const { world, deploy, move, run, holders } = await openMoves();
     const names = ["data"];
     const ids = [await deploy(member("data"))];

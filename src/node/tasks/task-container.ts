@@ -1,9 +1,9 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { parseHostAccess } from "../../base/host-access.ts";
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../../base/errors.ts";
 import { TemplateExpander } from "../../base/go-template/mod.ts";
+import { parseHostAccess } from "../../base/host-access.ts";
 import { tryParseIp } from "../../base/ip.ts";
 import {
   type ContainerDefaults,

@@ -1,6 +1,5 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
-import { checkHostAccess } from "../../swarm/host-access.ts";
 import { create } from "@bufbuild/protobuf";
 import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
@@ -9,6 +8,7 @@ import { EngineError, messageOf } from "../../base/errors.ts";
 import { readyPortOf } from "../../base/ready-port.ts";
 import { type ContainerRecord, isProbed, killedExitCode, lostExit, volumeWarnings } from "../../engine/mod.ts";
 import { endedWithHost, stoppedByUser } from "../../problems/mod.ts";
+import { checkHostAccess } from "../../swarm/host-access.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
 import { unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";

@@ -26,7 +26,9 @@ test("services get the host access that a node allows", { timeout: 1_500_000 }, 
     const allow = (...all: readonly string[]) => restartWith(lab, 2, ...all.map((one) => `--allow-host-access=${one}`));
     const untilShown = (service: string, text: RegExp) =>
       eventually(`${service} shows ${text}`, async () =>
-        text.test(await lab.ok(1, "service", "ps", "--no-trunc", "--format={{.Node}} {{.CurrentState}} {{.Error}}", service)),
+        text.test(
+          await lab.ok(1, "service", "ps", "--no-trunc", "--format={{.Node}} {{.CurrentState}} {{.Error}}", service),
+        ),
       );
     const containerOf = (name: string) => lab.ok(2, "ps", "-q", `--filter=name=home_${name}`);
     const waiting = /\/dev\/net\/tun not allowed or not present on 2 nodes: see allow-host-access/;
@@ -35,7 +37,18 @@ test("services get the host access that a node allows", { timeout: 1_500_000 }, 
       await project.define({ vpn: services.vpn });
       await project.fails(waiting, "--timeout=10s");
       const options = ["--name=job", "--mode=global-job", "--container-label=weft.devices=/dev/net/tun"];
-      await lab.ok(1, "service", "create", "-d", "--no-resolve-image", ...options, "toolbox", "sh", "-c", "exec </dev/net/tun");
+      await lab.ok(
+        1,
+        "service",
+        "create",
+        "-d",
+        "--no-resolve-image",
+        ...options,
+        "toolbox",
+        "sh",
+        "-c",
+        "exec </dev/net/tun",
+      );
       await untilShown("job", /host2 Pending.*not allowed/);
       await allow("/dev/net", "privileged", "pid");
       await untilShown("job", /host2 Complete/);

@@ -16,7 +16,9 @@ test("a project does not cross the network without need", { timeout: 1_500_000 }
     await using project = await openProject(lab, "shop");
     const hostsOf = async (...names: readonly string[]) => {
       const options = ["--filter=desired-state=running", "--format={{.Node}}"];
-      return [...new Set((await lab.ok(1, "service", "ps", ...options, ...names.map((one) => `shop_${one}`))).split("\n"))];
+      return [
+        ...new Set((await lab.ok(1, "service", "ps", ...options, ...names.map((one) => `shop_${one}`))).split("\n")),
+      ];
     };
     const first = { db: keeping("data"), redis: keeping("queue") };
 

@@ -1,6 +1,7 @@
 // Which volumes of a node move together.
-import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
+
 import type { View } from "../../../swarm/state/objects.ts";
+import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
 import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
 import { boundVolumesOf, slotCountOf } from "../../../swarm/volumes/mounts.ts";
 import type { Move } from "../../../swarm/volumes/moves.ts";

@@ -1,10 +1,10 @@
 // Which nodes can give and take a group of volumes. The nodes themselves check rsync and free space.
 
-import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
 import { shell } from "../../../base/foreign-text.ts";
 import { hasCapability } from "../../../swarm/capabilities.ts";
 import type { View } from "../../../swarm/state/objects.ts";
 import { dataProblemOf } from "../../../swarm/volumes/claims.ts";
+import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
 import { hasCopyOn, unavailabilityOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
 import { isKeptOn, movesOf, nodeToCleanUp } from "../../../swarm/volumes/moves.ts";
 import type { Node, Task } from "../../../wire/gen/swarm_objects_pb.ts";
