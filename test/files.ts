@@ -157,6 +157,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "daemon/no-secrets-in-output": ["node", "manager", "swarm"],
   deploy: ["cli", "node/images", "api/routes/remote-tasks"],
   "deploy/folders": ["engine/files", "engine/volumes", "node/tasks"],
+  "deploy/host-access": ["node/tasks", "manager/scheduler"],
+  "deploy/nearby": ["http-routing", "manager/volumes"],
   "deploy/mistakes": ["http-routing/haproxy", "manager/orchestrator", "problems"],
   "deploy/shop-sample": ["http-routing", "node/tasks", "swarm-backup"],
   doctor: ["cli"],

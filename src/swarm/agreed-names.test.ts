@@ -28,6 +28,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "notifications",
     "backups",
     "schedules",
+    "host-access",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { create } from "@bufbuild/protobuf";
 import { ZodError } from "zod";
 import { EngineError } from "../../src/base/errors.ts";
+import { parseHostAccess } from "../../src/base/host-access.ts";
 import { decodeCount, decodeEndpoint, encodeCount, encodeEndpoint } from "../../src/cluster-store/records/endpoint.ts";
 import { decodePools, usedPools } from "../../src/cluster-store/records/pools.ts";
 import { buildConfig } from "../../src/daemon/config.ts";
@@ -60,6 +61,15 @@ function readLabels(input: Buffer): void {
 const lines = (prefix: string, ...rests: readonly string[]) => rests.map((rest) => prefix + rest).join("\n");
 
 export const textTargets: readonly Target[] = [
+  {
+    name: "devices",
+    samples: ["/dev/net/tun,/dev/dri/../ttyUSB0:/dev/zigbee:rw, /dev/snd/:r"],
+    refusals: [EngineError],
+    parse(input) {
+      for (const { hostPath } of parseHostAccess({ "weft.devices": input.toString() }).devices)
+        assert.ok(`${hostPath}/`.startsWith("/dev/") && !hostPath.split("/").includes(".."), hostPath);
+    },
+  },
   {
     name: "http-chunks",
     samples: ['4\r\n{"a"\r\nA;x=y\r\n:"0123456"\r\n1\r\n}\r\n0\r\n\r\nstdin'],

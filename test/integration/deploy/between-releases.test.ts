@@ -38,6 +38,8 @@ test("releases and locks are shared with 0.4.0", { timeout: 1_500_000 }, async (
       for (const name of ["admin_web", "admin_new"]) await assertRefused(create(name, labels), /loses its password/);
     };
     await lab.ok(1, "network", "create", "-d", "overlay", "front");
+    await project.define({ web: { ...idle, pid: "host" } });
+    await project.fails(/service web, pid: a manager would ignore it/);
     await project.define({ web: { ...idle, secrets: ["key"] } }, { secrets: { key: { file: "key" } } });
     await deploy(oldWeft, 1);
     await deploy(weft, 2);

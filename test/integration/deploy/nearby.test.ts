@@ -14,12 +14,13 @@ test("a project does not cross the network without need", { timeout: 1_500_000 }
   await withLab("wnearby", 2, async (lab) => {
     await formSwarm(lab);
     await using project = await openProject(lab, "shop");
-    const hostsOf = async (...names: readonly string[]) => {
-      const options = ["--filter=desired-state=running", "--format={{.Node}}"];
-      return [
-        ...new Set((await lab.ok(1, "service", "ps", ...options, ...names.map((one) => `shop_${one}`))).split("\n")),
-      ];
-    };
+    const hostsOf = (...names: readonly string[]) =>
+      eventually(`${names} run`, async () => {
+        const options = ["--filter=desired-state=running", "--format={{.Node}} {{.CurrentState}}"];
+        const tasks = await lab.ok(1, "service", "ps", ...options, ...names.map((one) => `shop_${one}`));
+        const hosts = tasks.match(/^\S+(?= Running)/gm) ?? [];
+        return hosts.length === names.length ? [...new Set(hosts)] : undefined;
+      });
     const first = { db: keeping("data"), redis: keeping("queue") };
 
     await t.test("volumes start together, and a move takes all of them", async () => {
@@ -49,7 +50,7 @@ test("a project does not cross the network without need", { timeout: 1_500_000 }
       await untilProxiesRun(lab);
       const web = {
         ...idle,
-        command: ["sh", "-c", "printenv NODE >/tmp/index.html; exec httpd -f -h /tmp"],
+        command: ["sh", "-c", "echo $$NODE >/tmp/index.html; exec httpd -f -h /tmp"],
         environment: { NODE: "{{.Node.Hostname}}" },
         labels: { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" },
         deploy: { mode: "global" },
