@@ -1,5 +1,7 @@
 name: shop
 
+x-weft-volumes: together # the loss of any other node leaves all data in reach
+
 x-app: &app
   build: ./app
   environment:
@@ -14,6 +16,9 @@ services:
     labels:
       com.docker.lb.hosts: ${SHOP_HOST:-shop.example.com}
       com.docker.lb.port: "80"
+      weft.http-affinity: node # each proxy prefers the nginx beside it
+    deploy:
+      mode: global
     depends_on: [web]
 
   web:
