@@ -8,6 +8,7 @@ import { fileURLToPath } from "node:url";
 import { type Command, helpOf } from "../src/cli/command.ts";
 import { commands, sections, whyUnavailable } from "../src/cli/commands.ts";
 import { helpText } from "../src/daemon/help.ts";
+import { causes } from "../src/doctor/causes.ts";
 import { openApiFile } from "./api/openapi.ts";
 import { apiPage } from "./api/reference-page.ts";
 import { dataPlanePage } from "./data-plane-page.ts";
@@ -37,6 +38,7 @@ function commandsPage(): string {
     ),
   ]);
   const helps = commands.map((command) => `## weft ${command.name}\n\n\`\`\`text\n${helpOf(command)}\`\`\`\n`);
+  const codes = Object.entries(causes).map(([code, cause]) => `| \`${code}\` | ${cause} |`);
   // The user's own home directory is replaced, so that the page is the same whoever writes it.
   const daemon = helpText().trim().replaceAll(`${homedir()}/.docker`, "~/.docker");
   return `# All commands and flags
@@ -55,6 +57,14 @@ ${helps.join("\n")}
 \`\`\`text
 ${daemon}
 \`\`\`
+
+## Codes of weft doctor
+
+A code keeps its meaning in all releases. [The doctor](troubleshooting.md#weft-doctor) prints the remedy with each finding.
+
+| code | cause |
+|---|---|
+${codes.join("\n")}
 `;
 }
 

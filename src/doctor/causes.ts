@@ -3,7 +3,7 @@ import { managerCauses, workloadCauses } from "../problems/mod.ts";
 /**
  * Every cause that the doctor can name. Codes never change their meaning. 1xx names, 2xx data path, 3xx host, 4xx
  * swarm, 5xx encryption, 6xx applications, 7xx WireGuard tunnels, 8xx the edges of the network.
- * `docs/troubleshooting.md` has a line for each.
+ * `node tools/manual.ts` lists them in docs/commands.md.
  */
 export const causes = {
   WEFT101: "a container's name does not resolve on another node",

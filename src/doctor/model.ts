@@ -35,7 +35,7 @@ export interface PathEnd {
 
 /** One cause of problems. */
 export interface Finding {
-  /** The code stays the same in all releases; `docs/troubleshooting.md` explains it. */
+  /** The code stays the same in all releases. */
   readonly code: CauseCode;
   /** `error`: traffic or the swarm suffers now. `warning`: it will suffer, or may. */
   readonly severity: "error" | "warning";
