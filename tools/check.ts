@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { findInvalidCommands } from "./checks/commands.ts";
 import { findImportProblems } from "./checks/imports.ts";
+import { findContentsProblems } from "./checks/manual-contents.ts";
 import { findUncheckedKeys } from "./checks/record-keys.ts";
 import { findManualProblems } from "./manual.ts";
 import { findMisplacedTests } from "./test-runner/choose.ts";
@@ -118,6 +119,7 @@ const checks: readonly Check[] = [
   { name: "keys of records", run: () => findUncheckedKeys(home, trackedFiles()) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualProblems(trackedFiles()) },
+  { name: "contents and size of the manual", run: () => findContentsProblems(`${home}docs`) },
   { name: "commands in texts", run: () => findInvalidCommands(home, trackedFiles()) },
   { name: "comments", run: comments },
   { name: "lockfiles", run: lockfiles },
