@@ -46,7 +46,7 @@ const registrationGapMs = 8000;
  */
 const maxRegistrations = { foreign: 3, own: 20 } as const;
 
-/** How long a planned restart of weftd may take, even on a busy host. docs/services.md mentions this time. */
+/** How long a planned restart of weftd may take, even on a busy host. docs/failures.md mentions this time. */
 const restartMs = 60_000;
 
 /** So many heartbeats show that a session is still in use. A regular one and a goodbye may arrive late. */

@@ -9,9 +9,9 @@ import type { Watch } from "./liveness.ts";
 const jitterMs = 500;
 const missedPeriods = 3;
 const unknownPeriods = 6;
-/** The periods that a daemon may miss while its process exists. docs/services.md states the resulting time. */
+/** The periods that a daemon may miss while its process exists. docs/failures.md states the resulting time. */
 const slowPeriods = 12;
-/** The periods for which most nodes may be silent at once, as while a switch restarts. Also in docs/services.md. */
+/** The periods for which most nodes may be silent at once, as while a switch restarts. Also in docs/failures.md. */
 const cutOffPeriods = 24;
 
 // These apply to Weft's own agents.

@@ -7,7 +7,7 @@ import { hedged } from "./hedged.ts";
 
 /**
  * How long a host may be slow or frozen and stay the leader. A host that is gone loses its lease much earlier, by
- * `evict`. docs/managers.md states the resulting time.
+ * `evict`. docs/failures.md states the resulting time.
  */
 const leaseMs = 30_000;
 const renewMs = 2000;
