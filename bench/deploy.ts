@@ -1,6 +1,6 @@
 // A change in the last layer of a large image, until it runs on three hosts: `weft deploy` beside Docker's build, push
 // and `stack deploy` with a registry on the hosts' network. node bench/deploy.ts [RUNS [MEGABYTES]], as root.
-import { mkdtempDisposable, symlink, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -10,9 +10,10 @@ import { openPlugins } from "../test/support/buildx.ts";
 import { callDocker } from "../test/support/call-docker.ts";
 import { withRegistryIn } from "../test/support/lab-registry.ts";
 import { underLoad } from "../test/support/requests.ts";
-import { type Engine, home, joinHosts, must, openDocker, openWeft } from "./engines.ts";
+import { type Engine, joinHosts, must, openDocker, openWeft } from "./engines.ts";
 import { type Row, table } from "./figures.ts";
 import { makeContext } from "./host-images.ts";
+import { openInstallation } from "./installed.ts";
 import { timed } from "./measure.ts";
 import { takePeakMiB } from "./process-usage.ts";
 
@@ -44,10 +45,7 @@ await makeContext(directory.path, megabytes * 1e6);
 const layers = "FROM toolbox\nCOPY 0 /0\nCOPY 1 /1\nCOPY 2 /2\nCOPY index.html /www/\n";
 await writeFile(join(directory.path, "Dockerfile"), layers);
 
-// The command runs as a package has it, in one file. A checkout would first translate and link hundreds of sources.
-await using installed = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
-await must([process.execPath, `${home}/tools/bundle.ts`, "--programs", `${installed.path}/lib`]);
-for (const name of ["node_modules", "package.json"]) await symlink(join(home, name), join(installed.path, name));
+await using installed = await openInstallation();
 const weftCommand = [process.execPath, `${installed.path}/lib/weft.mjs`];
 
 async function deploy(engine: Engine, version: string): Promise<void> {

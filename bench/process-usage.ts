@@ -24,7 +24,7 @@ export function usageOf(pid: number): Usage {
   };
 }
 
-function cpuMsOf(pid: number | string): number {
+export function cpuMsOf(pid: number | string): number {
   // proc(5): utime, stime, cutime and cstime are the fields 14 to 17. The name in field 2 may contain spaces.
   const times = readFileSync(`/proc/${pid}/stat`, "utf8")
     .replace(/^.*\) /, "")

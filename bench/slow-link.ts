@@ -1,11 +1,11 @@
-// slow-link.ts FROM TO: relays a port of the loopback to another with 100 Mbit/s and a round trip of 50 ms. Not every
+// slow-link.ts FROM TO [ROUND_TRIP_MS]: relays a port of the loopback to another with 100 Mbit/s and a delay. Not every
 // kernel has netem.
 import { connect, createServer, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const [from, to] = process.argv.slice(2).map(Number);
+const [from, to, roundTripMs = 50] = process.argv.slice(2).map(Number);
 const bytesPerMs = 100e6 / 8 / 1000;
-const oneWayMs = 25;
+const oneWayMs = roundTripMs / 2;
 
 /** One direction, which all connections share. */
 function direction(): (source: Socket, sink: Socket) => Promise<void> {

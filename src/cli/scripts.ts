@@ -91,6 +91,13 @@ export const scriptCommands: readonly Command[] = [
     run: ({ words }) => runScript("bench/run.ts", words),
   },
   {
+    name: "bench shop",
+    summary: "Measure examples/shop on Weft, and on Docker 28 with Traefik and a registry",
+    takes: [{ name: "RUNS", about: "the number of runs per measurement (default 3)", isOptional: true }],
+    example: "weft bench shop 5",
+    run: ({ words }) => runScript("bench/shop/run.ts", words),
+  },
+  {
     name: "bench scale",
     summary: "Start many tasks in a Weft swarm and a Docker 28 swarm in turn, and compare time, CPU and memory",
     details: "The hosts are namespaces on this machine, with real daemons and containers. Both engines use runc.",

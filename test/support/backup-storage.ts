@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { cacheDirectory } from "../../src/base/installation.ts";
 import { weft } from "./doctor.ts";
 import { command, eventually, type Result, succeeds, type TestLab } from "./lab.ts";
+import { prepareSshd } from "./sshd.ts";
 
 export type StorageKind = "s3" | "rest" | "sftp";
 
@@ -32,10 +33,6 @@ const s3Server = `${cacheDirectory}/tools/s3-server/bin/rclone`;
 const rclone = `${cacheDirectory}/tools/rclone/usr/bin/rclone`;
 const ports = { s3: 9000, rest: 8010, sftp: 2022 };
 const secret = "storage-secret-7f3a";
-
-/** sshd is only unpacked, so it gets its user and its directory in a mount namespace. */
-const runSshd = `mount --bind "$2/passwd" /etc/passwd; mount -t tmpfs -o mode=755 run /run; mkdir /run/sshd
-LD_LIBRARY_PATH=$(echo "$1"/usr/lib/*-linux-gnu "$1"/lib/*-linux-gnu | tr ' ' :) exec "$1/usr/sbin/sshd" -D -f "$2/sshd_config"`;
 
 /** The reason to skip a test that needs S3. */
 export const withoutS3 = !existsSync(s3Server) && "its server comes from conda-forge, and micromamba is missing";
@@ -101,34 +98,11 @@ async function accessOf(
       options: [],
     };
   }
-  const [key, hostKey, knownHosts] = [join(scratch, "key"), join(scratch, "host-key"), join(scratch, "known_hosts")];
-  for (const path of [key, hostKey]) {
-    await succeeds("ssh-keygen", () => command(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", path]));
-  }
+  const { words, key, hostKey } = await prepareSshd(scratch, endpoint);
+  const knownHosts = join(scratch, "known_hosts");
   await writeFile(knownHosts, `[${address}]:${ports.sftp} ${await readFile(`${hostKey}.pub`, "utf8")}`);
-  await writeFile(join(scratch, "passwd"), "shop:*:0:0::/:/bin/sh\nsshd:*:65534:65534::/:/bin/false\n");
-  const settings = [
-    `ListenAddress ${endpoint}`,
-    `HostKey ${hostKey}`,
-    `AuthorizedKeysFile ${key}.pub`,
-    "StrictModes no",
-    "Subsystem sftp internal-sftp",
-    "PidFile none",
-  ];
-  await writeFile(join(scratch, "sshd_config"), settings.join("\n"));
   return {
-    words: [
-      "unshare",
-      "--mount",
-      "--pid",
-      "--kill-child",
-      "sh",
-      "-ec",
-      runSshd,
-      "sh",
-      `${cacheDirectory}/tools/sshd`,
-      scratch,
-    ],
+    words,
     location: `sftp://shop@${endpoint}/${root}/bucket/shop`,
     variables: [],
     options: ["--ssh-key", key, "--known-hosts", knownHosts],
