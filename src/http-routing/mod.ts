@@ -38,7 +38,7 @@ export {
 } from "./protection/openings.ts";
 export { foreignAliasWarnings, withBoundAliases } from "./protection/sign-in-aliases.ts";
 export { HttpProxy } from "./proxy.ts";
-export { withSupervisor } from "./proxy-container.ts";
+export { supervisorVersion, withSupervisor } from "./proxy-container.ts";
 export { withProxyImage } from "./proxy-image.ts";
 export { type NodeProxyReport, type Observations, proxyReportSchema } from "./proxy-report.ts";
 export {

@@ -1,6 +1,8 @@
+import { createHash } from "node:crypto";
+import { readFileSync } from "node:fs";
 import { create } from "@bufbuild/protobuf";
 import { isCheckout, programPath } from "../base/installation.ts";
-import type { ContainerSpec } from "../wire/gen/swarm_specs_pb.ts";
+import { type ContainerSpec, ContainerSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { Mount_Type, MountSchema } from "../wire/gen/swarm_types_pb.ts";
 import { files } from "./haproxy/config.ts";
 import { bundledHaproxy, haproxyPath } from "./haproxy/program.ts";
@@ -35,4 +37,13 @@ export function withSupervisor(container: ContainerSpec): ContainerSpec {
     healthcheck: container.healthcheck && { ...container.healthcheck, test: ["CMD-SHELL", untilReady] },
     stopSignal: gracefulSignal,
   };
+}
+
+/** A digest of what a proxy keeps until its container is replaced: Node, the supervisor, and how they are started. */
+export function supervisorVersion(): string {
+  const { command, env } = withSupervisor(create(ContainerSpecSchema));
+  return createHash("sha256")
+    .update(JSON.stringify([process.version, command, env]))
+    .update(readFileSync(programPath("haproxy-supervisor")))
+    .digest("hex");
 }

@@ -26,6 +26,8 @@ export interface SwarmOptions extends HostOptions {
   };
   readonly hostname: string;
   readonly engineVersion: string;
+  /** The leader replaces the HTTP proxies of this node when this changes. */
+  readonly proxyVersion?: string;
   readonly labels: Readonly<Record<string, string>>;
   /** Further resources that services can reserve here. */
   readonly genericResources?: readonly NodeResource[];

@@ -37,7 +37,7 @@ test("an upgrade lists the routes that stop, with the command that brings them b
   await host.until(request, "200");
 });
 
-test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs no Perl", async () => {
+test("an upgrade replaces a proxy of release 0.2.0 by one that needs no Perl", async () => {
   await using hosts = await BootedHosts.open("proxy");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
   const host = await hosts.boot("one", "trixie");
@@ -64,9 +64,7 @@ test("a proxy of release 0.2.0 serves through an upgrade, and the next one needs
   await install(host, current, "--no-install-recommends");
   await host.ok("docker service update -q --label-add com.docker.lb.hosts=two.example site");
   await serves("two.example");
-  await crash();
-  await serves("two.example");
-  assert.equal(await proxy(), before);
+  await host.until(`docker ps -q --filter id=${before.trim()} | wc -l`, "0");
 
   await host.ok("rm /usr/bin/perl*; docker service update -q --force weft-http");
   await serves("two.example");

@@ -17,7 +17,13 @@ import {
 } from "../../engine/mod.ts";
 import { flowHandlers, type HostFlows } from "../../flows/mod.ts";
 import { type GossipOptions, openGossip } from "../../gossip/mod.ts";
-import { ableLabel, type HttpProxy, haproxyProblem, type ReceivedRoutes } from "../../http-routing/mod.ts";
+import {
+  ableLabel,
+  type HttpProxy,
+  haproxyProblem,
+  type ReceivedRoutes,
+  supervisorVersion,
+} from "../../http-routing/mod.ts";
 import type { HostKernel } from "../../kernel/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../../network/mod.ts";
 import { type OpenSwarm, openSwarm, type TaskEngine, trafficHandlers, volumeHandlers } from "../../node/mod.ts";
@@ -132,6 +138,7 @@ export function openNode(
       ],
       hostname: hostname(),
       engineVersion: dockerVersion,
+      proxyVersion: supervisorVersion(),
       get labels() {
         const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};
         const disk = diskProblem();

@@ -334,7 +334,13 @@ export class Orchestrator implements Disposable {
         const cluster = draft.list("cluster")[0];
         if (service === undefined || cluster === undefined) return;
         const id = newSwarmId(this.#options.random);
-        const task = newTask(step, { id, service, cluster, nowMs: this.#nowMs() });
+        const task = newTask(step, {
+          id,
+          service,
+          cluster,
+          node: draft.get("node", step.nodeId),
+          nowMs: this.#nowMs(),
+        });
         draft.put("task", this.#mustWait(draft, task, service) ? { ...task, desiredState: TaskState.READY } : task);
         return;
       }

@@ -28,6 +28,7 @@ export interface NodeProblems {
 export interface EngineFacts {
   readonly hostname: string;
   readonly engineVersion: string;
+  readonly proxyVersion?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly genericResources: readonly NodeResource[];
 }
@@ -71,6 +72,7 @@ export function describeNode(
       generic: facts.genericResources.map(genericResource),
     },
     engine: { engineVersion: facts.engineVersion, labels, plugins },
+    weftProxyVersion: facts.proxyVersion ?? "",
     weftManagerFault: problems.manager,
     ...ownCapabilities,
     weftPolicyProblem: problems.policy ?? "",
