@@ -97,11 +97,19 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
 
   if (given.has("backup")) await backUpStack(stack.name, signal);
   const origin = { ...options.origin, by: operatorName() };
-  const markDeployed = await deploy.beginRelease(api, {
-    content: deploy.releaseContentOf(whole, deployment),
-    origin,
-    changes,
-  });
+  const [markDeployed, before, describeFailedRequests] = await Promise.all([
+    deploy.beginRelease(api, { content: deploy.releaseContentOf(whole, deployment), origin, changes }),
+    httpStatus(signal),
+    deploy.countFailedRequests(
+      {
+        stack: stack.name,
+        services: swarm.services.map(({ Spec }) => Spec.Name),
+        readTraffic: () => callWeft("GET /weft/http/traffic", {}, signal),
+        clock: systemClock,
+      },
+      signal,
+    ),
+  ]);
   const onDeployed = async () => {
     await deploy.checkFoldersArrived(api, { stack, swarm, isRollback, overwrite: given.values("overwrite") });
     await markDeployed();
@@ -109,19 +117,10 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const timeoutMs = timeoutMsOf(given);
   const shouldRollBack = !given.has("no-rollback");
   const routes = {
-    before: await httpStatus(signal),
+    before,
     httpStatus: (awaited: readonly string[]) => httpStatus(signal, awaited),
     clock: systemClock,
   };
-  const describeFailedRequests = await deploy.countFailedRequests(
-    {
-      stack: stack.name,
-      services: swarm.services.map(({ Spec }) => Spec.Name),
-      readTraffic: () => callWeft("GET /weft/http/traffic", {}, signal),
-      clock: systemClock,
-    },
-    signal,
-  );
   const status = openStatusLine(given);
   const reportProgress = (line: string) => {
     if (/^\S+: warning: /.test(line) && !warnings.some((one) => line.includes(one.replace("Warning: ", ""))))

@@ -28,14 +28,18 @@ export interface SwarmState extends StackState {
 
 /** @throws {EngineError} in Docker's words if the daemon is no manager. */
 export async function observeSwarm(api: DockerApi, stack: string): Promise<SwarmState> {
-  const state = await observeStack(api, stack);
-  const [info, volumes, networks, secret, config] = await Promise.all([
+  const stackState = observeStack(api, stack);
+  const others = Promise.all([
     api.call<{ readonly Swarm: { readonly NodeID: string; readonly NodeAddr: string } }>("GET", "/info"),
     api.call<readonly VolumeStatus[]>("GET", "/weft/volumes"),
     api.call<readonly Network[]>("GET", "/networks"),
     api.call<readonly StoredFile[]>("GET", "/secrets"),
     api.call<readonly StoredFile[]>("GET", "/configs"),
   ]);
+  // If both fail, the error of the services has Docker's words.
+  others.catch(() => {});
+  const state = await stackState;
+  const [info, volumes, networks, secret, config] = await others;
   const manager = { id: info.Swarm.NodeID, address: info.Swarm.NodeAddr };
   return { ...state, manager, volumes, networks, files: { secret, config } };
 }

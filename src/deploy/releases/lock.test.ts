@@ -5,7 +5,9 @@ import { EngineError } from "../../base/errors.ts";
 import type { DockerApi } from "../observe/docker-api.ts";
 import { lockStack } from "./lock.ts";
 
-test("an expired lock is taken over, and its former holder neither changes nor unlocks anything", async () => {
+test("an expired lock is taken over, and its former holder neither changes nor unlocks anything", async (t) => {
+  t.mock.timers.enable({ apis: ["Date"] });
+  let renewals = 0;
   let now = "2026-01-01T10:00:00Z";
   let configs: readonly { readonly ID: string }[] = [];
   const removed: string[] = [];
@@ -15,6 +17,7 @@ test("an expired lock is taken over, and its former holder neither changes nor u
       return configs.filter(({ ID }) => request.includes("name") || request.includes(ID));
     if (request.startsWith("DELETE /services/")) removed.push(request);
     if (request.startsWith("DELETE /configs/")) configs = configs.filter(({ ID }) => !request.includes(ID));
+    if (request.includes("/update")) renewals += 1;
     if (request !== "POST /configs/create") return {};
     if (configs.length > 0) throw new EngineError("conflict", "it exists");
     const created = { ID: crypto.randomUUID(), Spec, Version: { Index: 1 }, UpdatedAt: now };
@@ -37,4 +40,8 @@ test("an expired lock is taken over, and its former holder neither changes nor u
   await suspended[Symbol.asyncDispose]();
   await next.call("DELETE", "/services/b");
   assert.deepEqual(removed, ["DELETE /services/b"]);
+  assert.equal(renewals, 0);
+  t.mock.timers.tick(59_000);
+  await next.call("DELETE", "/services/c");
+  assert.equal(renewals, 1, "a lock that is about to expire is renewed before a change");
 });

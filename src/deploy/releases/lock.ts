@@ -7,6 +7,7 @@ import { watchChanges } from "../observe/watch.ts";
 
 const renewalMs = 5000;
 const maxMisses = 3;
+const readOnlyPosts = ["/weft/deploy/check", "/weft/http/openings"];
 
 interface LockRecord extends StoredFile {
   readonly Version: { readonly Index: number };
@@ -26,7 +27,7 @@ interface LockOptions {
 }
 
 /**
- * @returns a client that renews the lock before each change, so that a holder that was suspended changes nothing more.
+ * @returns a client that checks the lock before each change, so that a holder that was suspended changes nothing more.
  * @throws {EngineError} `conflict` if another deployment is under way.
  */
 export async function lockStack(
@@ -34,8 +35,10 @@ export async function lockStack(
   options: LockOptions,
   signal: AbortSignal,
 ): Promise<DockerApi & AsyncDisposable> {
+  // The monotonic clock stops while a laptop sleeps.
+  let renewedAtMs = Date.now();
   const id = await acquire(api, options, signal);
-  const write = async () => {
+  const read = async () => {
     const lock = await findLock(api, id);
     if (lock === undefined) {
       throw new EngineError(
@@ -43,7 +46,13 @@ export async function lockStack(
         `this deployment has lost its lock on ${options.stack}, probably to another one, and stops here`,
       );
     }
+    return lock;
+  };
+  const write = async () => {
+    const beganMs = Date.now();
+    const lock = await read();
     await api.call("POST", `/configs/${id}/update?version=${lock.Version.Index}`, lock.Spec);
+    renewedAtMs = beganMs;
   };
   let renewal = Promise.resolve();
   const renew = () => {
@@ -55,7 +64,8 @@ export async function lockStack(
   return {
     ...api,
     async call(method, path, body) {
-      if (method !== "GET") await renew();
+      const isFresh = Math.abs(Date.now() - renewedAtMs) < 2 * renewalMs;
+      if (method !== "GET" && !readOnlyPosts.includes(path)) await (isFresh ? read() : renew());
       return await api.call(method, path, body);
     },
     async [Symbol.asyncDispose]() {
@@ -77,11 +87,15 @@ async function acquire(
 ): Promise<string> {
   const Name = deployLockName(stack);
   const spec = { Name, Labels: { [lockHolderLabel]: holder, [protectedLockLabel]: "true" }, Data: btoa(stack) };
+  const create = () => orRefusal(api.call<{ readonly ID: string }>("POST", "/configs/create", spec));
+  // Events need another connection, which is slow over ssh.
+  const uncontended = await create();
+  if (!(uncontended instanceof EngineError)) return uncontended.ID;
   using changes = await watchChanges(api, ["config"]);
   const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
   let misses = 0;
   for (let first: LockRecord | undefined; ; ) {
-    const created = await orRefusal(api.call<{ readonly ID: string }>("POST", "/configs/create", spec));
+    const created = await create();
     if (!(created instanceof EngineError)) return created.ID;
     const [lock] = await api.call<readonly LockRecord[]>(
       "GET",

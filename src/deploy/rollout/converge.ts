@@ -1,7 +1,7 @@
 // Starts each service's change when its dependencies are ready, and waits until all services are.
 
 import type { DockerApi, Service } from "../observe/docker-api.ts";
-import { findService, observeStack, tasksOf } from "../observe/observe.ts";
+import { findService, observeStack, type StackState, tasksOf } from "../observe/observe.ts";
 import { mayMove, type Progress, progressOf } from "../observe/progress.ts";
 import { watchChanges } from "../observe/watch.ts";
 import { hasHealthCheck, isJob } from "../stack/model.ts";
@@ -10,7 +10,7 @@ import type { StartMonitor } from "./start-monitor.ts";
 
 export interface Step extends PlannedStep {
   /** Undefined if the service does not change. It returns why the change could not be made, if so. */
-  readonly apply: (() => Promise<string | undefined>) | undefined;
+  readonly apply: ((state: StackState) => Promise<string | undefined>) | undefined;
   readonly monitor?: StartMonitor | undefined;
 }
 
@@ -81,7 +81,7 @@ export async function converge(
     const overdue = [...progress].flatMap(([name, { kind }]) => (isLate && kind !== "ready" ? name : []));
     if (failure !== undefined) return { kind: "failed", failure, failed, overdue };
     for (const step of due) {
-      const reason = await step.apply?.();
+      const reason = await step.apply?.(state);
       if (reason !== undefined)
         return { kind: "failed", failure: { name: step.name, reason, task: undefined }, failed, overdue };
       waiting.delete(step);

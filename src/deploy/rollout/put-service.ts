@@ -11,15 +11,16 @@ const maxAttempts = 3;
 
 /**
  * Creates or updates a service, once the tasks that it takes data over from have ended.
+ * @param options `observed` saves reading the stack, if no write since then concerns this service.
  * @returns why that was not possible, if so.
  */
 export async function putService(
   spec: ServiceSpec,
-  options: ConvergeOptions,
+  options: ConvergeOptions & { readonly observed?: StackState | undefined },
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { api, stack, report } = options;
-  let state = await observeStack(api, stack);
+  let state = options.observed ?? (await observeStack(api, stack));
   if (findFormerWriter(spec, state) !== undefined) state = await awaitFormerWriters(spec, options, signal);
   const writer = findFormerWriter(spec, state);
   if (writer !== undefined)

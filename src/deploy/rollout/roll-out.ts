@@ -6,7 +6,7 @@ import { compareCopies, noFiles } from "../folders/folder-copies.ts";
 import { replacingImages, withOverwrite } from "../folders/folder-users.ts";
 import type { Containers } from "../observe/containers.ts";
 import type { DockerApi } from "../observe/docker-api.ts";
-import { findService, observeStack, observeSwarm, tasksOf } from "../observe/observe.ts";
+import { findService, observeStack, observeSwarm, type StackState, tasksOf } from "../observe/observe.ts";
 import { isOneShot } from "../observe/progress.ts";
 import { taskProbes } from "../observe/task-probes.ts";
 import { planHandovers, prerequisitesOf } from "../plan/handovers.ts";
@@ -73,14 +73,16 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
     applied.push({ name, before: findService(swarm, name)?.Spec, after: undefined });
     report(`${name}: removed`);
   };
-  const apply = async (next: ServiceSpec, monitor: StartMonitor) => {
+  const apply = async (next: ServiceSpec, monitor: StartMonitor, state: StackState) => {
     await monitor.observePredecessor(tasksOf(swarm, next.Name));
     for (const { from, to } of handovers) if (to === next.Name) await prune(from);
     const deployed = findService(swarm, next.Name)?.Spec;
     const before = deployed && rollbackSpec(deployed, { next, containers });
     // The first write becomes the previous spec, so that `docker service rollback` keeps adopted volumes too.
-    for (const spec of before === undefined || before === deployed ? [next] : [before, next]) {
-      const refusal = await putService(spec, context, signal);
+    const specs = before === undefined || before === deployed ? [next] : [before, next];
+    const observed = handovers.length === 0 && specs.length === 1 ? state : undefined;
+    for (const spec of specs) {
+      const refusal = await putService(spec, { ...context, observed }, signal);
       if (refusal !== undefined) return refusal;
     }
     applied.push({ name: next.Name, before, after: next, isOneShot: isOneShot(swarm, next.Name) });
@@ -106,7 +108,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal): Pro
       dependencies: prerequisites.get(spec.Name) ?? [],
       strictDependencies: service.strictDependencies.map((name) => swarmName(stack.name, name)),
       isChanged: action === "create" || action === "update",
-      apply: action && (() => apply(withOverwrite(first ?? next, stack.overwritingImages), monitor)),
+      apply: action && ((state) => apply(withOverwrite(first ?? next, stack.overwritingImages), monitor, state)),
       monitor: action && monitor,
     };
   });
