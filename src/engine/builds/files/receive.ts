@@ -61,10 +61,7 @@ export function receivePackets(source: Source, files: ContextCache, send: (frame
       if (type === Packet_Type.ERROR) {
         throw new EngineError("invalid", `error from sender: ${Buffer.from(data).toString("utf8")}`);
       }
-      if (type === Packet_Type.FINISH) {
-        for (const link of links) files.add(...link);
-        return;
-      }
+      if (type === Packet_Type.FINISH) break;
       if (type === Packet_Type.STAT && stat !== undefined) {
         const file = describe(stat);
         if (file?.kind === "link") links.push([stat.path, file]);
@@ -87,7 +84,12 @@ export function receivePackets(source: Source, files: ContextCache, send: (frame
         writer[Symbol.dispose]();
         open.delete(id);
       }
-      if (isListed && open.size === 0) send(frameOf({ type: Packet_Type.FINISH }));
+      if (isListed && open.size === 0) {
+        // The client only echoes this. Waiting for that would keep the thread from other builds for a round trip.
+        send(frameOf({ type: Packet_Type.FINISH }));
+        for (const link of links) files.add(...link);
+        return;
+      }
     }
     throw new EngineError("invalid", "the client stopped before sending all build files");
   } finally {
