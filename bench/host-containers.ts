@@ -101,6 +101,7 @@ export async function outsideNames(samples: Samples): Promise<void> {
         [repeated, { name: "look-ups of one outside name", target: 5 }],
       ] as const) {
         const output = await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
+        if (/SERVFAIL|REFUSED/.test(output)) throw new Error(`${engine.name} failed queries: ${output}`);
         const rate = Number(/Queries per second:\s*([\d.]+)/.exec(output)?.[1]);
         samples.add(turn, { ...heading, unit: "queries/s", better: "more" }, rate);
       }
