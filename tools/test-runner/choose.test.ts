@@ -88,6 +88,8 @@ test("words that choose nothing are refused", () => {
   assert.match(String(chooseTests(home, ["uint"])), /no test file matches "uint": expected first, all, changed/);
   assert.match(String(chooseTests(home, ["test/none.test.ts"])), /no test file matches "test\/none\.test\.ts"/);
   assert.match(String(chooseTests(home, ["routing-mesh", "one", "two"])), /"one" and "two" both name tests/);
+  assert.equal(chooseTests(home, ["check", "uint"]), '"check uint" chooses no test');
+  assert.deepEqual(chosen("check", "conformance", "uint").names, ["integration"]);
 });
 
 test("a change calls for the tests of its folder, and for the unit tests whose imports lead to it", () => {

@@ -1,6 +1,5 @@
 // Decides which tests a command line means. Run as a program, it prints what must be installed for these tests, so that
 // ./weft can set it up.
-import { spawnSync } from "node:child_process";
 import { existsSync, globSync } from "node:fs";
 import { dirname, matchesGlob } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -15,6 +14,7 @@ import {
   slowUnitFiles,
 } from "../../test/files.ts";
 import { dependentsOf, readImports } from "../checks/imports.ts";
+import { changedFiles } from "./changed-files.ts";
 import { readFailedFiles } from "./failed-files.ts";
 
 export type PartName =
@@ -100,6 +100,9 @@ export function chooseTests(home: string, words: readonly string[]): Selection |
   }
   if (chosen.size === 0 && wanted.includes("failed")) return "every test file has passed since it was last chosen";
   if (wanted.some((word) => ["first", "all", "changed"].includes(word))) chosen.add(checkScript);
+  // The checks cannot be chosen by name, and their results would hide that the name matches nothing.
+  if (testName !== undefined) chosen.delete(checkScript);
+  if (chosen.size === 0) return `"${given.join(" ")}" chooses no test`;
   const parts = partNames
     .map((name) => ({
       name,
@@ -137,20 +140,6 @@ function filesFor(home: string, word: string): readonly string[] {
  */
 function partOf(file: string): PartName {
   return partNames.findLast((name) => folders[name].some((pattern) => matchesGlob(file, pattern))) ?? "integration";
-}
-
-/**
- * The files that differ from the main branch at the point where this branch left it. This includes new files and
- * changes that are not committed.
- */
-function changedFiles(home: string): readonly string[] {
-  const git = (...args: readonly string[]) => {
-    const done = spawnSync("git", args, { cwd: home, encoding: "utf8" });
-    return done.status === 0 ? done.stdout.split("\n").filter((line) => line !== "") : undefined;
-  };
-  const [since] = git("merge-base", "HEAD", "origin/main") ?? git("merge-base", "HEAD", "main") ?? ["HEAD"];
-  const changed = git("diff", "--name-only", since ?? "HEAD") ?? [];
-  return [...changed, ...(git("ls-files", "-o", "--exclude-standard") ?? [])];
 }
 
 /**

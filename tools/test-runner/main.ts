@@ -124,11 +124,13 @@ async function main(args: readonly string[]): Promise<number> {
   if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
   const reportCoverage = args.includes("--coverage") ? await startCoverage() : undefined;
   await using _ = !isInMachine && gainsByImages(parts) ? await labImages() : undefined;
-  const total = await runJobs(jobsOf(parts));
+  const total = { ...(await runJobs(jobsOf(parts))) };
   if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
   if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {
+    total.failed += 1;
+    print(`not-ok  no test has "${testName}" in its name`);
     print(
-      `not-ok  no test has "${testName}" in its name. Tests inside another test can't be chosen: name the outer one`,
+      "      | For a test inside another, name the outer one. For more files, give a part of their path with a slash",
     );
   }
   // The process that started the machine prints the failures and times.
