@@ -56,6 +56,8 @@ const withoutHostModules: Plugin = {
 
 const shared: BuildOptions = {
   bundle: true,
+  // The paths of the sources in a bundle are relative to this directory.
+  absWorkingDir: home,
   platform: "node",
   target: "node24",
   // Node runs `using` itself. esbuild's replacement keeps an error of one round of a loop, and throws it in the next.

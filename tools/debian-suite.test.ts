@@ -146,6 +146,6 @@ test("the suite of this system is the one that it is made from", { skip }, () =>
 test("without a mirror that has the suite, it says what was tried", { skip }, () => {
   assert.match(unpack({}).stderr, /apt's sources name no mirror/);
   const { status, stderr } = unpack({ list: `deb file:${world}/others bookworm main\n` });
-  assert.notEqual(status, 0);
+  assert.equal(status, 3);
   assert.match(stderr, /none of apt's sources has the suite trixie, signed by Debian: file:.*others/);
 });

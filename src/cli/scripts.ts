@@ -158,25 +158,19 @@ export const scriptCommands: readonly Command[] = [
       },
       format: { value: "FORMAT", about: "build only deb, rpm or tar", takes: oneOf("deb", "rpm", "tar") },
       container: { about: "build in a Debian container, which needs a Docker engine but neither root nor apt" },
-      source: { about: "also download the source of HAProxy and its libraries, to distribute with the packages" },
+      source: { about: "also save the bundled Debian packages and HAProxy's source, to distribute with the packages" },
+      locked: { about: "fail if a pinned Debian package is not available, instead of using the mirror's version" },
+      "update-pins": {
+        about: "build nothing, and pin Debian's current HAProxy, etcd, restic and docker command",
+        excludes: ["DIRECTORY", "only", "format", "container", "source", "locked"],
+      },
     },
     example: "weft package /tmp/packages",
     run: (given) => {
-      const {
-        words: [directory = ""],
-        has,
-        value,
-      } = given;
-      if (has("container")) {
-        const flags = [...flagsOf(given, "only", "format"), ...(has("source") ? ["--source"] : [])];
-        return runScript("tools/package/container.ts", [directory, ...flags]);
-      }
-      return runScript("tools/package/build.ts", [
-        directory,
-        value("only") ?? "",
-        value("format") ?? "",
-        has("source") ? "source" : "",
-      ]);
+      if (given.has("update-pins")) return runScript("tools/package/pins/update.ts", []);
+      const switches = ["source", "locked"].filter((name) => given.has(name)).map((name) => `--${name}`);
+      const args = [given.words[0] ?? "", ...flagsOf(given, "only", "format"), ...switches];
+      return runScript(`tools/package/${given.has("container") ? "container" : "build"}.ts`, args);
     },
   },
 ];

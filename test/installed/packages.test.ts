@@ -5,8 +5,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { home, packageVersion } from "../../src/base/installation.ts";
-import { neededGlibcMinor } from "../../tools/package/debian-programs.ts";
 import { architectures } from "../../tools/package/model.ts";
+import { neededGlibcMinor } from "../../tools/package/pins/unpack.ts";
 import { BootedHosts } from "../support/booted-host.ts";
 import { architecture, runWithNpm as run } from "./weft-package.ts";
 
@@ -32,7 +32,8 @@ test("a bare Debian 13 builds the packages, and runs its own", async () => {
   cpSync(host.path("/root/checkout/dist"), output, { recursive: true });
   await host.ok("cd checkout/dist; sha256sum -c SHA256SUMS");
   await host.apt(`install --no-install-recommends ./checkout/dist/weft_*_${architecture}.deb`);
-  assert.match(await host.ok("docker version"), /Weft/);
+  await host.apt("install --no-install-recommends curl busybox-static");
+  await host.ok(`checkout/tools/package/smoke-test ${host.address}`);
 });
 
 for (const { debian, node, machine } of architectures) {
@@ -64,6 +65,9 @@ for (const { debian, node, machine } of architectures) {
     const licence = (name: string) => readFileSync(join(root, `usr/share/doc/weft/copyright.${name}`), "utf8");
     for (const name of ["docker", "etcd"]) assert.match(licence(name), /Apache/);
     assert.match(licence("restic"), /BSD-2/i);
+    for (const name of ["docker", "etcd", "restic"]) assert.match(licence(name), /^== Library: golang-google-grpc=/m);
+    const sbom = join(output, `weft-${packageVersion()}-linux-${debian}.cdx.json`);
+    await run("cmp", sbom, join(root, "usr/share/doc/weft/sbom.cdx.json"));
     assert.match(licence("node"), /Node\.js is licensed/);
     assert.match(licence("libraries"), /^== zod .*\n\nMIT License/m);
   });

@@ -1,4 +1,11 @@
-import { isUbuntu } from "../../tools/package/debian-programs.ts";
+import { existsSync } from "node:fs";
+import { cacheDirectory } from "../../src/base/installation.ts";
+import { isUbuntu } from "../../tools/package/pins/programs.ts";
 
 /** The reason to skip a test of the first tier whose programs tools/setup.sh cannot get here. */
 export const withoutDebian = isUbuntu() && "its programs come from Debian's archive";
+
+/** The reason to skip a test that needs this folder of .weft/tools, if the mirror has dropped Debian 11. */
+export function withoutDebian11(tool: string): string | false {
+  return !existsSync(`${cacheDirectory}/tools/${tool}/.done`) && `needs ${tool} from Debian 11`;
+}

@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { messageOf } from "../../src/base/errors.ts";
 import { home, sourceCommit } from "../../src/base/installation.ts";
+import { sourceDateEpoch } from "./reproducible.ts";
 import { run } from "./run.ts";
 
 const image = process.env["WEFT_BUILD_IMAGE"] || "debian:13";
@@ -26,7 +27,12 @@ async function buildInContainer(output: string, options: readonly string[]): Pro
   const env = { ...process.env, COPYFILE_DISABLE: "1" };
   const start = (program: string, ...args: readonly string[]) =>
     spawn(program, args, { cwd: home, env, stdio: ["pipe", "pipe", "inherit"] });
-  const flags = ["--rm", "--interactive", "--init", "--log-driver=none", `--env=WEFT_COMMIT=${sourceCommit()}`];
+  const variables = [
+    `--env=WEFT_COMMIT=${sourceCommit()}`,
+    `--env=SOURCE_DATE_EPOCH=${sourceDateEpoch()}`,
+    "--env=WEFT_DEBIAN_MIRROR",
+  ];
+  const flags = ["--rm", "--interactive", "--init", "--log-driver=none", ...variables];
   const pack = start("tar", "-cf", "-", "--null", "-T", "-");
   const docker = start("docker", "run", ...flags, image, "sh", "-ec", script, "sh", ...options);
   const unpack = start("tar", "-xof", "-", "-C", output);

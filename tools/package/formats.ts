@@ -3,6 +3,7 @@ import { cpSync, globSync } from "node:fs";
 import { join } from "node:path";
 import { packageVersion } from "../../src/base/installation.ts";
 import { installedVersion, type Tree } from "./model.ts";
+import { installedKibibytes, normalize } from "./reproducible.ts";
 import { run } from "./run.ts";
 import { fillTemplate } from "./templates.ts";
 
@@ -17,13 +18,12 @@ export const formats = { deb: packDeb, rpm: packRpm, tar: packTarball } as const
 
 async function packDeb({ root, architecture }: Tree, { work, output }: Directories): Promise<string> {
   await run(work, "cp", "-al", root, "root");
-  const [kibibytes = "0"] = (await run(work, "du", "-sk", root)).split("\t");
-  const fields = { VERSION: installedVersion(), ARCH: architecture.debian, SIZE: kibibytes };
+  const fields = { VERSION: installedVersion(), ARCH: architecture.debian, SIZE: String(installedKibibytes(root)) };
   for (const name of ["control", "conffiles", "triggers", "preinst", "postinst", "prerm", "postrm"]) {
     fillTemplate(`debian/${name}`, { to: join(work, "root/DEBIAN", name), fields });
   }
-  await run(work, "chmod", "-R", "go=rX", "root/DEBIAN");
   await run(work, "sh", "-c", "chmod 755 root/DEBIAN/p*");
+  normalize(join(work, "root"));
   const file = join(output, `weft_${packageVersion()}_${architecture.debian}.deb`);
   const level = process.env["DPKG_DEB_COMPRESSOR_LEVEL"] ?? "9";
   await run(work, "dpkg-deb", "--root-owner-group", "-Zzstd", `-z${level}`, "--build", "root", file);
@@ -45,6 +45,7 @@ async function packTarball({ root, architecture }: Tree, { work, output }: Direc
   fillTemplate("tarball/setup", { to: join(work, name, "setup"), fields });
   await run(work, "cp", "-al", root, join(name, "root"));
   const file = join(output, `${name}.tar.gz`);
-  await run(work, "tar", "--owner=0", "--group=0", "--mode=go=rX", "--sort=name", "-czf", file, name);
+  normalize(join(work, name));
+  await run(work, "tar", "--owner=0", "--group=0", "--sort=name", "-czf", file, name);
   return file;
 }

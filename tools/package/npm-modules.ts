@@ -3,7 +3,7 @@ import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from
 import { join } from "node:path";
 import * as z from "zod";
 import { home } from "../../src/base/installation.ts";
-import type { Tree } from "./model.ts";
+import type { Architecture, Tree } from "./model.ts";
 import { run } from "./run.ts";
 
 const lockfile = z.object({
@@ -25,10 +25,31 @@ function readLockfile() {
   return new Map(Object.entries(packages));
 }
 
+export interface NpmModule {
+  readonly name: string;
+  /** Its directory in the checkout. */
+  readonly path: string;
+  readonly version: string;
+  readonly integrity?: string | undefined;
+  readonly license?: string | undefined;
+}
+
+/** Weft's run-time dependencies. With `architecture`, they include Node and koffi's library for that processor. */
+export function runtimeModules(architecture?: Architecture): readonly NpmModule[] {
+  const native = architecture === undefined ? [] : nativeModules(architecture);
+  return [...readLockfile()]
+    .map(([path, entry]) => ({ ...entry, path, name: path.replace(/.*node_modules\//, "") }))
+    .filter(({ name, dev, optional }) => native.includes(name) || (name !== "" && !dev && !optional));
+}
+
+function nativeModules({ node }: Architecture): readonly string[] {
+  return ["koffi", `@koromix/koffi-linux-${node}`, `node-linux-${node}`];
+}
+
 /** Adds the modules that have machine code. Everything else is in the built programs. */
 export async function addNativeModules({ root, architecture }: Tree, work: string): Promise<void> {
   const node = `node-linux-${architecture.node}`;
-  const names = ["koffi", `@koromix/koffi-linux-${architecture.node}`, node];
+  const names = nativeModules(architecture);
   const modules = join(root, "usr/lib/weft/node_modules");
   await installModules(names, work);
   // Node's headers and manuals are not needed.
@@ -64,11 +85,10 @@ async function installModules(names: readonly string[], work: string): Promise<v
 
 /** The licences of Weft's run-time dependencies as one text. For one without a licence file it has the licence's name. */
 export function libraryLicences(): string {
-  const libraries = [...readLockfile()].filter(([path, { dev, optional }]) => path !== "" && !dev && !optional);
-  const sections = libraries.map(([path, { version, license = "see below" }]) => {
+  const sections = runtimeModules().map(({ name, path, version, license = "see below" }) => {
     const files = globSync("{[Ll][Ii][Cc][Ee][Nn][CcSs][Ee],NOTICE,COPYING}*", { cwd: join(home, path) }).toSorted();
     const texts = files.map((file) => readFileSync(join(home, path, file), "utf8").trim());
-    return [`== ${path.replace(/.*node_modules\//, "")} ${version} (${license})`, ...texts].join("\n\n");
+    return [`== ${name} ${version} (${license})`, ...texts].join("\n\n");
   });
   return `${sections.join("\n\n\n")}\n`;
 }

@@ -1,13 +1,18 @@
 // Makes the files of an installation. Apart from the checkout, nothing of this machine gets into them.
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { home } from "../../src/base/installation.ts";
 import { completionOf } from "./completion.ts";
-import { addProgram, debianPrograms } from "./debian-programs.ts";
+import { addGoProgram } from "./go-programs.ts";
 import { addHaproxy } from "./haproxy.ts";
 import type { Architecture, Tree } from "./model.ts";
-import { addNativeModules, libraryLicences } from "./npm-modules.ts";
+import { addNativeModules, libraryLicences, runtimeModules } from "./npm-modules.ts";
+import type { Pin } from "./pins/model.ts";
+import { goPrograms } from "./pins/programs.ts";
+import type { BuildOptions } from "./pins/unpack.ts";
+import { normalize } from "./reproducible.ts";
 import { run } from "./run.ts";
+import { billOfMaterials } from "./sbom.ts";
 import { fillTemplate } from "./templates.ts";
 
 const commands = [
@@ -37,20 +42,31 @@ const placedFiles = [
   ["needrestart/weftd.service", "etc/needrestart/restart.d/weftd.service"],
 ] as const;
 
-/** @param work an empty directory, which gets the tree. */
-export async function buildTree(architecture: Architecture, work: string): Promise<Tree> {
-  const tree = { root: join(work, "root"), architecture };
-  addScripts(tree.root);
+export const sbomPath = "usr/share/doc/weft/sbom.cdx.json";
+
+/** @returns the tree, which is in `options.work`, and the Debian packages that went into it. */
+export async function buildTree(
+  architecture: Architecture,
+  options: Omit<BuildOptions, "architecture">,
+): Promise<Tree & { readonly pins: readonly Pin[] }> {
+  const root = join(options.work, "root");
+  addScripts(root);
+  const forDebian = { ...options, architecture: architecture.debian, root };
+  const programs = [
+    ...goPrograms.map((program) => addGoProgram(program, forDebian)),
+    addHaproxy(join(root, "usr/lib/weft/haproxy"), forDebian),
+  ];
   // All steps end before a failure is reported, because the caller then deletes their directory.
   const steps = await Promise.allSettled([
-    addBuiltPrograms(tree.root, join(work, "built")),
-    addNativeModules(tree, join(work, "npm")),
-    ...debianPrograms.map((program) => addProgram(program, { tree, work })),
-    addHaproxy(join(tree.root, "usr/lib/weft/haproxy"), { architecture, work }),
+    addBuiltPrograms(root, join(options.work, "built")),
+    addNativeModules({ root, architecture }, join(options.work, "npm")),
+    ...programs,
   ]);
   for (const step of steps) if (step.status === "rejected") throw step.reason;
-  await run(tree.root, "chmod", "-R", "go=rX", ".");
-  return tree;
+  const pins = await Promise.all(programs);
+  writeFileSync(join(root, sbomPath), billOfMaterials("weft", { modules: runtimeModules(architecture), pins }));
+  normalize(root);
+  return { root, architecture, pins };
 }
 
 function addScripts(root: string): void {
@@ -82,7 +98,9 @@ async function addBuiltPrograms(root: string, work: string): Promise<void> {
     const pages = join(root, "usr/share/man", `man${section}`);
     mkdirSync(pages, { recursive: true });
     const words = ["--no-info", `--name=${about}`, `--section=${section}`, `--output=${name}.${section}`];
-    await run(pages, "help2man", ...words, `--help-option=${help.join(" ")}`, `${process.execPath} ${program}`);
+    // weftd's help names files in the user's home directory. Node is found by PATH, because its path may have spaces.
+    const variables = ["HOME=/root", `PATH=${dirname(process.execPath)}:${process.env["PATH"]}`];
+    await run(pages, "env", ...variables, "help2man", ...words, `--help-option=${help.join(" ")}`, `node ${program}`);
   }
   await run(root, "gzip", "-9nr", "usr/share/man");
 }

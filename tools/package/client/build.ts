@@ -4,6 +4,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { home, packageVersion } from "../../../src/base/installation.ts";
+import { runtimeModules } from "../npm-modules.ts";
+import { normalize } from "../reproducible.ts";
+import { billOfMaterials } from "../sbom.ts";
 
 const name = "weft-client";
 /** The npm packages whose code is in the program or in the dashboard's page. */
@@ -41,6 +44,9 @@ export function buildClient(output: string): string {
       bin: { weft: "weft.cjs" },
     };
     writeFileSync(join(root, "package.json"), `${JSON.stringify(manifest, undefined, 2)}\n`);
+    const modules = runtimeModules().filter(({ path }) => bundledPackages.includes(path.replace("node_modules/", "")));
+    writeFileSync(join(root, "sbom.cdx.json"), billOfMaterials(name, { modules, pins: [] }));
+    normalize(root);
     run("npm", "pack", "--silent", `--pack-destination=${output}`);
     return join(output, `${name}-${manifest.version}.tgz`);
   } finally {

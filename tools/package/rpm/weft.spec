@@ -4,6 +4,7 @@
 %global _binary_payload w9.zstdio
 %global _binary_filedigest_algorithm 8
 %global _buildhost localhost
+%global use_source_date_epoch_as_buildtime 1
 
 Name: weft
 Version: @VERSION@
