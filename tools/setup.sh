@@ -89,21 +89,33 @@ setup_engine() {
   need_packages $runtime tini nftables libnftables1 netbase iproute2 procps util-linux busybox-static curl ca-certificates iperf3 xz-utils bzip2 rsync
 }
 
-# unpack_packages SUITE NAME PACKAGE...: unpacks packages into .weft/tools/NAME without installing them. SUITE "here" is
-# the one of this system.
-unpack_packages() {
-  suite=$1 name=$2
-  shift 2
-  [ ! -e "$home/.weft/tools/$name/.done" ] || return 0
-  say "unpacking $* into .weft/tools/$name (not installed)"
-  rm -rf "$home/.weft/tools/$name"
-  mkdir -p "$home/.weft/tools/$name"
-  "$home/tools/debian-suite" "$suite" "$home/.weft/tools/$name" "$@" >"$home/.weft/unpack.log" 2>&1 </dev/null || {
-    tail -n 5 "$home/.weft/unpack.log" >&2
-    fail "could not fetch and unpack $* (check the network; full output: $home/.weft/unpack.log)"
-  }
-  : >"$home/.weft/tools/$name/.done"
+# lock_tool NAME: waits until no other run installs .weft/tools/NAME. The calling subshell holds the lock until it ends.
+lock_tool() {
+  mkdir -p "$home/.weft/tools"
+  exec 9>"$home/.weft/tools/$1.lock"
+  # macOS has no flock.
+  ! command -v flock >/dev/null || flock 9
 }
+
+# unpack_packages SUITE NAME PACKAGE...: unpacks packages into .weft/tools/NAME without installing them. SUITE "here" is
+# the one of this system. Debian 11 has reached its end, so a mirror may lack it.
+unpack_packages() (
+  suite=$1 name=$2 tool=$home/.weft/tools/$2
+  shift 2
+  [ -e "$tool/.done" ] || lock_tool "$name"
+  [ ! -e "$tool/.done" ] || return 0
+  say "unpacking $* into .weft/tools/$name (not installed)"
+  rm -rf "$tool"
+  status=0
+  "$home/tools/debian-suite" "$suite" "$tool" "$@" >"$home/.weft/unpack.log" 2>&1 </dev/null || status=$?
+  case "$suite $status" in
+    *' 0') : >"$tool/.done" ;;
+    'bullseye 3') say "the mirror has no Debian 11, so the tests with $name are skipped: set WEFT_DEBIAN_MIRROR to one that has it" ;;
+    *)
+      tail -n 5 "$home/.weft/unpack.log" >&2
+      fail "could not fetch and unpack $* (check the network; full output: $home/.weft/unpack.log)" ;;
+  esac
+)
 
 setup_docker_cli() {
   command -v docker >/dev/null || unpack_docker_cli
@@ -221,7 +233,7 @@ setup_package() {
   setup_node
   need_packages help2man dpkg-dev
   case " $* " in
-    *' --format'[\ =]deb\ * | *' --format'[\ =]tar\ *) ;;
+    *' --format'[\ =]deb\ * | *' --format'[\ =]tar\ * | *' --update-pins '*) ;;
     *) need_packages rpm ;;
   esac
 }
@@ -347,13 +359,14 @@ setup_backup_servers() {
 
 # install_conda NAME PROGRAM: installs a program from conda-forge into .weft/tools/NAME. Without micromamba its tests
 # are skipped.
-install_conda() {
+install_conda() (
+  lock_tool "$1"
   [ ! -x "$home/.weft/tools/$1/bin/$2" ] && command -v micromamba >/dev/null || return 0
   say "installing $2 into .weft/tools/$1 (micromamba)"
   rm -rf "$home/.weft/tools/$1"
   micromamba create -q -y -p "$home/.weft/tools/$1" -c conda-forge "$2" >"$home/.weft/unpack.log" 2>&1 </dev/null ||
     say "could not install $2, so its tests are skipped (full output: $home/.weft/unpack.log)"
-}
+)
 
 # Gets the programs that the tests and the benchmark of peers, floating addresses and multicast use.
 setup_edge_peers() {
@@ -416,8 +429,9 @@ setup_site() {
 }
 
 # install_locked DIRECTORY NAME: installs the npm packages of a directory's lockfile into .weft/tools/NAME.
-install_locked() {
+install_locked() (
   locked=$home/.weft/tools/$2
+  cmp -s "$home/$1/package-lock.json" "$locked/.done" || lock_tool "$2"
   cmp -s "$home/$1/package-lock.json" "$locked/.done" && return 0
   command -v npm >/dev/null || setup_npm
   say "installing the packages of $1 into .weft/tools/$2 (npm ci)"
@@ -429,7 +443,7 @@ install_locked() {
     fail "npm ci failed for $1 (check the network; full output: $home/.weft/npm.log)"
   }
   cp "$home/$1/package-lock.json" "$locked/.done"
-}
+)
 
 # Installs QEMU (about 90 MB) and unpacks two cloud kernels of Debian (about 110 MB each), which tools/hosts/full-kernel
 # boots. They are not installed, so that this machine's boot menu and initrds do not change.
@@ -451,6 +465,7 @@ setup_full_kernel() {
 setup_kernel() { # SUITE NAME
   unpack_packages "$1" "$2" @linux-image-cloud-amd64
   tree=$home/.weft/tools/$2
+  [ -e "$tree/.done" ] || return 0
   # In Debian 13 the kernel's modules are in /usr/lib.
   [ -e "$tree/lib" ] || ln -s usr/lib "$tree/lib"
   for release in "$tree"/lib/modules/*; do

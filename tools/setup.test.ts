@@ -40,6 +40,35 @@ test("the packages of the user's own npm ci are kept, unless they are outdated o
   assert.equal(installsAgain('"optional": true', "yesterday"), true);
 });
 
+/** Runs a script in an empty checkout, whose debian-suite is the given shell command. */
+function inCheckout(debianSuite: string, script: string) {
+  const cwd = mkdtempSync(join(world, "checkout-"));
+  mkdirSync(join(cwd, "tools"));
+  writeFileSync(join(cwd, "tools/debian-suite"), `#!/bin/sh\n${debianSuite}`, { mode: 0o755 });
+  const env = { home: cwd, PATH: "/usr/bin:/bin" };
+  return spawnSync("/bin/sh", ["-euc", `. "$0/tools/setup.sh"; ${script}`, home], { cwd, env, encoding: "utf8" });
+}
+
+test("two runs that need the same tool install it once", () => {
+  // The installation lasts until the other run waits for the lock, or installs too.
+  const install = `echo installed >>"$home/log"; echo >>"$home/arrived"
+    until [ "$(wc -l <"$home/arrived")" -ge 3 ] || [ "$(wc -l <"$home/log")" = 2 ]; do sleep 0.01; done`;
+  for (const step of ["install_locked . tool", "unpack_packages sid tool package"]) {
+    const script = `touch .npmrc package.json package-lock.json; npm() { ${install}; }
+      flock() { echo >>"$home/arrived"; command flock "$@"; }
+      ${step} & ${step}; wait $!; cat log`;
+    assert.equal(inCheckout(`mkdir -p "$2"; ${install}`, script).stdout, "installed\n", step);
+  }
+});
+
+test("the set-up goes on without Debian 11, but not after other failures", () => {
+  const { status, stderr } = inCheckout("exit 3", "setup_kernel bullseye old");
+  assert.equal(status, 0);
+  assert.match(stderr, /no Debian 11, so the tests with old are skipped/);
+  assert.equal(inCheckout("exit 100", "unpack_packages bullseye tool package; true").status, 1);
+  assert.equal(inCheckout("exit 3", "unpack_packages trixie tool package; true").status, 1);
+});
+
 test("a host without the docker command gets one of its own, unpacked", () => {
   assert.deepEqual(asked("grep() { false; }; setup_docker_cli", []), ["unpack trixie docker-cli docker-cli"]);
   assert.deepEqual(asked("setup_docker_cli", ["docker"]), []);

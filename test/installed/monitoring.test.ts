@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { home } from "../../src/base/installation.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { withoutDebian11 } from "../support/debian.ts";
 import { currentPackage, importToolbox, install, releasedPackage } from "./weft-package.ts";
 
 /** The mounts are those of cAdvisor's manual, without /dev/disk, which these hosts lack. */
@@ -27,7 +28,9 @@ action(type="omfile" file="/root/collected" template="line")
 /** cAdvisor 0.54 and newer make this call. Debian has none of them. */
 const containerd = "ctr --namespace moby containers";
 
-test("cAdvisor and log collectors find the containers of an installed Weft", async (t) => {
+const skip = withoutDebian11("cadvisor");
+
+test("cAdvisor and log collectors find the containers of an installed Weft", { skip }, async (t) => {
   await using hosts = await BootedHosts.open("monitoring");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
   const host = await hosts.boot("one", "bookworm");

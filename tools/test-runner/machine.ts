@@ -1,6 +1,7 @@
 // Runs tests in the virtual machine of tools/hosts/full-kernel, and lets tools/test-runner/main.ts count them.
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
+import { withoutDebian11 } from "../../test/support/debian.ts";
 import { diagnosticsFlag } from "../../test/support/diagnostics.ts";
 import { imagesVariable } from "../../test/support/lab-images.ts";
 import { machineCommand } from "../../test/support/machine.ts";
@@ -70,6 +71,12 @@ export async function runMachine(
 ): Promise<Totals> {
   const sum = { passed: 0, failed: 0, skipped: 0 };
   for (const [kernel, files] of Map.groupBy(part.files, kernelFor)) {
+    const skip = kernel !== "kernel" && withoutDebian11(kernel);
+    if (skip) {
+      for (const file of files) print(`skip    ${file}: ${skip}`);
+      sum.skipped += files.length;
+      continue;
+    }
     const totals = await runUnder(home, { ...part, kernel, files }, print, time);
     for (const kind of ["passed", "failed", "skipped"] as const) sum[kind] += totals[kind];
   }

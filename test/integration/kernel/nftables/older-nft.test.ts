@@ -8,14 +8,16 @@ import { mostFeatures } from "../../../connectivity/conditions.ts";
 import { hostsOfLab, runIn } from "../../../connectivity/hosts.ts";
 import { testCombinations } from "../../../connectivity/suite.ts";
 import { formSwarm } from "../../../support/app-image.ts";
+import { withoutDebian11 } from "../../../support/debian.ts";
 import { withLab } from "../../../support/lab.ts";
 
+const skip = withoutDebian11("nft-0.9");
 const root = `${home}/.weft/tools/nft-0.9/usr`;
 process.env["LD_LIBRARY_PATH"] = globSync(`${root}/lib/*-linux-gnu*`).join(":");
 process.env["PATH"] = `${root}/sbin:${process.env["PATH"]}`;
 process.env["WEFTD_NODE_FLAGS"] = `--import=${import.meta.dirname}/mend-0.9.8.ts`;
 
-test("packets and reports follow the model with an older nftables, whose nft lists our tables", async (t) => {
+test("packets and reports follow the model with an older nftables, whose nft lists our tables", { skip }, async (t) => {
   await withLab("woldnft", 2, async (lab) => {
     const { pidFile, execRoot } = lab.host(1);
     assert.match(readFileSync(`/proc/${weftdIn(pidFile)}/maps`, "utf8"), /nft-0\.9\/.*libnftables/);
