@@ -7,12 +7,13 @@ on:
   schedule:
     - cron: "17 2 * * *"
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
 
 concurrency:
-  group: ${{ github.event_name }}-${{ github.ref }}
+  group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
@@ -35,14 +36,14 @@ jobs:
           || '["all", "kernel", "mutation", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
     steps:
       - run: apt-get update && apt-get install -y git ca-certificates && git config --system safe.directory '*'
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           # The tests of upgrades build earlier releases from the history.
           fetch-depth: 0
           persist-credentials: false
       - run: ./weft test ${{ matrix.suite }}
       - if: failure()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: failures-${{ strategy.job-index }}
           path: .weft/failures
