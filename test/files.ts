@@ -39,6 +39,8 @@ export const slowUnitFiles: readonly string[] = [
   "src/node/root-rotation.test.ts",
   "src/ui/server.test.ts",
   "src/underlay/machine.test.ts",
+  "tools/package/pins/audit.test.ts",
+  "tools/package/pins/unpack.test.ts",
 ];
 
 /** Integration files that keep a processor busy. Fewer others run beside them (tools/test-runner/jobs.ts). */

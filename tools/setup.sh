@@ -323,6 +323,9 @@ setup_test_peers() {
   unpack_packages here registry docker-registry
   unpack_packages here cfssl golang-cfssl
   unpack_packages here ethtool ethtool
+  # Its package would set up a daily report.
+  unpack_packages here debsecan debsecan
+  need_packages python3-apt
   unpack_packages bookworm lego lego
   # Debian 12's has no renewal information.
   unpack_packages sid pebble pebble
@@ -346,7 +349,7 @@ setup_test_peers() {
   unpack_packages bullseye nft-0.9 nftables libnftables1
   setup_edge_peers
   setup_crun
-  PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin"
+  PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin:$home/.weft/tools/debsecan/usr/bin"
 }
 
 # Gets restic, and servers for its three kinds of storage. Debian's rclone is too old to serve S3.
