@@ -73,6 +73,8 @@ export class Drift implements AsyncDisposable {
 
   #mark(claims: Iterable<Claim>): void {
     for (const { unit } of claims) this.#markUnit(unit);
+    // The repairs are ordered once all units are known.
+    if (this.#dirty.size > 0) this.#work();
   }
 
   #markUnit(unit: string): void {
@@ -83,7 +85,6 @@ export class Drift implements AsyncDisposable {
     const delay = delayMs(this.#isGuard(unit) ? { ...history, repairs: [] } : history, clock.now());
     if (delay === 0) {
       this.#dirty.add(unit);
-      this.#work();
       return;
     }
     this.#warnOnce(unit, history, delay);
@@ -103,8 +104,8 @@ export class Drift implements AsyncDisposable {
   }
 
   /**
-   * Repairs all doubtful units. Never rejects. The host's tables come first, because packets wait for them, and bridges
-   * come before what is on them.
+   * Repairs all doubtful units. Never rejects. Guards come first, because their copies end with this process. Then come
+   * the host's other tables, because packets wait for them, and bridges before what is on them.
    */
   async #repairAll(): Promise<void> {
     const units = [...this.#dirty].map((unit) => ({ unit, rank: this.#rank(unit) })).sort((a, b) => a.rank - b.rank);
@@ -163,7 +164,9 @@ export class Drift implements AsyncDisposable {
     let lowest = Number.POSITIVE_INFINITY;
     for (const { object, sure } of this.#options.units.claims.of(unit).values()) {
       if (sure) continue;
-      const rank = object.kind === "nft-table" && object.ns === "host" ? -1 : phaseOf(object) * 10 + rankOf(object);
+      const isHostTable = object.kind === "nft-table" && object.ns === "host";
+      if (isHostTable && object.table.isGuard === true) return -2;
+      const rank = isHostTable ? -1 : phaseOf(object) * 10 + rankOf(object);
       lowest = Math.min(lowest, rank);
     }
     return lowest;

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { silentLog } from "../../../../src/base/log.ts";
 import { type KernelObject, type NftTable, openKernel } from "../../../../src/kernel/mod.ts";
+import { eventually } from "../../../support/lab.ts";
 import { inOwnMachine, shell } from "../../../support/network-world.ts";
 
 const signal = new AbortController().signal;
@@ -50,6 +51,19 @@ async function isBack(): Promise<void> {
 }
 
 inOwnMachine(import.meta.filename, () => {
+  test("a guard is restored before the tables that let packets in, so that weftd may die in between", async () => {
+    await using kernel = await openKernel({ log: silentLog, keeps: true }, signal);
+    const table: NftTable = { family: "ip", name: "weft-ports", body: "chain empty {}" };
+    await kernel.reconcile("ports", [{ kind: "nft-table", ns: "host", table }], signal);
+    await kernel.reconcile("guard", objects("1"), signal);
+    shell("nft flush ruleset");
+    // The kernel lists tables in the order of their creation.
+    const tables = () => shell("nft list tables").match(/weft-(ports|test)$/gm);
+    await eventually("both are back", () => tables()?.length === 2);
+    assert.deepEqual(tables(), ["weft-test", "weft-ports"]);
+    for (const unit of ["ports", "guard"]) await kernel.reconcile(unit, [], signal);
+  });
+
   test("what a guard stops does not get through while tables are flushed, and what it lets go does", async () => {
     shell("ip link set lo up");
     await using kernel = await openKernel({ log: silentLog, keeps: true }, signal);
