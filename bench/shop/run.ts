@@ -16,7 +16,7 @@ const runs = z.coerce
   .parse(process.argv[2] ?? 3);
 const loadSeconds = 5;
 /** Memory is read after this time without requests. */
-const idleMs = 60_000;
+const idleMs = 45_000;
 const shopPrograms = /^(nginx|python3|postgres|redis-server)$/;
 
 function rowOf(name: string, unit: string, more: Partial<Row> = {}): Row {

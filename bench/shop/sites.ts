@@ -3,6 +3,7 @@ import { readFile, writeFile } from "node:fs/promises";
 import { parse } from "yaml";
 import { cacheDirectory } from "../../src/base/installation.ts";
 import { type Checkout, checkOut, loadBaseImages } from "../../test/shop/checkout.ts";
+import { postgresArchive } from "../../test/support/postgres-image.ts";
 import { type Engine, must } from "../engines.ts";
 import { type Host, type Hosts, registryHost } from "./hosts.ts";
 
@@ -22,7 +23,9 @@ export async function openSites(hosts: Hosts): Promise<readonly Site[]> {
   const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "-"];
   const subject = ["-subj", `/CN=${siteName}`, "-addext", `subjectAltName=DNS:${siteName}`];
   await writeFile(pem, `${await must(["openssl", "req", "-x509", ...key, ...subject])}\n`);
-  return [await onWeft(hosts, pem), await onDocker(hosts, pem)];
+  // Otherwise both would write this file at once.
+  await postgresArchive();
+  return await Promise.all([onWeft(hosts, pem), onDocker(hosts, pem)]);
 }
 
 async function prepare(hosts: Hosts, name: Site["name"]) {
