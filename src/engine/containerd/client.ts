@@ -4,8 +4,10 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { type Client, Code, ConnectError, createClient, type Transport } from "@connectrpc/connect";
 import { createGrpcTransport } from "@connectrpc/connect-node";
 import { Hub } from "../../base/async.ts";
+import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Http2Sessions } from "../../base/http2-sessions.ts";
+import { retry } from "../../base/retry.ts";
 import { Containers } from "../../wire/gen/github.com/containerd/containerd/api/services/containers/v1/containers_pb.ts";
 import { Content } from "../../wire/gen/github.com/containerd/containerd/api/services/content/v1/content_pb.ts";
 import { Diff } from "../../wire/gen/github.com/containerd/containerd/api/services/diff/v1/diff_pb.ts";
@@ -57,6 +59,7 @@ export interface ContainerdOptions {
 
 /** The supervisor of a containerd process, as its clients use it. */
 export interface Supervision {
+  readonly clock: Clock;
   readonly gate: CallGate;
   readonly restarts: Containerd["restarts"];
   /** Has shims started in the ordinary way from now on, because that of this container could not be used. */
@@ -194,11 +197,16 @@ function withFallbacks(tasks: Client<typeof Tasks>, connection: Connection): Cli
         return await tasks.wait(request, options);
       } catch (error) {
         if (!isUnavailable(error)) throw error;
+        const { containerId = "" } = request;
         // Since 1.7, a starting containerd deletes the tasks that have ended, with their exit codes.
-        const bundle = join(dirname(socketPath), "io.containerd.runtime.v2.task", namespace, request.containerId ?? "");
+        const bundle = join(dirname(socketPath), "io.containerd.runtime.v2.task", namespace, containerId);
         const timeout = options?.timeoutMs === undefined ? undefined : AbortSignal.timeout(options.timeoutMs);
         const signal = AbortSignal.any([closed.signal, options?.signal, timeout].filter((one) => one !== undefined));
-        return await waitAtShim(bundle, request, signal).catch(() => Promise.reject(error));
+        const exit = await waitAtShim(bundle, request, signal).catch(() => Promise.reject(error));
+        // The clean-up after an exit needs containerd. Any response shows that it is back, also an error.
+        const retrying = { clock: supervisor.clock, backoff: { firstMs: 50, maxMs: 500 }, isRetryable: isUnavailable };
+        await retry(() => tasks.get({ containerId }, { signal }), retrying, signal).catch(() => {});
+        return exit;
       }
     },
   };

@@ -103,6 +103,10 @@ class Supervisor implements ContainerdProcess {
     }
   }
 
+  get clock(): Clock {
+    return this.#options.clock;
+  }
+
   get pid(): number {
     return this.#pid;
   }

@@ -88,8 +88,9 @@ describe("containers over a private containerd", { skip, timeout: 1_800_000 }, (
   test("refuses what cannot run in Docker's words, and leaves nothing of a failed start", async () => {
     const start = runToEnd(world, specOf(["nosuch"]));
     await assert.rejects(start, {
+      // Only the shims of containerd 1 add the last word.
       message:
-        'failed to create task for container: failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: exec: "nosuch": executable file not found in $PATH: unknown',
+        /^failed to create task for container: failed to create shim task: OCI runtime create failed: runc create failed: unable to start container process: exec: "nosuch": executable file not found in \$PATH(: unknown)?$/,
     });
     const failed = world.containers.list().find((container) => container.process.path === "nosuch");
     assert.equal(failed?.state.kind === "created" && failed.state.failure?.exitCode, 127);

@@ -213,9 +213,10 @@ describe("streams of containers over a private containerd", { skip, timeout: 1_8
       },
     );
     await assert.rejects(execToEnd(world, id, ["nosuch"]), (error: EngineError & { exitCode: number }) => {
-      assert.equal(
+      // Only the shims of containerd 1 add the last word.
+      assert.match(
         error.message,
-        'OCI runtime exec failed: exec failed: unable to start container process: exec: "nosuch": executable file not found in $PATH: unknown',
+        /^OCI runtime exec failed: exec failed: unable to start container process: exec: "nosuch": executable file not found in \$PATH(: unknown)?$/,
       );
       assert.equal(error.exitCode, 127);
       return true;
