@@ -1,12 +1,15 @@
 // Container labels that give a service's tasks devices, privileges or the host's processes. They are part of the task's
 // spec, so a change replaces the tasks, and an image's labels are never among them.
 import { posix } from "node:path";
-import { EngineError } from "./errors.ts";
+import { EngineError, hasCode } from "./errors.ts";
 
 export const hostAccessLabels = { devices: "weft.devices", privileged: "weft.privileged", pid: "weft.pid" } as const;
 
 /** The option of weftd that lists what a node allows: `privileged`, `pid`, and devices or their directories. */
 export const hostAccessOption = "allow-host-access";
+
+/** The engine label in which a node advertises those values, with commas. */
+export const hostAccessEngineLabel = "weft.host-access";
 
 export interface HostAccess {
   readonly devices: readonly Device[];
@@ -65,6 +68,16 @@ export function permissionsFor({ devices, privileged, pidMode }: HostAccess): re
     ...(pidMode === "host" ? ["pid"] : []),
     ...devices.map(({ hostPath }) => hostPath),
   ];
+}
+
+/** The values that a container with these labels needs. None if they are invalid: every node rejects such a task. */
+export function permissionsForLabels(labels: Readonly<Record<string, string>> | undefined): readonly string[] {
+  try {
+    return permissionsFor(parseHostAccess(labels));
+  } catch (error) {
+    if (hasCode(error, "invalid")) return [];
+    throw error;
+  }
 }
 
 export function isPermitted(needed: string, allowed: readonly string[]): boolean {

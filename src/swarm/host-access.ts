@@ -1,13 +1,15 @@
 // Which nodes give tasks access to their host. Managers only choose by what nodes advertise: each node enforces its own
 // setting, with `checkHostAccess`.
 import { existsSync } from "node:fs";
-import { EngineError, hasCode } from "../base/errors.ts";
+import { EngineError } from "../base/errors.ts";
 import {
+  hostAccessEngineLabel,
   hostAccessLabels,
   hostAccessOption,
   isPermitted,
   parseHostAccess,
   permissionsFor,
+  permissionsForLabels,
 } from "../base/host-access.ts";
 import { getOwn } from "../base/records.ts";
 import type { Node, Task } from "../wire/gen/swarm_objects_pb.ts";
@@ -16,27 +18,19 @@ import { earlierManagerOf, hasCapability } from "./capabilities.ts";
 import type { View } from "./state/objects.ts";
 import { containerOf } from "./volumes/mounts.ts";
 
-const engineLabel = "weft.host-access";
-
 /** The engine label by which this node advertises what it allows, without the devices that it lacks at present. */
 export function hostAccessEngineLabels(allowed: readonly string[]): Readonly<Record<string, string>> {
   const present = allowed.filter((one) => !one.startsWith("/") || existsSync(one));
-  return present.length === 0 ? {} : { [engineLabel]: present.join() };
+  return present.length === 0 ? {} : { [hostAccessEngineLabel]: present.join() };
 }
 
 export function advertisedPermissionsOf(node: Node): readonly string[] {
-  const text = node.description?.engine?.labels[engineLabel];
+  const text = node.description?.engine?.labels[hostAccessEngineLabel];
   return text && hasCapability(node, "host-access") ? text.split(",") : [];
 }
 
-/** None for invalid labels, which another release has stored. The node rejects such a task. */
 export function neededPermissionsOf(spec: TaskSpec | undefined): readonly string[] {
-  try {
-    return parseNeeded(spec);
-  } catch (error) {
-    if (hasCode(error, "invalid")) return [];
-    throw error;
-  }
+  return permissionsForLabels(containerOf(spec)?.labels);
 }
 
 function parseNeeded(spec: TaskSpec | undefined): readonly string[] {

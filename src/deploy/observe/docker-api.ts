@@ -43,7 +43,7 @@ export interface Task {
 export interface Node {
   readonly ID: string;
   readonly Spec?: { readonly Availability?: string };
-  readonly Description?: { readonly Hostname?: string };
+  readonly Description?: { readonly Hostname?: string; readonly Engine?: { readonly Labels?: Labels } };
   readonly Status?: { readonly State?: string };
 }
 

@@ -99,3 +99,29 @@ test("x-weft-volumes leaves the node to the scheduler, unless a later service de
   assert.match(plan(two, having({ a: "one", b: "two" })).notes[0]?.text ?? "", /weft volume move b .*one/);
   assert.equal(plan(two, swarmOf(), "togther").refusals[0]?.key, "x-weft-volumes");
 });
+
+test("host paths and new volumes go to a node that allows the devices of their services", () => {
+  const allowedOn = (...ids: readonly string[]) => ({
+    ...swarmOf(),
+    nodes: ["other", "worker", "manager"].map((ID) => ({
+      ID,
+      Spec: { Availability: "active" },
+      Status: { State: "ready" },
+      Description: { Engine: { Labels: { "weft.host-access": ids.includes(ID) ? "pid,/dev/dri" : "pid" } } },
+    })),
+  });
+  const devices = ["/dev/dri/renderD128"];
+  const onHost = { files: using("/media"), player: { ...using("/media"), devices }, agent: using("/srv") };
+  assert.deepEqual(nodesOf(onHost, allowedOn("worker")), ["worker", "worker", "manager"]);
+  assert.deepEqual(nodesOf(onHost, allowedOn("worker", "manager")), ["manager", "manager", "manager"]);
+  const deployed = { ...swarmOf(place({ files: onHost.files })), nodes: allowedOn("worker").nodes };
+  assert.deepEqual(nodesOf(onHost, deployed), ["manager", "manager", "manager"], "existing files come first");
+
+  const labels = { "weft.volumes.group": "shop" };
+  const grouped = { db: { ...using("a"), labels }, player: { ...using("b"), labels, devices } };
+  const sharing = { db: using("a"), player: { ...using("a"), devices } };
+  for (const services of [grouped, sharing]) {
+    assert.deepEqual(nodesOf(services, allowedOn("worker")), ["first worker", "first worker"]);
+  }
+  assert.equal(place({ player: { ...using("/media"), devices: ["dri"] } }).refusals[0]?.key, "devices");
+});

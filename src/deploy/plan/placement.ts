@@ -2,9 +2,10 @@
 // what a later service will need. Pure.
 
 import { shell } from "../../base/foreign-text.ts";
+import { hostAccessEngineLabel, isPermitted, permissionsForLabels } from "../../base/host-access.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
-import type { Service, Task } from "../observe/docker-api.ts";
+import type { Node, Service, Task } from "../observe/docker-api.ts";
 import { findService, hostnameOf, type SwarmState } from "../observe/observe.ts";
 import {
   cleanPath,
@@ -84,6 +85,7 @@ function isLeftToScheduler(
 ): boolean {
   if (group.some(({ isBoundToHost, spec }) => isBoundToHost || constraintsOf(spec) !== undefined)) return false;
   const located = group.filter((member) => volumeNodesOf(member, swarm).size > 0);
+  if (located.length === 0 && permissionsOf(group).length > 0) return false;
   if (group.every(({ spec }) => shareGroup(service.spec, spec))) {
     // The scheduler knows only the members that are deployed with the label.
     return located.length === 0 || located.some(({ spec }) => shareGroup(spec, findService(swarm, spec.Name)?.Spec));
@@ -131,16 +133,29 @@ function constraintsFor(group: readonly StackService[], swarm: SwarmState): read
   const related = swarm.services.filter(({ Spec }) =>
     group.some(({ spec }) => spec.Name === Spec.Name || sharePath(spec, Spec)),
   );
-  const active = swarm.nodes
+  const needed = permissionsOf(group);
+  const able = swarm.nodes
     .filter(({ Spec, Status }) => Spec?.Availability === "active" && Status?.State === "ready")
+    .filter((node) => allows(node, needed))
     .map(({ ID }) => ID);
-  const isOnManager = group.some(({ isBoundToHost }) => isBoundToHost) || active.includes(swarm.manager.id);
+  const manager = swarm.nodes.find(({ ID }) => ID === swarm.manager.id);
+  const usesHost = group.some(({ isBoundToHost }) => isBoundToHost);
+  const isOnManager = usesHost ? allows(manager, needed) : able.includes(swarm.manager.id);
   const [nodeId = swarm.manager.id] = [
     ...group.flatMap((member) => [...volumeNodesOf(member, swarm).values()]),
     ...related.flatMap((one) => hostOf(one, swarm) ?? []),
-    ...(isOnManager ? [] : active),
+    ...(isOnManager ? [] : able),
   ];
   return [`${pinPrefix}${nodeId}`];
+}
+
+function permissionsOf(group: readonly StackService[]): readonly string[] {
+  return group.flatMap(({ spec }) => permissionsForLabels(spec.TaskTemplate.ContainerSpec.Labels));
+}
+
+function allows(node: Node | undefined, needed: readonly string[]): boolean {
+  const text = getOwn(node?.Description?.Engine?.Labels, hostAccessEngineLabel);
+  return needed.every((one) => isPermitted(one, text ? text.split(",") : []));
 }
 
 /** The node that a deployed service is tied to, or else the one on which it has last written to a host path. */

@@ -2,7 +2,7 @@ import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
 import { translateFiles } from "./files.ts";
-import { isHostAccessLabel, translateHostAccess } from "./host-access.ts";
+import { hostAccessKeysOf, isHostAccessLabel, translateHostAccess } from "./host-access.ts";
 import {
   imageLabel,
   isJob,
@@ -151,8 +151,9 @@ function translateService(
   const isPlaced = deploy.mode?.startsWith("global") === true || deploy.placement?.constraints !== undefined;
   const isBoundToHost = (hasHostPaths || service.network_mode === "host") && !isPlaced;
   if (isBoundToHost) {
-    const text =
-      "it uses its host, so it stays on one node: where its data is, or else on the manager of its first deployment; deploy.placement.constraints chooses another node";
+    const first =
+      hostAccessKeysOf(spec).length > 0 ? "one that allows its host access" : "the manager of its first deployment";
+    const text = `it uses its host, so it stays on one node: where its data is, or else on ${first}; deploy.placement.constraints chooses another node`;
     translation.note(hasHostPaths ? "volumes" : "network_mode", text);
   }
   // Compose also prints `restart: true` for each link, which the user has not asked for.
