@@ -37,6 +37,11 @@ export function containerdConfig(layout: ContainerdLayout): string {
     "[ttrpc]",
     `address = ${quote(`${layout.socketPath}.ttrpc`)}`,
     "",
+    // A starting containerd kills each container whose shim takes longer to respond. A host that swaps can exceed the
+    // default of 5 s.
+    "[timeouts]",
+    '"io.containerd.timeout.shim.load" = "30s"',
+    "",
     "[debug]",
     'level = "warn"',
     "",

@@ -50,7 +50,7 @@ export function shimFor(root: string): string | undefined {
 
 /** Why the installed programs should not replace a running containerd; undefined if they can. */
 export async function upgradeBlocker(
-  running: { readonly version: string; readonly configPath: string },
+  running: { readonly pid: number; readonly configPath: string },
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const outputOf = async (program: string, words: readonly string[]) =>
@@ -58,7 +58,8 @@ export async function upgradeBlocker(
   try {
     await outputOf("containerd", ["--config", running.configPath, "config", "dump"]);
     const containerd = await outputOf("containerd", ["--version"]);
-    return versionBlocker({ running: running.version, containerd, shim: await outputOf(shimName, ["-v"]) });
+    const version = await outputOf(`/proc/${running.pid}/exe`, ["--version"]);
+    return versionBlocker({ running: version, containerd, shim: await outputOf(shimName, ["-v"]) });
   } catch (error) {
     signal.throwIfAborted();
     return `the installed programs do not run: ${messageOf(error)}`;
@@ -75,7 +76,7 @@ export function versionBlocker(
   if (containerd !== shim)
     return `containerd ${containerd} is installed with the shim of ${shim}: install both of one release`;
   if (containerd.localeCompare(running, "en", { numeric: true }) >= 0) return undefined;
-  return `containerd ${containerd} is older than ${running}, and may kill the containers of newer shims: stop them, then run 'weft restart'`;
+  return `containerd ${containerd} is older than ${running}, and may kill the containers of newer shims: stop all containers, then run 'weft restart'`;
 }
 
 function releaseIn(text: string): string {

@@ -1,5 +1,15 @@
 import { execFile, spawn } from "node:child_process";
-import { closeSync, existsSync, mkdirSync, openSync, readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  writeFileSync,
+} from "node:fs";
 import { dirname, join } from "node:path";
 import { promisify } from "node:util";
 import { Hub } from "../../base/async.ts";
@@ -124,9 +134,18 @@ class Supervisor implements ContainerdProcess {
       log.warn("the installed containerd does not run; keeping the old process", { pid, reason: messageOf(error) });
       return;
     }
+    if (reason === "was upgraded" && this.#hasTasks()) {
+      // `watch` logs the blocker.
+      const blocker = await upgradeBlocker({ pid, configPath: this.#configPath }, signal);
+      if (blocker !== undefined) return;
+    }
     log.info(`containerd ${reason}; starting the installed one`, { pid });
     this.#pid = pid;
     if (isAlive(pid)) await this.#end("SIGTERM");
+  }
+
+  #hasTasks(): boolean {
+    return globSync("io.containerd.runtime.v2.task/*/*", { cwd: this.#options.state }).length > 0;
   }
 
   /** Keeps our containerd if it answers. Replaces it, once, if it hangs or cannot be reached. */
@@ -196,7 +215,7 @@ class Supervisor implements ContainerdProcess {
    */
   async #followUpgrade(signal: AbortSignal): Promise<string | undefined> {
     if (installedFingerprint() === this.#fingerprint && replacedProgram(this.#pid) === undefined) return undefined;
-    const blocker = await upgradeBlocker({ version: this.build.version, configPath: this.#configPath }, signal);
+    const blocker = await upgradeBlocker({ pid: this.#pid, configPath: this.#configPath }, signal);
     if (blocker !== undefined) return blocker;
     const restart = async () => {
       this.#options.log.info("containerd was upgraded; starting the installed one", { pid: this.#pid });
@@ -353,12 +372,12 @@ class Supervisor implements ContainerdProcess {
 }
 
 /** Why a running containerd must be replaced, as the rest of a sentence that begins with its name. */
-function outdatedReason(pid: number): string | undefined {
-  if (replacedProgram(pid) !== undefined) return "was upgraded";
+function outdatedReason(pid: number): "was upgraded" | "runs in another mount namespace" | undefined {
   try {
     // Network namespaces are mounts. A runc that does not see ours fails with "can't get final child's PID".
     const isElsewhere = readlinkSync(`/proc/${pid}/ns/mnt`) !== readlinkSync("/proc/self/ns/mnt");
-    return isElsewhere ? "runs in another mount namespace" : undefined;
+    if (isElsewhere) return "runs in another mount namespace";
+    return replacedProgram(pid) === undefined ? undefined : "was upgraded";
   } catch {
     return undefined; // it has just ended
   }

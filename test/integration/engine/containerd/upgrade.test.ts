@@ -86,7 +86,7 @@ test("weftd follows an upgrade of containerd", { timeout: 900_000 }, async (t) =
       const pid = containerdPid();
       install(oldest, ["containerd", shim]);
       rmSync(join(bin.path, "real/containerd"));
-      await logs(/containerd 1\.6 is older than .*stop them, then run 'weft restart'/);
+      await logs(/containerd 1\.6 is older than .*stop all containers, then run 'weft restart'/);
       await shell("docker run --rm toolbox true");
       assert.equal(containerdPid(), pid);
       await shell("docker kill plain paused");
