@@ -17,6 +17,7 @@ import {
   symlinkSync,
   utimesSync,
 } from "./disk.ts";
+import type { FilesTask } from "./model.ts";
 import { xattrsOf } from "./pack.ts";
 
 /** The beginning of the name that a file has while it is being copied. */
@@ -27,7 +28,7 @@ const beingCopied = ".weft-being-copied-";
  * attributes. The process must have the image's files as its root. A name only appears when its file is complete, so an
  * interrupted copy can continue. Existing names are left alone.
  */
-export function fillFrom(destination: string, volume: number): void {
+export function fillFrom({ destination, isSubpath }: Extract<FilesTask, { kind: "fill" }>, volume: number): void {
   let place: string;
   try {
     place = realpathSync(destination);
@@ -42,7 +43,10 @@ export function fillFrom(destination: string, volume: number): void {
   changeDirectory(from);
   closeSync(from);
   copyInto(".", place, new Map());
-  adoptFile(".", place);
+  // Users create subpaths themselves. With the image's owner and mode, those whom they let write could lose that right.
+  const { uid, mode } = lstatSync(place);
+  const isOnlyForRoot = uid === 0 && (mode & 0o022) === 0;
+  if (isSubpath !== true || isOnlyForRoot) adoptFile(".", place);
 }
 
 function copyInto(from: string, to: string, linked: Map<number, string>): void {

@@ -74,7 +74,7 @@ function perform(task: FilesTask, scratch: string): void {
       return;
     case "fill": {
       const volume = enterImage(task.rootfs, scratch, task.volumePath);
-      fillFrom(task.destination, volume);
+      fillFrom(task, volume);
       return;
     }
   }

@@ -101,6 +101,7 @@ export type FilesTask =
       readonly rootfs: readonly SnapshotMount[];
       readonly destination: string;
       readonly volumePath: string;
+      readonly isSubpath?: boolean;
     };
 
 /** A start of the helper. `scratch` is an empty directory on the host for mounts. */

@@ -56,7 +56,7 @@ async function fillSubpath(options: FillOptions, signal: AbortSignal): Promise<v
 }
 
 async function fillDirectory(
-  { rootfs, destination, volume, scratch }: FillOptions,
+  { rootfs, destination, volume, subpath, scratch }: FillOptions,
   { path, mark }: { readonly path: string; readonly mark: string },
   signal: AbortSignal,
 ): Promise<void> {
@@ -66,10 +66,10 @@ async function fillDirectory(
   await mkdir(scratch, { recursive: true, mode: 0o700 });
   await writeDurably(mark);
   crashPoint("volume.fill-begun");
-  const request = { task: { kind: "fill", rootfs, destination, volumePath: path }, scratch } as const;
+  const task = { kind: "fill", rootfs, destination, volumePath: path, isSubpath: subpath !== "" } as const;
   const missing = () => new EngineError("not-found", `cannot copy ${destination} into a volume: it does not exist`);
   // The copy is always completed, even if the caller gives up.
-  await startHelper({ request, missing }, new AbortController().signal).done;
+  await startHelper({ request: { task, scratch }, missing }, new AbortController().signal).done;
   // The files must be on disk before the mark is deleted. After a power cut nobody would fill the volume again without
   // it.
   if (!(await files.isEmptyDirectory(signal))) await files.syncFileSystem(signal);
