@@ -18,6 +18,7 @@ const checkedContainers = 30;
 /** Longer than the interval of the checks, so that every container is healthy. */
 const settleMs = 15_000;
 const idleMs = 20_000;
+const dnsperfTimeoutMs = 5000;
 
 /** Runs containers on all engines until the result is disposed. `words` follow `docker run -d --name NAME`. */
 export async function runContainers(
@@ -66,8 +67,14 @@ export async function execs(samples: Samples): Promise<void> {
 }
 
 export async function logs(samples: Samples): Promise<void> {
-  await using _ = await runContainers(samples, ["talker"], () => ["toolbox", "seq", "2000000"]);
-  for (const engine of samples.engines) await docker(engine, 0, "wait", "talker");
+  // The container stays, because a busy dockerd drops the last output of one that has ended.
+  const talk = ["toolbox", "sh", "-c", "seq 2000000; sleep 100000"];
+  await using _ = await runContainers(samples, ["talker"], () => talk);
+  for (const engine of samples.engines) {
+    while ((await docker(engine, 0, "logs", "--tail=1", "talker")) !== "2000000") {
+      await sleep(1000, undefined, { signal: samples.signal });
+    }
+  }
   // `--since 0s` means the current second.
   await sleep(1000);
   for (const turn of samples.turns()) {
@@ -125,7 +132,8 @@ export async function whileResolving(engine: Engine, act: () => Promise<unknown>
     child.kill("SIGINT");
   }
   const times = [...(await output).matchAll(/^> NOERROR .* ([\d.]+)$/gm)].map(([, seconds]) => Number(seconds) * 1000);
-  return quantile(times, 0.99);
+  const lost = [...(await output).matchAll(/^> T /gm)].map(() => dnsperfTimeoutMs);
+  return quantile([...times, ...lost], 0.99);
 }
 
 /** Look-ups of a container's name while other containers start on its network: in a row, and all at once. */
