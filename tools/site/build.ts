@@ -1,6 +1,7 @@
 // `./weft site`: builds the manual as a static site with VitePress, which setup_site (tools/setup.sh) installs.
 import { execFileSync } from "node:child_process";
 import { mkdirSync, mkdtempDisposableSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { home } from "../../src/base/installation.ts";
@@ -12,14 +13,14 @@ const libraries = join(home, ".weft/tools/site/node_modules");
 
 /** Replaces the content of `outDir`. @throws {Error} if a link leads to no page. */
 export function buildSite(options: SiteOptions): void {
-  using sources = mkdtempDisposableSync(join(home, ".weft/site-sources-"));
+  using sources = mkdtempDisposableSync(join(tmpdir(), "weft-site-sources-"));
   // Node loads config.ts itself, because Vite's esbuild is too old for our tsconfig.json.
   const config = `const url = ${JSON.stringify(import.meta.resolve("./config.ts"))};
 const { siteConfig } = await import(url);
 export default siteConfig(${JSON.stringify(options)}, ${JSON.stringify(readSidebar())});`;
   const files = new Map([
     ...collectFiles(),
-    ["tsconfig.json", "{}"],
+    ["package.json", '{ "type": "module" }'],
     [".vitepress/config.mjs", config],
     [".vitepress/theme/index.js", 'export { default } from "vitepress/theme-without-fonts"; import "./style.css";'],
     [".vitepress/theme/style.css", readSource("tools/site/style.css")],
