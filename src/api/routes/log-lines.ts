@@ -22,7 +22,7 @@ export function logOptionsOf({ query }: Call): Omit<LogOptions, "until"> {
 
 /** Answers with the lines, in frames that name their stream unless they come from a terminal. */
 export function logReply(
-  { query, version, gone }: Call,
+  { query, headers, version, gone }: Call,
   batches: AsyncIterable<readonly LogLine[]>,
   tty: boolean,
 ): Reply {
@@ -34,6 +34,8 @@ export function logReply(
     const data = before === "" ? line.data : Buffer.concat([Buffer.from(before), line.data]);
     return tty ? data : encodeFrame(line.stream === "stderr" ? 2 : 1, data);
   };
+  // compat: dockerd sends a chunk for each line, and some clients rely on that. Docker's own do not see chunks.
+  const joinsLines = /^(Docker-Client|compose)\//.test(headers["user-agent"] ?? "");
   return {
     kind: "stream",
     contentType:
@@ -41,7 +43,8 @@ export function logReply(
     run: async (out) => {
       try {
         for await (const lines of batches) {
-          if (!out.write(Buffer.concat(lines.map(encode)))) await drained(out);
+          const frames = lines.map(encode);
+          for (const chunk of joinsLines ? [Buffer.concat(frames)] : frames) if (!out.write(chunk)) await drained(out);
         }
       } catch (error) {
         if (!gone.aborted) throw error;

@@ -32,7 +32,7 @@ function outputOf(container: LiveContainer, stream: "stdout" | "stderr", options
   const both = Readable.from(
     (async function* () {
       for await (const lines of readLog(source, wanted, new AbortController().signal))
-        yield Buffer.concat(lines.map(({ data }) => data));
+        yield* lines.map(({ data }) => Buffer.from(data));
       if (unlogged.length > 0) yield unlogged;
       if (live !== undefined) yield* live as AsyncIterable<Buffer>;
     })(),
