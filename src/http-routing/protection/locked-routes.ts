@@ -139,15 +139,15 @@ export function isBack({ host, from }: Rerouting, present: readonly RouteAccess[
 
 /**
  * Services are created in any order, so a route may come before the protected one beside it, such as a site around
- * `/admin`: if another service of the stack had it, or if it is another stack's and the protected route will win over it.
- * So may the pages of the route's sign-in.
+ * `/admin`, if another service of the stack had it. A lock does not know what other stacks had, so it only keeps them
+ * from replacing the protected route with an open one.
  */
 export function mayComeFirst(history: readonly LockedRoute[], { host, from, to }: Rerouting): boolean {
   const { path, conditions = [] } = from.route.entry;
+  const isForeign = lockNameOf(to.route.owner) !== from.route.owner.stack;
+  if (isForeign && to.route.guards.length > 0) return true;
   if (path === to.route.entry.path && conditions.every(({ subject }) => subject === "client")) return false;
-  if (lockNameOf(to.route.owner) !== from.route.owner.stack && from.rank > to.rank) return true;
-  if (to.route.entry.path.length > path.length && from.route.signIns.some(({ name }) => name === to.route.owner.name))
-    return true;
+  if (isForeign) return from.rank > to.rank || to.route.entry.path.length > path.length;
   return history.some(
     (one) =>
       one.service !== from.route.owner.name &&

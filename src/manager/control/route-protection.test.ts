@@ -255,7 +255,6 @@ test("a host that a locked stack has given up keeps its password in another stac
   await assert.rejects(change("test_web", site), /prod is locked.*loses its password, because test_web gets/);
   await change("test_web", closedSite);
   await assert.rejects(change("test_web", site), /prod is locked/);
-  await assert.rejects(change("test_api", admin), /prod is locked/);
   await services.removeResource("policy-lock", "prod");
   await change("test_web", site);
 });
@@ -272,6 +271,16 @@ for (const name of ["prod_web", "test_web"]) {
     assert.deepEqual(visit()[2]?.checks, ["passwords"]);
   });
 }
+
+test("another stack's path may return before a locked site, but its sign-in gets no new one", async () => {
+  await change("prod_auth", {});
+  await change("prod_web", { ...site, ...signIn });
+  await change("test_api", admin);
+  await lock();
+  for (const name of ["test_api", "prod_web"]) await change(name, "remove");
+  await assert.rejects(change("prod_auth", admin), /prod is locked/);
+  await change("test_api", admin);
+});
 
 test("a router of a locked stack returns only with its password", async () => {
   const other = router("Host(`b.example`)", "", "other");
