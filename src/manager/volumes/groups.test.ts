@@ -84,7 +84,7 @@ function putGroup(draft: Draft, queueNode: string): void {
 }
 
 test(
-  "a restore leaves the group's other volumes alone, unless their node is lost, and never parts from them",
+  "a restore leaves the group's other volumes alone, and goes to their node unless that is lost",
   withRecords((draft) => {
     const plan = (nodeId = "") => {
       const { node, volumes } = planRestore(draft, { names: ["data"], service: "", nodeId });
@@ -94,7 +94,7 @@ test(
     assert.equal(plan(), "data on host1");
     assert.throws(() => plan("n2"), /also need queue from node host1/);
     putNode(draft, "n1", { state: NodeStatus_State.DOWN });
-    assert.equal(plan(), "data,queue on host2");
+    assert.equal(plan(), "data on host2");
     putGroup(draft, "n3");
     assert.equal(plan(), "data on host3");
   }),

@@ -2,7 +2,7 @@
 
 import type { View } from "../../../swarm/state/objects.ts";
 import { groupVolumesOf } from "../../../swarm/volumes/groups.ts";
-import { servicesOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
+import { isLostNode, servicesOf, volumeRecordOf, volumeUsesOf } from "../../../swarm/volumes/locations.ts";
 import { boundVolumesOf, slotCountOf } from "../../../swarm/volumes/mounts.ts";
 import type { Move } from "../../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../../swarm/volumes/status.ts";
@@ -19,7 +19,8 @@ export interface VolumeGroup {
 }
 
 /**
- * A volume, the other volumes of the tasks that use it and of their `weft.volumes.group`, and so on.
+ * A volume, the other volumes of the tasks that use it and of their `weft.volumes.group`, and so on. From a lost
+ * node, the members of a group are restored one by one, so that none blocks another or takes it back in time.
  * @param nodeId is empty for services that have given their data up.
  */
 export function groupOf(view: View, name: string, nodeId: string): VolumeGroup {
@@ -30,7 +31,9 @@ export function groupOf(view: View, name: string, nodeId: string): VolumeGroup {
   // The loop also visits the volumes that it adds.
   for (const volume of volumes) {
     for (const service of servicesOf(view, boundOn(volume)).values()) {
-      const grouped = groupVolumesOf(view, service.id).filter((other) => other.nodeId === nodeId);
+      const grouped = isLostNode(view, nodeId)
+        ? []
+        : groupVolumesOf(view, service.id).filter((other) => other.nodeId === nodeId);
       const current = view.tasksOf("service", service.id).filter(isCurrent);
       for (const task of [...plannedTasks(view, service), ...current]) {
         const names = boundVolumesOf(service.spec, task);
