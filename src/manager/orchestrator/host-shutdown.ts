@@ -1,14 +1,12 @@
 // A host that shuts down is drained of the tasks that can run elsewhere. The others stop with it.
 
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { isLive, stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
-import { containerOf, localMountsOf } from "../../swarm/volumes/mounts.ts";
+import { localMountsOf } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
-import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
-import { Mount_Type, RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { RestartPolicy_RestartCondition, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { Filters } from "../scheduler/filters.ts";
 import { NodeLoad } from "../scheduler/nodes.ts";
 import { isWanted, type Slot, slotsOf } from "./slots.ts";
@@ -19,16 +17,10 @@ export function leavesAtShutdown(view: View, task: Task): boolean {
   const spec = view.get("service", task.serviceId)?.spec;
   if (spec?.mode.case !== "replicated") return false;
   if (task.spec?.restart?.condition === RestartPolicy_RestartCondition.NONE) return false;
-  if (volumeUsesOf(view, task).length > 0 || writesToHost(spec, task)) return false;
+  if (volumeUsesOf(view, task).length > 0 || localMountsOf(spec, task.spec).some(({ readonly }) => !readonly))
+    return false;
   const filters = new Filters(task);
   return view.list("node").some((node) => filters.fits(new NodeLoad(node, view)));
-}
-
-/** Such a task has data on its host, although no particular copy of a volume is bound to it. */
-function writesToHost(spec: ServiceSpec, task: Task): boolean {
-  if (spec.annotations?.labels[serviceLabels.volumes] === "ignore") return false;
-  const binds = containerOf(task.spec)?.mounts.filter(({ type }) => type === Mount_Type.BIND) ?? [];
-  return [...binds, ...localMountsOf(spec, task.spec)].some(({ readonly }) => !readonly);
 }
 
 /** Whether a host that shuts down has a reason to wait. */
