@@ -128,8 +128,10 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
       scope: "local",
       timeMs: clock.wall().getTime(),
     });
-  const save = (container: LiveContainer, change: (record: ContainerRecord) => ContainerRecord) =>
-    records.store(container, change);
+  const save = async (container: LiveContainer, change: (record: ContainerRecord) => ContainerRecord) => {
+    await records.store(container, change);
+    directory.refresh(container);
+  };
   const closeInput = async (id: string) => {
     try {
       await containerd.tasks.closeIO({ containerId: id, stdin: true });

@@ -92,6 +92,13 @@ export class ContainerDirectory {
     const { name, spec } = container.record;
     if (spec.host.links.length > 0) this.#linking.add(container);
     if (!this.#names.has(name)) this.#names.set(name, container.id);
+    this.refresh(container);
+  }
+
+  /** Renews what is held for a container, because its networks may have changed. */
+  refresh(container: LiveContainer): void {
+    if (!this.#byId.has(container.id)) return;
+    this.#held.get(container.id)?.[Symbol.dispose]();
     this.#held.set(container.id, this.#onAdded?.(container));
   }
 

@@ -80,6 +80,10 @@ test("a name leads to the right service", { timeout: 900_000 }, async (t) => {
       assert.match(await get("db", "app"), /bad address/);
       await restart(lab, 1);
       assert.match(await get("db", "app"), /bad address/);
+      await lab.ok(1, "network", "disconnect", "shared", "one");
+      assert.equal(await get("db", "app"), "two");
+      await lab.ok(1, "network", "connect", "--alias=db", "shared", "one");
+      assert.match(await get("db", "app"), /bad address/);
       await lab.ok(1, "rm", "one");
       assert.equal(await get("db", "app"), "two");
     });
