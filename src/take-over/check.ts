@@ -158,6 +158,7 @@ function things({ converted, ran }: Facts): readonly Finding[] {
   const running = containers.filter(({ record }) => ran.includes(record.id));
   const brief = running.filter(({ record }) => record.spec.host.autoRemove);
   const paused = running.filter(({ from }) => from.file.State.Paused);
+  const withImages = containers.filter(({ record }) => record.mounts.some(({ type }) => type === "image"));
   const local = containers.filter(({ record }) => !["json-file", "none"].includes(record.spec.host.logDriver));
   return [
     comes(
@@ -176,6 +177,9 @@ function things({ converted, ran }: Facts): readonly Finding[] {
     ),
     ...(brief.length === 0 ? [] : [differs("--rm", `${named(brief)} will stop with Docker, and then be removed`)]),
     ...(paused.length === 0 ? [] : [differs("paused", `${named(paused)} will run again, and not be paused`)]),
+    ...(withImages.length === 0
+      ? []
+      : [differs("mounts", `${named(withImages)} must be recreated: mounted images cannot be migrated`)]),
     ...(local.length === 0
       ? []
       : [
