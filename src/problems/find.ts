@@ -73,7 +73,10 @@ function ofEarlyExits({ id, name }: ServiceFacts, { history }: TasksByService, n
     nowMs - task.sinceMs < 60_000;
   const exits = Map.groupBy((history.get(id) ?? []).filter(isEarlyExit), (one) => one.name);
   if (exits.values().every(({ length }) => length < 3)) return [];
-  const evidence = ["Its tasks exit with code 0 within seconds. A server must stay in the foreground"];
+  const evidence = [
+    "Its tasks exit with code 0 within seconds. A server must stay in the foreground",
+    "A worker that exits on purpose is not reported with a restart delay of 15 s or more",
+  ];
   const command = shell`docker service logs --tail 50 ${name}`;
   return [{ code: "WEFT611", severity: "warning", what: `${name} keeps exiting`, evidence, command }];
 }
