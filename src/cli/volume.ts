@@ -21,7 +21,7 @@ export const volumeCommands: readonly Command[] = [
   {
     name: "volume ls",
     summary: "List the local volumes of services, with their nodes and sizes",
-    details: onManager,
+    details: `To delete a volume, run docker volume rm on its node. ${onManager}`,
     options: { json: { about: "print JSON" } },
     example: "weft volume ls",
     run: async ({ has }, signal) => {
@@ -152,7 +152,8 @@ function describeSuperseded(original: string, { name, node }: Copy): string {
 }
 
 function formatVolumes(statuses: readonly VolumeStatus[]): string {
-  if (statuses.length === 0) return "No task is tied to a local volume.\n";
+  if (statuses.length === 0)
+    return "No task is tied to a local volume. For all volumes of a node, run docker volume ls there.\n";
   const hasBackups = statuses.some(({ backup }) => backup);
   const rows = statuses.map(({ name, service, node, sizeBytes, state, otherCopies, backup }) => [
     name,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { VolumeEntry } from "./catalogue.ts";
-import { findMismatch, predecessorOf, savedWith } from "./related-snapshots.ts";
+import { findMismatch, predecessorOf, savedWith, similarNames } from "./related-snapshots.ts";
 
 function entry(name: string, timeMs: number): VolumeEntry {
   const identity = { id: name, generation: 1 };
@@ -24,6 +24,12 @@ test("savedWith() names the volumes that a restore would leave at another moment
   assert.deepEqual(savedWith(catalogue, [data]), ["wal"]);
   assert.deepEqual(savedWith(catalogue, [data, wal]), []);
   assert.deepEqual(savedWith(catalogue, [files]), []);
+});
+
+test("similarNames() adds the stack to a name that has no snapshots", () => {
+  const volumes = ["shop_data", "shop_data", "blog_data", "shop_metadata"].map(entry);
+  assert.deepEqual(similarNames({ ...catalogue, volumes }, "data"), ["shop_data", "blog_data"]);
+  assert.deepEqual(similarNames({ ...catalogue, volumes: [...volumes, data] }, "data"), []);
 });
 
 test("findMismatch() gives the last backup that has both volumes", () => {

@@ -12,6 +12,12 @@ export function savedWith({ volumes }: Catalogue, chosen: readonly VolumeEntry[]
   return [...names.difference(new Set(chosen.map(({ name }) => name)))];
 }
 
+/** The saved volumes that a name without snapshots may mean: a Compose file's `data` is saved as `STACK_data`. */
+export function similarNames({ volumes }: Catalogue, typed: string): readonly string[] {
+  const names = new Set(volumes.map(({ name }) => name));
+  return names.has(typed) ? [] : [...names].filter((name) => name.endsWith(`_${typed}`));
+}
+
 /** Two of these snapshots that are from different backups, although an earlier one has both volumes, and its time. */
 export function findMismatch(
   { volumes }: Catalogue,

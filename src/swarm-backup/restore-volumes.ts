@@ -12,7 +12,7 @@ import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
 import { type Catalogue, chooseSnapshot, type VolumeEntry } from "./catalogue.ts";
 import type { Report, SwarmBackupDeps } from "./deps.ts";
-import { findMismatch, predecessorOf, savedWith } from "./related-snapshots.ts";
+import { findMismatch, predecessorOf, savedWith, similarNames } from "./related-snapshots.ts";
 import type { Repository } from "./repository.ts";
 
 export interface VolumeRestoreRequest {
@@ -115,10 +115,12 @@ function requireSnapshot(
   const entry = chooseSnapshot(catalogue, { ...volume, atMs });
   if (entry !== undefined) return entry;
   const when = atMs === undefined ? "" : ` from ${new Date(atMs).toISOString()} or before`;
-  throw new EngineError(
-    "not-found",
-    `there is no snapshot of volume ${JSON.stringify(volume.name)}${when}: see weft backups ls, or go on without data by weft volume start-empty`,
-  );
+  const similar = similarNames(catalogue, volume.name).map((name) => JSON.stringify(name));
+  const remedy =
+    similar.length > 0
+      ? `did you mean ${similar.join(" or ")}? See weft backups ls`
+      : "see weft backups ls, or go on without data by weft volume start-empty";
+  throw new EngineError("not-found", `there is no snapshot of volume ${JSON.stringify(volume.name)}${when}: ${remedy}`);
 }
 
 /** Only the tasks of services with `weft.volumes=keep` stop and wait, and a volume that is in use cannot be set aside. */
