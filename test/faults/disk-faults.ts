@@ -1,7 +1,17 @@
 // Gives each host a small disk of its own, and has the faults of disks and of power.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { appendFileSync, globSync, mkdirSync, renameSync, rmSync, statfsSync, statSync, truncateSync } from "node:fs";
+import {
+  appendFileSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  statSync,
+  truncateSync,
+} from "node:fs";
 import { join } from "node:path";
 import type { Lab, LabHost } from "../../src/lab/mod.ts";
 import type { Fault, Victim } from "./fault.ts";
@@ -59,12 +69,15 @@ async function cutPower(victim: Victim, harm = (_: Victim) => {}): Promise<() =>
 }
 
 /** Cuts logs and images' archives short, and leaves half a write at the end of the store's journal. */
-function tearFiles({ host: { dataRoot }, random }: Victim): void {
+function tearFiles({ lab, host: { dataRoot }, random }: Victim): void {
+  const others = lab.hosts.filter((other) => other.dataRoot !== dataRoot);
   const files = globSync([`${dataRoot}/containers/*/*.{log,spool}`, `${dataRoot}/containerd/*/blobs/*/*`]);
   for (const file of files) {
     const { size } = statSync(file);
-    // The small files of an image are its documents, without which it cannot run.
-    if (size > 1e6 || !file.includes("/blobs/")) truncateSync(file, Math.max(0, size - random.below(200)));
+    const copies = others.map((other) => file.replace(dataRoot, other.dataRoot));
+    // Only a new build replaces an image's documents, which are its small files, or the last copy of a layer.
+    const isReplaceable = size > 1e6 && copies.some((copy) => existsSync(copy) && statSync(copy).size === size);
+    if (isReplaceable || !file.includes("/blobs/")) truncateSync(file, Math.max(0, size - random.below(200)));
   }
   appendFileSync(`${dataRoot}/weft/weft.db-wal`, random.bytes(1 + random.below(5000)));
 }
