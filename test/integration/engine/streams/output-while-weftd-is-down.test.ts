@@ -41,7 +41,8 @@ async function rootOf(lab: TestLab, name: string): Promise<string> {
 }
 
 async function logOf(lab: TestLab, name: string): Promise<string> {
-  const { stdout } = await lab.docker(1, "logs", name);
+  const { code, stdout, stderr } = await lab.docker(1, "logs", name);
+  assert.equal(code, 0, stderr);
   return sha256(stdout);
 }
 
