@@ -42,6 +42,7 @@ const readElsewhere: Readonly<Record<string, string>> = {
   "spec.restart.window": "manager/orchestrator/restarts.ts",
   specVersion: "manager/orchestrator/slots.ts",
   status: "node/tasks/service-tasks.ts",
+  weftProxyVersion: "manager/orchestrator/dirty.ts",
   weftVolumes: "node/tasks/task-volumes.ts",
 };
 
