@@ -7,7 +7,7 @@ const database = "io.containerd.metadata.v1.bolt/meta.db";
 
 /**
  * Refuses a running containerd with another data root. The records here would not have its containers, which would then
- * be removed as strangers. If another disk was mounted over containerd's files, the path is the same, so the open
+ * be removed as orphans. If another disk was mounted over containerd's files, the path is the same, so the open
  * database is compared too.
  */
 export function refuseOtherRoot(pid: number, configPath: string, root: string): void {
