@@ -34,9 +34,10 @@ test("a pid file whose weftd lives is refused", async (t) => {
 
 test("the pid file of a living dockerd is refused, and stays", async (t) => {
   const file = join(directoryFor(t), "docker.pid");
-  const child = spawn("sleep", ["1000"], { argv0: "/usr/sbin/dockerd" });
+  const child = spawn("sh", ["-c", "echo started; read line"], { argv0: "/usr/sbin/dockerd" });
   t.after(() => child.kill("SIGKILL"));
-  await once(child, "spawn");
+  // The event "spawn" can come before the kernel has set the command line.
+  await once(child.stdout, "data");
   writeFileSync(file, String(child.pid));
   await assert.rejects(claimPidFile(file, "pid file"), {
     code: "conflict",
