@@ -18,13 +18,20 @@ const doctor = (code: string) => ({
 const nodes = (State: string, Reachability: string) => ({
   "/nodes": [{ ID: "n", Spec: { Role: "manager" }, Status: { State }, ManagerStatus: { Reachability } }],
 });
-const services = (RunningTasks: number) => ({
+const services = (RunningTasks: number, Name = "web") => ({
   "/services?status=true": [
-    { Spec: { Name: "web", Mode: { Replicated: {} } }, ServiceStatus: { RunningTasks, DesiredTasks: 2 } },
+    { Spec: { Name, Mode: { Replicated: {} } }, ServiceStatus: { RunningTasks, DesiredTasks: 2 } },
   ],
 });
 const tasks = (State: string) => ({
   [`/tasks?filters=${encodeURIComponent('{"service":["web"]}')}`]: [{ Slot: 1, Status: { State } }],
+});
+const proxies = (...states: readonly string[]) => ({
+  ...services(2, "weft-http"),
+  [`/tasks?filters=${encodeURIComponent('{"service":["weft-http"]}')}`]: states.map((DesiredState) => ({
+    NodeID: "n",
+    DesiredState,
+  })),
 });
 const healthy = {
   "/containers/json": [],
@@ -92,6 +99,7 @@ for (const [after, message] of [
   [nodes("ready", "unknown"), /the manager n is not reachable/],
   [{ "/info": { Swarm: { LocalNodeState: "inactive", NodeID: "" } } }, /its node is missing/],
   [services(1), /the service web lacks tasks/],
+  [proxies("running", "running"), /an HTTP proxy is being replaced/],
 ] as const) {
   test(`an upgrade stops after 90 s of: ${message.source}`, async () => {
     const { installed, error, waitedMs, reported } = await upgrade({}, after);
@@ -101,6 +109,10 @@ for (const [after, message] of [
     assert.ok(waitedMs >= 90_000 && waitedMs < 93_000);
   });
 }
+
+test("a replaced proxy that finishes its requests does not stop an upgrade", async () => {
+  assert.deepEqual((await upgrade({}, proxies("running", "shutdown"))).installed, ["a", "b"]);
+});
 
 test("no upgrade begins while a manager is away", async () => {
   assert.deepEqual((await upgrade(nodes("ready", "unreachable"), {})).installed, []);

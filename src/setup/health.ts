@@ -28,6 +28,8 @@ interface Service {
 interface Task {
   readonly CreatedAt: string;
   readonly Slot?: number;
+  readonly NodeID?: string;
+  readonly DesiredState: string;
   readonly Status: { readonly State: string };
 }
 
@@ -96,7 +98,20 @@ async function findSwarmProblems(nodeId: string, { manager, minTasks = () => 0 }
       .filter(({ Spec, ManagerStatus }) => Spec.Role === "manager" && ManagerStatus?.Reachability !== "reachable")
       .map((node) => `the manager ${nodeName(node)} is not reachable: see docker node ls`),
     ...(await findIncompleteServices(manager, minTasks)),
+    ...(await findProxyReplacements(manager)),
   ];
+}
+
+/** A host whose weftd restarts meanwhile would go on sending visitors to the old proxy. */
+async function findProxyReplacements(manager: Remote): Promise<readonly string[]> {
+  if (!(await readServices(manager)).has(proxyService)) return [];
+  const wanted = (await readTasks(manager, proxyService)).filter((task) => /^(ready|running)$/.test(task.DesiredState));
+  const nodeIds = new Set(wanted.map(({ NodeID }) => NodeID));
+  return wanted.length > nodeIds.size ? [`an HTTP proxy is being replaced: see docker service ps ${proxyService}`] : [];
+}
+
+function readTasks(manager: Remote, service: string): Promise<readonly Task[]> {
+  return manager.call(`/tasks?filters=${encodeURIComponent(JSON.stringify({ service: [service] }))}`);
 }
 
 /** A line for each service that lacks tasks. */
@@ -116,8 +131,7 @@ export async function findIncompleteServices(
 
 /** The slots whose command has succeeded and is not restarted, as with `restart: "no"`. */
 async function countFinished(manager: Remote, service: string): Promise<number> {
-  const filters = encodeURIComponent(JSON.stringify({ service: [service] }));
-  const tasks = await manager.call<readonly Task[]>(`/tasks?filters=${filters}`);
+  const tasks = await readTasks(manager, service);
   const inOrder = tasks.toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
   const newest = new Map(inOrder.flatMap((task) => (task.Slot ? [[task.Slot, task]] : [])));
   return [...newest.values()].filter(({ Status }) => Status.State === "complete").length;

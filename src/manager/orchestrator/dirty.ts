@@ -10,10 +10,15 @@ import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
 import type { ServiceView } from "./model.ts";
 
-/** Whether the task differs from what the service wants now (reference: swarm-control-plane 12.7). */
+/** Whether a task that was created now would be different. */
 export function isDirty(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
+  return differsFromService(view, task) || isOutdatedProxy(view, task);
+}
+
+/** Whether the task differs from what the service wants now (reference: swarm-control-plane 12.7). */
+export function differsFromService(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
   const { service } = view;
-  if (hasRevokedOverwrite(service, task) || isOutdatedProxy(view, task)) return true;
+  if (hasRevokedOverwrite(service, task)) return true;
   if (service.specVersion !== undefined && service.specVersion.index === task.specVersion?.index) return false;
   const keepsAddresses = keepsFixedAddresses(service.spec?.annotations, task.serviceAnnotations, task.slot);
   return !keepsAddresses || !hasSameEndpoint(service, task) || !matchesSpec(view, task);

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { defaultSettings, proxyService } from "../../http-routing/mod.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
-import { NodeDescriptionSchema, NodeStatus_State, PlacementSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { NodeStatus_State, PlacementSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { imageOf, newNode, ServiceWorld } from "./testing.ts";
 import { withImage } from "./testing-specs.ts";
 
@@ -87,35 +86,4 @@ test("a global service is updated node by node", async () => {
   await world.run(6000);
   assert.deepEqual(world.running(id).map(imageOf), ["v2", "v2", "v2", "v2"]);
   assert.equal(Math.min(...min), 3);
-});
-
-test("an upgraded node gets a new HTTP proxy, and the old one serves until that runs", async () => {
-  const world = await ServiceWorld.open({ nodes: 2 });
-  const other = await world.createService("agent", { mode: "global" });
-  const id = await world.createService("proxy", { mode: "global" });
-  const { task } = proxyService(defaultSettings);
-  await world.updateService(id, (spec) => ({ ...spec, task: task && { ...task, placement: undefined } }));
-  await world.run(60_000);
-  const proxiesOn = (node: string) => world.running(id).flatMap((one) => (one.nodeId === node ? one.id : []));
-  const install = (weftProxyVersion: string) =>
-    world.changeNode("n1", (node) => ({ ...node, description: create(NodeDescriptionSchema, { weftProxyVersion }) }));
-  const untouched = [proxiesOn("n2"), new Set(world.tasks(other))];
-  for (const version of ["first", "second"]) {
-    const before = proxiesOn("n1");
-    await install(version);
-    const successor = world.tasks(id).find((one) => one.weftProxyVersion === version);
-    assert.ok(successor);
-    await world.setTask(successor, TaskState.FAILED);
-    await world.settle();
-    assert.deepEqual(proxiesOn("n1"), before);
-    await world.run(60_000);
-    assert.equal(proxiesOn("n1").length, 1);
-    assert.notDeepEqual(proxiesOn("n1"), before);
-  }
-  const current = proxiesOn("n1");
-  await world.restartManager();
-  await install("");
-  await world.run(60_000);
-  assert.deepEqual(proxiesOn("n1"), current, "a node that states no version keeps its proxy");
-  assert.deepEqual([proxiesOn("n2"), new Set(world.tasks(other))], untouched);
 });

@@ -3,12 +3,12 @@ import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Constraint, constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
-import { isOutdatedProxy } from "./dirty.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planPlacements } from "./placements.ts";
+import { planProxyUpgrades } from "./proxy-upgrades.ts";
 import { hasEndedUnasked, mayRestart, planStarts } from "./restarts.ts";
-import { planShutdowns, replacement } from "./shutdowns.ts";
-import { hasEnded, isDown, isOfThisRun, isRunning, type Slot, slotsOf } from "./slots.ts";
+import { planShutdowns } from "./shutdowns.ts";
+import { hasEnded, isDown, isOfThisRun, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 
 /**
@@ -40,7 +40,7 @@ export function planGlobal(view: ServiceView): Plan {
     () => planShutdowns(view, steady),
     () => ({ steps: missing.map((node) => arrival(slots, node)), recheckMs: undefined }),
     () => planPlacements(view, steady),
-    () => ({ steps: steady.flatMap((slot) => upgradeProxy(view, slot)), recheckMs: undefined }),
+    () => planProxyUpgrades(view, steady),
     () => planUpdate(view, steady),
     () => planStarts(view, [...steady, ...paused]),
   );
@@ -94,15 +94,6 @@ function isFit(node: Node, constraints: readonly Constraint[]): boolean {
 function isHeld(view: ServiceView, slot: Slot): boolean {
   const last = slot.tasks.at(-1);
   return slot.live.length > 0 || (last !== undefined && hasEndedUnasked(last) && !mayRestart(view, slot, last));
-}
-
-/** Starts a proxy beside an outdated one, which `planShutdowns` ends once the new one serves. */
-function upgradeProxy(view: ServiceView, slot: Slot): readonly Step[] {
-  const last = slot.tasks.at(-1);
-  if (last === undefined || slot.live.length === 0) return [];
-  const isDue = slot.live.every((task) => isRunning(task) && isOutdatedProxy(view, task));
-  const hasGivenUp = hasEndedUnasked(last) && !mayRestart(view, slot, last);
-  return isDue && !hasGivenUp ? [replacement(slot, TaskState.RUNNING)] : [];
 }
 
 function leave(view: ServiceView, slot: Slot): readonly Step[] {

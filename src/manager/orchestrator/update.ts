@@ -15,7 +15,7 @@ import {
   UpdateStatus_UpdateState,
   UpdateStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
-import { isDirty } from "./dirty.ts";
+import { differsFromService } from "./dirty.ts";
 import { earlier, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { hasEndedItself } from "./restarts.ts";
 import { replacement } from "./shutdowns.ts";
@@ -80,7 +80,7 @@ function isInProgress(state: UpdateStatus_UpdateState | undefined): boolean {
 /** Whether the slot has no correct task, and this update has not tried it yet. */
 function isSlotDirty(view: ServiceView, slot: Slot): boolean {
   const held = slot.live.length > 0 ? slot.live : slot.tasks.slice(-1);
-  return held.every((task) => isDirty(view, task)) && !slot.tasks.some((task) => isOwn(view, task));
+  return held.every((task) => differsFromService(view, task)) && !slot.tasks.some((task) => isOwn(view, task));
 }
 
 /** Whether the task was created since this update or rollback was requested. */
