@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { PolicyNodeStatus } from "../../src/api/mod.ts";
+import { hasNoHaproxy } from "../../src/http-routing/haproxy/testing.ts";
 import { scaledTimeout } from "../support/lab.ts";
 import { type Combination, formatCombination } from "./conditions.ts";
 import { causeEvent, type Deployment, deploy } from "./deployment.ts";
@@ -24,7 +25,8 @@ export async function testCombinations(
   await using _outside = await openOutside(hosts);
   let total = 0;
   for (const [index, combination] of chosen.entries()) {
-    await t.test(formatCombination(combination), async () => {
+    const skip = combination.httpRoute === "on" && hasNoHaproxy;
+    await t.test(formatCombination(combination), { skip }, async () => {
       await using cleanup = new AsyncDisposableStack();
       const deployment = await deploy({ hosts, combination, layout: layoutOf(index, hosts) }, cleanup);
       const { probeCount, mismatches } = await examine(deployment);
