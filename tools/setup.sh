@@ -226,6 +226,9 @@ setup_any_haproxy() {
 setup_package() {
   case " $* " in
     *' --container '* | *' --only'[\ =]npm\ * | *' --only'[\ =]client\ *) setup_node; return ;;
+    *' --update-pins '*)
+      command -v apt-get >/dev/null && ! is_ubuntu ||
+        fail "cannot update the pins without Debian's archive: run this on Debian, or in a Debian container that has this checkout" ;;
   esac
   command -v apt-get >/dev/null ||
     fail "cannot build the servers' packages without Debian's apt-get: run '$0 package --container', which uses a Docker engine"

@@ -154,6 +154,7 @@ test("without apt-get, the client is built with Node, and the servers' packages 
   for (const options of ["--only client", "--container --only amd64"])
     assert.equal(refusal(`${script} ${options}`), "");
   assert.match(refusal(script), /package --container/);
+  assert.match(refusal(`${script} --update-pins`), /run this on Debian/);
 });
 
 test("the first tier needs no virtual machine, one dockerd, an etcd and HAProxy", () => {

@@ -8,7 +8,7 @@ import { pipeline } from "node:stream/promises";
 import { messageOf } from "../../src/base/errors.ts";
 import { home, sourceCommit } from "../../src/base/installation.ts";
 import { sourceDateEpoch } from "./reproducible.ts";
-import { run } from "./run.ts";
+import { run, warn } from "./run.ts";
 
 const image = process.env["WEFT_BUILD_IMAGE"] || "debian:13";
 const script = `mkdir /weft; cd /weft; tar -xo; ./weft package /dist "$@" >&2; tar -c -C /dist .`;
@@ -19,7 +19,12 @@ async function succeeds(child: ChildProcess): Promise<void> {
 }
 
 async function buildInContainer(output: string, options: readonly string[]): Promise<void> {
+  if (process.env["WEFT_DEBIAN_MIRROR"]?.startsWith("file:"))
+    throw new Error("WEFT_DEBIAN_MIRROR names a folder, which the container cannot see: serve it over HTTP");
   await run(home, "docker", "version");
+  // After `weft setup`, the current context is a server.
+  const engine = (await run(home, "docker", "info", "--format={{.Name}}")).trim();
+  warn(`building on the Docker engine of ${engine}; DOCKER_CONTEXT chooses another`);
   const listed = await run(home, "git", "ls-files", "-z", "--cached", "--others", "--exclude-standard");
   const files = listed.split("\0").filter((path) => path !== "" && existsSync(join(home, path)));
   mkdirSync(output, { recursive: true });

@@ -84,7 +84,7 @@ async function addToCheckout(): Promise<void> {
   await addHaproxy(target, { ...options, architecture: architecture.debian, work: work.path }).catch(
     (error: unknown) => {
       if (!isUbuntu()) throw error;
-      warn("found no HAProxy 3.2 for this Ubuntu, so proxies run the host's");
+      warn(`proxies run the host's HAProxy until you delete ${haproxyDirectory}: ${messageOf(error)}`);
     },
   );
   // Another run may have been faster.

@@ -4,11 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { messageOf } from "../../../src/base/errors.ts";
 import { architectures } from "../model.ts";
+import { warn } from "../run.ts";
 import { Archive } from "./archive.ts";
 import { findPin, type Pin, pinsFile, readPins } from "./model.ts";
 import { formatNotices, noticesFile, noticesOf, readNotices } from "./notices.ts";
-import { goPrograms, haproxy } from "./programs.ts";
-import { unpackUpdate } from "./unpack.ts";
+import { goPrograms, haproxy, type Program } from "./programs.ts";
+import { type UnpackOptions, unpackUpdate } from "./unpack.ts";
 
 async function updatePins(): Promise<readonly string[]> {
   using work = mkdtempDisposableSync(join(tmpdir(), "weft-pins-"));
@@ -19,7 +20,7 @@ async function updatePins(): Promise<readonly string[]> {
   const notices = new Map<string, string>();
   for (const program of [...goPrograms, haproxy]) {
     for (const { debian: architecture } of architectures) {
-      const { pin } = await unpackUpdate(program, { archive, pins, architecture, work: work.path });
+      const pin = await nextPin(program, { archive, pins, architecture, work: work.path });
       updated.push(pin);
       const known = new Map([...storedNotices, ...notices]);
       for (const [source, text] of await noticesOf(pin, { archive, known })) notices.set(source, text);
@@ -30,6 +31,24 @@ async function updatePins(): Promise<readonly string[]> {
   return updated.flatMap((pin) => changesOf(pin, findPin(pins, pin.program, pin.architecture)));
 }
 
+/** A program without a fitting version keeps its pin and fails the command. The others still get their fixes. */
+async function nextPin(program: Program, options: UnpackOptions): Promise<Pin> {
+  try {
+    return (await unpackUpdate(program, options)).pin;
+  } catch (error) {
+    const kept = findPin(options.pins, program.name, options.architecture);
+    if (kept === undefined) throw error;
+    reportFailure(`the pin of ${program.name}`, error);
+    return kept;
+  }
+}
+
+function reportFailure(subject: string, error: unknown): void {
+  warn(`cannot update ${subject}: ${messageOf(error).trim()}
+tools/package/pins/programs.ts sets each program's suites and release series.`);
+  process.exitCode = 1;
+}
+
 function changesOf(pin: Pin, before: Pin | undefined): readonly string[] {
   return pin.packages.flatMap(({ name, version, sha256 }) => {
     const old = before?.packages.find((one) => one.name === name);
@@ -38,9 +57,7 @@ function changesOf(pin: Pin, before: Pin | undefined): readonly string[] {
 }
 
 try {
-  process.stdout.write(`${(await updatePins()).join("\n") || "No package has a newer version"}\n`);
+  process.stdout.write(`${(await updatePins()).join("\n") || "No pin has changed"}\n`);
 } catch (error) {
-  process.stderr.write(`weft: cannot update the pins: ${messageOf(error).trim()}
-tools/package/pins/programs.ts sets each program's suites and release series.\n`);
-  process.exitCode = 1;
+  reportFailure("the pins", error);
 }
