@@ -7,7 +7,7 @@ import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import type { Lab } from "../../../src/lab/mod.ts";
 import { weftWith } from "../../support/backup-storage.ts";
-import { weft } from "../../support/http-routing.ts";
+import { labels, weft } from "../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../support/lab.ts";
 import { tunnelsOf, untilPath } from "../../support/underlay.ts";
 
@@ -18,6 +18,7 @@ export const lastReleaseRoot = "7028c83.tar.xz";
 const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
 const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
 const withoutBackups = [...withoutLocks, "f465482.tar.xz", "ea60346.tar.xz", "c437c22.tar.xz"];
+const withoutSchedules = [...withoutBackups, "01192f1.tar.xz", "7028c83.tar.xz"];
 
 export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
@@ -94,6 +95,18 @@ export function testDataRoot(root: string): void {
             assert.match(stdout, /^Repository: rest:http:\/\/127\.0\.0\.1:8000\/shop$/m);
             assert.match(stdout, /^rows +host1 .* ago/m);
             assert.match(await weft(lab, 1, "notify", "ls"), /^ops /m);
+          });
+        }
+
+        if (!withoutSchedules.includes(root)) {
+          await t.test("a schedule, the routes of a lock, and a umask", async () => {
+            assert.match(await weft(lab, 1, "schedules"), /^report .*-02-29/m);
+            const route = ["--network=cloth", ...labels("hosts=admin.example", "port=80")];
+            const opened = await lab.docker(1, "service", "create", "-d", "--no-resolve-image", ...route, "toolbox");
+            assert.match(opened.output, /weft policy unlock admin/);
+            const url = "http://localhost/v1.56/containers/never/json";
+            const { stdout } = await command(["curl", "-s", "--unix-socket", lab.host(1).socket, url]);
+            assert.equal(JSON.parse(stdout).HostConfig.Umask, 0o077);
           });
         }
 
