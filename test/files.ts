@@ -134,6 +134,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/setup-formats": ["setup"],
   "installed/setup-public-hosts": ["setup"],
   "installed/setup-upgrade": ["setup"],
+  "installed/upgrade-shop": ["setup", "deploy", "http-routing"],
   "installed/swarm": ["daemon"],
   "installed/take-over": ["take-over"],
   "installed/bundled-haproxy": ["http-routing/haproxy"],

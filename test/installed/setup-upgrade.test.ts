@@ -7,7 +7,7 @@ import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { postgresArchive } from "../support/postgres-image.ts";
 import { underLoad } from "../support/requests.ts";
 import { compose, postgresChanges, shopFiles } from "../support/shop-project.ts";
-import { bootLaptop, bootServer, daemonsOf, installClient, listNodes } from "./ssh-hosts.ts";
+import { bootLaptop, bootServer, daemonsOf, formManagers, installClient, listNodes } from "./ssh-hosts.ts";
 import { importToolbox, install, releasedPackage } from "./weft-package.ts";
 
 test("weft setup with newer packages", async (t) => {
@@ -17,14 +17,12 @@ test("weft setup with newer packages", async (t) => {
     await bootServer(group, { name: "b", suite: "bookworm", packages: "haproxy" }),
     await bootServer(group, { name: "c", suite: "bookworm", packages: "haproxy" }),
   ] as const;
-  const [a, ...others] = servers;
+  const [a] = servers;
   const laptop = await bootLaptop(group, servers);
   await installClient(laptop);
   const released = await releasedPackage("ea60346b");
   for (const host of servers) await install(host, released);
-  await a.ok(`docker swarm init --advertise-addr ${a.address}`);
-  const token = await a.ok("docker swarm join-token -q manager");
-  for (const host of others) await host.ok(`docker swarm join --token ${token} ${a.address}:2377`);
+  await formManagers(servers);
   await importToolbox(a);
   const changes = postgresChanges.map((word) => `'${word}'`).join(" ");
   await a.ok(`docker import ${changes} ${a.copyIn(await postgresArchive())} postgres`);

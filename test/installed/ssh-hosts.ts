@@ -1,8 +1,10 @@
 // Servers as a provider delivers them, and a laptop that logs in to them with OpenSSH.
 import { appendFileSync, copyFileSync, readFileSync } from "node:fs";
+import { shell } from "../../src/base/foreign-text.ts";
 import { startTestAuthority } from "../../src/http-routing/orders/testing.ts";
 import { namespacePath } from "../../src/lab/model.ts";
 import { buildClient } from "../../tools/package/client/build.ts";
+import { loadBaseImages } from "../shop/checkout.ts";
 import type { BootedHost, BootedHosts, Suite } from "../support/booted-host.ts";
 import { command } from "../support/lab.ts";
 import { copyPackages, currentFolder, currentPackage, runWithNpm } from "./weft-package.ts";
@@ -79,6 +81,18 @@ export async function installClient(laptop: BootedHost, command = "npm install -
   const settings = [`npm_config_prefix=${laptop.path("/usr/local")}`, "npm_config_offline=true"];
   const onLaptop = command.replace("~/.local", laptop.path("/usr/local"));
   await runWithNpm(...settings, "sh", "-ec", `cd "$0"; ${onLaptop}`, laptop.path("/root"));
+}
+
+/** Forms a swarm with the docker command alone, which works with every release. */
+export async function formManagers([first, ...others]: readonly [BootedHost, ...BootedHost[]]): Promise<void> {
+  await first.ok(`docker swarm init --advertise-addr ${first.address}`);
+  const token = await first.ok("docker swarm join-token -q manager");
+  for (const host of others) await host.ok(`docker swarm join --token ${token} ${first.address}:2377`);
+}
+
+export function loadShopImages(host: BootedHost): Promise<void> {
+  const quote = (word: string) => (word.endsWith(".tar") ? host.copyIn(word) : shell`${word}`);
+  return loadBaseImages((...words) => host.ok(`docker ${words.map(quote).join(" ")}`));
 }
 
 /** Prints each node's name, state and manager status, with "Reachable" for the leader too. */

@@ -4,15 +4,14 @@ import assert from "node:assert/strict";
 import { appendFileSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { parse } from "yaml";
-import { shell } from "../../src/base/foreign-text.ts";
 import { home } from "../../src/base/installation.ts";
 import { namespacePath } from "../../src/lab/model.ts";
-import { checkOut, loadBaseImages } from "../shop/checkout.ts";
+import { checkOut } from "../shop/checkout.ts";
 import { openStorage, withoutS3 } from "../support/backup-storage.ts";
 import { BootedHosts } from "../support/booted-host.ts";
 import { followTutorial, readTutorial } from "../support/tutorial.ts";
 import { codeBlocksOf } from "./manual.ts";
-import { bootLaptop, bootServer, gatewayAddress, installClient, startAuthority } from "./ssh-hosts.ts";
+import { bootLaptop, bootServer, gatewayAddress, installClient, loadShopImages, startAuthority } from "./ssh-hosts.ts";
 
 const page = "docs/tutorial-shop.md";
 
@@ -48,8 +47,6 @@ test("a new user follows the tutorial of the shop", { skip: withoutS3 }, async (
     "AWS_ACCESS_KEY_ID=YOUR_KEY AWS_SECRET_ACCESS_KEY=YOUR_SECRET": storage.variables.join(" "),
     "s3:https://s3.example.com/backups/shop": storage.location,
   });
-  const dockerOnManager = (...words: readonly string[]) =>
-    a.ok(`docker ${words.map((word) => (word.endsWith(".tar") ? a.copyIn(word) : shell`${word}`)).join(" ")}`);
   const deleteServer = async () => {
     await c.destroy();
     await laptop.ok(`sed -i '/^${c.address} shop/d' /etc/hosts`);
@@ -60,7 +57,7 @@ test("a new user follows the tutorial of the shop", { skip: withoutS3 }, async (
     stateFile: "/root/.shell",
     mayRepeat: /^(curl https|docker node ls)/,
     after: new Map([
-      ["Set up the servers", () => loadBaseImages(dockerOnManager)],
+      ["Set up the servers", () => loadShopImages(a)],
       ["Lose a server", deleteServer],
     ]),
   });
