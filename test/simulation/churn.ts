@@ -45,6 +45,12 @@ export class Churn {
     assert.deepEqual(this.#services.differences(), []);
   }
 
+  /** Gives one service three tasks, because the users may have left none. */
+  async ensureService(): Promise<void> {
+    const manager = this.#world.manager.manager ?? assert.fail("the manager is down");
+    await this.#world.finish(this.#services.change(manager, 0, { replicas: 3 }));
+  }
+
   #boot(host: SimulatedHost): void {
     const boot = async () => {
       await host.start();

@@ -39,6 +39,7 @@ scenario(
     const churn = new Churn(world, "rough", { hasOutages: true });
     await churn.play(40);
     await churn.end();
+    await churn.ensureService();
     for (const fault of ["switch away", "VPN restarted", "host paused"]) {
       await world.agree(180_000);
       churn.accidents?.happen(fault);
