@@ -180,7 +180,9 @@ export function command(
     child.stdout?.setEncoding("utf8").on("data", (chunk: string) => (stdout += chunk));
     child.stderr?.setEncoding("utf8").on("data", (chunk: string) => (stderr += chunk));
     child.on("error", reject);
-    child.on("close", (code) => {
+    child.on("close", (status) => {
+      // The docker command exits with 0 when the timeout's signal interrupts it.
+      const code = child.killed ? null : status;
       seen.push(`${words.join(" ").slice(0, 300)}\n    ended with ${code}: ${(stdout + stderr).trim().slice(-600)}`);
       seen.splice(0, seen.length - 3);
       resolve({ code: code ?? 255, stdout, stderr, output: stdout + stderr });
