@@ -3,6 +3,7 @@ import { mkdtempDisposable } from "node:fs/promises";
 import { cacheDirectory } from "../../../src/base/installation.ts";
 import { startTestAuthority } from "../../../src/http-routing/orders/testing.ts";
 import { gatewayOf } from "../../../src/lab/subnets.ts";
+import { loadToolbox } from "../../../src/lab/toolbox.ts";
 import { lan } from "../../support/edge.ts";
 import { command, eventually } from "../../support/lab.ts";
 import { openWebhookReceiver } from "../../support/webhook-receiver.ts";
@@ -41,8 +42,9 @@ export const step: Step = {
     await shop.weft("http", "enable", "--ca", "none");
     await shop.lab.ok(shop.manager, "secret", "rm", await certificates());
     await enterBy(shop, "http");
-    // A lab cannot pull the base image of the next build.
+    // A lab cannot pull the images that later steps need.
     await shop.lab.ok(shop.manager, "import", `${cacheDirectory}/tools/shop/python.tar`, "debian:12-slim");
+    await loadToolbox(shop.lab.hosts, () => {});
   },
 };
 
