@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { test } from "node:test";
 import dnsPacket from "dns-packet";
 import { type Clock, systemClock } from "../../base/clock.ts";
@@ -156,4 +157,19 @@ test("an upstream that was silent for another container is awaited only for name
     await world([silent(0), says("10.0.0.2")], fastClock, shared).ask();
     assert.deepEqual(await world([says("10.0.0.1", 5000), second], fastClock, shared).ask(), { code: 0, last });
   }
+});
+
+test("the query to a silent upstream outlasts the answer, but not the forwarder", async () => {
+  const signals: AbortSignal[] = [];
+  const forwarder = new Forwarder(fastClock, async (_query, upstream, _transport, signal) => {
+    if (upstream !== upstreams[0]) return says("10.0.0.2").answer;
+    signals.push(signal);
+    if (signals.length > 1) await once(signal, "abort");
+    return undefined;
+  });
+  await forwarder.forward(query, upstreams, "udp", never);
+  await forwarder.forward(query, upstreams, "udp", never);
+  assert.equal(signals[1]?.aborted, false);
+  forwarder[Symbol.dispose]();
+  assert.equal(signals[1]?.aborted, true);
 });

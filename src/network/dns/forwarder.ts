@@ -24,13 +24,14 @@ const graceMs = 50;
  * together with the next one until it answers again, so nobody waits for it twice. If it was silent only for another
  * container, which may have asked for a name that takes long, it is still awaited for names that the next one lacks.
  */
-export class Forwarder {
+export class Forwarder implements Disposable {
   readonly #exchange: Exchange;
   readonly #clock: Clock;
   /** Upstreams that left the last query without an answer, and whether one is under way that may take its full time. */
   readonly #silent = new Map<string, { isProbed: boolean }>();
   readonly #silentOnHost: Set<string>;
   readonly #queue: (() => void)[] = [];
+  readonly #closing = new AbortController();
   #running = 0;
   #isAdmitting = false;
 
@@ -56,6 +57,11 @@ export class Forwarder {
       this.#running -= 1;
       this.#admitSoon();
     }
+  }
+
+  /** Ends the queries to silent upstreams, which continue after their client has its answer. */
+  [Symbol.dispose](): void {
+    this.#closing.abort();
   }
 
   /**
@@ -114,7 +120,8 @@ export class Forwarder {
     // One query continues to the end, so that a slow server is noticed again.
     const isProbe = silence?.isProbed !== true;
     if (silence !== undefined) silence.isProbed = true;
-    const own = this.#queryOne(question, upstream, isProbe ? question.signal : racing).finally(() => {
+    const ownSignal = isProbe ? AbortSignal.any([question.signal, this.#closing.signal]) : racing;
+    const own = this.#queryOne(question, upstream, ownSignal).finally(() => {
       if (isProbe && silence !== undefined) silence.isProbed = false;
     });
     const next = this.#queryFrom(question, index + 1, racing);

@@ -156,6 +156,7 @@ class Resolver implements DnsServer {
     if (this.#isStopped) return;
     this.#isStopped = true;
     for (const query of this.#forwarded) query.abort();
+    this.#forwarder[Symbol.dispose]();
     this.#clients[Symbol.dispose]();
     this.#udp?.[Symbol.dispose]();
     if (this.#tcp.listening) await new Promise((resolve) => this.#tcp.close(resolve));
