@@ -152,9 +152,12 @@ find_node() {
   return 1
 }
 
+can_install() {
+  command -v apt-get >/dev/null && [ "$(id -u)" = 0 ]
+}
+
 setup_npm() {
-  command -v apt-get >/dev/null && [ "$(id -u)" = 0 ] ||
-    fail "npm is needed: install it, or run this again as root on a system with apt-get, which installs it"
+  can_install || fail "npm is needed: install it, or run this again as root on a system with apt-get, which installs it"
   need_packages npm
 }
 
@@ -220,6 +223,15 @@ setup_haproxy() {
 setup_any_haproxy() {
   setup_haproxy
   [ -x "$home/.weft/tools/haproxy/bin/haproxy" ] || need_packages haproxy
+}
+
+# setup_command COMMAND: installs what a host needs. Where that is not possible, the commands of the client still run.
+setup_command() {
+  case $1 in
+    up | down | restart | status | take-over | demo | lab) ;;
+    *) can_install || { setup_node; return; } ;;
+  esac
+  setup_root "$1"; setup_system; setup_engine; setup_docker_cli; setup_node
 }
 
 # Installs what 'weft package' needs with these options.

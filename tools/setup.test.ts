@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { commands, whyUnavailable } from "../src/cli/commands.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 const world = mkdtempSync(join(tmpdir(), "setup-"));
@@ -155,6 +156,16 @@ test("without apt-get, the client is built with Node, and the servers' packages 
     assert.equal(refusal(`${script} ${options}`), "");
   assert.match(refusal(script), /package --container/);
   assert.match(refusal(`${script} --update-pins`), /run this on Debian/);
+});
+
+test("without root or apt-get, a checkout runs exactly the commands that the client has", () => {
+  for (const command of commands.filter((one) => whyUnavailable(one, "package") === undefined)) {
+    const isInClient = whyUnavailable(command, "client") === undefined;
+    for (const computer of ["id() { echo 1000; }", "id() { echo 0; }; PATH=/nowhere"]) {
+      const message = refusal(`${computer}; setup_node() { :; }; setup_command ${command.name}`);
+      assert.match(message, isInClient ? /^$/ : /must run as root|has no apt-get/, command.name);
+    }
+  }
 });
 
 test("the first tier needs no virtual machine, one dockerd, an etcd and HAProxy", () => {
