@@ -75,7 +75,7 @@ fetch() {
 choose_package() {
   fetch SHA256SUMS
   line=$(grep -aE "^[0-9a-f]{64}  $pattern\$" "$work/SHA256SUMS" | sort -V -k 2 | tail -n 1)
-  [ -n "$line" ] || fail "SHA256SUMS in $source lists no $format for $architecture: build it with 'weft package'"
+  [ -n "$line" ] || fail "the packages' SHA256SUMS lists no $format for $architecture: build it with 'weft package'"
   name=${line##* }
 }
 
