@@ -105,6 +105,7 @@ export const causes = {
   WEFT643: "backups are held",
   WEFT644: "a volume will soon be too large to be backed up",
   WEFT645: "an HTTP route's requests fail",
+  WEFT646: "an HTTP proxy waits to be replaced after an upgrade",
   WEFT650: "a job of the leading manager fails",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts have no path to each other",

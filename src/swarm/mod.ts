@@ -28,6 +28,7 @@ export {
   restoreProxies,
 } from "./http-proxies/enable.ts";
 export { ordersSwarm } from "./http-proxies/orders.ts";
+export { isOutdatedProxy } from "./http-proxies/outdated.ts";
 export {
   type PendingChange,
   pendingChanges,

@@ -61,10 +61,16 @@ test("an upgrade replaces a proxy of release 0.2.0 by one that needs no Perl", a
   await serves("one.example");
   const before = await proxy();
 
+  await host.ok("docker node update --availability pause one");
   await install(host, current, "--no-install-recommends");
+  await host.until("weft doctor || true", /WEFT646/);
+  assert.equal(await proxy(), before);
+  const [advice] = /docker node update .*/.exec(await host.ok("weft doctor || true")) ?? assert.fail("no advice");
+  await host.ok(advice);
   await host.ok("docker service update -q --label-add com.docker.lb.hosts=two.example site");
   await serves("two.example");
   await host.until(`docker ps -q --filter id=${before.trim()} | wc -l`, "0");
+  assert.doesNotMatch(await host.ok("weft doctor || true"), /WEFT646/);
 
   await host.ok("rm /usr/bin/perl*; docker service update -q --force weft-http");
   await serves("two.example");

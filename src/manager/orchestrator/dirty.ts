@@ -1,5 +1,5 @@
 import { create, equals } from "@bufbuild/protobuf";
-import { isProxyTask } from "../../http-routing/mod.ts";
+import { isOutdatedProxy } from "../../swarm/http-proxies/outdated.ts";
 import { keepsFixedAddresses } from "../../swarm/state/fixed-addresses.ts";
 import { overwritingImagesOf } from "../../swarm/state/overwrite-permission.ts";
 import { withSortedLists } from "../../swarm/state/sorted-spec.ts";
@@ -12,7 +12,7 @@ import type { ServiceView } from "./model.ts";
 
 /** Whether a task that was created now would be different. */
 export function isDirty(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
-  return differsFromService(view, task) || isOutdatedProxy(view, task);
+  return differsFromService(view, task) || isOutdatedProxy(view.service, view.node(task.nodeId), task);
 }
 
 /** Whether the task differs from what the service wants now (reference: swarm-control-plane 12.7). */
@@ -22,13 +22,6 @@ export function differsFromService(view: Pick<ServiceView, "service" | "node">, 
   if (service.specVersion !== undefined && service.specVersion.index === task.specVersion?.index) return false;
   const keepsAddresses = keepsFixedAddresses(service.spec?.annotations, task.serviceAnnotations, task.slot);
   return !keepsAddresses || !hasSameEndpoint(service, task) || !matchesSpec(view, task);
-}
-
-/** Whether the task is an HTTP proxy from before an upgrade of its node. Releases up to 0.4.0 state no version. */
-export function isOutdatedProxy(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
-  if (view.service.spec?.mode.case !== "global") return false;
-  const version = view.node(task.nodeId)?.description?.weftProxyVersion ?? "";
-  return version !== "" && version !== task.weftProxyVersion && isProxyTask(task);
 }
 
 /** A task keeps the labels with which it was made, and changes its volumes when it starts. */

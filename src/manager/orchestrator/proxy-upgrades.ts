@@ -1,6 +1,7 @@
+import { isOutdatedProxy } from "../../swarm/http-proxies/outdated.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import { differsFromService, isOutdatedProxy } from "./dirty.ts";
+import { differsFromService } from "./dirty.ts";
 import { nothing, type Plan, type ServiceView } from "./model.ts";
 import { hasEndedUnasked, mayRestart } from "./restarts.ts";
 import { replacement } from "./shutdowns.ts";
@@ -19,7 +20,7 @@ function isDue(view: ServiceView, slot: Slot): boolean {
   if (last === undefined || slot.live.length === 0) return false;
   // A task with an older spec is left to the update, which may be paused because the new spec fails.
   const needsUpgrade = (task: Task) =>
-    isRunning(task) && isOutdatedProxy(view, task) && !differsFromService(view, task);
+    isRunning(task) && isOutdatedProxy(view.service, view.node(task.nodeId), task) && !differsFromService(view, task);
   return slot.live.every(needsUpgrade) && (!hasEndedUnasked(last) || mayRestart(view, slot, last));
 }
 
