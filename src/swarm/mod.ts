@@ -39,6 +39,7 @@ export {
 export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts";
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
+export type * from "./node-streams.ts";
 export { type Inventory, readInventory } from "./read-inventory.ts";
 export { deployLockKind } from "./records/deploy-locks.ts";
 export { httpKinds } from "./records/http.ts";
@@ -107,5 +108,6 @@ export { maxIntervalMs, minIntervalMs } from "./volumes/backup-labels.ts";
 export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";
 export type { DataLocation } from "./volumes/inventory.ts";
 export { volumesLeftBehind } from "./volumes/left-behind.ts";
+export type * from "./volumes/model.ts";
 export { containerOf, hasUnprotectedVolumes, keepsVolumes, serviceVolumeWarnings } from "./volumes/mounts.ts";
 export { outdatedJobsOf } from "./volumes/outdated-jobs.ts";

@@ -7,10 +7,20 @@ import type { Cluster, Config, Node, Secret as SecretObject, Service, Task } fro
 import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 import type { NodeClient } from "./calls/channel.ts";
 import type { LeaderJobs } from "./leader-jobs.ts";
+import type { NodeStreams } from "./node-streams.ts";
 import type { Resource, ResourceKind } from "./resources/kind.ts";
 import type { NodeResources } from "./resources/table.ts";
-import type { BackupOverview, BackupStatus } from "./volumes/backups.ts";
+import type { BackupOverview } from "./volumes/backups.ts";
 import type { DataLocation } from "./volumes/inventory.ts";
+import type {
+  DrainStatus,
+  RestoredVolumes,
+  RestorePlan,
+  RestoreRequest,
+  VolumeMoveStatus,
+  VolumeRebinding,
+  VolumeStatus,
+} from "./volumes/model.ts";
 
 /**
  * This node's part in a swarm, for the API. Objects are swarmkit's messages, as stored and sent; `api/` converts them
@@ -213,16 +223,6 @@ export interface PolicyUpdate {
   readonly remove: readonly string[];
 }
 
-/** The streams that all nodes send to the leader while somebody wants them. */
-export interface NodeStreams {
-  /**
-   * Log lines of services or tasks from every node that answers. Missing lines are mentioned in a line of their own.
-   */
-  serviceLogs(selector: LogSelector, options: ServiceLogOptions, signal: AbortSignal): AsyncIterable<ServiceLogLine>;
-  /** The traffic of the containers on every Weft node. Each node reports it every two seconds. */
-  traffic(signal: AbortSignal): AsyncIterable<NodeTraffic>;
-}
-
 /** All that a manager's users can do with services, in swarmkit's messages. */
 export interface ServiceControl extends ServiceRecords, ServiceChanges, NodeStreams {}
 
@@ -271,89 +271,6 @@ export interface RebalanceMove {
   readonly why: string;
 }
 
-/** A local volume of a service. Nodes are given by their host names. */
-export interface VolumeStatus {
-  readonly name: string;
-  readonly service: string;
-  /** The node with the service's data; null if the next task chooses it. */
-  readonly node: string | null;
-  readonly nodeId: string | null;
-  readonly move: VolumeMoveStatus | null;
-  /** Null unless the swarm has backups and a service keeps this copy. */
-  readonly backup: BackupStatus | null;
-  /** Set if it was kept, and all its services are removed. */
-  readonly isOrphaned?: true;
-  readonly taskNode: string | null;
-  /** The other nodes that have a volume of this name. */
-  readonly otherCopies: readonly string[];
-  /** Those of them on which the service has run while it was displaced. */
-  readonly divergedCopies: readonly string[];
-  /** The copies that moves have left behind. */
-  readonly leftoverCopies: readonly LeftoverCopy[];
-  /** Earlier generations, which may have writes that the current copy lacks. */
-  readonly supersededCopies: readonly { readonly node: string; readonly name: string }[];
-  /**
-   * The task is `waiting` for its data, `pending` for any other reason, or `displaced` to another node.
-   */
-  readonly state: "in use" | "unused" | "waiting" | "pending" | "displaced";
-  /** The task's message in one of these three states. */
-  readonly reason: string;
-}
-
-/** api/contract/volumes.ts explains the fields. */
-export interface VolumeMoveStatus {
-  readonly volumes: readonly string[];
-  readonly from: string;
-  readonly to: string | null;
-  readonly phase: "copying" | "stopped" | "moved" | "failed";
-  readonly isDrain: boolean;
-  readonly error: string;
-  readonly oldCopies: readonly string[];
-}
-
-/** A user's choice of the copy that has the data. */
-export interface VolumeRebinding {
-  readonly name: string;
-  /** Empty for all services that use the volume. */
-  readonly service: string;
-  /** Empty to give up all copies, so that the next task gets an empty volume. */
-  readonly nodeId: string;
-}
-
-export interface RestoreRequest {
-  readonly names: readonly string[];
-  /** Chooses the copy if services have several; otherwise empty. */
-  readonly service: string;
-  /** Empty for the node that has the volumes, or for any that fits if that one is lost. */
-  readonly nodeId: string;
-}
-
-export interface RestorePlan {
-  /** The node that has or had the volumes; empty if none does. */
-  readonly sourceId: string;
-  readonly nodeId: string;
-  readonly node: string;
-  /** Those that were named, and those that must leave a lost node with them. */
-  readonly volumes: readonly {
-    readonly name: string;
-    /** The names of the services that get it. */
-    readonly services: readonly string[];
-    /** The identities of other services' volumes of this name. */
-    readonly foreignIds: readonly string[];
-  }[];
-}
-
-/** The volumes of a plan, after its node has restored each under another name. */
-export interface RestoredVolumes extends Pick<RestorePlan, "sourceId" | "nodeId"> {
-  readonly volumes: readonly {
-    readonly name: string;
-    readonly restoredAs: string;
-    /** When the snapshot was made, or the copy superseded. Managers of 0.4.0 do not send it. */
-    readonly savedAtMs?: number | undefined;
-    readonly services: readonly string[];
-  }[];
-}
-
 export interface SwarmChange {
   readonly kind: "node" | "service" | "network" | "secret" | "config" | "task" | "volume";
   readonly action: "create" | "update" | "remove" | "displace" | "return";
@@ -364,68 +281,6 @@ export interface SwarmChange {
    * `state.new`, …
    */
   readonly attributes: Readonly<Record<string, string>>;
-}
-
-export interface LogSelector {
-  readonly serviceIds: readonly string[];
-  readonly taskIds: readonly string[];
-}
-
-export interface ServiceLogOptions {
-  readonly stdout: boolean;
-  readonly stderr: boolean;
-  readonly follow: boolean;
-  /** How many of the last lines of each task; undefined for all. */
-  readonly tail: number | undefined;
-  /** The earliest time, as RFC 3339 in UTC with nanoseconds. */
-  readonly since: string | undefined;
-}
-
-export interface ServiceLogLine {
-  readonly serviceId: string;
-  readonly nodeId: string;
-  readonly taskId: string;
-  readonly stream: "stdout" | "stderr";
-  /** The time as RFC 3339 with nanoseconds. */
-  readonly time: string;
-  /** The bytes of the line as they were written, including a final newline. */
-  readonly data: Uint8Array;
-  readonly attributes: Readonly<Record<string, string>>;
-}
-
-export interface NodeTraffic {
-  readonly nodeId: string;
-  /** The rates, without owners that have no traffic. */
-  readonly rows: readonly TrafficRow[];
-}
-
-/**
- * The rates at which the tasks of a service, or a plain container, exchange data with a network, in bytes per second.
- */
-export interface TrafficRow {
-  /** The id of the service or of the plain container. */
-  readonly owner: string;
-  readonly network: string;
-  readonly received: number;
-  readonly sent: number;
-  readonly talks?: readonly TrafficFlow[];
-}
-
-/** The TCP traffic between an owner's containers and one address. */
-export interface TrafficFlow {
-  /** The address as the containers see it. For a service it is often its virtual IP. */
-  readonly peer: string;
-  /** The port of the side that serves. */
-  readonly port: number;
-  /** Whether the owner is the side that serves. */
-  readonly isServed: boolean;
-  /** The numbers of connections that are open, that ended within the last minute, and that get no response. */
-  readonly open: number;
-  readonly ended: number;
-  readonly silent: number;
-  /** The rates of open connections, in bytes per second. */
-  readonly received: number;
-  readonly sent: number;
 }
 
 export interface JoinTokens {
@@ -483,22 +338,6 @@ export interface JoinRequest {
 }
 
 export type { IpAddress };
-
-export interface LeftoverCopy {
-  readonly name: string;
-  readonly node: string;
-  readonly nodeId: string;
-  /** The move lost its source before this copy was complete. */
-  readonly isPartial: boolean;
-  /** It is from a backup, and its restore is still running or was interrupted. */
-  readonly isRestored: boolean;
-}
-
-export interface DrainStatus {
-  readonly state: "draining" | "drained" | "failed";
-  /** A line for each group of volumes and each service that the node still has. */
-  readonly remaining: readonly string[];
-}
 
 /** Changes that are made in the order of these fields. */
 export interface ServicePlan {

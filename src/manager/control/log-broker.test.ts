@@ -6,8 +6,8 @@ import { systemClock } from "../../base/clock.ts";
 import { seededRandom } from "../../base/random.ts";
 import { aesSeal, MemoryStore } from "../../store/mod.ts";
 import { encodeTrafficLine, trafficId } from "../../swarm/calls/legacy-traffic.ts";
+import type { ServiceLogLine, ServiceLogOptions } from "../../swarm/node-streams.ts";
 import { ObjectStore } from "../../swarm/state/objects.ts";
-import type { ServiceLogLine, ServiceLogOptions } from "../../swarm/swarm.ts";
 import {
   LogStream,
   type PublishLogsMessage,

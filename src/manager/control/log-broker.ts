@@ -5,8 +5,8 @@ import { AsyncQueue } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
+import type { LogSelector, ServiceLogLine, ServiceLogOptions } from "../../swarm/node-streams.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type { LogSelector, ServiceLogLine, ServiceLogOptions } from "../../swarm/swarm.ts";
 import type { TrafficReport } from "../../wire/gen/node_traffic_pb.ts";
 import {
   LogSelectorSchema,

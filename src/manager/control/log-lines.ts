@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { type Timestamp, TimestampSchema } from "@bufbuild/protobuf/wkt";
 import { formatNanoTime, nanoTimeOf } from "../../base/go-time.ts";
-import type { ServiceLogLine, ServiceLogOptions } from "../../swarm/swarm.ts";
+import type { ServiceLogLine, ServiceLogOptions } from "../../swarm/node-streams.ts";
 import {
   type LogMessage,
   LogStream,

@@ -3,9 +3,9 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
+import type { ServiceLogLine } from "../../swarm/node-streams.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
-import type { ServiceLogLine } from "../../swarm/swarm.ts";
 import {
   type LogMessage,
   type SubscriptionMessage,

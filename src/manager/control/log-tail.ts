@@ -1,4 +1,4 @@
-import type { ServiceLogLine } from "../../swarm/swarm.ts";
+import type { ServiceLogLine } from "../../swarm/node-streams.ts";
 
 /** The last lines of several tasks together. Nodes only know the last lines of each task. */
 export class LogTail {

@@ -6,20 +6,12 @@ import type { Random } from "../../base/random.ts";
 import type { Secret as SecretValue } from "../../base/secret.ts";
 import { generateName } from "../../engine/mod.ts";
 import type { NodeNetworks } from "../../network/mod.ts";
+import type { NodeStreams, NodeTraffic, ServiceLogLine } from "../../swarm/node-streams.ts";
 import { translatingRpc } from "../../swarm/rpc-errors.ts";
 import { checkVersion, type Draft, type ObjectStore } from "../../swarm/state/objects.ts";
 import { parseRegistry } from "../../swarm/state/registries.ts";
-import type {
-  NodeStreams,
-  NodeTraffic,
-  PolicyUpdate,
-  RebalanceReport,
-  RestoredVolumes,
-  ServiceChanges,
-  ServiceLogLine,
-  VersionReport,
-  VolumeRebinding,
-} from "../../swarm/swarm.ts";
+import type { PolicyUpdate, RebalanceReport, ServiceChanges, VersionReport } from "../../swarm/swarm.ts";
+import type { RestoredVolumes, VolumeRebinding } from "../../swarm/volumes/model.ts";
 import type { Config, Secret, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ConfigSpec, SecretSpec, ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema } from "../../wire/gen/swarm_types_pb.ts";

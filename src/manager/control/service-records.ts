@@ -3,19 +3,17 @@ import { Secret as SecretValue } from "../../base/secret.ts";
 import type { Resource, ResourceKind } from "../../swarm/resources/kind.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
+import type { RegistryLogin, ServicePlan, ServiceRecords } from "../../swarm/swarm.ts";
+import { type BackupOverview, backupOverviewOf } from "../../swarm/volumes/backups.ts";
+import { type DataLocation, dataLocationsOf } from "../../swarm/volumes/inventory.ts";
 import type {
   DrainStatus,
-  RegistryLogin,
   RestoredVolumes,
   RestorePlan,
   RestoreRequest,
-  ServicePlan,
-  ServiceRecords,
   VolumeMoveStatus,
   VolumeStatus,
-} from "../../swarm/swarm.ts";
-import { type BackupOverview, backupOverviewOf } from "../../swarm/volumes/backups.ts";
-import { type DataLocation, dataLocationsOf } from "../../swarm/volumes/inventory.ts";
+} from "../../swarm/volumes/model.ts";
 import { findMove } from "../../swarm/volumes/move-status.ts";
 import { volumeStatusesOf, withVolumeWarnings } from "../../swarm/volumes/status.ts";
 import type { Config, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";

@@ -2,7 +2,7 @@ import { addAbortListener } from "node:events";
 import { AsyncQueue } from "../../base/async.ts";
 import { nodeClient } from "../../swarm/calls/channel.ts";
 import { decodeTrafficRows } from "../../swarm/calls/traffic.ts";
-import type { NodeTraffic } from "../../swarm/swarm.ts";
+import type { NodeTraffic } from "../../swarm/node-streams.ts";
 import { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
 import type { NodeChannels } from "./node-channels.ts";
 

@@ -1,13 +1,7 @@
 import { decodeTrafficRows } from "../../swarm/calls/traffic.ts";
+import type { NodeStreams, NodeTraffic, ServiceLogLine } from "../../swarm/node-streams.ts";
 import type { ObjectStore } from "../../swarm/state/objects.ts";
-import type {
-  NodeStreams,
-  NodeTraffic,
-  RebalanceReport,
-  ServiceChanges,
-  ServiceControl,
-  ServiceLogLine,
-} from "../../swarm/swarm.ts";
+import type { RebalanceReport, ServiceChanges, ServiceControl } from "../../swarm/swarm.ts";
 import type { RebalanceReport as RebalanceMessage } from "../../wire/gen/leader_pb.ts";
 import { CopiedRecords } from "../control/service-records.ts";
 import type { LeaderClient } from "./leader-client.ts";

@@ -5,7 +5,6 @@ import { shell } from "../../base/foreign-text.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { effectiveNameOf } from "../../swarm/state/one-off.ts";
-import type { VolumeRebinding } from "../../swarm/swarm.ts";
 import {
   bindingOf,
   bindingsAt,
@@ -17,6 +16,7 @@ import {
   volumeRecordOf,
   volumeUsesOf,
 } from "../../swarm/volumes/locations.ts";
+import type { VolumeRebinding } from "../../swarm/volumes/model.ts";
 import { isUndecided, movesOf, nodeToCleanUp } from "../../swarm/volumes/moves.ts";
 import { isCurrent } from "../../swarm/volumes/status.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";

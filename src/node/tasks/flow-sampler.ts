@@ -1,6 +1,6 @@
 import { setImmediate as turn } from "node:timers/promises";
 import type { ContainerConnection, ContainerTraffic, ContainerUsage } from "../../engine/mod.ts";
-import type { TrafficFlow, TrafficRow } from "../../swarm/swarm.ts";
+import type { TrafficFlow, TrafficRow } from "../../swarm/node-streams.ts";
 
 /** The most connections to report for one owner on one network. The busiest count. */
 const maxFlows = 200;

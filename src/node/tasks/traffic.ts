@@ -2,7 +2,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { ContainerTraffic, ContainerUsage } from "../../engine/mod.ts";
 import type { NodeHandlers } from "../../swarm/calls/channel.ts";
 import { encodeTrafficRows } from "../../swarm/calls/traffic.ts";
-import type { TrafficRow } from "../../swarm/swarm.ts";
+import type { TrafficRow } from "../../swarm/node-streams.ts";
 import type { TrafficCalls } from "../../wire/gen/node_traffic_pb.ts";
 import type { TaskEngine } from "./engine.ts";
 import { FlowSampler, ownerOf, withFlows } from "./flow-sampler.ts";

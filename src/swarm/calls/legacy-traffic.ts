@@ -3,7 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
 import { type TrafficReport, TrafficReportSchema } from "../../wire/gen/node_traffic_pb.ts";
-import type { TrafficRow } from "../swarm.ts";
+import type { TrafficRow } from "../node-streams.ts";
 
 /** The id of that service. */
 export const trafficId = "weft-traffic";

@@ -1,7 +1,7 @@
 import * as z from "zod";
 import type { NodeTraffic_Row } from "../../wire/gen/leader_pb.ts";
 import { portField } from "../../wire/json/fields.ts";
-import type { TrafficRow } from "../swarm.ts";
+import type { TrafficRow } from "../node-streams.ts";
 
 /** The most rows of one host. No host has so many services and networks. */
 const maxRows = 20_000;

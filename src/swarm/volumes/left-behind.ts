@@ -1,5 +1,5 @@
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import type { VolumeStatus } from "../swarm.ts";
+import type { VolumeStatus } from "./model.ts";
 import { keepsVolumes, plannedVolumesOf } from "./mounts.ts";
 
 /**

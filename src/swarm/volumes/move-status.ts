@@ -5,8 +5,8 @@ import { oldCopyName, parseCopyName } from "../../engine/mod.ts";
 import type { WeftVolumeMove } from "../../wire/gen/swarm_objects_pb.ts";
 import { VolumeMove_Phase as Phase } from "../../wire/gen/volumes_pb.ts";
 import type { ObjectStore, View } from "../state/objects.ts";
-import type { LeftoverCopy, VolumeMoveStatus } from "../swarm.ts";
 import { nodeNameOf, type VolumeUse, volumeRecordOf } from "./locations.ts";
+import type { LeftoverCopy, VolumeMoveStatus } from "./model.ts";
 import { hasFailed, isDrainedNode, isUndecided, type Move, movesOf, toMove } from "./moves.ts";
 
 /** The last move that has brought a service's data to its node, or tries to take it away. */

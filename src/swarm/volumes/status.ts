@@ -4,7 +4,6 @@ import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { View } from "../state/objects.ts";
 import { isLive, stateOf } from "../state/tasks.ts";
-import type { VolumeStatus } from "../swarm.ts";
 import { backupVolumesOf } from "./backups.ts";
 import { dataProblemOf, hasIdentityOf } from "./claims.ts";
 import { orphanedVolumesOf } from "./inventory.ts";
@@ -18,6 +17,7 @@ import {
   type VolumeUse,
   volumeUsesOf,
 } from "./locations.ts";
+import type { VolumeStatus } from "./model.ts";
 import { lastMoveOf, leftoverCopiesOf, moveNoteOf, moveStatusOf } from "./move-status.ts";
 import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "./moves.ts";
 

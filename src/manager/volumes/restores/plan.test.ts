@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Draft } from "../../../swarm/state/objects.ts";
-import type { RestoreRequest } from "../../../swarm/swarm.ts";
+import type { RestoreRequest } from "../../../swarm/volumes/model.ts";
 import {
   bound,
   copy,

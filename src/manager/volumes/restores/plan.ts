@@ -4,7 +4,6 @@ import { EngineError } from "../../../base/errors.ts";
 import { shell } from "../../../base/foreign-text.ts";
 import { hasCapability } from "../../../swarm/capabilities.ts";
 import type { View } from "../../../swarm/state/objects.ts";
-import type { RestorePlan, RestoreRequest } from "../../../swarm/swarm.ts";
 import {
   bindingsAt,
   copyOn,
@@ -15,6 +14,7 @@ import {
   volumeRecordOf,
   volumeUsesOf,
 } from "../../../swarm/volumes/locations.ts";
+import type { RestorePlan, RestoreRequest } from "../../../swarm/volumes/model.ts";
 import type { Task } from "../../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
 import type { VolumeBinding } from "../../../wire/gen/volumes_pb.ts";

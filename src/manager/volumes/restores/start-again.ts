@@ -2,8 +2,8 @@
 import { createHash } from "node:crypto";
 import { type Draft, madeIn } from "../../../swarm/state/objects.ts";
 import { isOneOff } from "../../../swarm/state/one-off.ts";
-import type { VolumeRebinding } from "../../../swarm/swarm.ts";
 import { bindingsAt, servicesOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import type { VolumeRebinding } from "../../../swarm/volumes/model.ts";
 import { boundVolumesOf, keepsVolumes } from "../../../swarm/volumes/mounts.ts";
 import { isCurrent } from "../../../swarm/volumes/status.ts";
 import type { Service, Task } from "../../../wire/gen/swarm_objects_pb.ts";

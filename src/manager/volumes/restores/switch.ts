@@ -4,9 +4,9 @@
 import { EngineError } from "../../../base/errors.ts";
 import type { Draft, ObjectStore, View } from "../../../swarm/state/objects.ts";
 import { stackOf } from "../../../swarm/state/releases.ts";
-import type { RestoredVolumes } from "../../../swarm/swarm.ts";
 import { claimOn } from "../../../swarm/volumes/claims.ts";
 import { bindingsAt, isLostNode, nodeNameOf, servicesOf, volumeRecordOf } from "../../../swarm/volumes/locations.ts";
+import type { RestoredVolumes } from "../../../swarm/volumes/model.ts";
 import { markOutdatedJobs } from "../../../swarm/volumes/outdated-jobs.ts";
 import { VolumeClaim_Accepts as Accepts } from "../../../wire/gen/volumes_pb.ts";
 import { bindServices, nextClaim, putVolumeRecord } from "../bindings.ts";

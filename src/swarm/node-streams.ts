@@ -1,0 +1,71 @@
+/** The streams that all nodes send to the leader while somebody wants them. */
+export interface NodeStreams {
+  /**
+   * Log lines of services or tasks from every node that answers. Missing lines are mentioned in a line of their own.
+   */
+  serviceLogs(selector: LogSelector, options: ServiceLogOptions, signal: AbortSignal): AsyncIterable<ServiceLogLine>;
+  /** The traffic of the containers on every Weft node. Each node reports it every two seconds. */
+  traffic(signal: AbortSignal): AsyncIterable<NodeTraffic>;
+}
+
+export interface LogSelector {
+  readonly serviceIds: readonly string[];
+  readonly taskIds: readonly string[];
+}
+
+export interface ServiceLogOptions {
+  readonly stdout: boolean;
+  readonly stderr: boolean;
+  readonly follow: boolean;
+  /** How many of the last lines of each task; undefined for all. */
+  readonly tail: number | undefined;
+  /** The earliest time, as RFC 3339 in UTC with nanoseconds. */
+  readonly since: string | undefined;
+}
+
+export interface ServiceLogLine {
+  readonly serviceId: string;
+  readonly nodeId: string;
+  readonly taskId: string;
+  readonly stream: "stdout" | "stderr";
+  /** The time as RFC 3339 with nanoseconds. */
+  readonly time: string;
+  /** The bytes of the line as they were written, including a final newline. */
+  readonly data: Uint8Array;
+  readonly attributes: Readonly<Record<string, string>>;
+}
+
+export interface NodeTraffic {
+  readonly nodeId: string;
+  /** The rates, without owners that have no traffic. */
+  readonly rows: readonly TrafficRow[];
+}
+
+/**
+ * The rates at which the tasks of a service, or a plain container, exchange data with a network, in bytes per second.
+ */
+export interface TrafficRow {
+  /** The id of the service or of the plain container. */
+  readonly owner: string;
+  readonly network: string;
+  readonly received: number;
+  readonly sent: number;
+  readonly talks?: readonly TrafficFlow[];
+}
+
+/** The TCP traffic between an owner's containers and one address. */
+export interface TrafficFlow {
+  /** The address as the containers see it. For a service it is often its virtual IP. */
+  readonly peer: string;
+  /** The port of the side that serves. */
+  readonly port: number;
+  /** Whether the owner is the side that serves. */
+  readonly isServed: boolean;
+  /** The numbers of connections that are open, that ended within the last minute, and that get no response. */
+  readonly open: number;
+  readonly ended: number;
+  readonly silent: number;
+  /** The rates of open connections, in bytes per second. */
+  readonly received: number;
+  readonly sent: number;
+}
