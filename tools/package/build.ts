@@ -1,12 +1,12 @@
 // `weft package` makes the packages of this checkout: a deb, an RPM, a tarball and a bill of materials for each processor,
 // the script that installs them, archives for npm, and the checksums of all these.
-import { hash } from "node:crypto";
-import { cpSync, globSync, mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { messageOf } from "../../src/base/errors.ts";
 import { home, packageVersion } from "../../src/base/installation.ts";
+import { writeChecksums } from "./checksums.ts";
 import { buildClient } from "./client/build.ts";
 import { formats } from "./formats.ts";
 import { type Architecture, architectures } from "./model.ts";
@@ -70,14 +70,9 @@ async function buildForNpm(): Promise<void> {
   say(join(output, `weft-${packageVersion()}.tgz`));
 }
 
-/** The checksums also cover the packages that earlier runs have written to the directory. */
 function addInstaller(): void {
   fillTemplate("install.sh", { to: join(output, "install.sh") });
-  const files = globSync("weft[-_]*.{deb,rpm,tar.gz,tgz,cdx.json}", { cwd: output }).toSorted();
-  const lines = ["install.sh", ...files].map(
-    (name) => `${hash("sha256", readFileSync(join(output, name)))}  ${name}\n`,
-  );
-  writeFileSync(join(output, "SHA256SUMS"), lines.join(""));
+  writeChecksums(output);
   for (const name of ["install.sh", "SHA256SUMS"]) say(join(output, name));
 }
 

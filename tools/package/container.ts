@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { messageOf } from "../../src/base/errors.ts";
 import { home, sourceCommit } from "../../src/base/installation.ts";
+import { writeChecksums } from "./checksums.ts";
 import { sourceDateEpoch } from "./reproducible.ts";
 import { run, warn } from "./run.ts";
 
@@ -40,7 +41,8 @@ async function buildInContainer(output: string, options: readonly string[]): Pro
   const flags = ["--rm", "--interactive", "--init", "--log-driver=none", ...variables];
   const pack = start("tar", "-cf", "-", "--null", "-T", "-");
   const docker = start("docker", "run", ...flags, image, "sh", "-ec", script, "sh", ...options);
-  const unpack = start("tar", "-xof", "-", "-C", output);
+  // Without this option, tar exits at the archive's end marker, and breaks the pipe while docker still runs.
+  const unpack = start("tar", "-xof", "-", "--ignore-zeros", "-C", output);
   pack.stdin.end(files.join("\0"));
   // The container's failure comes first, because it breaks the others.
   const steps = await Promise.allSettled([
@@ -49,6 +51,7 @@ async function buildInContainer(output: string, options: readonly string[]): Pro
     pipeline(docker.stdout, unpack.stdin),
   ]);
   for (const step of steps) if (step.status === "rejected") throw step.reason;
+  writeChecksums(output);
 }
 
 const [directory = "", ...options] = process.argv.slice(2);

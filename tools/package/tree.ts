@@ -1,4 +1,4 @@
-// Makes the files of an installation. Apart from the checkout, nothing of this machine gets into them.
+// Makes the files of an installation. Of this machine, only the checkout and the texts of common licences get into them.
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { home } from "../../src/base/installation.ts";
