@@ -3,7 +3,7 @@ import { quoteForShell } from "../base/ssh.ts";
 import type { HttpSettings, Remote } from "./model.ts";
 import { packagedNode } from "./packages.ts";
 
-/** Runs on the manager, because the laptop may not reach the same servers. */
+/** Runs on the manager, because the laptop may not reach the same servers. Node's own advice follows a semicolon. */
 const readDirectory = `
 const { directoryUrl, rootPem } = JSON.parse(fs.readFileSync(0));
 const fail = (reason) => { console.error(reason); process.exit(1); };
@@ -11,7 +11,7 @@ setTimeout(fail, 30000, "no response in 30 s");
 (directoryUrl.startsWith("http:") ? http : https).get(directoryUrl, { ca: rootPem, headers: { "user-agent": "weft" } }, async (response) => {
   if (Buffer.concat(await response.toArray()).includes("newAccount")) process.exit(0);
   fail("the response with status " + response.statusCode + " is no ACME directory");
-}).on("error", (error) => fail(error.message || error.code));`;
+}).on("error", (error) => fail(error.message.split(";")[0] || error.code));`;
 
 /** Tries the server in `--ca`, unless weftd would reach it through a proxy. @throws {EngineError} */
 export async function checkAuthority(

@@ -113,7 +113,6 @@ async function confirm(
   { swarm, clock, before }: Pick<ApiModules, "swarm" | "clock"> & { readonly before: Service | undefined },
   signal: AbortSignal,
 ): Promise<number> {
-  const isEligible = (node: Node, { spec }: Service) => meetsConstraints(node, constraintsOf(spec?.task?.placement));
   const outcome = await awaitProxies(service, { swarm, clock, isEligible }, signal);
   if (outcome.kind === "running") return outcome.proxies;
   await restoreProxies(swarm, { before, current: outcome.service });
@@ -163,7 +162,7 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
     nodes: nodes.map((node) => ({
       name: hostnameOf(node),
       isServing: first === undefined || serving.has(node.id),
-      fault: problemOf(node),
+      fault: problemOf(node, first),
     })),
     pending: pendingChanges(objects),
   };
@@ -205,11 +204,16 @@ function isUp({ status }: Node): boolean {
 }
 
 /** The reason why no proxy can run on this node; empty if one can. */
-function problemOf(node: Node): string {
+function problemOf(node: Node, proxies: Service | undefined): string {
   if (!isUp(node)) return "the node is down";
   if (!isAble(node)) return "Weft or HAProxy is missing there: install Weft's current package, or haproxy 2.6 or newer";
-  if (isTrusted(node)) return "";
-  return `it is not trusted with the certificates' keys; to trust it: docker node update --label-add ${trustLabel.name}=${trustLabel.value} ${node.id}`;
+  if (!isTrusted(node))
+    return `it is not trusted with the certificates' keys; to trust it: docker node update --label-add ${trustLabel.name}=${trustLabel.value} ${node.id}`;
+  return proxies === undefined || isEligible(node, proxies) ? "" : "it does not meet the proxies' constraints";
+}
+
+function isEligible(node: Node, { spec }: Service): boolean {
+  return meetsConstraints(node, constraintsOf(spec?.task?.placement));
 }
 
 function isAble({ description }: Node): boolean {

@@ -15,6 +15,7 @@ test("the only proxy serves while its options change", {
       await weft(lab, 1, "http", "enable", "--constraint", "node.labels.nowhere==true"),
       /nothing is served/,
     );
+    assert.match(await weft(lab, 1, "http", "status"), /no proxy runs, it does not meet the proxies' constraints/);
     await weft(lab, 1, "http", "enable", "--constraint", "");
     const states = () =>
       lab.ok(1, "service", "ps", "-f", "desired-state=running", "--format", "{{.CurrentState}}", "weft-http");
