@@ -37,6 +37,8 @@ async function buildInContainer(output: string, options: readonly string[]): Pro
     `--env=WEFT_COMMIT=${sourceCommit()}`,
     `--env=SOURCE_DATE_EPOCH=${sourceDateEpoch()}`,
     "--env=WEFT_DEBIAN_MIRROR",
+    // Ctrl-C would only reach the outer shell, which waits for the build.
+    "--env=TINI_KILL_PROCESS_GROUP=1",
   ];
   const flags = ["--rm", "--interactive", "--init", "--log-driver=none", ...variables];
   const pack = start("tar", "-cf", "-", "--null", "-T", "-");
