@@ -99,7 +99,7 @@ for (const [after, message] of [
   [nodes("ready", "unknown"), /the manager n is not reachable/],
   [{ "/info": { Swarm: { LocalNodeState: "inactive", NodeID: "" } } }, /its node is missing/],
   [services(1), /the service web lacks tasks/],
-  [proxies("running", "running"), /an HTTP proxy is being replaced/],
+  [proxies("running", "running"), /a new HTTP proxy is not ready/],
 ] as const) {
   test(`an upgrade stops after 90 s of: ${message.source}`, async () => {
     const { installed, error, waitedMs, reported } = await upgrade({}, after);

@@ -107,7 +107,7 @@ async function findProxyReplacements(manager: Remote): Promise<readonly string[]
   if (!(await readServices(manager)).has(proxyService)) return [];
   const wanted = (await readTasks(manager, proxyService)).filter((task) => /^(ready|running)$/.test(task.DesiredState));
   const nodeIds = new Set(wanted.map(({ NodeID }) => NodeID));
-  return wanted.length > nodeIds.size ? [`an HTTP proxy is being replaced: see docker service ps ${proxyService}`] : [];
+  return wanted.length > nodeIds.size ? [`a new HTTP proxy is not ready: see docker service ps ${proxyService}`] : [];
 }
 
 function readTasks(manager: Remote, service: string): Promise<readonly Task[]> {
