@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { messageOf } from "../../src/base/errors.ts";
 import { home, sourceCommit } from "../../src/base/installation.ts";
@@ -15,8 +16,8 @@ const image = process.env["WEFT_BUILD_IMAGE"] || "debian:13";
 const script = `mkdir /weft; cd /weft; tar -xo; ./weft package /dist "$@" >&2; tar -c -C /dist .`;
 
 async function succeeds(child: ChildProcess): Promise<void> {
-  const [code, signal] = await once(child, "close");
-  if (code !== 0) throw new Error(`${child.spawnfile} has ended with ${signal ?? `status ${code}`}`);
+  const [[code, signal], errors] = await Promise.all([once(child, "close"), child.stderr ? text(child.stderr) : ""]);
+  if (code !== 0) throw new Error(`${child.spawnfile} has ended with ${signal ?? `status ${code}`}\n${errors}`);
 }
 
 async function buildInContainer(output: string, options: readonly string[]): Promise<void> {
@@ -31,8 +32,7 @@ async function buildInContainer(output: string, options: readonly string[]): Pro
   mkdirSync(output, { recursive: true });
   // Without this variable, macOS's tar adds a file for each one that has extended attributes.
   const env = { ...process.env, COPYFILE_DISABLE: "1" };
-  const start = (program: string, ...args: readonly string[]) =>
-    spawn(program, args, { cwd: home, env, stdio: ["pipe", "pipe", "inherit"] });
+  const startTar = (...args: readonly string[]) => spawn("tar", args, { cwd: home, env });
   const variables = [
     `--env=WEFT_COMMIT=${sourceCommit()}`,
     `--env=SOURCE_DATE_EPOCH=${sourceDateEpoch()}`,
@@ -41,10 +41,13 @@ async function buildInContainer(output: string, options: readonly string[]): Pro
     "--env=TINI_KILL_PROCESS_GROUP=1",
   ];
   const flags = ["--rm", "--interactive", "--init", "--log-driver=none", ...variables];
-  const pack = start("tar", "-cf", "-", "--null", "-T", "-");
-  const docker = start("docker", "run", ...flags, image, "sh", "-ec", script, "sh", ...options);
+  const pack = startTar("-cf", "-", "--null", "-T", "-");
+  const docker = spawn("docker", ["run", ...flags, image, "sh", "-ec", script, "sh", ...options], {
+    cwd: home,
+    stdio: ["pipe", "pipe", "inherit"],
+  });
   // Without this option, tar exits at the archive's end marker, and breaks the pipe while docker still runs.
-  const unpack = start("tar", "-xof", "-", "--ignore-zeros", "-C", output);
+  const unpack = startTar("-xof", "-", "--ignore-zeros", "-C", output);
   pack.stdin.end(files.join("\0"));
   // The container's failure comes first, because it breaks the others.
   const steps = await Promise.allSettled([
