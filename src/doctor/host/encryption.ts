@@ -62,7 +62,8 @@ function stoppedLately(now: EncryptedNetwork, before: EncryptedNetwork): readonl
     causes.push({
       ...common,
       what: `${now.name}: ${frames(out)} just dropped instead of sent unencrypted`,
-      remedy: "see above which host is not encrypted; nothing was sent unencrypted",
+      remedy:
+        "see above which host is not encrypted. If none is named, look for a firewall rule that changes the mark or the addresses of VXLAN packets",
     });
   }
   if (into > 0n) {

@@ -2,8 +2,8 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { test } from "node:test";
-import { between, findingsOn, onTheWire } from "../../support/doctor.ts";
-import { eventually, withLab } from "../support.ts";
+import { between, findingsOn, must, onTheWire } from "../../support/doctor.ts";
+import { command, eventually, withLab } from "../support.ts";
 
 test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
   await withLab("wdocesp", 2, async (lab) => {
@@ -53,21 +53,18 @@ test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
     );
     await isWell();
 
+    const findingOn = (number: number, code: string) =>
+      eventually(`${code} is found`, async () => (await findingsOn(lab, number)).find((one) => one.code === code));
     /** Acts like a program on the host that does this again and again. weftd repairs it each time, but cannot win. */
     const whileRepeated = async (number: number, script: string, code: string, says: RegExp) => {
       const inHost = [`--net=/run/netns/${lab.host(number).namespace}`, "bash", "-c"];
       const program = spawn("nsenter", [...inHost, `while :; do ${script}; sleep 0.3; done`], { stdio: "ignore" });
       try {
-        const { what } = await eventually(`${code} is found`, async () => {
-          return (await findingsOn(lab, number)).find((one) => one.code === code);
-        });
-        assert.match(what, says);
+        assert.match((await findingOn(number, code)).what, says);
       } finally {
         program.kill("SIGKILL");
       }
     };
-    const network = (await lab.ok(1, "network", "inspect", "-f", "{{json .Options}}", "sealed")).trim();
-    const vni = Number(/vxlanid_list":"(\d+)/.exec(network)?.[1]);
 
     await t.test("associations that another program removes", () =>
       whileRepeated(2, "ip xfrm state flush", "WEFT504", /^sealed: no traffic to or from .*missing/),
@@ -82,12 +79,18 @@ test("IPsec that is blocked, and IPsec that no key opens", async (t) => {
     );
     await isWell();
 
-    await t.test("frames that would leave in clear", () => {
-      // The frame has a VXLAN header with the network's number, and goes to a machine that has no part in the network.
-      const header = [8, 0, 0, 0, vni >> 16, (vni >> 8) & 255, vni & 255, 0];
-      const frame = header.map((byte) => `\\x${byte.toString(16).padStart(2, "0")}`).join("");
-      const send = `printf '${frame}%60s' '' >/dev/udp/10.30.10.1/4789`;
-      return whileRepeated(2, send, "WEFT508", /instead of sent unencrypted/);
+    await t.test("frames that would leave in clear, because another program's rule clears their mark", async () => {
+      const nft = (rules: string) =>
+        must(command(["nsenter", `--net=/run/netns/${lab.host(2).namespace}`, "nft", rules]));
+      await lab.ok(2, "exec", "-d", "far", "busybox", "ping", "-i", "0.2", "near");
+      await nft(
+        "table ip others { chain out { type route hook output priority 0; udp dport 4789 meta mark set 0; }; }",
+      );
+      const { what, remedy } = await findingOn(2, "WEFT508");
+      assert.match(what, /instead of sent unencrypted/);
+      assert.match(remedy, /rule that changes the mark/);
+      await nft("delete table ip others");
+      await isWell();
     });
   });
 });
