@@ -12,7 +12,7 @@ import { type Print, runScript } from "./script.ts";
 /**
  * The time limit for all of test/full-kernel, in seconds. An emulated machine starts a process 15 to 50 times slower.
  */
-const limitSeconds = 5400;
+const limitSeconds = 7200;
 
 /**
  * Under emulation, machine code that V8 makes costs more than it saves, because QEMU has to translate it again. With
