@@ -31,7 +31,6 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
   await configureLinks(hosts, setup);
   await switchSwarmFeatures(hosts, setup);
   cleanup.use(await createServices(hosts, setup));
-  const peer = combination.peer === "on" ? cleanup.use(await connectPeer(hosts, layout)) : undefined;
   const servers = cleanup.use(new Servers());
   servers.echo({ namespace: outside, address: layout.partner });
   servers.serveNames(outside, layout.partner);
@@ -45,8 +44,10 @@ export async function deploy(setup: Setup, cleanup: AsyncDisposableStack): Promi
   if (combination.egress === "service") {
     await nft(hosts.worker, masquerade, (await taskOn("worker", names.vpn)).namespace);
   }
-  if (combination.labels === "added") await addLabels(hosts, setup);
   if (combination.tunnels === "on") await untilTunnelsFit(hosts, combination);
+  // An emulated worker misses the timeout of this call while it still starts tasks and tunnels.
+  const peer = combination.peer === "on" ? cleanup.use(await connectPeer(hosts, layout)) : undefined;
+  if (combination.labels === "added") await addLabels(hosts, setup);
 
   // The rules allow the partner's address once a task has looked it up.
   for (const role of roles) await untilResolved(clients[role].namespace, { name: partnerName });
