@@ -9,7 +9,7 @@ export type Collector = () => Promise<Readonly<Record<string, string>>>;
 /** With this flag of Node, a process saves the diagnostics of its tests. */
 export const diagnosticsFlag = `--import=${import.meta.resolve("./diagnostics-hook.ts")}`;
 
-const failuresDirectory = `${cacheDirectory}/failures`;
+export const failuresDirectory = `${cacheDirectory}/failures`;
 const maxKeptFailures = 100;
 
 const running = new Set<Collector>();

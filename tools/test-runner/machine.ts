@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { withoutDebian11 } from "../../test/support/debian.ts";
-import { diagnosticsFlag } from "../../test/support/diagnostics.ts";
+import { diagnosticsFlag, failuresDirectory } from "../../test/support/diagnostics.ts";
 import { imagesVariable } from "../../test/support/lab-images.ts";
 import { machineCommand } from "../../test/support/machine.ts";
 import type { Part } from "./choose.ts";
@@ -112,7 +112,7 @@ async function runUnder(
   const problem = warmNodeCache(home, cache, files);
   if (problem !== undefined) return fail(problem);
   const command = [
-    ...[...machineCommand, "-k", kernel, "-m", "6000", "-t", String(limitSeconds)],
+    ...[...machineCommand, "-k", kernel, "-m", "6000", "-t", String(limitSeconds), "-o", failuresDirectory],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
     ...passedVariables.flatMap((name) => (process.env[name] === undefined ? [] : ["-e", name])),
     ...["--", process.execPath, ...emulatedFlags, `${home}tools/test-runner/main.ts`],
