@@ -1,5 +1,6 @@
 import { shell } from "../base/foreign-text.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts, WorkloadProblem } from "./model.ts";
+import { taskErrorKind } from "./task-error.ts";
 import { hasOutsideCause } from "./task-messages.ts";
 import { countTasks, type PlacedTask, type TasksByService } from "./tasks.ts";
 
@@ -127,7 +128,8 @@ function inspectCommand(service: string, failure: PlacedTask | undefined): strin
 
 /** The reason that the waiting task gives, or else the one that failed last. */
 function reasonOf(missing: readonly PlacedTask[], latest: PlacedTask | undefined): string {
-  const reported = missing.find(({ task }) => task.error !== "") ?? latest;
+  const explained = missing.filter(({ task }) => task.error !== "");
+  const reported = explained.find(({ task }) => taskErrorKind(task) !== "not-ready") ?? latest ?? explained[0];
   if (reported !== undefined) {
     const where = reported.node === undefined ? "" : ` on ${reported.node.name}`;
     return `${reported.name}${where}: ${reported.task.error || reported.task.state}`;

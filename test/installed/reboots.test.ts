@@ -9,21 +9,26 @@ import { underLoad } from "../support/requests.ts";
 import { codeBlocksOf } from "./manual.ts";
 import { bootLaptop, bootServer, installClient, listNodes } from "./ssh-hosts.ts";
 
+/** The server finishes its requests when it is stopped. */
+const serve = "trap 'sleep 2; exit' TERM; httpd -f -h /www & wait";
 const composeFile = `
 services:
   web:
     build: .
     ports: ["8080:80"]
     healthcheck: { test: curl -sf localhost, interval: 1m, start_period: 5m, start_interval: 500ms }
+  slow:
+    build: .
+    command: [sh, -c, "sleep 8; ${serve}"]
+    ports: ["8081:80"]
+    deploy: { labels: { weft.ready-port: "80" } }
 `;
-/** The server finishes its requests when it is stopped. */
-const serve = "trap 'sleep 2; exit' TERM; httpd -f -h /www & wait";
 const program = "/usr/local/sbin/update-dns";
 const bindConfig = `
 include "/etc/bind/dns.key";
 options { directory "/var/cache/bind"; recursion no; dnssec-validation no; notify no; listen-on port 5300 { any; }; listen-on-v6 { none; }; };
 zone "example.com" { type primary; file "zone"; allow-update { key "weft"; }; };`;
-const runningOn = "docker service ps shop_web -f desired-state=running --format '{{.Node}}'";
+const runningOn = "docker service ps -f desired-state=running --format '{{.Node}}'";
 
 test("any server may reboot or die", async (t) => {
   await using group = await BootedHosts.open("reboots");
@@ -69,18 +74,19 @@ test("any server may reboot or die", async (t) => {
   await t.test("a restart of weftd moves no task", async () => {
     const tasks = "docker service ps -q shop_web";
     const before = await a.ok(tasks);
-    await laptop.ok(`ssh ${await a.ok(runningOn)} systemctl restart weftd`);
+    await laptop.ok(`ssh ${await a.ok(`${runningOn} shop_web`)} systemctl restart weftd`);
     await a.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
     assert.equal(await a.ok(tasks), before);
   });
 
   for (const [name, server] of Object.entries(named)) {
     await t.test(`no request fails while ${name} reboots with the only task`, async () => {
-      const change = "timeout 180 docker service update -q --no-resolve-image shop_web";
+      const [service, port] = server === a ? ["shop_slow", 8081] : ["shop_web", 8080];
+      const change = `timeout 180 docker service update -q --no-resolve-image ${service}`;
       await server.ok(`${change} --constraint-add node.hostname==${name}
         ${change} -d --constraint-rm node.hostname==${name}`);
-      await server.until(runningOn, name);
-      const urls = servers.filter((other) => other !== server).map(({ address }) => `http://${address}:8080/`);
+      await server.until(`${runningOn} ${service}`, name);
+      const urls = servers.filter((other) => other !== server).map(({ address }) => `http://${address}:${port}/`);
       const reboot = async () => {
         await server.reboot();
         await server.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
@@ -89,7 +95,7 @@ test("any server may reboot or die", async (t) => {
       const report = await underLoad(namespacePath(await laptop.router()), urls, reboot, 1);
       t.diagnostic(`${name}: ${report.answered} requests, the slowest took ${Math.round(report.slowestMs)} ms`);
       assert.ok(report.failed === 0 && report.answered > 0, JSON.stringify(report));
-      assert.notEqual(await server.ok(runningOn), name);
+      assert.notEqual(await server.ok(`${runningOn} ${service}`), name);
     });
   }
 

@@ -44,6 +44,22 @@ for (const [name, order, counts] of [
     }
     assert.deepEqual(seen, new Set(counts));
   });
+
+  test(`the host waits for a successor that does not listen yet, while ${name}`, async () => {
+    const { world, deployOnN3 } = await openSwarm();
+    const id = await deployOnN3({ ...stateless, order });
+    world.fate = () => TaskState.STARTING;
+    await announce(world, "n3");
+    await world.settle();
+    const successor = world.tasks(id).find(({ status }) => status?.state === TaskState.STARTING);
+    assert.ok(successor?.status);
+    const status = { ...successor.status, err: "not listening on port 80 yet" };
+    await world.objects.write((draft) => draft.put("task", { ...successor, status }));
+    assert.ok(hasMovingTasks(world.objects, "n3"));
+    await world.setTask(successor, TaskState.RUNNING);
+    await world.settle();
+    assert.ok(!hasMovingTasks(world.objects, "n3"));
+  });
 }
 
 test("all tasks of a service move at once, and again if their new host shuts down too", async () => {

@@ -2,7 +2,7 @@
 
 import type { View } from "../../swarm/state/objects.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
-import { isLive, stateOf } from "../../swarm/state/tasks.ts";
+import { isBlocked, isLive, stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { localMountsOf } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -37,8 +37,8 @@ export function hasMovingTasks(view: View, nodeId: string): boolean {
 
 function isMoving(task: Task, slot: Slot): boolean {
   const starting = slot.live.find((other) => other !== task && stateOf(other) < TaskState.RUNNING);
-  const isBlocked = Boolean(starting?.status?.err);
-  if (isLive(task)) return !isWanted(task) || !isBlocked;
+  const canStart = starting === undefined || !isBlocked(starting);
+  if (isLive(task)) return !isWanted(task) || canStart;
   // The successor may need this host to start: it may be the only manager.
-  return stateOf(task) === TaskState.SHUTDOWN && slot.tasks.at(-2) === task && starting !== undefined && !isBlocked;
+  return stateOf(task) === TaskState.SHUTDOWN && slot.tasks.at(-2) === task && starting !== undefined && canStart;
 }

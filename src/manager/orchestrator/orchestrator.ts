@@ -8,7 +8,7 @@ import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { registryOf } from "../../swarm/state/registries.ts";
-import { stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
+import { isBlocked, stateOf, unblockedMessage } from "../../swarm/state/tasks.ts";
 import type { RebalanceReport } from "../../swarm/swarm.ts";
 import { isDrainedNode, staysWithVolumes } from "../../swarm/volumes/moves.ts";
 import type { Cluster, Node, Secret, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -190,7 +190,7 @@ export class Orchestrator implements Disposable {
       before.desiredState === after.desiredState &&
       (stateOf(after) < TaskState.RUNNING || stateOf(before) === stateOf(after));
     // The task that the new one should replace may be in its way.
-    const isRefused = after !== undefined && after.status?.err !== "" && after.status?.err !== before?.status?.err;
+    const isRefused = after !== undefined && isBlocked(after) && after.status?.err !== before?.status?.err;
     const mayWait =
       task.desiredState === TaskState.READY && serviceLabels.startAfter in (task.serviceAnnotations?.labels ?? {});
     if (!isSteps || mayWait || isRefused) this.#dirty.add(task.serviceId);

@@ -1,5 +1,5 @@
 import type { ClaimsView } from "../../swarm/state/objects.ts";
-import { stateOf } from "../../swarm/state/tasks.ts";
+import { isBlocked, stateOf } from "../../swarm/state/tasks.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { hasEndpoint } from "../allocator/services.ts";
@@ -21,7 +21,7 @@ export function planResourceRelease(view: ServiceView, objects: ClaimsView, ever
   const steps: Step[] = [];
   let reason = "";
   for (const { live } of slotsOf(view)) {
-    const refused = live.find((task) => stateOf(task) <= TaskState.PENDING && (task.status?.err ?? "") !== "");
+    const refused = live.find((task) => stateOf(task) <= TaskState.PENDING && isBlocked(task));
     const holders = live.filter((task) => stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING);
     if (refused === undefined || holders.length === 0) continue;
     if (stateOf(refused) === TaskState.NEW && !isMissingAddress(view.service, objects, { refused, holders })) continue;

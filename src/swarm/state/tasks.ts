@@ -1,10 +1,16 @@
-import { hasOutsideCause } from "../../problems/mod.ts";
+import { hasOutsideCause, taskErrorKind } from "../../problems/mod.ts";
 import type { Network, Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { NodeStatus_State, TaskState, TaskStateSchema } from "../../wire/gen/swarm_types_pb.ts";
 
 /** The task's observed state. States only go up (reference: swarm-control-plane 12.1). */
 export function stateOf(task: Task): TaskState {
   return task.status?.state ?? TaskState.NEW;
+}
+
+/** Whether the task cannot start until something else changes. Its error says what. */
+export function isBlocked(task: Task): boolean {
+  const state = TaskStateSchema.value[stateOf(task)]?.name.toLowerCase() ?? "";
+  return taskErrorKind({ state, error: task.status?.err ?? "" }) === "blocked";
 }
 
 /**
