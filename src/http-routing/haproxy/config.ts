@@ -12,12 +12,13 @@ import { dropTrailers, forwardedRules, hasTlsRoutes, headerGuards, isHttps, trus
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
-import { firstCheckMs, type ProxyServer, retries, serverOptions } from "./server.ts";
+import { repeatOnceLines, responseTimeout, retries, retryDefaults, safeMethodsRule } from "./retries.ts";
+import { firstCheckMs, type ProxyServer, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
 import { hasLoosePath, isPlainSpelling, otherReadingRule, spellingRules } from "./spellings.ts";
 import { firstDescriptor } from "./supervisor.ts";
 import { unavailable } from "./unavailable-page.ts";
-import { maxConnections } from "./waiting.ts";
+import { connectionIdLine, holdRules } from "./waiting.ts";
 
 /** The names of the files in the proxy's directory. */
 export const files = {
@@ -131,7 +132,7 @@ export function configText(
     connectionTable,
     checkEventsSection,
     `backend ${unroutedBackend}\n  http-request return status 503 ${unavailable.none}`,
-    ...slots.map((name) => section(name, [])),
+    ...slots.map((name) => section(name, repeatOnceLines)),
     ...(hasCallees(layout) ? [callsFrontend(layout.callSocket)] : []),
     ...([...layout.own.values()].some(({ callee }) => callee?.outside !== undefined) ? [resolversSection] : []),
     ...own.map(({ name, backend, lines }) =>
@@ -176,15 +177,13 @@ defaults
   ${dropTrailers.join("\n  ")}
   http-error status 503 ${unavailable.noTask}
   option idle-close-on-response
-  option redispatch 1
-  retries ${retries}
-  retry-on conn-failure empty-response
+  ${retryDefaults.join("\n  ")}
   timeout connect 2s
   timeout check 2s
   timeout http-request 30s
   timeout http-keep-alive 60s
   timeout client 600s
-  timeout server 600s
+  timeout server ${responseTimeout}
   timeout tunnel 1h
   balance roundrobin`;
 }
@@ -220,14 +219,15 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(connectionLimits)}
   ${connectionLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
+  ${connectionIdLine}
   tcp-request inspect-delay 10s
   tcp-request content set-var(txn.host) req.ssl_sni,lower,rtrim(.) if { req.ssl_hello_type gt 0 }
-${findPassed("tcp-request content", "txn.to", directory)}  tcp-request content lua.await_task if { var(txn.to) -m found } { var(txn.to),nbsrv eq 0 } !{ stopping }
+${findPassed("tcp-request content", "txn.to", directory)}  tcp-request content lua.hold_connection if { var(txn.to) -m found } { var(txn.to),nbsrv eq 0 } !{ stopping }
   use_backend %[var(txn.to)] if { var(txn.to) -m found }
   default_backend ${terminated}
 backend ${terminated}
   mode tcp
-  server here abns@${innerSocket} send-proxy-v2`;
+  server here abns@${innerSocket} send-proxy-v2 proxy-v2-options unique-id`;
 }
 
 /**
@@ -257,7 +257,7 @@ function frontend(layout: Layout): string {
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(layout.crowdLimits)}
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
-  http-request disable-l7-retry unless { method GET HEAD OPTIONS }
+  ${safeMethodsRule}
   ${[...headerGuards, ...forwardedRules(settings)].join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
   http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } ${isUsual}
@@ -278,7 +278,7 @@ ${indented(schemeRules(layout))}${hasProtected(layout) ? indented([...spellingRu
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
 ${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  http-request set-var(txn.idle) int(1) unless { var(txn.to),nbsrv gt 0 } || { stopping } || { var(txn.to) -m beg ${chainPrefix} }
-  http-request lua.await_task if ${idle} { var(txn.to) -m found } { fe_conn le ${maxConnections} }
+  ${holdRules(`${idle} { var(txn.to) -m found }`).join("\n  ")}
   use_backend %[var(txn.to)]
   default_backend ${unroutedBackend}`;
 }
@@ -388,9 +388,13 @@ function ownLines(
   { cookieKey, directory, socket, settings }: Layout & { readonly socket: string },
 ): readonly string[] {
   const { options, stripped, cookie, callee } = backend;
-  if (callee !== undefined) return calleeLines(callee, `${directory}/${files.authorities}`);
+  if (callee !== undefined) return [...repeatOnceLines, ...calleeLines(callee, `${directory}/${files.authorities}`)];
   const { sticky, passesTls, hidesHost, outage, healthCheck } = options;
-  const lines: string[] = [...(passesTls === true ? ["mode tcp"] : []), ...clientRules(backend, settings), ...chain];
+  const lines: string[] = [
+    ...(passesTls === true ? ["mode tcp"] : repeatOnceLines),
+    ...clientRules(backend, settings),
+    ...chain,
+  ];
   if (healthCheck !== undefined) lines.push(...healthCheckLines(healthCheck));
   if (hasAffinity(options)) lines.push(...affinityLines(retries));
   if (stripped !== "/") lines.push(...strippingLines(stripped));

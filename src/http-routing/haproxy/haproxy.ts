@@ -18,6 +18,7 @@ import { scriptText } from "./script.ts";
 import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands, serversOf } from "./server.ts";
 import { parseServerStates, type ServerState, serverStatesCommand } from "./server-states.ts";
 import type { ProxySettings } from "./settings.ts";
+import { infoField } from "./statistics.ts";
 import { countedRoutes, TrafficReader } from "./traffic-reader.ts";
 
 export interface HaproxyOptions {
@@ -74,6 +75,7 @@ export class Haproxy {
   readonly #processes: Processes;
   readonly #draining: DrainingServers;
   #generation = 0;
+  #majorVersion = 0;
   #slots: BackendSlots | undefined;
   #maps: Maps | undefined;
   /** The certificates that the running HAProxy has read, with their names. */
@@ -253,7 +255,7 @@ export class Haproxy {
     const end = clock.now() + startMs;
     for (;;) {
       try {
-        await this.info(signal);
+        this.#majorVersion = infoField(await this.info(signal), "Version");
         return undefined;
       } catch (error) {
         signal.throwIfAborted();
@@ -310,7 +312,11 @@ export class Haproxy {
     const server = `${slot}/${task.name}`;
     for (let attempt = 1; ; attempt++) {
       const began = clock.now();
-      await this.#command(serverCommands(slot, task, options).join(";"), registered, signal);
+      await this.#command(
+        serverCommands(task, { slot, options, majorVersion: this.#majorVersion }).join(";"),
+        registered,
+        signal,
+      );
       // If this took longer, HAProxy may have missed the moment for its first check of the server.
       if (!beginsDown(options) || clock.now() - began < firstCheckMs) return;
       // A health check is repeated in any case.

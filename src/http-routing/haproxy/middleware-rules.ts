@@ -11,7 +11,7 @@ import { isHttps, removeHeaders } from "./forwarded.ts";
 import { userList, userListName } from "./passwords.ts";
 import { aclLines, replaced, verbatim, word } from "./quote.ts";
 import { unavailable } from "./unavailable-page.ts";
-import { maxConnections } from "./waiting.ts";
+import { holdRules } from "./waiting.ts";
 
 /** The lines of one middleware. */
 interface Rules {
@@ -60,10 +60,7 @@ export function chainRules(backend: Backend): {
     backend.targets.length === 0
       ? // compat: Traefik's answer for `noop@internal`.
         answer(end, 418, "{ always_true }")
-      : [
-          `http-request lua.await_task if ${isIdle} { fe_conn(http) le ${maxConnections} }`,
-          ...answer(end, 503, isIdle, unavailable.noTask),
-        ];
+      : [...holdRules(isIdle), ...answer(end, 503, isIdle, unavailable.noTask)];
   return {
     lines: [...request, ...last, ...response.reverse().flat()],
     sections: all.flatMap(({ sections = [] }) => sections),

@@ -2,6 +2,7 @@ import type { EntryOptions } from "../model.ts";
 import { hasAffinity, nearOptions } from "./affinity.ts";
 import { healthCheckOptions } from "./health-check.ts";
 import { outageOptions } from "./outage.ts";
+import { serverDefaults } from "./retries.ts";
 
 /** One task as HAProxy knows it. */
 export interface ProxyServer {
@@ -26,8 +27,6 @@ export function serversOf(tasks: readonly ProxyServer[], options: EntryOptions):
 const watch = "check inter 1d fastinter 200ms downinter 200ms fall 1 rise 1 observe layer4 error-limit 2";
 /** Without these words, a server that was added at run time would open a new connection for each request. */
 const reuse = "pool-max-conn -1 pool-purge-delay 5s";
-/** With so many retries a request reaches a living task, although two others have just died. */
-export const retries = 4;
 /** How long after its start HAProxy asks a server for the first time. */
 export const firstCheckMs = 200;
 
@@ -40,13 +39,20 @@ export function beginsDown({ outage, isByVirtualIp, healthCheck }: EntryOptions)
  * The commands that add a server to a running HAProxy. They have to be sent together: HAProxy would first check a
  * server that is not enabled yet a day later, and it takes a server that leaves maintenance for a working one. Pure.
  */
-export function serverCommands(slot: string, task: ProxyServer, options: EntryOptions): readonly string[] {
+export function serverCommands(
+  task: ProxyServer,
+  {
+    slot,
+    options,
+    majorVersion,
+  }: { readonly slot: string; readonly options: EntryOptions; readonly majorVersion: number },
+): readonly string[] {
   const server = `${slot}/${task.name}`;
   const { sticky, outage } = options;
   const hasCookie = sticky?.kind === "cookie" || sticky?.kind === "application-cookie";
   const isDown = beginsDown(options);
   return [
-    `add server ${server} ${task.address}:${task.port}${serverOptions(task, options)}`,
+    `add server ${server} ${task.address}:${task.port}${serverDefaults(majorVersion)}${serverOptions(task, options)}`,
     // This comes before the server is enabled, otherwise the server gets no cookie.
     ...(hasCookie ? [`enable dynamic-cookie backend ${slot}`] : []),
     ...(isDown || outage !== undefined ? [`enable health ${server}`] : []),

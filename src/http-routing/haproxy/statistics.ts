@@ -41,7 +41,7 @@ export function parseStatistics(csv: string): ReadonlyMap<string, BackendStatist
   return backends;
 }
 
-/** A number in the response to `show info`. */
-export function infoField(info: string, name: "Pid" | "Stopping" | "CurrConns"): number {
-  return Number(new RegExp(`^${name}: (\\d+)$`, "m").exec(info)?.[1]);
+/** A number in the response to `show info`. Of the version, it is the major number. */
+export function infoField(info: string, name: "Pid" | "Stopping" | "CurrConns" | "Version"): number {
+  return Number(new RegExp(`^${name}: (\\d+)`, "m").exec(info)?.[1]);
 }

@@ -1,5 +1,5 @@
 // Test servers on loopback that do what a test says, and clients of a proxy in front of them.
-import { createServer, type IncomingHttpHeaders, type RequestListener, request } from "node:http";
+import { type Agent, createServer, type IncomingHttpHeaders, type RequestListener, request } from "node:http";
 import { createServer as createSecureServer } from "node:https";
 import type { AddressInfo, Server } from "node:net";
 import { parseJsonObject } from "../../base/json.ts";
@@ -10,13 +10,15 @@ import type { ProxyServer } from "./server.ts";
 
 /**
  * An HTTP server that answers with its name. It answers requests for `/held` when the test lets it, and `/500` with
- * that status.
+ * that status. `/reset` resets the connection, and `/idle-end` closes one that was used before.
  */
 export interface TestTask extends AsyncDisposable {
   readonly server: ProxyServer;
   /** Resolves when a request for `/held` is there. */
   readonly held: Promise<void>;
   heldCount(): number;
+  /** The paths of all requests that have arrived. */
+  readonly paths: readonly string[];
   release(): void;
   /** Begins to accept connections. */
   listen(): Promise<void>;
@@ -41,12 +43,14 @@ export async function startTestTask(name: string, address: string, options: Test
   const released = Promise.withResolvers<void>();
   const held = Promise.withResolvers<void>();
   let isClosing = false;
-  let heldCount = 0;
+  const paths: string[] = [];
   const answer: RequestListener = async (incoming, reply) => {
-    if (isClosing) return void incoming.socket.destroy();
+    paths.push(incoming.url ?? "");
+    if (incoming.url === "/reset") return void incoming.socket.resetAndDestroy();
+    const isIdleEnd = incoming.url === "/idle-end" && incoming.socket.bytesWritten > 0;
+    if (isClosing || isIdleEnd) return void incoming.socket.destroy();
     if (incoming.url === "/500") reply.statusCode = 500;
     if (incoming.url === "/held") {
-      heldCount += 1;
       held.resolve();
       await released.promise;
     }
@@ -69,7 +73,8 @@ export async function startTestTask(name: string, address: string, options: Test
   return {
     server: { name, address, port },
     held: held.promise,
-    heldCount: () => heldCount,
+    heldCount: () => paths.filter((path) => path === "/held").length,
+    paths,
     listen,
     refuse,
     release: () => released.resolve(),
@@ -109,10 +114,16 @@ export interface TestResponse {
   readonly task: string;
 }
 
-/** A request on a connection of its own. */
-export function httpRequest(port: number, host: string, path = "/", method = "GET"): Promise<TestResponse> {
+/** A request, on a connection of its own unless there is an agent. */
+export function httpRequest(
+  port: number,
+  host: string,
+  path = "/",
+  method = "GET",
+  agent: Agent | false = false,
+): Promise<TestResponse> {
   return new Promise((resolve, reject) => {
-    const options = { host: "127.0.0.1", port, path, method, headers: { host }, agent: false } as const;
+    const options = { host: "127.0.0.1", port, path, method, headers: { host }, agent } as const;
     const outgoing = request(options, (reply) => {
       let text = "";
       reply.on("data", (chunk: Buffer) => (text += String(chunk)));

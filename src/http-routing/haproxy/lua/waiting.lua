@@ -2,14 +2,84 @@
 -- replaced. HAProxy itself would refuse it at once.
 local settings = ...
 
-local function await_task(txn)
-  local backend = txn:get_var("txn.to")
-  local limit = settings.holdMs[backend] or settings.waitMs
-  local waited, pause = 0, 20
-  while waited < limit and txn.c:nbsrv(backend) == 0 do
-    core.msleep(pause)
-    waited = waited + pause
+-- A client that closes its sending side within this time does so to end its request, not to give up.
+local half_close_ms = 100
+local round_trip_ms = 300
+local established, close_wait = "01", "08"
+
+local function now_ms()
+  local now = core.now()
+  return now.sec * 1000 + now.usec // 1000
+end
+
+-- Returns whether a task is ready.
+local function await_task(txn, until_ms)
+  local backend, pause = txn:get_var("txn.to"), 20
+  while txn.c:nbsrv(backend) == 0 do
+    local left_ms = until_ms - now_ms()
+    if left_ms <= 0 then return false end
+    core.msleep(math.min(pause, left_ms))
     pause = math.min(pause * 2, 200)
   end
+  return true
 end
-core.register_action("await_task", { "tcp-req", "http-req" }, await_task, 0)
+
+local function deadline_ms(txn)
+  return now_ms() + (settings.holdMs[txn:get_var("txn.to")] or settings.waitMs)
+end
+
+-- HAProxy does not read from a connection whose request is complete, so only the kernel knows that it was closed.
+local sockets = { states = {}, read_ms = -1, next_ms = 0 }
+
+-- The requests of a thread share each reading. A long table is read less often.
+local function read_sockets()
+  local began_ms, states = now_ms(), {}
+  sockets.next_ms = began_ms + 50
+  local file = assert(io.open("/proc/net/tcp"))
+  local text = file:read("a")
+  file:close()
+  sockets.next_ms = sockets.next_ms + #text // 5000
+  for key, state in text:gmatch(": %x+:(%x+ %x+:%x+) (%x+)[^\n]*") do states[key] = state end
+  sockets.states, sockets.read_ms = states, began_ms
+end
+
+-- The client's connection as the kernel's table spells it on a little-endian machine.
+local function socket_key(txn)
+  local address = txn.f:fc_src()
+  local id = address and ("%s:%d:%d"):format(address, txn.f:fc_src_port(), txn.f:fc_dst_port()) or txn.f:fc_pp_unique_id()
+  local a, b, c, d, port, local_port = id:match("^(%d+)%.(%d+)%.(%d+)%.(%d+):(%d+):(%d+)$")
+  return ("%04X %02X%02X%02X%02X:%04X"):format(local_port, d, c, b, a, port)
+end
+
+-- The state of the client's connection; nil after a reset. One reading may miss a line while the table changes.
+local function socket_state(txn)
+  local key, since_ms = socket_key(txn), now_ms()
+  for _ = 1, 2 do
+    while sockets.read_ms < since_ms do
+      local pause_ms = sockets.next_ms - now_ms()
+      if pause_ms > 0 then core.msleep(pause_ms) else read_sockets() end
+    end
+    if sockets.states[key] then return sockets.states[key] end
+    since_ms = sockets.read_ms + 1
+  end
+end
+
+local function hold_request(txn)
+  local until_ms = deadline_ms(txn)
+  if await_task(txn, math.min(until_ms, now_ms() + half_close_ms)) then return end
+  local expected = socket_state(txn) == close_wait and close_wait or established
+  if not await_task(txn, until_ms) then return end
+  local state = socket_state(txn)
+  if state ~= expected then txn:set_var("txn.socket", state and "closed" or "reset") end
+end
+
+-- HAProxy ends this action early if it notices the reset itself.
+local function await_reset(txn)
+  txn:set_var("txn.socket", "reset")
+  core.msleep(round_trip_ms)
+  if socket_state(txn) then txn:set_var("txn.socket", "closed") end
+end
+
+core.register_action("hold_connection", { "tcp-req" }, function(txn) await_task(txn, deadline_ms(txn)) end, 0)
+core.register_action("hold_request", { "http-req" }, hold_request, 0)
+core.register_action("await_reset", { "http-req" }, await_reset, 0)

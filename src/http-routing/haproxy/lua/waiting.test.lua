@@ -4,7 +4,7 @@ local test, equal = testing.test, testing.equal
 local function waited_ms(ready_at_ms, hold_ms)
   local proxy = testing.start("waiting.lua", { waitMs = 5000, holdMs = hold_ms or {} })
   local function nbsrv(backend) return backend == "site" and proxy.ms >= ready_at_ms and 1 or 0 end
-  proxy.actions.await_task(testing.transaction({}, { nbsrv = nbsrv }))
+  proxy.actions.hold_connection(testing.transaction({}, { nbsrv = nbsrv }))
   return proxy.ms
 end
 
