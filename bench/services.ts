@@ -2,6 +2,7 @@
 // update costs the clients. On both engines where the kernel has IPVS, which Docker needs.
 
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../src/base/testing-eventually.ts";
 import { command } from "../test/support/lab.ts";
 import { underLoad } from "../test/support/requests.ts";
 import { docker, type Engine, must } from "./engines.ts";
@@ -20,11 +21,10 @@ http { access_log off; client_body_temp_path /tmp/b; proxy_temp_path /tmp/p; fas
 scgi_temp_path /tmp/s; server { listen 80 backlog=4096; location / { return 200 $hostname; } } }`;
 
 async function until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + (isEmulated ? 600_000 : 120_000);
-  while (!(await isSo().catch(() => false))) {
-    if (performance.now() > end) throw new Error(`${what}: it takes too long`);
-    await sleep(100);
-  }
+  await eventually(what, () => isSo().catch(() => false), {
+    timeoutMs: isEmulated ? 600_000 : 120_000,
+    pauseMs: () => 100,
+  });
 }
 
 async function serve(engine: Engine, name: string, count: number, ...options: readonly string[]): Promise<void> {

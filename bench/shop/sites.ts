@@ -2,6 +2,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { parse } from "yaml";
 import { cacheDirectory } from "../../src/base/installation.ts";
+import { makeCertificate } from "../../src/base/testing-certificate.ts";
 import { type Checkout, checkOut, loadBaseImages } from "../../test/shop/checkout.ts";
 import { postgresArchive } from "../../test/support/postgres-image.ts";
 import { type Engine, must } from "../engines.ts";
@@ -20,9 +21,7 @@ export interface Site extends Host {
 
 export async function openSites(hosts: Hosts): Promise<readonly Site[]> {
   const pem = `${hosts.directory}/site.pem`;
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "-"];
-  const subject = ["-subj", `/CN=${siteName}`, "-addext", `subjectAltName=DNS:${siteName}`];
-  await writeFile(pem, `${await must(["openssl", "req", "-x509", ...key, ...subject])}\n`);
+  await writeFile(pem, makeCertificate({ names: [`DNS:${siteName}`] }).pem);
   // Otherwise both would write this file at once.
   await postgresArchive();
   return await Promise.all([onWeft(hosts, pem), onDocker(hosts, pem)]);

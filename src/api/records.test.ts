@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { type TestContext, test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { makeCertificate } from "../base/testing-certificate.ts";
 import { needsProgram } from "../base/testing-programs.ts";
 import { openFixture } from "./fixture.ts";
 
@@ -52,9 +52,10 @@ test("the account, its certificates, logins and receivers stay until their featu
 test("a user's secret that HTTPS needs is only removed by its name", needsProgram("openssl"), async (t) => {
   const { post, add, addService, remove, removeAll } = await openManager(t);
   await post("/weft/http/enable", {});
-  const request = "req -x509 -newkey ed25519 -nodes -keyout - -subj /CN=a -addext subjectAltName=DNS:a.example -days";
-  for (const days of ["10", "90", "20"]) {
-    const pem = execFileSync("openssl", [...request.split(" "), days], { stdio: "pipe" });
+  for (const days of [10, 90, 20]) {
+    const pem = Buffer.from(
+      makeCertificate({ subject: "/CN=a", names: ["DNS:a.example"], keyType: "ed25519", days }).pem,
+    );
     await add("secret", `for-${days}`, { "weft.http.cert": "" }, pem);
   }
   const choice = { directoryUrl: "", dnsProvider: { name: "exec", secret: "dns", resolvers: [] } };

@@ -3,15 +3,18 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { parseCidr, parseIp } from "../base/ip.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import { FakeKv } from "./kv/mod.ts";
 import { decodeNamedBits, setBits } from "./records/bits.ts";
-import { answering, attachRequest, openTestHost, overlaySpec, type TestHost, until } from "./testing.ts";
+import { answering, attachRequest, openTestHost, overlaySpec, type TestHost } from "./testing.ts";
 
 const signal = AbortSignal.timeout(600_000);
 const root = "docker/network/v1.0";
 
 const seenBy = (host: TestHost, id: string) =>
-  until(`${host.address} hears of the network`, () => host.store.networks.list().find((network) => network.id === id));
+  eventually(`${host.address} hears of the network`, () =>
+    host.store.networks.list().find((network) => network.id === id),
+  );
 
 async function addressesIn(kv: FakeKv, subnet = "10.0.0.0/24"): Promise<readonly number[]> {
   const entry = await kv.get(`${root}/ipam/default/data/GlobalDefault/${subnet}/`, signal);
@@ -47,7 +50,7 @@ test("a network that one host makes is on all, and goes on all", async () => {
   assert.equal(two.installed.size, 0);
   assert.deepEqual(await addressesIn(kv), [0, 1, 255]);
   await two.store.networks.remove(network.id, signal);
-  await until("it is gone on the other host", () => one.store.networks.list().length === 0);
+  await eventually("it is gone on the other host", () => one.store.networks.list().length === 0);
   const left = (await kv.list(`${root}/`, signal)).map(({ key }) => key.slice(root.length + 1));
   assert.deepEqual(left, ["ipam/default/config/GlobalDefault", "idm/vxlan-id"]);
 });
@@ -119,7 +122,7 @@ test("hosts that start many containers at once give no address twice, and get al
   assert.equal(new Set(attached.map(({ addresses }) => addresses[0]?.address)).size, 90);
   assert.equal((await kv.get(`${root}/endpoint_count/${network.id}/`, signal))?.value, '{"Count":90}');
   await Promise.all(attached.map(({ host, attachmentId }) => host.store.networks.detach(attachmentId)));
-  await until("all are given back", async () => (await addressesIn(kv)).length === 3);
+  await eventually("all are given back", async () => (await addressesIn(kv)).length === 3);
   assert.equal((await kv.get(`${root}/endpoint_count/${network.id}/`, signal))?.value, '{"Count":0}');
   for (const host of hosts) await host[Symbol.asyncDispose]();
 });
@@ -138,18 +141,18 @@ test("peers and names come from the store, and leave it with their host", async 
     name ? names.set(id, [name.name, ...name.taskAliases]) : names.delete(id),
   );
   const { attachmentId } = await one.store.networks.attach(attachRequest(network.id, "web"), signal);
-  await until("the peer comes", () => peers.get(attachmentId) === "192.0.2.1");
+  await eventually("the peer comes", () => peers.get(attachmentId) === "192.0.2.1");
   assert.deepEqual(names.get(attachmentId), ["web", "www"]);
   assert.deepEqual(peerTable.peers(network.id), [{ name: "192.0.2.1", address: "192.0.2.1" }]);
 
   await one.store[Symbol.asyncDispose]();
   await kv.delete("docker/nodes/192.0.2.1:2376", undefined, signal);
-  await until("its names go", () => names.size === 0);
+  await eventually("its names go", () => names.size === 0);
   assert.equal(peers.size, 1);
   const again = await two.store.networks.attach(attachRequest(network.id, "web"), signal);
   assert.equal(again.addresses[0]?.address, "10.0.0.3");
   await one.restart();
-  await until("its names are back", () => names.size === 1);
+  await eventually("its names are back", () => names.size === 1);
 });
 
 test("a host that is gone for good gives its addresses back, one that answers keeps them", async () => {
@@ -169,7 +172,7 @@ test("a host that is gone for good gives its addresses back, one that answers ke
     await host.store[Symbol.asyncDispose]();
     await kv.delete(`docker/nodes/${host.address}:2376`, undefined, signal);
   }
-  await until("the address is free", async () => (await addressesIn(kv)).join(" ") === "0 1 3 4 255");
+  await eventually("the address is free", async () => (await addressesIn(kv)).join(" ") === "0 1 3 4 255");
   await sleep(2500);
   assert.deepEqual(await addressesIn(kv), [0, 1, 3, 4, 255]);
   answering.delete(two.address);
@@ -177,7 +180,7 @@ test("a host that is gone for good gives its addresses back, one that answers ke
   // The host was only away, and its container still runs.
   await one.restart();
   await one.store.peerTable.join(network.id);
-  await until("the address is taken again", async () => (await addressesIn(kv)).includes(2));
+  await eventually("the address is taken again", async () => (await addressesIn(kv)).includes(2));
 });
 
 test("without the store containers start again, and it learns of everything later", async () => {
@@ -204,7 +207,7 @@ test("without the store containers start again, and it learns of everything late
   assert.equal(one.store.networks.list()[0]?.id, network.id);
   await one.store.networks.keepOnly(new Set([back.attachmentId]));
   kv.setAway(false);
-  await until("the address is free", async () => (await addressesIn(kv)).join(" ") === "0 1 2 255");
+  await eventually("the address is free", async () => (await addressesIn(kv)).join(" ") === "0 1 2 255");
   const endpoints = await kv.list(`${root}/endpoint/`, signal);
   assert.deepEqual(
     endpoints.map(({ value }) => (JSON.parse(value) as { readonly name: string }).name),
@@ -231,7 +234,7 @@ test("a store that comes back empty gets the networks in use again", async () =>
   assert.deepEqual(b.addresses, [parseCidr("10.0.0.3/24")]);
   const valuesOf = (all: typeof before) =>
     Object.fromEntries(all.map(({ key, value }) => [key, value.startsWith("{") ? JSON.parse(value) : value]));
-  await until("everything is there", async () =>
+  await eventually("everything is there", async () =>
     isDeepStrictEqual(valuesOf(await kv.list("docker/", signal)), valuesOf(before)),
   );
 });
@@ -250,7 +253,10 @@ test("a network goes or a container comes, but never both", async () => {
     assert.ok(came.status === "rejected" || went.status === "rejected", "both were done");
     if (came.status === "fulfilled") await two.store.networks.detach(came.value.attachmentId);
     if (went.status === "rejected") await one.store.networks.remove(network.id, signal);
-    await until("nothing is left", () => one.store.networks.list().length + two.store.networks.list().length === 0);
+    await eventually(
+      "nothing is left",
+      () => one.store.networks.list().length + two.store.networks.list().length === 0,
+    );
   }
   const left = (await kv.list(`${root}/`, signal)).map(({ key }) => key.slice(root.length + 1)).sort();
   assert.deepEqual(left, ["idm/vxlan-id", "ipam/default/config/GlobalDefault"]);

@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../base/clock.ts";
 import { parseCidr, parseIp } from "../base/ip.ts";
 import { type Log, silentLog } from "../base/log.ts";
@@ -99,15 +98,4 @@ export function attachRequest(target: string, name: string, address?: string) {
     containerId: name.padEnd(64, "0"),
     endpoint: { sandboxId: `sandbox-${name}`, name, aliases: ["www"], mac: undefined },
   };
-}
-
-export async function until<T>(
-  what: string,
-  check: () => T | undefined | false | Promise<T | undefined | false>,
-): Promise<T> {
-  for (const end = Date.now() + 60_000; Date.now() < end; await sleep(10)) {
-    const found = await check();
-    if (found !== undefined && found !== false) return found;
-  }
-  throw new Error(`${what}: not within a minute`);
 }

@@ -3,10 +3,11 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { eventually } from "../base/testing-eventually.ts";
 import { openFakeKernel } from "../kernel/mod.ts";
 import { type NetworkEvent, type NetworkModule, openFakeNetworks, type SandboxRequest } from "../network/mod.ts";
 import { FakeKv } from "./kv/mod.ts";
-import { openTestHost, overlaySpec, until } from "./testing.ts";
+import { openTestHost, overlaySpec } from "./testing.ts";
 
 const signal = AbortSignal.timeout(600_000);
 
@@ -57,7 +58,9 @@ test("the network module makes networks of scope global, and finds the other hos
   using _events = one.networks.events((event) => events.push(event));
   const { network } = await one.networks.create(overlaySpec("cloth"), signal);
   assert.equal(network.scope, "global");
-  await until("the other host has it", async () => (await two.networks.list()).some(({ id }) => id === network.id));
+  await eventually("the other host has it", async () =>
+    (await two.networks.list()).some(({ id }) => id === network.id),
+  );
   await assert.rejects(one.networks.create(overlaySpec("cloth"), signal), /network with name cloth already exists/);
   await assert.rejects(one.networks.create(overlaySpec("x", { scope: "swarm" }), signal), /when swarm is not active/);
   await assert.rejects(
@@ -81,7 +84,7 @@ test("the network module makes networks of scope global, and finds the other hos
     const path = kernel.namespaces().find((name) => name.endsWith(`/1-${network.id.slice(0, 10)}`)) ?? assert.fail();
     return kernel.neighbours({ path }, "vxlan0").some((entry) => entry.startsWith(`${address} `));
   };
-  await until("each knows the way", () => knows(one, "10.0.0.3") && knows(two, "10.0.0.2"));
+  await eventually("each knows the way", () => knows(one, "10.0.0.3") && knows(two, "10.0.0.2"));
   assert.deepEqual(
     one.networks.peers(network.id)?.map(({ address }) => address),
     ["192.0.2.1", "192.0.2.2"],
@@ -100,7 +103,7 @@ test("the network module makes networks of scope global, and finds the other hos
   await one.containers.closeSandbox(one.request("a", "cloth").sandboxId, signal);
   await two.containers.closeSandbox(two.request("b", "cloth").sandboxId, signal);
   await one.networks.remove("cloth", signal);
-  await until("it is gone", async () => !(await two.networks.list()).some(({ spec }) => spec.name === "cloth"));
+  await eventually("it is gone", async () => !(await two.networks.list()).some(({ spec }) => spec.name === "cloth"));
   assert.deepEqual(
     events.map(({ action }) => action),
     ["create", "connect", "disconnect", "destroy"],

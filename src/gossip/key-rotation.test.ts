@@ -1,10 +1,10 @@
-import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemClock } from "../base/clock.ts";
 import { parseIp } from "../base/ip.ts";
 import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import type { GossipKey } from "./gossip.ts";
 import { openGossip } from "./open.ts";
 
@@ -24,12 +24,6 @@ const open = (address: string, keys: readonly GossipKey[]) =>
     { bindAddress: parseIp(address), advertiseAddress: parseIp(address), portHostOrder: port, keys },
     forever,
   );
-
-async function eventually(what: string, holds: () => boolean): Promise<void> {
-  for (const end = performance.now() + 60_000; !holds(); await sleep(5)) {
-    assert.ok(performance.now() < end, `not so after 60 s: ${what}`);
-  }
-}
 
 describe("gossip while its keys rotate", () => {
   it("loses no message, though each node has the new keys at its own time", async () => {

@@ -1,11 +1,8 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Secret } from "../base/secret.ts";
+import { makeCertificate } from "../base/testing-certificate.ts";
 import { needsProgram } from "../base/testing-programs.ts";
 import { SecretSchema, ServiceSchema } from "../wire/gen/swarm_objects_pb.ts";
 import type { MetricSources } from "./sources.ts";
@@ -13,31 +10,17 @@ import { SwarmSampler } from "./swarm-view.ts";
 
 const dayMs = 86_400_000;
 
-/** Makes a key and a certificate that it has signed itself. */
-function selfSigned(name: string, days: number): readonly [string, string] {
-  const directory = mkdtempSync(join(tmpdir(), "weft-metrics-"));
-  try {
-    const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "key"];
-    const names = ["-subj", `/CN=${name}`, "-addext", `subjectAltName=DNS:${name}`];
-    const options = { cwd: directory, stdio: "ignore" } as const;
-    execFileSync("openssl", ["req", "-x509", ...key, ...names, "-days", `${days}`, "-out", "crt"], options);
-    return [readFileSync(join(directory, "key"), "utf8"), readFileSync(join(directory, "crt"), "utf8")];
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
-}
-
 test(
   "the end of a host's certificate is that of the one that is served, also if its service names it",
   needsProgram("openssl"),
   async () => {
-    const [key, certificate] = selfSigned("own.example", 10);
+    const { key, cert } = makeCertificate({ names: ["DNS:own.example"], days: 10 });
     const data = new Map([
-      ["1", certificate],
+      ["1", cert],
       ["2", key],
-      ["3", selfSigned("shop.example", 50).join("")],
-      ["4", selfSigned("other.example", 30).join("")],
-      ["5", selfSigned("other.example", 90).join("")],
+      ["3", makeCertificate({ names: ["DNS:shop.example"], days: 50 }).pem],
+      ["4", makeCertificate({ names: ["DNS:other.example"], days: 30 }).pem],
+      ["5", makeCertificate({ names: ["DNS:other.example"], days: 90 }).pem],
     ]);
     const secrets = [...data.keys()].map((id) => {
       const labels: Readonly<Record<string, string>> = Number(id) > 2 ? { "weft.http.cert": "" } : {};

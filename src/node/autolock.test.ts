@@ -4,8 +4,9 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Secret } from "../base/secret.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import { SecretSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
 
 const signal = new AbortController().signal;
 const managerIp = "127.0.33.1";

@@ -5,9 +5,10 @@ import { after, before, describe, it } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { hasCode } from "../base/errors.ts";
 import { parseIp } from "../base/ip.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import { ClusterSpecSchema, NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { type CAConfigSchema, ExternalCASchema, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { eventually, initRequest, joinRequest, openTestNode, overlay, type TestNode } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, overlay, type TestNode } from "./testing.ts";
 
 const signal = new AbortController().signal;
 const managerIp = "127.0.31.1";

@@ -5,6 +5,7 @@ import { systemClock } from "../base/clock.ts";
 import { parseIp } from "../base/ip.ts";
 import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import type { NetworkSpec } from "../network/mod.ts";
 import { managerServerName } from "../swarm/ca/model.ts";
 import { dialManager } from "../swarm/connection.ts";
@@ -14,7 +15,7 @@ import { NodeDescriptionSchema, NodeStatus_State, TaskState } from "../wire/gen/
 import { Agent } from "./agent/agent.ts";
 import { enrol } from "./agent/enrolment.ts";
 import { TaskLogs } from "./tasks/mod.ts";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
 
 const signal = new AbortController().signal;
 const managerIp = "127.0.38.1";

@@ -5,13 +5,14 @@ import { systemClock } from "../base/clock.ts";
 import { hasCode } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import { type Change, openSqliteStore, type Seal } from "../store/mod.ts";
 import { createAuthority } from "../swarm/ca/authority.ts";
 import { parseBundle } from "../swarm/ca/chain.ts";
 import { createCertificateRequest } from "../swarm/ca/request.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { expiredRoot } from "./credentials.ts";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
 import { certificateStoreOf, giveOldCertificate, managerSealOf } from "./testing-certificates.ts";
 
 const signal = new AbortController().signal;

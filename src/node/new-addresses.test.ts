@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { createServer } from "node:net";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { eventually } from "../base/testing-eventually.ts";
 import { ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { eventually, initRequest, joinRequest, openTestNode, overlay } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, overlay } from "./testing.ts";
 
 const signal = new AbortController().signal;
 const elsewhere = "127.0.37.9";

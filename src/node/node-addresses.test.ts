@@ -5,12 +5,13 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { parseCidr } from "../base/ip.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import type { Images, TaskContainers } from "../engine/mod.ts";
 import { NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../wire/gen/swarm_types_pb.ts";
 import { FakeEngine } from "./tasks/fake-engine.ts";
 import { FakeVolumes, noContents } from "./tasks/fake-volumes.ts";
-import { eventually, initRequest, joinRequest, openTestNode, overlay, type TestNode } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, overlay, type TestNode } from "./testing.ts";
 
 const signal = new AbortController().signal;
 /** The directory for tasks' secrets. These tasks have none. */

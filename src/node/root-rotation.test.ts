@@ -8,12 +8,14 @@ import { promisify } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../base/clock.ts";
 import { systemRandom } from "../base/random.ts";
+import { makeCertificate } from "../base/testing-certificate.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import { needsProgram } from "../base/testing-programs.ts";
 import { createAuthority } from "../swarm/ca/authority.ts";
 import { isSameIssuer, issuerOfRoot } from "../swarm/ca/chain.ts";
 import type { Cluster } from "../wire/gen/swarm_objects_pb.ts";
 import { type CAConfig, EncryptionConfigSchema, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
+import { initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
 
 const run = promisify(execFile);
 const signal = new AbortController().signal;
@@ -149,7 +151,7 @@ describe("the rotation of a swarm's root CA", () => {
         const issuer = { subject: tls?.certIssuerSubject ?? own, publicKey: tls?.certIssuerPublicKey ?? own };
         return isSameIssuer(issuer, issuerOfRoot(own));
       },
-      10_000,
+      { timeoutMs: 10_000 },
     );
     return own;
   }
@@ -269,29 +271,11 @@ describe("the rotation of a swarm's root CA", () => {
   });
 
   it("takes roots of other kinds of keys", needsProgram("openssl"), async () => {
-    for (const [kind, ...options] of [
-      ["rsa", "rsa_keygen_bits:2048"],
-      ["ec", "ec_paramgen_curve:P-384"],
-    ] as const) {
-      const [key, cert] = [join(directory, `${kind}.key`), join(directory, `${kind}.crt`)];
-      const how = options.flatMap((option) => ["-pkeyopt", option]);
-      const subject = ["-subj", `/O=acme/CN=${kind} root`, "-days", "3650"];
-      await run("openssl", [
-        "req",
-        "-x509",
-        "-newkey",
-        kind,
-        ...how,
-        "-nodes",
-        "-keyout",
-        key,
-        "-out",
-        cert,
-        ...subject,
-      ]);
-      await configure(manager, { signingCaCert: await readFile(cert), signingCaKey: await readFile(key) });
+    for (const keyType of ["rsa:2048", "P-384"] as const) {
+      const { cert, key } = makeCertificate({ subject: `/O=acme/CN=${keyType} root`, keyType, days: 3650 });
+      await configure(manager, { signingCaCert: Buffer.from(cert), signingCaKey: Buffer.from(key) });
       await settled(manager, [manager, worker]);
-      assert.equal(await rootOf(manager), await readFile(cert, "utf8"));
+      assert.equal(await rootOf(manager), cert);
     }
   });
 });

@@ -219,21 +219,6 @@ export const overlay = (name: string, extra: Partial<NetworkSpec> = {}): Network
   ...extra,
 });
 
-/** Waits for a condition, which it checks every few milliseconds. @throws after a minute, or the given time. */
-export async function eventually<T>(
-  what: string,
-  check: () => T | Promise<T>,
-  limitMs = 60_000,
-): Promise<NonNullable<T>> {
-  const end = systemClock.now() + limitMs;
-  while (systemClock.now() < end) {
-    const found = await check();
-    if (found !== undefined && found !== null && found !== false) return found as NonNullable<T>;
-    await systemClock.sleep(10, forever);
-  }
-  throw new Error(`not so after ${limitMs / 1000} s: ${what}`);
-}
-
 export const link = (name: string, ...addresses: readonly string[]) => ({
   index: 2,
   name,

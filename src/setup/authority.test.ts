@@ -1,10 +1,11 @@
 import assert from "node:assert/strict";
-import { execFile, execFileSync } from "node:child_process";
+import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { createServer as createHttpsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
+import { makeCertificate } from "../base/testing-certificate.ts";
 import { needsProgram } from "../base/testing-programs.ts";
 import { checkAuthority } from "./authority.ts";
 import { packagedNode } from "./packages.ts";
@@ -33,9 +34,7 @@ test("an ACME server that is not there, or is none, is refused", async (t) => {
 });
 
 test("an ACME server with an unknown certificate needs its root", needsProgram("openssl"), async (t) => {
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "-"];
-  const names = ["-subj", "/CN=acme", "-addext", "subjectAltName=IP:127.0.0.1"];
-  const pem = execFileSync("openssl", ["req", "-x509", ...key, ...names], { encoding: "utf8", stdio: "pipe" });
+  const { pem } = makeCertificate({ subject: "/CN=acme", names: ["IP:127.0.0.1"] });
   const server = createHttpsServer({ key: pem, cert: pem }, (_, response) => response.end('{"newAccount":""}'));
   t.after(() => server.close());
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -3,6 +3,7 @@ import { request } from "node:http";
 import { test } from "node:test";
 import { withHeldConnections } from "../base/testing-connections.ts";
 import { sendEndless } from "../base/testing-endless.ts";
+import { eventually } from "../base/testing-eventually.ts";
 import { FakeDaemon, taskOf } from "./fake.ts";
 import { readPage } from "./page-files.ts";
 import { type DashboardOptions, openDashboard } from "./server.ts";
@@ -23,11 +24,6 @@ async function open(readOutput?: DashboardOptions["readOutput"]) {
   });
   const { origin, hash } = new URL(dashboard.url);
   return { daemon, dashboard, origin, key: hash.slice("#key=".length) };
-}
-
-async function eventually(what: string, test: () => boolean): Promise<void> {
-  for (let i = 0; i < 1000 && !test(); i++) await new Promise((done) => setTimeout(done, 5));
-  assert.ok(test(), what);
 }
 
 test("without the key of this run nobody learns anything of the swarm", async () => {

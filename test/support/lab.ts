@@ -1,7 +1,7 @@
 // A lab for one test file. It is brought up before, and removed afterwards whatever happens.
 import { spawn } from "node:child_process";
 import { readFile } from "node:fs/promises";
-import { setTimeout as sleep } from "node:timers/promises";
+import { type Check, eventually as poll } from "../../src/base/testing-eventually.ts";
 import { weftdIn } from "../../src/base/weftd-process.ts";
 import { isAnswering } from "../../src/host/mod.ts";
 import {
@@ -192,29 +192,17 @@ export function command(
 }
 
 /**
- * Waits until `look` gives something other than undefined or false. Looking takes no more than half of the time, and
- * less the longer it goes on: it slows down what is waited for. `timeoutMs` is for what takes minutes by design.
+ * `eventually` for tests with hosts. Checks take no more than half of the time, and less the longer it goes on: they
+ * slow down what is waited for. `timeoutMs` is for what takes minutes by design.
  *
  * @throws with `what`, the last commands and the state of the lab when the time is up.
  */
-export async function eventually<T>(
-  what: string,
-  look: () => Promise<T | undefined | false> | T | undefined | false,
-  { timeoutMs = defaultTimeoutMs } = {},
-): Promise<T> {
-  const start = performance.now();
-  const end = start + timeoutMs;
-  for (;;) {
-    const began = performance.now();
-    const found = await look();
-    if (found !== undefined && found !== false) return found;
-    if (performance.now() > end) {
-      const states = await Promise.all([...up].map(stateOf));
-      throw new Error([`${what}: not within ${timeoutMs} ms; seen last:`, ...seen, ...states].join("\n"));
-    }
-    const now = performance.now();
-    await sleep(Math.max(100, now - began, Math.min((now - start) / 6, 1000)));
-  }
+export function eventually<T>(what: string, check: Check<T>, { timeoutMs = defaultTimeoutMs } = {}): Promise<T> {
+  return poll(what, check, {
+    timeoutMs,
+    pauseMs: (checkMs, waitedMs) => Math.max(100, checkMs, Math.min(waitedMs / 6, 1000)),
+    describe: async () => ["seen last:", ...seen, ...(await Promise.all([...up].map(stateOf)))],
+  });
 }
 
 /** Gives a host a weftd with more flags. Its containers keep running. */

@@ -1,14 +1,11 @@
 // Tests what this module expects of a real HAProxy. It runs on loopback as a process of its own, without a container.
 import assert from "node:assert/strict";
-import { execFile } from "node:child_process";
-import { readFile } from "node:fs/promises";
 import { Agent, createServer, type IncomingHttpHeaders, request, type Server } from "node:http";
 import { request as requestTls } from "node:https";
 import type { AddressInfo } from "node:net";
-import { join } from "node:path";
 import { after, before, describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
+import { makeCertificate } from "../../base/testing-certificate.ts";
 import { readCertificate } from "../certificates.ts";
 import type { Entry, EntryOptions, RoutedService } from "../model.ts";
 import { routeTable } from "../table.ts";
@@ -37,15 +34,6 @@ async function startTask(name: string, address: string): Promise<Server> {
   });
   await new Promise<void>((resolve) => server.listen(0, address, resolve));
   return server;
-}
-
-async function selfSigned(directory: string, name: string): Promise<Buffer> {
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "made.key"];
-  const names = ["-subj", `/CN=${name}`, "-addext", `subjectAltName=DNS:${name},DNS:*.b.example`];
-  await promisify(execFile)("openssl", ["req", "-x509", ...key, ...names, "-days", "2", "-out", "made.crt"], {
-    cwd: directory,
-  });
-  return Buffer.concat([await readFile(join(directory, "made.crt")), await readFile(join(directory, "made.key"))]);
 }
 
 describe("HAProxy", { skip: hasNoHaproxy }, () => {
@@ -391,7 +379,8 @@ describe("HAProxy", { skip: hasNoHaproxy }, () => {
   });
 
   test("HTTPS for names with a certificate, also after another weftd has taken over", async () => {
-    const certificate = readCertificate("c1", await selfSigned(proxy.directory, "a.example"));
+    const { pem } = makeCertificate({ names: ["DNS:a.example", "DNS:*.b.example"] });
+    const certificate = readCertificate("c1", Buffer.from(pem));
     assert.deepEqual(certificate.names, ["a.example", "*.b.example"]);
     const routes = served({ "a.example/": ["one"], "x.b.example/": ["two"], "c.example/": ["three"] });
     await haproxy.serve({ ...routes, certificates: [certificate] }, never);

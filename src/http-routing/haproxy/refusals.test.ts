@@ -1,11 +1,9 @@
 // Tests that one service's labels never keep a real HAProxy from serving the others.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { silentLog } from "../../base/log.ts";
+import { makeCertificate } from "../../base/testing-certificate.ts";
 import { ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { readCertificate } from "../certificates.ts";
 import type { EntryOptions, RoutedService } from "../model.ts";
@@ -79,11 +77,9 @@ const texts = [
   ],
 ];
 
-function selfSigned(directory: string, name: string, bits: number): Buffer {
-  const key = ["-newkey", `rsa:${bits}`, "-nodes", "-keyout", "made.key", "-out", "made.crt", "-days", "2"];
-  const names = ["-subj", `/CN=${name}`, "-addext", `subjectAltName=DNS:${name},DNS:[x,DNS:!y.example`];
-  execFileSync("openssl", ["req", "-x509", ...key, ...names], { cwd: directory, stdio: "ignore" });
-  return Buffer.concat(["made.crt", "made.key"].map((file) => readFileSync(join(directory, file))));
+function withInvalidNames(name: string, bits: number): Buffer {
+  const names = [`DNS:${name}`, "DNS:[x", "DNS:!y.example"];
+  return Buffer.from(makeCertificate({ names, keyType: `rsa:${bits}` }).pem);
 }
 
 function read(id: string, labels: Readonly<Record<string, string>>): RoutedService {
@@ -133,7 +129,7 @@ test("more names than a line of HAProxy's files takes are served", { skip: hasNo
   const haproxy = proxy.open();
   const long = `${"a".repeat(60)}.${"b".repeat(60)}.${"c".repeat(60)}.example`;
   const hosts = Array.from({ length: 400 }, (_, index) => `n${index}.${long}`);
-  const certificate = { ...readCertificate("c", selfSigned(proxy.directory, "a.example", 2048)), names: hosts };
+  const certificate = { ...readCertificate("c", withInvalidNames("a.example", 2048)), names: hosts };
   const served = { tasksOf: () => [task.server], nameOf: () => "-", certificates: [], hasAllCertificates: true };
   await haproxy.serve({ ...served, table: routeTable([]) }, never);
   const table = routeTable([read("s", { [`${lb}hosts`]: hosts.join() })]);
@@ -172,7 +168,7 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
     ["weak", 1024],
     ["strong", 2048],
   ] as const) {
-    received.receive("certificate", id, selfSigned(proxy.directory, `${id}.example`, bits));
+    received.receive("certificate", id, withInvalidNames(`${id}.example`, bits));
   }
   await assert.rejects(serve(), (error) => {
     assert.ok(error instanceof Refusal);

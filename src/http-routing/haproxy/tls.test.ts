@@ -1,13 +1,11 @@
 // Tests names whose TLS ends at the tasks beside names whose TLS ends at a real HAProxy, and redirects.
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { connect as connectHttp2 } from "node:http2";
 import { request } from "node:https";
-import { join } from "node:path";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
+import { makeCertificate } from "../../base/testing-certificate.ts";
 import { readCertificate } from "../certificates.ts";
 import type { Entry, RoutedService } from "../model.ts";
 import { type Backend, routeTable } from "../table.ts";
@@ -15,14 +13,6 @@ import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
 
 const never = new AbortController().signal;
-
-function selfSigned(directory: string, name: string): { readonly key: string; readonly cert: string } {
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", `${name}.key`];
-  const names = ["-subj", `/CN=${name}`, "-addext", `subjectAltName=DNS:${name}`, "-days", "2", "-out", `${name}.crt`];
-  execFileSync("openssl", ["req", "-x509", ...key, ...names], { cwd: directory, stdio: "ignore" });
-  const read = (ending: string) => readFileSync(join(directory, `${name}.${ending}`), "utf8");
-  return { key: read("key"), cert: read("crt") };
-}
 
 /** Returns which task answers, whose certificate it shows, and the client as the task sees it. */
 function askSecurely(port: number, servername: string): Promise<string> {
@@ -64,11 +54,11 @@ test("TLS goes to tasks by its name, and ends here for the other names of the po
 }, async () => {
   await using stack = new AsyncDisposableStack();
   const proxy = stack.use(await startTestProxy());
-  const own = selfSigned(proxy.directory, "own.example");
+  const own = makeCertificate({ names: ["DNS:own.example"] });
   const passing = stack.use(await startTestTask("mail", "127.0.0.2", { tls: own }));
   const plain = stack.use(await startTestTask("web", "127.0.0.3"));
-  const { key, cert } = selfSigned(proxy.directory, "web.example");
-  const certificate = readCertificate("web", Buffer.from(`${cert}${key}`));
+  const { pem } = makeCertificate({ names: ["DNS:web.example"] });
+  const certificate = readCertificate("web", Buffer.from(pem));
   const service = (id: string, host: string, passesTls?: true): RoutedService => {
     const options = passesTls === undefined ? {} : { passesTls, hasNoTls: true as const };
     return { id, name: id, createdMs: 0, entries: [{ hosts: [host], path: "/", network: "", port: 0, options }] };
@@ -113,8 +103,8 @@ test("a service's names are served with the certificate that it names, whatever 
   const proxy = stack.use(await startTestProxy());
   const task = stack.use(await startTestTask("web", "127.0.0.2"));
   const pair = (name: string) => {
-    const { key, cert } = selfSigned(proxy.directory, name);
-    return readCertificate(name.slice(0, 3), Buffer.from(`${cert}${key}`));
+    const { pem } = makeCertificate({ names: [`DNS:${name}`] });
+    return readCertificate(name.slice(0, 3), Buffer.from(pem));
   };
   const certificates = [pair("old.example"), pair("a.example")];
   const entry = { hosts: ["a.example"], path: "/", network: "", port: 0, options: {}, certificate: "old" };
@@ -137,8 +127,8 @@ test("what is for HTTPS only gets no plain request, whether there is a certifica
     { id: "shut", name: "shut", createdMs: 0, entries: [...shut, { ...entry("open.example", "/x"), needsTls: true }] },
     { id: "open", name: "open", createdMs: 1, entries: [entry("open.example"), entry("c.example")] },
   ]);
-  const { key, cert } = selfSigned(proxy.directory, "a.example");
-  const certificate = readCertificate("a", Buffer.from(`${cert}${key}`));
+  const { pem } = makeCertificate({ names: ["DNS:a.example"] });
+  const certificate = readCertificate("a", Buffer.from(pem));
   const tasksOf = ({ targets }: Backend) =>
     targets.map(({ serviceId }) => (serviceId === "shut" ? task.server : other.server));
   const haproxy = proxy.open();

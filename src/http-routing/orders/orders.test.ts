@@ -1,13 +1,10 @@
 import assert from "node:assert/strict";
-import { execFileSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { Secret } from "../../base/secret.ts";
+import { makeCertificate } from "../../base/testing-certificate.ts";
 import { needsProgram } from "../../base/testing-programs.ts";
 import type { RoutedService } from "../model.ts";
 import { newAccountKey, thumbprintOf } from "./account-key.ts";
@@ -142,7 +139,7 @@ function leader(names: readonly string[], stored: StoredCertificate[]) {
 }
 
 const stored = (id: string, names: readonly string[], days = 90): StoredCertificate => {
-  return { id, data: new TextEncoder().encode(selfSigned(names, days)), isOrdered: true };
+  return { id, data: new TextEncoder().encode(orderedPem(names, days)), isOrdered: true };
 };
 
 test(
@@ -160,7 +157,7 @@ test(
       requested.push(names.join());
       if (names.includes("bad.a.example")) throw new NameRefusal("bad.a.example", "no address for bad.a.example");
       if (requested.length === 3) done.abort();
-      return selfSigned(names);
+      return orderedPem(names);
     };
     await run({ order, selfCheck: async () => ({ kind: "open" }) });
     assert.deepEqual(requested, ["a.example,b.a.example,bad.a.example", "a.example,b.a.example", "c.example"]);
@@ -183,7 +180,7 @@ test(
     const order = async (_account: unknown, { names }: CertificateRequest) => {
       requested.push(names.join());
       if (names.includes("late.example")) done.abort();
-      return selfSigned(names);
+      return orderedPem(names);
     };
     const selfCheck = async (_nodes: unknown, { name }: { readonly name: string }) => {
       if (failures.size > 0) isOpen = true;
@@ -207,7 +204,7 @@ test("a failure from a clock that was ahead delays no order", needsProgram("open
   failures.set("a.example", { count: 1, atMs: beganMs + 30 * dayMs, reason: "certificate has expired" });
   const order = async (_account: unknown, { names }: CertificateRequest) => {
     done.abort();
-    return selfSigned(names);
+    return orderedPem(names);
   };
   await run({ order, selfCheck: async () => ({ kind: "open" }) });
   assert.equal(passedMs(), beganMs);
@@ -223,7 +220,7 @@ test("a certificate of several names goes when none of them needs it", needsProg
   } = leader(["a.example"], [both, stored("two", ["x.example", "y.example"], 1)]);
   const order = async (_account: unknown, { names }: CertificateRequest) => {
     void turn().then(() => done.abort());
-    return selfSigned(names);
+    return orderedPem(names);
   };
   await run({ order, selfCheck: async () => ({ kind: "open" }) });
   assert.deepEqual(
@@ -233,19 +230,9 @@ test("a certificate of several names goes when none of them needs it", needsProg
   assert.deepEqual(forgotten, [["x.example", ["two"]]]);
 });
 
-function selfSigned(all: readonly string[], days = 90, more: readonly string[] = []): string {
-  const directory = mkdtempSync(join(tmpdir(), "weft-orders-"));
-  try {
-    const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "key"];
-    const names = ["-subj", "/CN=x", "-addext", `subjectAltName=${all.map((name) => `DNS:${name}`).join()}`];
-    execFileSync("openssl", ["req", "-x509", ...key, ...names, ...more, "-days", `${days}`, "-out", "crt"], {
-      cwd: directory,
-      stdio: "ignore",
-    });
-    return readFileSync(join(directory, "key"), "utf8") + readFileSync(join(directory, "crt"), "utf8");
-  } finally {
-    rmSync(directory, { recursive: true });
-  }
+function orderedPem(hosts: readonly string[], days = 90): string {
+  const { key, cert } = makeCertificate({ subject: "/CN=x", names: hosts.map((host) => `DNS:${host}`), days });
+  return key + cert;
 }
 
 test("an expired certificate of the administrator's is replaced, after the pause that the authority demands", async () => {
@@ -296,7 +283,7 @@ async function renewals(windowAt: (hour: number) => readonly [number, number] | 
     order: async (_account, { names, replaces }) => {
       const replacesFirst = replaces === renewalId(new TextDecoder().decode(first.data));
       if (orders.push({ hour: hour(), replacesFirst }) === 2) done.abort();
-      return selfSigned(names);
+      return orderedPem(names);
     },
   });
   const [one = { hour: Number.NaN, replacesFirst: false }, two = one] = orders;
@@ -337,5 +324,6 @@ test("no response of the authority lets a certificate expire", needsProgram("ope
 });
 
 test("a serial number whose first bit is set is encoded as in RFC 9773 appendix A", needsProgram("openssl"), () => {
-  assert.match(renewalId(selfSigned(["a.example"], 1, ["-set_serial", "0x87654321"])) ?? "", /^[\w-]{27}\.AIdlQyE$/);
+  const { pem } = makeCertificate({ names: ["DNS:a.example"], serial: 0x87654321 });
+  assert.match(renewalId(pem) ?? "", /^[\w-]{27}\.AIdlQyE$/);
 });

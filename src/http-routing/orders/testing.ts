@@ -1,8 +1,9 @@
 // Runs pebble, Let's Encrypt's test authority, with names that all resolve to one address.
-import { type ChildProcess, execFileSync, spawn } from "node:child_process";
+import { type ChildProcess, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
+import { makeCertificate } from "../../base/testing-certificate.ts";
 
 export const hasNoPebble = existsSync("/usr/bin/pebble") ? false : "needs pebble";
 
@@ -35,10 +36,9 @@ export interface TestAuthorityOptions {
 export async function startTestAuthority(options: TestAuthorityOptions, stack: AsyncDisposableStack) {
   const { directory, address, ports, named, httpPort, enter, isListening, macKeys } = options;
   const [port, managementPort, dnsPort, dnsManagementPort] = ports;
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "pebble.key"];
-  const names = ["-subj", "/CN=localhost", "-addext", `subjectAltName=IP:${address}`];
-  const out = ["-days", "2", "-out", "pebble.crt"];
-  execFileSync("openssl", ["req", "-x509", ...key, ...names, ...out], { cwd: directory, stdio: "ignore" });
+  const { cert, key } = makeCertificate({ subject: "/CN=localhost", names: [`IP:${address}`] });
+  await writeFile(`${directory}/pebble.crt`, cert);
+  await writeFile(`${directory}/pebble.key`, key);
   const config = {
     listenAddress: `${address}:${port}`,
     managementListenAddress: `${address}:${managementPort}`,

@@ -4,6 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { Scope } from "../../base/scope.ts";
+import { eventually } from "../../base/testing-eventually.ts";
 import { aesSeal, MemoryStore, type Store } from "../../store/mod.ts";
 import {
   AssignmentChange_AssignmentAction,
@@ -17,7 +18,6 @@ import {
   type TaskStatus,
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
-import { eventually } from "../testing.ts";
 import { adoptContainers } from "./adoption.ts";
 import { Dependencies } from "./dependencies.ts";
 import { FakeEngine } from "./fake-engine.ts";

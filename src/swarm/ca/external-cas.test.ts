@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { createServer, type Server } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
@@ -10,6 +10,7 @@ import type { TLSSocket } from "node:tls";
 import { promisify } from "node:util";
 import { systemClock } from "../../base/clock.ts";
 import { systemRandom } from "../../base/random.ts";
+import { makeCertificate, type TestCertificate } from "../../base/testing-certificate.ts";
 import { needsProgram } from "../../base/testing-programs.ts";
 import { createAuthority, crossSign, signNodeCertificate } from "./authority.ts";
 import { createRootRequest } from "./cross-sign-request.ts";
@@ -38,28 +39,9 @@ async function issue(by: Authority, to: Identity = identity) {
   return { csrPem, keyPem, chainPem: await signNodeCertificate(by, request, sources) };
 }
 
-async function serverPair(name: string): Promise<{ readonly key: string; readonly cert: string }> {
-  const at = (file: string) => join(directory, file);
-  await writeFile(at("ca.crt"), authority.certificatePem);
-  await writeFile(at("ca.key"), authority.keyPem.reveal());
-  await writeFile(at("ext"), `subjectAltName=${name}`);
-  const [key, csr, crt] = [at("s.key"), at("s.csr"), at("s.crt")];
-  await run("openssl", [
-    "req",
-    "-new",
-    "-newkey",
-    "rsa:2048",
-    "-nodes",
-    "-keyout",
-    key,
-    "-out",
-    csr,
-    "-subj",
-    "/CN=ca",
-  ]);
-  const by = ["-CA", at("ca.crt"), "-CAkey", at("ca.key"), "-CAcreateserial", "-days", "30", "-extfile", at("ext")];
-  await run("openssl", ["x509", "-req", "-in", csr, ...by, "-out", crt]);
-  return { key: await readFile(key, "utf8"), cert: await readFile(crt, "utf8") };
+function serverPair(name: string): TestCertificate {
+  const issuer = { cert: authority.certificatePem, key: authority.keyPem.reveal() };
+  return makeCertificate({ subject: "/CN=ca", names: [name], keyType: "rsa:2048", issuer });
 }
 
 async function setUp(): Promise<void> {
@@ -68,7 +50,7 @@ async function setUp(): Promise<void> {
   own = await issue(authority);
   server = createServer(
     {
-      ...(await serverPair("IP:127.0.0.1")),
+      ...serverPair("IP:127.0.0.1"),
       ca: text(authority.certificatePem),
       requestCert: true,
       rejectUnauthorized: false,

@@ -12,7 +12,7 @@ import { Etcd3 } from "../../../src/cluster-store/kv/etcd3.ts";
 import { StoreHttp } from "../../../src/cluster-store/kv/http.ts";
 import { openKv } from "../../../src/cluster-store/kv/mod.ts";
 import { parseClusterStore } from "../../../src/cluster-store/settings.ts";
-import { attachRequest, openTestHost, overlaySpec, until } from "../../../src/cluster-store/testing.ts";
+import { attachRequest, openTestHost, overlaySpec } from "../../../src/cluster-store/testing.ts";
 import { startHost } from "../../../src/lab/mod.ts";
 import { missingStore, openRealStore, withStore } from "../../support/cluster-store.ts";
 import { eventually } from "../../support/lab.ts";
@@ -69,7 +69,7 @@ for (const [i, kind] of kinds.entries()) {
     await using three = await openTestHost(await kv(), 3);
     const hosts = [one, two, three];
     const { id } = await one.store.networks.create(overlaySpec("cloth"), signal);
-    for (const { store } of hosts) await until("all have it", () => store.networks.list().length === 1);
+    for (const { store } of hosts) await eventually("all have it", () => store.networks.list().length === 1);
     const attached = await Promise.all(
       hosts.flatMap(({ address, store }) =>
         Array.from({ length: 30 }, (_, n) => store.networks.attach(attachRequest(id, `c${n}-${address}`), signal)),

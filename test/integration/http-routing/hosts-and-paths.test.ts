@@ -6,6 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { makeCertificate } from "../../../src/base/testing-certificate.ts";
 import { startHost } from "../../../src/lab/mod.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
@@ -97,19 +98,16 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
     await t.test("a secret with a certificate serves HTTPS on every node", async () => {
       const directory = await mkdtemp(join(tmpdir(), "weft-http-"));
       try {
-        const makeSecret = async (name: string, ...key: readonly string[]) => {
-          const names = ["-subj", `/CN=${name}.example.com`, "-addext", `subjectAltName=DNS:${name}.example.com`];
-          const files = ["-nodes", "-keyout", `${directory}/key`, "-days", "9", "-out", `${directory}/crt`];
-          const made = await command(["openssl", "req", "-x509", "-newkey", ...key, ...names, ...files]);
-          assert.equal(made.code, 0, made.output);
-          const [crt, own] = await Promise.all(["crt", "key"].map((file) => readFile(`${directory}/${file}`, "utf8")));
-          await writeFile(`${directory}/both`, `${crt}${own}`);
+        const makeSecret = async (name: string, keyType: "rsa:1024" | "P-256") => {
+          const { cert, pem } = makeCertificate({ names: [`DNS:${name}.example.com`], keyType, days: 9 });
+          await writeFile(`${directory}/crt`, cert);
+          await writeFile(`${directory}/both`, pem);
           await lab.ok(1, "secret", "create", "--label", "weft.http.cert=", name, `${directory}/both`);
         };
         await lab.ok(1, "service", "update", "-d", "--label-add", "com.docker.lb.hosts=tls.example.com", "rest");
         // HAProxy refuses such a key, and goes on with the others.
         await makeSecret("weak", "rsa:1024");
-        await makeSecret("tls", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1");
+        await makeSecret("tls", "P-256");
         for (const { address } of lab.hosts) {
           const to = ["--resolve", `tls.example.com:443:${address}`, "--cacert", `${directory}/crt`];
           const curl = ["curl", "-s", "-m", "10", ...to, "https://tls.example.com/cgi-bin/who"];

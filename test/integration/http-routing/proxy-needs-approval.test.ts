@@ -2,8 +2,9 @@
 // certificates.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { eventually } from "../../../src/base/testing-eventually.ts";
 import { defaultSettings, proxyService } from "../../../src/http-routing/mod.ts";
-import { eventually, initRequest, joinRequest, openTestNode } from "../../../src/node/testing.ts";
+import { initRequest, joinRequest, openTestNode } from "../../../src/node/testing.ts";
 import type { NodeSpec } from "../../../src/wire/gen/swarm_specs_pb.ts";
 
 const signal = new AbortController().signal;

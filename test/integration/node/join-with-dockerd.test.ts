@@ -7,6 +7,7 @@ import { createInterface } from "node:readline";
 import { after, before, describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
+import { eventually } from "../../../src/base/testing-eventually.ts";
 import { aside } from "../../support/dockerd.ts";
 
 // These tests have our nodes and a real dockerd in one swarm, each as the manager. WEFT_TEST_DOCKERD names the dockerd
@@ -138,24 +139,20 @@ async function startDockerd(lab: Lab): Promise<(...args: string[]) => Promise<st
   await mkdir(folder);
   await lab.spawn("dock", [...aside, dockerd as string, ...options], { PATH: `${path}:${process.env["PATH"]}` });
   const docker = async (...args: string[]) => (await run("docker", ["-H", socket, ...args])).stdout.trim();
-  await eventually("dockerd answers", () => docker("version"));
+  await despiteErrors("dockerd answers", () => docker("version"));
   return docker;
 }
 
 const pause = (ms: number) => new Promise<void>((resolve) => setTimeout(resolve, ms));
 
-/** Waits until `look` gives a result. An error may also change into one. */
-async function eventually<T>(what: string, look: () => Promise<T>): Promise<Exclude<T, false>> {
-  let failure: unknown;
-  for (const end = Date.now() + 90_000; Date.now() < end; await pause(100)) {
-    try {
-      const found = await look();
-      if (found !== false && found !== null && found !== undefined) return found as Exclude<T, false>;
-    } catch (error) {
-      failure = error;
-    }
-  }
-  throw new Error(`not so in time: ${what}`, { cause: failure });
+/** Like `eventually`, but a check that fails is repeated. */
+function despiteErrors<T>(what: string, check: () => Promise<T | undefined | false>): Promise<T> {
+  let failure = "none";
+  const note = (error: unknown): undefined => {
+    failure = String(error);
+  };
+  const describe = async () => [`the last error: ${failure}`];
+  return eventually(what, () => check().catch(note), { timeoutMs: 90_000, pauseMs: () => 100, describe });
 }
 
 interface NodeLine {
@@ -192,11 +189,11 @@ describe("a swarm of ours and a real dockerd", { skip }, () => {
   it("dockerd joins our manager, is Ready with its version, and stays", async () => {
     const token: string = await weft("init");
     assert.match(await docker("swarm", "join", "--token", token, `${lab.weftIp}:2377`), /joined a swarm as a worker/);
-    const node = await eventually("ready", async () => (await dockerNode())?.state === READY && dockerNode());
+    const node = await despiteErrors("ready", async () => (await dockerNode())?.state === READY && dockerNode());
     assert.equal(node?.address, lab.dockIp);
     assert.equal(node?.engine, await docker("version", "--format", "{{.Server.Version}}"));
     assert.equal(await docker("info", "--format", "{{.Swarm.LocalNodeState}} {{.Swarm.NodeID}}"), `active ${node?.id}`);
-    await eventually("ingress", async () =>
+    await despiteErrors("ingress", async () =>
       (await docker("network", "ls", "--format", "{{.Name}}")).includes("ingress"),
     );
     // This is longer than three heartbeat periods.
@@ -205,11 +202,11 @@ describe("a swarm of ours and a real dockerd", { skip }, () => {
   });
 
   it("they see each other in the gossip", async () => {
-    await eventually("alive", async () => {
+    await despiteErrors("alive", async () => {
       const members: readonly { address: string; state: string }[] = await weft("members");
       return members.some(({ address, state }) => address === lab.dockIp && state === "alive");
     });
-    const peers = await eventually("peers of ingress", async () => {
+    const peers = await despiteErrors("peers of ingress", async () => {
       const text = await docker("network", "inspect", "ingress", "--format", "{{range .Peers}}{{.IP}} {{end}}");
       return text.includes(lab.dockIp) && text;
     });
@@ -223,7 +220,7 @@ describe("a swarm of ours and a real dockerd", { skip }, () => {
     assert.equal(address, "10.0.1.2");
     await assert.rejects(weft("removeNetwork", id), /is in use by task/);
     await docker("rm", "-f", "c1");
-    await eventually("removed", () => (weft("removeNetwork", id) as Promise<unknown>).then(() => true));
+    await despiteErrors("removed", () => (weft("removeNetwork", id) as Promise<unknown>).then(() => true));
     await assert.rejects(docker("run", "--rm", "--network", "nowhere", "bb", "/busybox", "true"), /not found/);
   });
 
@@ -240,8 +237,8 @@ describe("a swarm of ours and a real dockerd", { skip }, () => {
     const token = await docker("swarm", "join-token", "-q", "worker");
     await weft("join", `${lab.dockIp}:2377 ${token}`);
     const line = () => docker("node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.EngineVersion}}");
-    await eventually("ready", async () => (await line()).includes("weft-node Ready 0.1.0"));
-    const ingress: { network: { spec: { name: string } } } = await eventually("ingress", () => weft("ingress"));
+    await despiteErrors("ready", async () => (await line()).includes("weft-node Ready 0.1.0"));
+    const ingress: { network: { spec: { name: string } } } = await despiteErrors("ingress", () => weft("ingress"));
     assert.equal(ingress.network.spec.name, "ingress");
     const id = await docker("network", "create", "-d", "overlay", "--attachable", "theirs");
     const given: { attachmentId: string; networkId: string; addresses: { address: string }[] } = await weft(
@@ -252,12 +249,12 @@ describe("a swarm of ours and a real dockerd", { skip }, () => {
     assert.match(given.addresses[0]?.address ?? "", /^10\.0\.1\./);
     await assert.rejects(docker("network", "rm", "theirs"), /in use/);
     await weft("detach", given.attachmentId);
-    await eventually("removed", () => docker("network", "rm", "theirs"));
+    await despiteErrors("removed", () => docker("network", "rm", "theirs"));
     await assert.rejects(weft("attach", "nowhere"), /Could not attach to network nowhere: rpc error: code = NotFound/);
     await pause(17_000);
     assert.match(await line(), /weft-node Ready/);
     await weft("leave");
-    await eventually("down", async () => (await line()).includes("weft-node Down"));
+    await despiteErrors("down", async () => (await line()).includes("weft-node Down"));
     await docker("swarm", "leave", "--force");
   });
 });

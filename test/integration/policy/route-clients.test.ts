@@ -1,7 +1,9 @@
 // An HTTP route decides by the client's own address, also over IPv6 and through a node without a proxy.
 import assert from "node:assert/strict";
+import { writeFile } from "node:fs/promises";
 import { test } from "node:test";
 import { isDeepStrictEqual } from "node:util";
+import { makeCertificate } from "../../../src/base/testing-certificate.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { createService, labels, requestFrom, weft } from "../../support/http-routing.ts";
 import { command, eventually, withLab } from "../../support/lab.ts";
@@ -73,20 +75,7 @@ test("weft.allow.clients of an HTTP route", { timeout: 600_000 }, async (t) => {
     }
     await t.test("HTTPS has the address too, also beside a service that ends TLS itself", async () => {
       const file = `${lab.lab.runDirectory}/admin.pem`;
-      const names = ["-subj", "/CN=admin.test", "-addext", "subjectAltName=DNS:admin.test"];
-      await command([
-        "openssl",
-        "req",
-        "-x509",
-        "-newkey",
-        "rsa:2048",
-        "-nodes",
-        ...names,
-        "-keyout",
-        file,
-        "-out",
-        file,
-      ]);
+      await writeFile(file, makeCertificate({ names: ["DNS:admin.test"], keyType: "rsa:2048" }).pem);
       await setLabel("admin", "weft.http.plain=true");
       await lab.ok(1, "secret", "create", "--label", "weft.http.cert=", "admin", file);
       const overTls = (client: string) =>

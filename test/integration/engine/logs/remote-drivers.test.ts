@@ -11,10 +11,11 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { unzipSync } from "node:zlib";
+import { makeCertificate } from "../../../../src/base/testing-certificate.ts";
 import { weftdIn } from "../../../../src/base/weftd-process.ts";
 import { startHost } from "../../../../src/lab/mod.ts";
 import { withDockerd } from "../../../support/dockerd.ts";
-import { command, eventually, succeeds, withLab } from "../../../support/lab.ts";
+import { command, eventually, withLab } from "../../../support/lab.ts";
 import type { Arrival } from "../../../support/log-servers.ts";
 
 type Docker = (...args: readonly string[]) => Promise<string>;
@@ -152,13 +153,11 @@ const upTo = (last: number) => Array.from({ length: last }, (_, index) => index 
 test("log drivers", async (t) => {
   using temporary = mkdtempDisposableSync(join(tmpdir(), "weft-log-drivers-"));
   const folder = temporary.path;
-  const subject = ["-subj", "/CN=logs", "-addext", "subjectAltName=IP:127.0.0.1"];
-  const files = ["-keyout", `${folder}/key`, "-out", `${folder}/cert`];
-  await succeeds("openssl", () =>
-    command(["openssl", "req", "-x509", "-nodes", "-newkey", "rsa:2048", ...subject, ...files]),
-  );
+  const { cert, key } = makeCertificate({ subject: "/CN=logs", names: ["IP:127.0.0.1"], keyType: "rsa:2048" });
+  writeFileSync(`${folder}/cert`, cert);
+  writeFileSync(`${folder}/key`, key);
   const account = { type: "service_account", client_email: "a@example.test", token_uri: "http://127.0.0.1:5303/token" };
-  writeFileSync(`${folder}/google`, JSON.stringify({ ...account, private_key: readFileSync(`${folder}/key`, "utf8") }));
+  writeFileSync(`${folder}/google`, JSON.stringify({ ...account, private_key: key }));
   writeFileSync(
     `${folder}/aws`,
     "[other]\naws_access_key_id=NO\n[logs]\naws_access_key_id = FILEKEY\naws_secret_access_key = s\n",

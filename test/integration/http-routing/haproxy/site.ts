@@ -1,12 +1,11 @@
 // Services on loopback behind a real HAProxy, which gets their labels the way a node does: read by a manager, sent, and
 // decoded.
-import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type RequestListener, request, type Server } from "node:http";
 import { request as secureRequest } from "node:https";
 import { buffer } from "node:stream/consumers";
 import { create } from "@bufbuild/protobuf";
+import { makeCertificate } from "../../../../src/base/testing-certificate.ts";
 import { freePort } from "../../../../src/base/testing-port.ts";
 import { readCertificate } from "../../../../src/http-routing/certificates.ts";
 import { defaultSettings, type ProxySettings } from "../../../../src/http-routing/haproxy/settings.ts";
@@ -128,10 +127,7 @@ export async function openSite(settings: Partial<ProxySettings> = {}): Promise<S
   );
   const proxy = await startTestProxy();
   const { directory } = proxy;
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-keyout", "own.key"];
-  const subject = ["-subj", "/CN=test", "-addext", "subjectAltName=DNS:secure.example", "-out", "own.crt"];
-  execFileSync("openssl", ["req", "-x509", ...key, ...subject], { cwd: directory, stdio: "ignore" });
-  const pem = Buffer.concat(["key", "crt"].map((ending) => readFileSync(`${directory}/own.${ending}`)));
+  const pem = Buffer.from(makeCertificate({ subject: "/CN=test", names: ["DNS:secure.example"] }).pem);
   const haproxy = proxy.open(settings);
   const closed = new AbortController();
   const proxies = [{ ...defaultSettings, readsTraefik: true, ...settings }] as const;

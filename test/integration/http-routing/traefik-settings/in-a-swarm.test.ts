@@ -5,9 +5,10 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
+import { makeCertificate } from "../../../../src/base/testing-certificate.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
-import { command, eventually, withLab } from "../../../support/lab.ts";
+import { eventually, withLab } from "../../../support/lab.ts";
 
 const settings = `
 entryPoints:
@@ -84,21 +85,7 @@ test("the proxies take over from Traefik", { skip: process.getuid?.() === 0 ? fa
     await answers(80, "inner.example", /503$/);
 
     const pem = `${directory}/certificate.pem`;
-    const names = ["-subj", "/CN=public.example", "-addext", "subjectAltName=DNS:public.example"];
-    const made = await command([
-      "openssl",
-      "req",
-      "-x509",
-      "-newkey",
-      "rsa:2048",
-      "-nodes",
-      ...names,
-      "-keyout",
-      pem,
-      "-out",
-      pem,
-    ]);
-    assert.equal(made.code, 0, made.output);
+    await writeFile(pem, makeCertificate({ names: ["DNS:public.example"], keyType: "rsa:2048" }).pem);
     await lab.ok(1, "secret", "create", "--label", "weft.http.cert=", "certificate", pem);
     const to = ["--cacert", pem, "--resolve", `public.example:443:${lab.host(1).address}`];
     const byTls = (version: string) =>

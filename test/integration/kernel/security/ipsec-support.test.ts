@@ -3,6 +3,7 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { after, before, test } from "node:test";
 import { type IpAddress, parseIp } from "../../../../src/base/ip.ts";
 import { type Log, type LogFields, silentLog } from "../../../../src/base/log.ts";
+import { eventually } from "../../../../src/base/testing-eventually.ts";
 import { unshareNetwork } from "../../../../src/kernel/ffi/libc.ts";
 import { type HostKernel, type KernelObject, openKernel } from "../../../../src/kernel/mod.ts";
 
@@ -96,11 +97,6 @@ test("a policy that others take away or change is put right within moments, and 
     `src ${source} dst ${destination} proto udp dport ${port} dir out mark 0x77 mask 0xffffffff`.split(" ");
   const xfrm = (...args: readonly string[]) => execFileSync("ip", ["xfrm", "policy", ...args], { encoding: "utf8" });
   const repairsOf = (unit: string) => repairs.filter((line) => line.includes(`"unit":"${unit}"`)).length;
-  const eventually = async (what: string, holds: () => boolean) => {
-    for (const end = performance.now() + 10_000; !holds(); await new Promise((resolve) => setTimeout(resolve, 5))) {
-      assert.ok(performance.now() < end, what);
-    }
-  };
   /** When this policy has been repaired, all earlier changes have been noticed. */
   await keeping.reconcile("sentinel", [policy(5005, 5)], signal);
   const allHeard = async () => {

@@ -10,7 +10,8 @@ import { createInterface } from "node:readline";
 import type { Readable, Writable } from "node:stream";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
-import { eventually, joinRequest, openTestNode } from "../../../../src/node/testing.ts";
+import { eventually } from "../../../../src/base/testing-eventually.ts";
+import { joinRequest, openTestNode } from "../../../../src/node/testing.ts";
 
 const signal = new AbortController().signal;
 const program = fileURLToPath(new URL("../../../support/manager-child.ts", import.meta.url));

@@ -6,7 +6,8 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "../../../../src/node/testing.ts";
+import { eventually } from "../../../../src/base/testing-eventually.ts";
+import { initRequest, joinRequest, openTestNode, type TestNode } from "../../../../src/node/testing.ts";
 import type { NodeSpec } from "../../../../src/wire/gen/swarm_specs_pb.ts";
 import { NodeRole } from "../../../../src/wire/gen/swarm_types_pb.ts";
 
@@ -65,7 +66,7 @@ async function loseEachOther(): Promise<void> {
   await sleep(cutMs - (performance.now() - cutAt));
   execFileSync("nft", ["delete table inet cut"]);
   const start = performance.now();
-  await eventually("all know a leader", () => nodes.every(isLed), limitMs);
+  await eventually("all know a leader", () => nodes.every(isLed), { timeoutMs: limitMs });
   process.stdout.write(`a leader after ${((performance.now() - start) / 1000).toFixed(1)} s\n`);
 }
 

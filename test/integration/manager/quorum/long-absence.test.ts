@@ -2,14 +2,8 @@
 import assert from "node:assert/strict";
 import { after, before, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import {
-  eventually,
-  initRequest,
-  joinRequest,
-  openTestNode,
-  overlay,
-  type TestNode,
-} from "../../../../src/node/testing.ts";
+import { eventually } from "../../../../src/base/testing-eventually.ts";
+import { initRequest, joinRequest, openTestNode, overlay, type TestNode } from "../../../../src/node/testing.ts";
 import { giveOldCertificate } from "../../../../src/node/testing-certificates.ts";
 import { NodeSpecSchema } from "../../../../src/wire/gen/swarm_specs_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../../../src/wire/gen/swarm_types_pb.ts";

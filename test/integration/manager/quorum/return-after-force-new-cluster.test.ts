@@ -3,7 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
-import { eventually, initRequest, joinRequest, openTestNode, type TestNode } from "../../../../src/node/testing.ts";
+import { eventually } from "../../../../src/base/testing-eventually.ts";
+import { initRequest, joinRequest, openTestNode, type TestNode } from "../../../../src/node/testing.ts";
 import { type ClusterSpec, type NodeSpec, ServiceSpecSchema } from "../../../../src/wire/gen/swarm_specs_pb.ts";
 import { type CAConfig, NodeRole, NodeStatus_State } from "../../../../src/wire/gen/swarm_types_pb.ts";
 

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Secret } from "../../../../src/base/secret.ts";
+import { eventually } from "../../../../src/base/testing-eventually.ts";
 import {
-  eventually,
   initRequest,
   joinRequest,
   openTestNode,
@@ -132,16 +132,12 @@ describe("a swarm of three managers on the real etcd", () => {
     const none = { worker: false, manager: false, unlockKey: false };
     await third().swarm.update(wanted, cluster.meta?.version?.index ?? 0n, none);
     await (await leaderOf(nodes)).restart();
-    await eventually(
-      "every manager trusts the new root alone",
-      async () => {
-        const files = nodes.map(({ dataRoot }) => readFile(`${dataRoot}/swarm/certificates/swarm-root-ca.crt`, "utf8"));
-        const roots = new Set(await Promise.all(files));
-        const isOver = (await second().swarm.inspect()).cluster.rootCa?.rootRotation === undefined;
-        return isOver && roots.size === 1 && !roots.has(root);
-      },
-      60_000,
-    );
+    await eventually("every manager trusts the new root alone", async () => {
+      const files = nodes.map(({ dataRoot }) => readFile(`${dataRoot}/swarm/certificates/swarm-root-ca.crt`, "utf8"));
+      const roots = new Set(await Promise.all(files));
+      const isOver = (await second().swarm.inspect()).cluster.rootCa?.rootRotation === undefined;
+      return isOver && roots.size === 1 && !roots.has(root);
+    });
     await eventually("all are connected", async () => {
       return (await third().swarm.nodes()).every(({ status }) => status?.state === NodeStatus_State.READY);
     });

@@ -9,8 +9,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { makeCertificate } from "../../../../src/base/testing-certificate.ts";
 import { formSwarm } from "../../../support/app-image.ts";
-import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
+import { eventually, type TestLab, withLab } from "../../../support/lab.ts";
 
 const unpacked = fileURLToPath(new URL("../../../../.weft/tools/cfssl/usr/bin/cfssl", import.meta.url));
 const cfssl = existsSync(unpacked) ? unpacked : "cfssl";
@@ -24,31 +25,15 @@ const profiles = {
   },
 };
 
-async function must(...words: readonly string[]): Promise<void> {
-  const { code, output } = await command(words);
-  assert.equal(code, 0, `${words.join(" ")}: ${output}`);
-}
-
 /** Creates a root, and a certificate by it for the server. */
 async function makeAuthority(directory: string): Promise<void> {
   const at = (name: string) => join(directory, name);
-  const key = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"];
-  const root = [
-    "-x509",
-    "-days",
-    "3650",
-    "-subj",
-    "/O=acme/CN=acme root",
-    "-keyout",
-    at("ca.key"),
-    "-out",
-    at("ca.crt"),
-  ];
-  await must("openssl", "req", ...key, ...root);
-  await must("openssl", "req", "-new", ...key, "-subj", "/CN=cfssl", "-keyout", at("tls.key"), "-out", at("tls.csr"));
-  await writeFile(at("names"), "subjectAltName=IP:127.0.0.1");
-  const by = ["-CA", at("ca.crt"), "-CAkey", at("ca.key"), "-CAcreateserial", "-days", "365", "-extfile", at("names")];
-  await must("openssl", "x509", "-req", "-in", at("tls.csr"), ...by, "-out", at("tls.crt"));
+  const ca = makeCertificate({ subject: "/O=acme/CN=acme root", days: 3650 });
+  const tls = makeCertificate({ subject: "/CN=cfssl", names: ["IP:127.0.0.1"], days: 365, issuer: ca });
+  for (const [name, { cert, key }] of Object.entries({ ca, tls })) {
+    await writeFile(at(`${name}.crt`), cert);
+    await writeFile(at(`${name}.key`), key);
+  }
   await writeFile(at("config.json"), JSON.stringify(profiles));
 }
 

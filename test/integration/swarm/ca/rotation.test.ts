@@ -3,11 +3,12 @@
 import assert from "node:assert/strict";
 import { X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdtemp, readFile, rm } from "node:fs/promises";
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { makeCertificate } from "../../../../src/base/testing-certificate.ts";
 import { startHost } from "../../../../src/lab/mod.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
@@ -146,9 +147,9 @@ test("the root CA is rotated under a swarm at work", { timeout: 1_800_000 }, asy
       async () => {
         const at = (name: string) => join(directory, name);
         for (const name of ["a", "b"]) {
-          const how = ["-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-384", "-nodes", "-days", "3650"];
-          const files = ["-subj", `/O=acme/CN=${name}`, "-keyout", at(`${name}.key`), "-out", at(`${name}.crt`)];
-          assert.equal((await command(["openssl", "req", ...how, ...files])).code, 0);
+          const { cert, key } = makeCertificate({ subject: `/O=acme/CN=${name}`, keyType: "P-384", days: 3650 });
+          await writeFile(at(`${name}.crt`), cert);
+          await writeFile(at(`${name}.key`), key);
         }
         const wrong = await lab.docker(1, "swarm", "ca", "--rotate", "--ca-cert", at("a.crt"), "--ca-key", at("b.key"));
         assert.match(wrong.output, /rpc error: code = InvalidArgument desc = certificate key mismatch/);
