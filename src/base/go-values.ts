@@ -17,7 +17,7 @@ export function notGoBool(text: string): string {
   return `strconv.ParseBool: parsing ${JSON.stringify(text)}: invalid syntax`;
 }
 
-const number = String.raw`(?:\d+\.?\d*|\.\d+)`;
+const number = String.raw`(?:\d+(?:\.\d*)?|\.\d+)`;
 const unitsMs: Readonly<Record<string, number>> = {
   ns: 1e-6,
   us: 1e-3,

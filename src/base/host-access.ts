@@ -1,7 +1,11 @@
 // Container labels that give a service's tasks devices, privileges or the host's processes. They are part of the task's
 // spec, so a change replaces the tasks, and an image's labels are never among them.
+
 import { posix } from "node:path";
 import { EngineError, hasCode } from "./errors.ts";
+import { whyInvalid } from "./labels/mistakes.ts";
+import { readLabel } from "./labels/read.ts";
+import { type LabelName, labelTable } from "./labels/table.ts";
 
 export const hostAccessLabels = { devices: "weft.devices", privileged: "weft.privileged", pid: "weft.pid" } as const;
 
@@ -25,13 +29,8 @@ interface Device {
 
 /** @throws {EngineError} `invalid` */
 export function parseHostAccess(labels: Readonly<Record<string, string>> = {}): HostAccess {
-  const privileged = labels[hostAccessLabels.privileged] ?? "false";
-  if (privileged !== "true" && privileged !== "false") {
-    throw invalid(hostAccessLabels.privileged, `${JSON.stringify(privileged)} is not true or false`);
-  }
-  const pidMode = labels[hostAccessLabels.pid] ?? "";
-  if (pidMode !== "" && pidMode !== "host")
-    throw invalid(hostAccessLabels.pid, `${JSON.stringify(pidMode)} is not host`);
+  const privileged = parseLabel(labels, hostAccessLabels.privileged);
+  const pidMode = labels[hostAccessLabels.pid] === "" ? "" : (parseLabel(labels, hostAccessLabels.pid) ?? "");
   const list = labels[hostAccessLabels.devices] ?? "";
   const devices = (list === "" ? [] : list.split(",")).map((text) => {
     const device = tryParseDevice(text.trim());
@@ -39,6 +38,12 @@ export function parseHostAccess(labels: Readonly<Record<string, string>> = {}): 
     throw invalid(hostAccessLabels.devices, `${JSON.stringify(text)} is not ${deviceSyntax}`);
   });
   return { devices, privileged: privileged === "true", pidMode };
+}
+
+function parseLabel<Name extends LabelName>(labels: Readonly<Record<string, string>>, name: Name) {
+  const reason = whyInvalid(labelTable[name], labels[name]);
+  if (reason !== undefined) throw invalid(name, reason);
+  return readLabel(labels, name);
 }
 
 export const deviceSyntax = "/dev/DEVICE[:/PATH][:rwm]";

@@ -208,6 +208,3 @@ export interface Reading {
 
 /** The label that names the tasks' HTTP port without publishing it. */
 export const namedPortLabel = "weft.port.http";
-
-/** It is not below `weft.http.`, because a leader of release 0.4.0 serves no route with an unknown label there. */
-export const httpAffinityLabel = "weft.http-affinity";

@@ -3,6 +3,7 @@ import type { Socket } from "node:net";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import { defaultOf } from "../base/labels/read.ts";
 import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
 import { Scope } from "../base/scope.ts";
@@ -48,7 +49,7 @@ interface Joined {
 /** After this time a proxy serves what it can, although it is not on all networks yet. */
 const timeoutMs = 10_000;
 /** A stopping task waits no longer than this for its last requests, unless its service says so. */
-const divertMs = 2000;
+const divertMs = defaultOf("weft.http.drain");
 /** The only directory in a proxy's container that HAProxy can use after it has given up root's rights. */
 const callSocket = "/dev/shm/calls.sock";
 /** The part of an endpoint's id that is in the names of its servers. */

@@ -10,8 +10,8 @@ import { namesCertificate, readDockerLb } from "./labels/docker-lb.ts";
 import { readHrm } from "./labels/hrm.ts";
 import { type ServiceFacts, stackOf } from "./labels/target.ts";
 import { hasTraefik } from "./labels/traefik.ts";
-import { parseCluster, unlessInvalid } from "./labels/values.ts";
-import { readDrainMs, readWeftLabels } from "./labels/weft.ts";
+import { parseCluster, parseLabel, unlessInvalid } from "./labels/values.ts";
+import { readWeftLabels } from "./labels/weft.ts";
 import { closedWithOwnLabels, withOwnLabels } from "./labels/weft-entries.ts";
 import { hasSignIn } from "./labels/weft-middlewares.ts";
 import type { Entry, EntryOptions, LabelProblem, Match, Reading, RoutedService } from "./model.ts";
@@ -107,7 +107,7 @@ function readLabels({ facts, peers }: Caller, serving: Serving): ReadLabels {
   const refused = readings.flatMap((reading) => reading.closed ?? []);
   try {
     const own = readWeftLabels(labels);
-    const drainMs = readDrainMs(labels);
+    const drainMs = parseLabel(labels, "weft.http.drain");
     const cluster = parseCluster(clusterLabel, serving.cluster);
     const { hasNoTls } = own;
     const requesting = readings.flatMap((reading) => reading.redirects ?? []);

@@ -1,6 +1,6 @@
 /**
  * The settings of a service that every node must know to balance it. They come from labels
- * (`swarm/service-labels.ts`), and go whole from a task's endpoint through gossip to the balancers. Stored endpoints
+ * (`base/labels/table.ts`), and go whole from a task's endpoint through gossip to the balancers. Stored endpoints
  * have these fields among their own, so a new one must be optional.
  */
 export interface Balancing {

@@ -6,7 +6,7 @@
 export { usualBalancing } from "./balancing.ts";
 export { networkCodec } from "./catalogue/records.ts";
 export { defaultNetworksConfig, type NetworksConfig } from "./config.ts";
-export { checkConfiningLabels, confiningLabels } from "./confining-labels.ts";
+export { checkConfiningLabels } from "./confining-labels.ts";
 export type { ContainerNetworks } from "./containers.ts";
 export { localDomain } from "./dns/dns.ts";
 export { parseResolvConf } from "./dns/host-resolv-conf.ts";

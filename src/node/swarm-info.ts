@@ -1,7 +1,7 @@
+import { labelWarnings } from "../base/labels/mistakes.ts";
 import { type LocalManager, noLeader } from "../manager/mod.ts";
 import type { Membership } from "../swarm/membership.ts";
 import { rpcText } from "../swarm/rpc-errors.ts";
-import { nodeLabelWarnings } from "../swarm/service-labels.ts";
 import type { LostAddress, SwarmInfo } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
@@ -50,7 +50,9 @@ export function swarmInfoOf(
     nodes: nodes.length,
     managers: nodes.filter(({ role }) => role === NodeRole.MANAGER).length,
     labelWarnings: nodes.flatMap(({ id, description, spec }) =>
-      nodeLabelWarnings(spec?.annotations?.labels ?? {}).map((text) => `node ${description?.hostname ?? id}: ${text}`),
+      labelWarnings(spec?.annotations?.labels ?? {}, "node").map(
+        (text) => `node ${description?.hostname ?? id}: ${text}`,
+      ),
     ),
     cluster: control?.cluster(),
   };

@@ -6,6 +6,7 @@ import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { KeyedMutex } from "../base/async.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { defaultOf } from "../base/labels/read.ts";
 import type { BackupSettings, BackupVolume } from "../swarm/mod.ts";
 import { BackupCalls } from "../wire/gen/node_backups_pb.ts";
 import { responseOf } from "./calls.ts";
@@ -43,7 +44,7 @@ interface Target {
   readonly settings: BackupSettings;
 }
 
-const defaultMaxPauseMs = 10_000;
+const defaultMaxPauseMs = defaultOf("weft.backup.max-pause");
 /** A tag is one argument of a program, and Linux allows 128 KiB for that. */
 const maxEntryLength = 64_000;
 

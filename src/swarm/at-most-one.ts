@@ -1,17 +1,18 @@
 // `weft.at-most-one=true`: a service's next task waits until the previous one is known to have ended. This protects
 // data that several nodes can reach, such as a share.
+
 import { EngineError } from "../base/errors.ts";
+import { readLabel } from "../base/labels/read.ts";
 import type { Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 import type { Annotations } from "../wire/gen/swarm_types_pb.ts";
 import { earlierManagerOf } from "./capabilities.ts";
-import { serviceLabels } from "./service-labels.ts";
 import type { View } from "./state/objects.ts";
 
-const label = serviceLabels.atMostOne;
+const label = "weft.at-most-one";
 
 export function runsAtMostOne(annotations: Annotations | undefined): boolean {
-  return annotations?.labels[label] === "true";
+  return readLabel(annotations?.labels, label) === "true";
 }
 
 /** Whether only the task's node, or the removal of that node, may declare the task ended. */
@@ -21,10 +22,8 @@ export function needsConfirmedEnd(view: Pick<View, "get">, task: Task): boolean 
 
 /** @throws {EngineError} `invalid` if the label cannot be enforced. */
 export function checkAtMostOneLabel({ annotations, mode }: ServiceSpec, view: Pick<View, "list">): void {
-  const value = annotations?.labels[label];
-  if (value === undefined || value === "false") return;
+  if (!runsAtMostOne(annotations)) return;
   const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
-  if (value !== "true") throw refuse(`${JSON.stringify(value)} is not true or false`);
   if (mode.case === "global" || mode.case === "globalJob") throw refuse("a global service has a task on every node");
   const count = mode.case === "replicatedJob" ? mode.value.totalCompletions : (mode.value?.replicas ?? 0n);
   if (count > 1n) throw refuse(`the service has ${count} replicas, expected 0 or 1`);

@@ -1,7 +1,6 @@
 import type { ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 import type { Capability } from "./capabilities.ts";
 import { neededPermissionsOf } from "./host-access.ts";
-import { serviceLabels } from "./service-labels.ts";
 import type { View } from "./state/objects.ts";
 import { sharesVolumes } from "./volumes/mounts.ts";
 
@@ -12,7 +11,7 @@ interface Setting {
 }
 
 const settings: readonly Setting[] = [
-  { capability: "shared-volumes", name: `${serviceLabels.volumes}=share`, isUsedBy: sharesVolumes },
+  { capability: "shared-volumes", name: "weft.volumes=share", isUsedBy: sharesVolumes },
   {
     capability: "host-access",
     name: "the host access",

@@ -78,7 +78,7 @@ export {
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
-export { allowsRemoteCommands, labelWarnings, publicAddressLabel, stackLabel } from "./service-labels.ts";
+export { allowsRemoteCommands, publicAddressLabel, stackLabel } from "./service-labels.ts";
 export { networksOfService } from "./state/claims.ts";
 export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export {

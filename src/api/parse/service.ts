@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import * as z from "zod";
+import { respellLabels } from "../../base/labels/read.ts";
 import {
   type EndpointSpec,
   EndpointSpec_ResolutionMode,
@@ -88,7 +90,8 @@ export function parseServiceSpec(json: unknown): ServiceSpec {
   // compat: old clients put networks beside the task.
   if (task.networks.length === 0) task.networks = parseAttachments(body.Networks);
   return create(ServiceSpecSchema, {
-    annotations: create(AnnotationsSchema, { name: body.Name, labels: { ...body.Labels } }),
+    // The leader may be of an earlier release, which stores labels as it gets them.
+    annotations: create(AnnotationsSchema, { name: body.Name, labels: respellLabels({ ...body.Labels }) }),
     task,
     mode: parseMode(body.Mode),
     update: parseUpdate(body.UpdateConfig),

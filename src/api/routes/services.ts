@@ -2,8 +2,9 @@
 
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
+import { labelWarnings } from "../../base/labels/mistakes.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
-import { edgeLabelWarnings, hostAccessWarnings, labelWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
+import { edgeLabelWarnings, hostAccessWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -116,7 +117,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
   const problems = [
     ...(await modules.policy.serviceWarnings(change)),
     ...(await protectionWarnings(change, modules)),
-    ...labelWarnings(labels),
+    ...labelWarnings(labels, "service"),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...serviceVolumeWarnings(service.spec),
     ...hostAccessWarnings(service.spec),

@@ -1,7 +1,9 @@
 // The output of `docker compose config`, as far as a swarm can follow it. Objects are strict, so a key that is not
 // listed here is refused and never dropped.
+
 import * as z from "zod";
 import { parseGoDuration } from "../../base/go-values.ts";
+import { respellLabels } from "../../base/labels/read.ts";
 
 /** An object whose extensions (`x-…`) are left out. */
 function section<Shape extends z.ZodRawShape>(shape: Shape) {
@@ -62,7 +64,7 @@ const genericResource = section({ discrete_resource_spec: section({ kind: text, 
 const deploy = section({
   mode: z.enum(["replicated", "global", "replicated-job", "global-job"]),
   replicas: number,
-  labels: textMap,
+  labels: textMap.transform(respellLabels),
   endpoint_mode: text,
   update_config: updateConfig,
   rollback_config: updateConfig,
@@ -118,7 +120,7 @@ export const serviceSchema = section({
   hostname: text,
   image: text,
   init: flag,
-  labels: textMap,
+  labels: textMap.transform(respellLabels),
   links: texts,
   logging: section({ driver: text, options: textMap }),
   mem_limit: number,

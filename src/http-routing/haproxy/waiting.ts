@@ -1,7 +1,8 @@
+import { defaultOf } from "../../base/labels/read.ts";
 import { unavailable } from "./unavailable-page.ts";
 
 /** How long a request waits for a task that accepts connections, unless its service has `weft.http.hold`. */
-export const waitMs = 5000;
+export const waitMs = defaultOf("weft.http.hold");
 /** With more connections than this, requests do not wait: one service without tasks must not take up all of them. */
 const maxConnections = 20_000;
 /** A closed socket answers the first write with a reset. Each of up to two relays on the path needs two more writes. */

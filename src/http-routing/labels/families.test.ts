@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { readLabel } from "../../base/labels/read.ts";
 import { defaultSettings, type ProxySettings } from "../haproxy/settings.ts";
 import { routeTable } from "../table.ts";
 import { readHrm } from "./hrm.ts";
 import type { ServiceFacts } from "./target.ts";
 import { readTraefik } from "./traefik.ts";
 import { SharedNames, traefikLinks } from "./traefik-names.ts";
-import { drainMsOf, readDrainMs, readWeftLabels } from "./weft.ts";
+import { parseLabel } from "./values.ts";
+import { readWeftLabels } from "./weft.ts";
 
 const facts = (labels: Readonly<Record<string, string>>): ServiceFacts => ({
   labels,
@@ -367,10 +369,10 @@ test("Weft's own labels", () => {
   assert.deepEqual(sticky("cookie:sid"), { kind: "application-cookie", name: "sid" });
   assert.deepEqual(sticky("header:X-User"), { kind: "header", name: "X-User" });
   assert.deepEqual(readWeftLabels({ "weft.http.protocol": "h2c" }), { protocol: "h2c" });
-  assert.equal(readDrainMs({ "weft.http.drain": "5m" }), 300_000);
+  assert.equal(parseLabel({ "weft.http.drain": "5m" }, "weft.http.drain"), 300_000);
   for (const text of ["", "0", "25h", "soon"]) {
-    assert.throws(() => readDrainMs({ "weft.http.drain": text }), /weft\.http\.drain/);
-    assert.equal(drainMsOf({ "weft.http.drain": text }), undefined);
+    assert.throws(() => parseLabel({ "weft.http.drain": text }, "weft.http.drain"), /weft\.http\.drain/);
+    assert.equal(readLabel({ "weft.http.drain": text }, "weft.http.drain"), undefined);
   }
   for (const text of ["", "yes", "header:", "header:a b"]) assert.throws(() => sticky(text), /weft\.http\.sticky/);
 });

@@ -1,7 +1,7 @@
+import { parseGoDuration } from "../../base/go-values.ts";
 import type { Labels } from "./traefik-names.ts";
 import { LabelError, parseFlag, parseList, parseNumber, parseText } from "./values.ts";
 
-const units = new Map(Object.entries({ ms: 1, s: 1000, m: 60_000, h: 3_600_000 }));
 const maxDurationMs = 7 * 24 * 3_600_000;
 
 /** The labels below one name, such as `http.middlewares.auth.basicauth`. It notes which of them were read. */
@@ -55,9 +55,9 @@ export class Section {
   /** A time as Go writes it, such as `1m30s`, or seconds. Undefined for 0. */
   durationMs(key: string): number | undefined {
     const ms = this.parsed(key, (label, text) => {
-      const parts = [...(/^\d+$/.test(text) ? `${text}s` : text).matchAll(/(\d+(?:\.\d+)?)(ms|s|m|h)|./gs)];
-      const sum = parts.reduce((all, [, number, unit = ""]) => all + Number(number) * (units.get(unit) ?? 0), 0);
-      if (sum <= maxDurationMs) return Math.ceil(sum);
+      // These labels mean what they do to Traefik, which knows no days and no words for units.
+      const sum = parseGoDuration(/^\d+$/.test(text) ? `${text}s` : text) ?? -1;
+      if (sum >= 0 && sum <= maxDurationMs) return Math.ceil(sum);
       throw new LabelError(label, `${JSON.stringify(text)} is not a duration such as 10s, of at most 168h`);
     });
     return ms || undefined;

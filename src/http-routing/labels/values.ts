@@ -1,8 +1,11 @@
 import { domainToASCII } from "node:url";
 import { messageOf } from "../../base/errors.ts";
 import { formatCidr, tryParseCidr, tryParseIp } from "../../base/ip.ts";
+import { whyInvalid } from "../../base/labels/mistakes.ts";
+import type { Labels } from "../../base/labels/model.ts";
+import { findLabel, type LabelValue, labelNamesOf, readLabel } from "../../base/labels/read.ts";
+import { type LabelName, labelTable } from "../../base/labels/table.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { getOwn } from "../../base/records.ts";
 import { isSafeToken } from "../haproxy/tokens.ts";
 import type { FaultCode, LabelProblem } from "../model.ts";
 
@@ -28,19 +31,20 @@ function checkToken(label: string, text: string): void {
   throw new LabelError(label, `${JSON.stringify(text.slice(0, 100))} is too long or contains one of ' " \\ # ; <`);
 }
 
-/**
- * Refuses unknown labels. A mistyped label must not be ignored: it may be the one that keeps strangers out. `known` has
- * names without the prefix.
- */
-export function refuseUnknown(
-  labels: Readonly<Record<string, string>>,
-  prefix: string,
-  known: readonly string[],
-): void {
-  const names = Object.keys(labels).flatMap((label) => (label.startsWith(prefix) ? [label.slice(prefix.length)] : []));
-  const unknown = names.find((name) => !known.includes(name));
+/** The value of a label of the table; undefined if it is missing. @throws if it is invalid. */
+export function parseLabel<Name extends LabelName>(labels: Labels, name: Name): LabelValue<Name> | undefined {
+  const reason = whyInvalid(labelTable[name], labels[name]);
+  if (reason !== undefined) throw new LabelError(name, reason);
+  return readLabel(labels, name);
+}
+
+/** Refuses unknown labels. A mistyped label must not be ignored: it may be the one that protects the route. */
+export function refuseUnknown(labels: Labels, prefix: string): void {
+  const below = (names: readonly string[]) =>
+    names.flatMap((name) => (name.startsWith(prefix) ? name.slice(prefix.length) : []));
+  const unknown = below(Object.keys(labels)).find((name) => findLabel(`${prefix}${name}`, "service") === undefined);
   if (unknown === undefined) return;
-  const meant = nearestName(unknown, known);
+  const meant = nearestName(unknown, below(labelNamesOf("service")));
   throw new LabelError(
     `${prefix}${unknown}`,
     `no such label${meant === undefined ? "" : `; meant ${prefix}${meant}?`}`,
@@ -54,7 +58,7 @@ export const truths: ReadonlyMap<string, boolean> = new Map([
   ...["0", "f", "F", "false", "False", "FALSE"].map((text) => [text, false] as const),
 ]);
 
-/** Parses a truth value; undefined and the empty text are false. Upper and lower case are the same. */
+/** Parses one of Traefik's truth values; undefined and the empty text are false. Upper and lower case are the same. */
 export function parseFlag(label: string, text: string | undefined): boolean {
   if (text === undefined || text === "") return false;
   const value = truths.get(text.toLowerCase());
@@ -77,11 +81,6 @@ export function parseHost(label: string, text: string): string {
     throw new LabelError(label, `${JSON.stringify(text)} is not a host name`);
   }
   return `${star}${host}`;
-}
-
-export function parseHosts(label: string, text: string): readonly string[] {
-  const names = text.split(",").filter((name) => name.trim() !== "");
-  return [...new Set(names.map((name) => parseHost(label, name)))];
 }
 
 /** Parses a path prefix that consists of whole segments. The result has no final slash, except `/` for all paths. */
@@ -121,16 +120,6 @@ export function parseAddress(label: string, text: string): Address {
 /** The beginning of a redirect's target, to which the path of the request is added. */
 export function formatAddress({ scheme, authority, path }: Address): string {
   return `${scheme}://${authority}${path === "/" ? "" : path}`;
-}
-
-const units: Readonly<Record<string, number>> = { "": 1000, ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
-
-/** Parses `10s`, `500ms` or `2m` to milliseconds; a plain number is in seconds. */
-export function parseDuration(label: string, text: string): number {
-  const [, number = "", unit = ""] = /^(\d{1,9})(ms|s|m|h|)$/.exec(text.trim()) ?? [];
-  const ms = Number(number) * (getOwn(units, unit) ?? Number.NaN);
-  if (number === "" || ms <= 0) throw new LabelError(label, `${JSON.stringify(text)} is not a duration such as 10s`);
-  return ms;
 }
 
 /** Parses the name of a cookie or header (RFC 9110 section 5.6.2). */

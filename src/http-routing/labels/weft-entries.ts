@@ -1,3 +1,4 @@
+import type { LabelName } from "../../base/labels/table.ts";
 import { forwardedHeaders } from "../haproxy/forwarded.ts";
 import type { Middleware } from "../middlewares.ts";
 import { type Entry, hasTasks, type Match } from "../model.ts";
@@ -5,9 +6,12 @@ import { maxPriority } from "../route-order.ts";
 import type { Caller } from "./callees.ts";
 import { checkChain } from "./middleware-values.ts";
 import { type Alternatives, parseRule } from "./rule.ts";
-import { LabelError, parseFlag, parseNumber, unlessInvalid } from "./values.ts";
-import { plainLabel, priorityLabel, readWeftLabels, ruleLabel } from "./weft.ts";
+import { LabelError, parseLabel, parseNumber, unlessInvalid } from "./values.ts";
+import { readWeftLabels } from "./weft.ts";
 import { readOwnMiddlewares } from "./weft-middlewares.ts";
+
+const ruleLabel = "weft.http.rule" satisfies LabelName;
+const priorityLabel = "weft.http.priority" satisfies LabelName;
 
 /**
  * A service's entries with what Weft's own labels add to them. Pure.
@@ -43,7 +47,7 @@ export function withOwnLabels(entries: readonly Entry[], caller: Caller): readon
 export function closedWithOwnLabels(closed: readonly Match[], labels: Labels): readonly Match[] {
   const alternatives = unlessInvalid(() => alternativesOf(labels)) ?? [[]];
   const priority = unlessInvalid(() => ownPriority(labels));
-  const isPlain = unlessInvalid(() => parseFlag(plainLabel, labels[plainLabel])) !== false;
+  const isPlain = unlessInvalid(() => parseLabel(labels, "weft.http.plain") ?? false) !== false;
   return closed.flatMap(({ needsTls, ...match }) =>
     alternatives.map((conditions) => ({
       ...(priority !== undefined && { priority }),

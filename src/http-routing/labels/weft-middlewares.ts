@@ -1,25 +1,12 @@
+import { defaultOf, type LabelValue, prefixOf } from "../../base/labels/read.ts";
+import type { LabelName } from "../../base/labels/table.ts";
 import { allCookies, type Header, type Middleware } from "../middlewares.ts";
 import { type Caller, parseCalled } from "./callees.ts";
 import { compressedTypes, parseHeader, parseStatuses, parseUsers, rateWindow } from "./middleware-values.ts";
 import { withSeparators } from "./pattern.ts";
-import { LabelError, parseFlag, parseHeaderName, parseList } from "./values.ts";
+import { LabelError, parseHeaderName, parseLabel } from "./values.ts";
 
 const prefix = "weft.http.";
-
-/** The names of the labels, without the prefix. */
-export const middlewareLabels = [
-  "auth",
-  "auth.headers",
-  "users",
-  "rate",
-  "hsts",
-  "cors",
-  "compress",
-  "errors",
-  "errors.status",
-];
-/** The labels whose names end with the name of a header. */
-export const headerLabels = { request: `${prefix}request-header.`, response: `${prefix}response-header.` } as const;
 
 /** The header in which tasks get the name of a user with a password. Authelia uses the same. */
 const userHeader = "remote-user";
@@ -39,13 +26,17 @@ export function hasSignIn(labels: Readonly<Record<string, string>>): boolean {
  */
 export function readOwnMiddlewares(caller: Caller): readonly Middleware[] {
   const { labels } = caller.facts;
-  const read = (name: string, parse: (label: string, text: string) => readonly Middleware[]) => {
-    const text = labels[`${prefix}${name}`];
-    return text === undefined ? [] : parse(`${prefix}${name}`, text);
+  const read = <Name extends LabelName>(
+    label: Name,
+    make: (value: LabelValue<Name>, label: string) => readonly Middleware[],
+  ) => {
+    const value = parseLabel(labels, label);
+    return value === undefined ? [] : make(value, label);
   };
   const headers = (side: "request" | "response"): readonly Middleware[] => {
-    const own = Object.entries(labels).filter(([label]) => label.startsWith(headerLabels[side]));
-    const all = own.map(([label, text]) => parseHeader(label, label.slice(headerLabels[side].length), text));
+    const family = prefixOf(`weft.http.${side}-header.NAME`);
+    const own = Object.entries(labels).filter(([label]) => label.startsWith(family));
+    const all = own.map(([label, text]) => parseHeader(label, label.slice(family.length), text));
     return all.length === 0 ? [] : [{ kind: `${side}-headers`, headers: all.sort() }];
   };
   for (const [name, option] of [
@@ -58,30 +49,29 @@ export function readOwnMiddlewares(caller: Caller): readonly Middleware[] {
   }
   return [
     ...headers("response"),
-    ...read("hsts", strictTransport),
-    ...read("cors", cors),
-    ...read("compress", (label, text) =>
-      parseFlag(label, text) ? [{ kind: "compress", types: compressedTypes }] : [],
-    ),
-    ...read("errors", (label, text) => {
+    ...read("weft.http.hsts", strictTransport),
+    ...read("weft.http.cors", cors),
+    ...read("weft.http.compress", (isOn) => (isOn ? [{ kind: "compress", types: compressedTypes }] : [])),
+    ...read("weft.http.errors", (text, label) => {
       const { callee, path } = parseCalled(label, text, caller);
-      const statuses = parseStatuses(`${label}.status`, labels[`${prefix}errors.status`] ?? "500-599");
+      const status = "weft.http.errors.status";
+      const statuses = parseStatuses(status, parseLabel(labels, status) ?? defaultOf(status));
       return [{ kind: "error-pages", callee, path, statuses, rewrites: [] }];
     }),
-    ...read("rate", rateLimit),
+    ...read("weft.http.rate", rateLimit),
     // Applications believe these, whichever of them the sign-in sets.
     ...(hasSignIn(labels) ? [{ kind: "drop-identity", names: [], pattern: usualIdentity } as const] : []),
-    ...read("users", (label, text) => [
+    ...read("weft.http.users", (text, label) => [
       { kind: "passwords", users: parseUsers(label, text), realm: "restricted", userHeader, removesHeader: true },
     ]),
-    ...read("auth", (label, text) => [forwardAuth(label, text, caller)]),
+    ...read("weft.http.auth", (text, label) => [forwardAuth(label, text, caller)]),
     ...headers("request"),
   ];
 }
 
 function forwardAuth(label: string, text: string, caller: Caller): Middleware {
-  const given = caller.facts.labels[`${prefix}auth.headers`];
-  const names = parseList(given).map((name) => parseHeaderName(`${label}.headers`, name));
+  const given = parseLabel(caller.facts.labels, "weft.http.auth.headers");
+  const names = (given ?? []).map((name) => parseHeaderName(`${label}.headers`, name));
   return {
     kind: "forward-auth",
     ...parseCalled(label, text, caller),
@@ -97,23 +87,17 @@ function forwardAuth(label: string, text: string, caller: Caller): Middleware {
 }
 
 const yearSeconds = 365 * 24 * 3600;
-const strictValues = new Map([
-  ["true", `max-age=${yearSeconds}`],
-  ["subdomains", `max-age=${yearSeconds}; includeSubDomains`],
-]);
 
-function strictTransport(label: string, text: string): readonly Middleware[] {
-  if (text === "false") return [];
-  const value = strictValues.get(text);
-  if (value === undefined) throw new LabelError(label, `${JSON.stringify(text)} is not true, subdomains or false`);
+function strictTransport(scope: LabelValue<"weft.http.hsts">): readonly Middleware[] {
+  if (scope === "false") return [];
+  const value = `max-age=${yearSeconds}${scope === "subdomains" ? "; includeSubDomains" : ""}`;
   return [{ kind: "response-headers", headers: [["strict-transport-security", value]], isForHttps: true }];
 }
 
-function cors(label: string, text: string): readonly Middleware[] {
-  const origins = parseList(text);
+function cors(origins: readonly string[], label: string): readonly Middleware[] {
   const odd =
     origins.length === 0
-      ? text
+      ? ""
       : origins.find((one) => one !== "*" && (URL.parse(one)?.origin !== one || one.includes("*")));
   if (odd !== undefined)
     throw new LabelError(label, `${JSON.stringify(odd)} is neither * nor an origin such as https://a.example`);
@@ -129,12 +113,6 @@ function cors(label: string, text: string): readonly Middleware[] {
   return [{ kind: "cors", origins, originPatterns: [], preflight, response, varies: !isPublic }];
 }
 
-const periodsMs = new Map(Object.entries({ s: 1000, m: 60_000, h: 3_600_000 }));
-
-function rateLimit(label: string, text: string): readonly Middleware[] {
-  const [, count, unit = ""] = /^([1-9]\d{0,8})\/(\w)$/.exec(text) ?? [];
-  const periodMs = periodsMs.get(unit);
-  if (periodMs === undefined)
-    throw new LabelError(label, `${JSON.stringify(text)} is not a rate such as 10/s, 100/m or 1000/h`);
-  return [{ kind: "rate-limit", ...rateWindow({ average: Number(count), periodMs, burst: Number(count) }), depth: 1 }];
+function rateLimit({ count, periodMs }: LabelValue<"weft.http.rate">): readonly Middleware[] {
+  return [{ kind: "rate-limit", ...rateWindow({ average: count, periodMs, burst: count }), depth: 1 }];
 }

@@ -1,7 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { type Cidr, contains, familyOf, parseCidr, tryParseIp } from "../../base/ip.ts";
-import { relayLabel } from "../../swarm/service-labels.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import { isHostAddress, isPublicKey, maxNumber, maxRelays } from "../../underlay/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -147,7 +147,7 @@ function freeNumber(assignments: readonly UnderlayPlace[]): number {
 /** How much a node is wanted as a relay; 0 if it is not. */
 function meritOf(node: Node): number {
   const { weftUnderlay: assignment, spec, role } = node;
-  const label = spec?.annotations?.labels[relayLabel];
+  const label = readLabel(spec?.annotations?.labels, "weft.relay");
   if (assignment === undefined || label === "false") return 0;
   const isOpen = assignment.endpoints.includes(assignment.seenAt);
   const merit = label === "true" ? 4 : role === NodeRole.MANAGER ? 3 : isOpen ? 2 : 0;

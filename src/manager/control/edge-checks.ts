@@ -5,7 +5,6 @@ import { getOwn } from "../../base/records.ts";
 import { checkConfiningLabels, type Network } from "../../network/mod.ts";
 import { type FloatingAddress, floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import {
   affinityLabelOf,
   egressOf,
@@ -45,7 +44,7 @@ export function checkAddressIsUnused(view: View, address: string): void {
     return used.some((one) => one === address);
   });
   if (user === undefined) return;
-  const remedy = `remove its label ${serviceLabels.address} or ${serviceLabels.egress} first`;
+  const remedy = "remove its label weft.address or weft.egress first";
   throw new EngineError(
     "conflict",
     `service ${user.spec?.annotations?.name} uses floating address ${address}: ${remedy}`,
@@ -57,10 +56,9 @@ export function checkEdgeLabels(view: View, spec: ServiceSpec, serviceId: string
   const labels = spec.annotations?.labels ?? {};
   if (spec.task?.runtime.case === "container") checkConfiningLabels(spec.task.runtime.value.labels, labels);
   const problems = {
-    [serviceLabels.egress]: egressProblem(view, spec, serviceId),
-    [serviceLabels.address]: addressProblem(view, spec),
-    [serviceLabels.affinity]:
-      affinityLabelOf(labels) === "" ? "expected the key of a node label, as in label:zone" : undefined,
+    "weft.egress": egressProblem(view, spec, serviceId),
+    "weft.address": addressProblem(view, spec),
+    "weft.affinity": affinityLabelOf(labels) === "" ? "expected the key of a node label, as in label:zone" : undefined,
   };
   for (const [label, problem] of Object.entries(problems)) {
     if (problem !== undefined) throw new Error(`label ${label}=${JSON.stringify(getOwn(labels, label))}: ${problem}`);

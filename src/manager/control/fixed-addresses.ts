@@ -1,7 +1,8 @@
 import { create } from "@bufbuild/protobuf";
 import { messageOf } from "../../base/errors.ts";
 import type { IpAddress } from "../../base/ip.ts";
-import { labelFamilies, stackLabel } from "../../swarm/service-labels.ts";
+import { prefixOf } from "../../base/labels/read.ts";
+import { stackLabel } from "../../swarm/service-labels.ts";
 import { addressClaim, reservedClaim } from "../../swarm/state/claims.ts";
 import {
   type FixedAddresses,
@@ -36,8 +37,9 @@ export function withFixedAddresses(view: ClaimsView, spec: ServiceSpec, serviceI
   const { annotations } = spec;
   const labels = annotations?.labels ?? {};
   const wanted = Object.entries(labels).flatMap(([label, text]) => {
-    if (label.startsWith(labelFamilies.virtualIp)) return [parsed(view, spec, { label, text, kind: "ip" })];
-    if (label.startsWith(labelFamilies.slotIp)) return [parsed(view, spec, { label, text, kind: "slot-ip" })];
+    if (label.startsWith(prefixOf("weft.ip.NETWORK"))) return [parsed(view, spec, { label, text, kind: "ip" })];
+    if (label.startsWith(prefixOf("weft.slot-ip.NETWORK")))
+      return [parsed(view, spec, { label, text, kind: "slot-ip" })];
     return [];
   });
   if (wanted.length === 0 && (annotations?.indices ?? []).length === 0) return spec;
@@ -53,11 +55,7 @@ function parsed(
   spec: ServiceSpec,
   { label, text, kind }: { readonly label: string; readonly text: string; readonly kind: FixedKind },
 ): Wanted {
-  const network = networkNamed(
-    view,
-    spec,
-    label.slice((kind === "ip" ? labelFamilies.virtualIp : labelFamilies.slotIp).length),
-  );
+  const network = networkNamed(view, spec, label.slice(prefixOf(`weft.${kind}.NETWORK`).length));
   if (network === undefined) throw refusal(label, "the service is not on a swarm network of that name");
   if (!isOverlay(network)) throw refusal(label, "each node assigns this network's addresses by itself");
   if (!isAllocated(network)) throw refusal(label, "the network has no subnet yet, try again");

@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { Random } from "../../base/random.ts";
 import type { Secret as SecretValue } from "../../base/secret.ts";
 import { generateName } from "../../engine/mod.ts";
@@ -169,7 +170,7 @@ export class Services implements ServiceChanges, NodeStreams {
     const stored = draft.get(kind, id);
     const { name, labels = {} } = spec.annotations ?? {};
     const hasOtherData = stored?.spec && spec.data.length > 0 && !Buffer.from(spec.data).equals(stored.spec.data);
-    if (hasOtherData && nameOf(stored) === name && labels[versionedLabel] === "true") {
+    if (hasOtherData && nameOf(stored) === name && readLabel(labels, versionedLabel) === "true") {
       checkVersion(stored, version);
       putVersion(draft, { kind, id, newId: this.#newId(), data: spec.data, labels, services: "leave" });
     } else updateData(draft, update);

@@ -4,11 +4,12 @@ import { create, equals } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { checkLabelValues } from "../../base/labels/mistakes.ts";
 import { isRouted, misspeltSignIns } from "../../http-routing/mod.ts";
 import { checkAtMostOneLabel } from "../../swarm/at-most-one.ts";
 import { checkHostAccessLabels } from "../../swarm/host-access.ts";
 import { rollbackTarget } from "../../swarm/resources/policy-lock.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
+import { withRespeltLabels } from "../../swarm/service-labels.ts";
 import { checkNamedPorts } from "../../swarm/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../swarm/state/objects.ts";
 import { effectiveNameOf, isOneOff } from "../../swarm/state/one-off.ts";
@@ -25,7 +26,6 @@ import {
   type ServiceSpec,
 } from "../../wire/gen/swarm_specs_pb.ts";
 import { UpdateStatus_UpdateState, UpdateStatusSchema, VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
-import { drainTimeoutMs } from "../orchestrator/drain-timeout.ts";
 import { checkScheduleLabels } from "../orchestrator/schedule-labels.ts";
 import { changedJobStatus } from "../orchestrator/schedules.ts";
 import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
@@ -49,7 +49,7 @@ interface ServiceCreation {
 
 /** Creates a service. The orchestrator creates its tasks. @throws {ConnectError} in swarmkit's words. */
 export function createService(draft: Draft, { id, local, now, ...request }: ServiceCreation): void {
-  const resolved = resolveNetworks(draft, request.spec, local);
+  const resolved = resolveNetworks(draft, withRespeltLabels(request.spec), local);
   checkServiceSpec(resolved);
   const spec = withFixedAddresses(draft, resolved, "");
   checkPortsAreFree(draft, spec.endpoint, "");
@@ -92,7 +92,7 @@ interface ServiceUpdate {
 export function updateService(draft: Draft, update: ServiceUpdate): void {
   const service = draft.get("service", update.id);
   if (service === undefined) throw new ConnectError(`service ${update.id} not found`, Code.NotFound);
-  const spec = resolveNetworks(draft, update.spec, update.local);
+  const spec = resolveNetworks(draft, withRespeltLabels(update.spec), update.local);
   checkServiceSpec(spec);
   if (service.spec?.mode.case !== update.spec.mode.case) {
     throw new ConnectError("service mode change is not allowed", Code.Unimplemented);
@@ -138,14 +138,14 @@ function checkSignInSpelling(service: Service, before: Service | undefined): voi
 function checkStartOrder(draft: Draft, spec: ServiceSpec): void {
   const cycle = awaitedBy(spec).length === 0 ? undefined : cycleOf(spec, draft.list("service"));
   if (cycle === undefined) return;
-  const text = `label ${serviceLabels.startAfter}: circular dependency: ${cycle.join(" -> ")}`;
+  const text = `label weft.start-after: circular dependency: ${cycle.join(" -> ")}`;
   throw new ConnectError(text, Code.InvalidArgument);
 }
 
 /** @throws {ConnectError} */
 function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
   try {
-    drainTimeoutMs(spec);
+    checkLabelValues(spec.annotations?.labels);
     checkVolumesLabel(spec);
     checkSharing(draft, spec, serviceId);
     checkBackupLabels(spec);

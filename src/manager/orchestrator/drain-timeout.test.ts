@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import { ServiceSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { AnnotationsSchema, TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
-import { drainTimeoutMs } from "./drain-timeout.ts";
 import { imageOf, ServiceWorld } from "./testing.ts";
 import { serviceSpec, updateConfig, withImage } from "./testing-specs.ts";
 
@@ -13,7 +11,7 @@ const { START_FIRST, STOP_FIRST } = UpdateConfig_UpdateOrder;
 const annotated = (text: string | undefined) => ({
   annotations: create(AnnotationsSchema, {
     name: "web",
-    labels: text === undefined ? {} : { [serviceLabels.drainTimeout]: text },
+    labels: text === undefined ? {} : { "weft.drain-timeout": text },
   }),
 });
 
@@ -35,24 +33,6 @@ function stuck(world: ServiceWorld) {
 }
 
 const onDrained = (world: ServiceWorld) => world.running("web").filter(({ nodeId }) => nodeId === "n1").length;
-
-test("drainTimeoutMs() reads times, and nothing else", () => {
-  const times: [string | undefined, number | undefined][] = [
-    [undefined, undefined],
-    ["30s", 30_000],
-    ["1m30s", 90_000],
-    ["500ms", 500],
-    ["1.5s", 1500],
-    ["24h", 86_400_000],
-  ];
-  for (const [text, ms] of times) assert.equal(drainTimeoutMs(annotated(text)), ms, text);
-  for (const text of ["", "30", "s", "0s", "-1s", "25h", "30 s", "soon"]) {
-    assert.throws(
-      () => drainTimeoutMs(annotated(text)),
-      /label weft.drain-timeout: ".*" is not a duration up to 24h such as/,
-    );
-  }
-});
 
 test("a task on a drained node waits for its successor as long as the service allows, then goes", async () => {
   const world = await runningWeb("30s");

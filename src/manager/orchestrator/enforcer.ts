@@ -4,7 +4,6 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { needsConfirmedEnd } from "../../swarm/at-most-one.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import { egressOf } from "../../swarm/state/edge-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../swarm/state/policy.ts";
@@ -61,7 +60,7 @@ export function planUnprotected(view: View, nodeId: string, nowMs: number): read
       return rejected(`assigned node cannot enforce network policy: ${problem}`);
     }
     const leaks = !hasCapability(node, "edge") && egressOf(serviceAnnotations.labels) !== undefined;
-    return leaks ? rejected(`assigned node does not support ${serviceLabels.egress}`) : [];
+    return leaks ? rejected("assigned node does not support weft.egress") : [];
   });
 }
 

@@ -4,7 +4,6 @@ import { isolate } from "../../base/isolate.ts";
 import type { Log } from "../../base/log.ts";
 import type { Random } from "../../base/random.ts";
 import { applyRouteVerdict, rollbackTarget } from "../../swarm/resources/policy-lock.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { registryOf } from "../../swarm/state/registries.ts";
@@ -192,7 +191,7 @@ export class Orchestrator implements Disposable {
     // The task that the new one should replace may be in its way.
     const isRefused = after !== undefined && isBlocked(after) && after.status?.err !== before?.status?.err;
     const mayWait =
-      task.desiredState === TaskState.READY && serviceLabels.startAfter in (task.serviceAnnotations?.labels ?? {});
+      task.desiredState === TaskState.READY && "weft.start-after" in (task.serviceAnnotations?.labels ?? {});
     if (!isSteps || mayWait || isRefused) this.#dirty.add(task.serviceId);
     if (!isSteps) this.#wakeWaiting(task.serviceAnnotations?.name);
     if (after?.status?.message === unblockedMessage && before?.status?.message !== unblockedMessage) {
@@ -389,7 +388,7 @@ export class Orchestrator implements Disposable {
   }
 
   #mustWait(draft: Draft, task: Task, service: Service): boolean {
-    if (!(serviceLabels.startAfter in (service.spec?.annotations?.labels ?? {}))) return false;
+    if (!("weft.start-after" in (service.spec?.annotations?.labels ?? {}))) return false;
     const inSlot = draft.tasksOf("service", service.id).filter((other) => slotKey(other) === slotKey(task));
     return isFirstHere(this.#memory, task, inSlot) && this.#waitsFor(draft, service) !== undefined;
   }

@@ -1,7 +1,7 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { Log } from "../../base/log.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import type { RebalanceMove, RebalanceReport } from "../../swarm/swarm.ts";
 import { boundVolumesOf } from "../../swarm/volumes/mounts.ts";
@@ -78,7 +78,7 @@ export class Rebalances implements Disposable {
   }
 
   recordService(id: string, service: Service | undefined): void {
-    if (service?.spec?.annotations?.labels[serviceLabels.rebalance] === "auto") this.#automatic.add(id);
+    if (readLabel(service?.spec?.annotations?.labels, "weft.rebalance") === "auto") this.#automatic.add(id);
     else this.#automatic.delete(id);
     if (service === undefined) this.#jobs.delete(id);
   }

@@ -1,8 +1,8 @@
 import { Cron } from "croner";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { defaultOf, readLabel } from "../../base/labels/read.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { earlierManagerOf } from "../../swarm/capabilities.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 
@@ -16,9 +16,9 @@ const expressionPattern = /^(?=[^:]{1,500}$)\s*(?:@\w+|\S+(?:\s+\S+){4})\s*$/;
 
 export function scheduleOf(spec: ServiceSpec | undefined): Schedule | undefined {
   const labels = spec?.annotations?.labels;
-  const expression = labels?.[serviceLabels.schedule];
+  const expression = readLabel(labels, "weft.schedule");
   if (expression === undefined) return undefined;
-  return { expression, timezone: labels?.[serviceLabels.scheduleTimezone] ?? "UTC" };
+  return { expression, timezone: readLabel(labels, "weft.schedule.timezone") ?? defaultOf("weft.schedule.timezone") };
 }
 
 export function isPaused(spec: ServiceSpec | undefined): boolean {
@@ -38,7 +38,7 @@ export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> 
   checkSpelling(spec);
   const schedule = scheduleOf(spec);
   if (schedule === undefined) return;
-  const refuse = (reason: string) => new EngineError("invalid", `label ${serviceLabels.schedule}: ${reason}`);
+  const refuse = (reason: string) => new EngineError("invalid", `label weft.schedule: ${reason}`);
   if (spec.mode.case !== "replicatedJob" && spec.mode.case !== "globalJob") {
     throw refuse("the service is not a job: create it with the mode replicated-job or global-job");
   }
@@ -57,7 +57,7 @@ export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> 
 
 /** Other misspelt labels only get a warning. With these, the command would run at once or at the wrong hour. */
 function checkSpelling(spec: ServiceSpec): void {
-  const { schedule, scheduleTimezone } = serviceLabels;
+  const [schedule, scheduleTimezone] = ["weft.schedule", "weft.schedule.timezone"];
   const hasSchedule = scheduleOf(spec) !== undefined;
   for (const [label, text] of Object.entries(spec.annotations?.labels ?? {})) {
     if (!label.startsWith("weft.") || label === schedule || label === scheduleTimezone) continue;

@@ -1,8 +1,8 @@
+import { readLabel } from "../../base/labels/read.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateConfig_UpdateOrder, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { hasRevokedOverwrite, isDirty } from "./dirty.ts";
-import { drainTimeoutMs } from "./drain-timeout.ts";
 import { earlier, type NewTask, type Plan, type ServiceView, type Step } from "./model.ts";
 import { mayRestart, successorMs } from "./restarts.ts";
 import {
@@ -22,7 +22,9 @@ import {
  * allows. Of several tasks in a slot only the best stays once it runs.
  */
 export function planShutdowns(view: ServiceView, slots: readonly Slot[]): Plan {
-  const timeoutMs = startsFirst(view) ? knownDrainTimeoutMs(view) : undefined;
+  const timeoutMs = startsFirst(view)
+    ? readLabel(view.service.spec?.annotations?.labels, "weft.drain-timeout")
+    : undefined;
   let recheckMs: number | undefined;
   const steps = slots.flatMap((slot) => {
     const dueMs = timeoutMs === undefined ? undefined : overdueMs(view, slot, timeoutMs);
@@ -96,15 +98,6 @@ function overdueMs(view: ServiceView, { live }: Slot, timeoutMs: number): number
   if (successor === undefined || isRunning(successor)) return undefined;
   const isAwaited = live.some((task) => isRunning(task) && !isSuccessor(view, task));
   return isAwaited ? endOfDelayMs(view, createdMs(successor), timeoutMs) : undefined;
-}
-
-/** The drain timeout of the service. An unreadable label did not pass our checks, so it is ignored. */
-function knownDrainTimeoutMs(view: ServiceView): number | undefined {
-  try {
-    return drainTimeoutMs(view.service.spec);
-  } catch {
-    return undefined;
-  }
 }
 
 /**

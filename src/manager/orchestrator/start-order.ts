@@ -1,4 +1,5 @@
-import { serviceLabels, stackLabel } from "../../swarm/service-labels.ts";
+import { readLabel } from "../../base/labels/read.ts";
+import { stackLabel } from "../../swarm/service-labels.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -20,7 +21,7 @@ export interface AwaitedService {
 
 export function awaitedBy(spec: ServiceSpec | undefined): readonly AwaitedService[] {
   const labels = spec?.annotations?.labels ?? {};
-  const terms = (labels[serviceLabels.startAfter] ?? "").split(",").map((term) => term.trim());
+  const terms = (readLabel(labels, "weft.start-after") ?? "").split(",").map((term) => term.trim());
   const stack = labels[stackLabel] ?? "";
   return [...new Set(terms)]
     .filter((term) => term !== "")

@@ -4,9 +4,9 @@ import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import { isolate } from "../../base/isolate.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { Log } from "../../base/log.ts";
 import { hasPolicy } from "../../network/mod.ts";
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, ObjectChange, ObjectStore } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -256,7 +256,7 @@ function mayStartFirst(service: Service | undefined): boolean {
 /** The values of the labels that can keep a task pending. */
 function holdingLabelsOf(service: Service | undefined): string {
   const labels = service?.spec?.annotations?.labels;
-  return [labels?.[serviceLabels.volumes], groupNameOf(service), labels?.[serviceLabels.atMostOne]].join();
+  return [readLabel(labels, "weft.volumes"), groupNameOf(service), readLabel(labels, "weft.at-most-one")].join();
 }
 
 function isPlaceable(task: Task): boolean {

@@ -1,6 +1,5 @@
 // Narrows the nodes for a task to those that have its volumes.
 
-import { serviceLabels } from "../../swarm/service-labels.ts";
 import type { Draft, View } from "../../swarm/state/objects.ts";
 import { dataProblemOf, restoreAdviceOf } from "../../swarm/volumes/claims.ts";
 import { groupMembersOf, groupNameOf } from "../../swarm/volumes/groups.ts";
@@ -144,7 +143,7 @@ function groupNodes(view: View, { task, uses, all }: Request): VolumeNodes | und
     return loads.length > 0 ? { loads, reason: undefined } : undefined;
   }
   const loads = all.filter(({ node }) => located.some(({ nodeIds }) => nodeIds.includes(node.id)));
-  const label = `${serviceLabels.volumeGroup}=${groupNameOf(view.get("service", task.serviceId))}`;
+  const label = `weft.volumes.group=${groupNameOf(view.get("service", task.serviceId))}`;
   return { loads, reason: `${label}: ${waitingReason(view, { task, uses: located.slice(0, 1), all: loads })}` };
 }
 

@@ -1,5 +1,7 @@
 import { EngineError } from "../../base/errors.ts";
 import { parseGoBool } from "../../base/go-values.ts";
+import { labelNamesOf } from "../../base/labels/read.ts";
+import type { LabelName } from "../../base/labels/table.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { getOwn } from "../../base/records.ts";
 import { hasMoreEntries, parseRules, type Rule, type Side, sides } from "./rules.ts";
@@ -12,10 +14,10 @@ export const policyLabels = {
   clients: "weft.allow.clients",
   mode: "weft.policy",
   router: "weft.policy.router",
-} as const;
+} as const satisfies Record<string, LabelName>;
 
 const names: readonly string[] = Object.values(policyLabels);
-const networkNames: readonly string[] = [policyLabels.from, policyLabels.mode];
+const networkNames = labelNamesOf("network");
 
 /** In `audit` nothing is refused, and what would be refused is reported. */
 export type Mode = "audit" | "enforce";

@@ -1,12 +1,13 @@
 // The service labels `weft.egress`, `weft.address` and `weft.affinity=label:KEY`.
 
 import { familyOf, type IpAddress, tryParseIp } from "../../base/ip.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { addressGatewayName } from "../../network/mod.ts";
 import { isSpecial } from "../../underlay/mod.ts";
 import type { Node, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { hasCapability } from "../capabilities.ts";
-import { serviceLabels, stackLabel } from "../service-labels.ts";
+import { stackLabel } from "../service-labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -17,7 +18,7 @@ export type Egress =
   | { readonly kind: "invalid" };
 
 export function egressOf(labels: Labels): Egress | undefined {
-  const text = labels[serviceLabels.egress];
+  const text = readLabel(labels, "weft.egress");
   if (text === undefined) return undefined;
   const address = tryParseIp(text);
   if (address !== undefined && familyOf(address) === 4 && !isSpecial(address)) return { kind: "address", address };
@@ -45,16 +46,18 @@ export function unknownGatewayWarnings({ spec }: Service, services: readonly Ser
   const ofStack = names.filter((name) => name.startsWith(prefix)).map((name) => name.slice(prefix.length));
   const meant = nearestName(typed, [...ofStack, ...names]);
   const advice = meant === undefined ? "" : `: did you mean service:${meant}?`;
-  return [`${serviceLabels.egress} of ${owner}: there is no service ${typed}, so no connection can leave${advice}`];
+  return [`weft.egress of ${owner}: there is no service ${typed}, so no connection can leave${advice}`];
 }
 
 /** The entries of `weft.address`, each undefined if it is no address. */
 export function exclusiveAddressesOf(labels: Labels): readonly (IpAddress | undefined)[] | undefined {
-  return labels[serviceLabels.address]?.split(",").map((text) => tryParseIp(text.trim()));
+  return readLabel(labels, "weft.address")
+    ?.split(",")
+    .map((text) => tryParseIp(text.trim()));
 }
 
 export function affinityLabelOf(labels: Labels): string | undefined {
-  return /^label:(.*)$/s.exec(labels[serviceLabels.affinity] ?? "")?.[1];
+  return /^label:(.*)$/s.exec(labels["weft.affinity"] ?? "")?.[1];
 }
 
 /** Says which nodes cannot take part, followed by the consequence; undefined if all can. */
@@ -70,9 +73,9 @@ export function unsupportedNodesWarning(nodes: readonly Node[], consequence: str
 /** The warnings for a service whose labels some nodes do not follow. */
 export function edgeLabelWarnings(labels: Labels, nodes: readonly Node[]): readonly string[] {
   const consequences = [
-    egressOf(labels) && `tasks with ${serviceLabels.egress} are not placed there`,
-    exclusiveAddressesOf(labels) && `the ports answer at their addresses too, in spite of ${serviceLabels.address}`,
-    affinityLabelOf(labels) && `clients there ignore ${serviceLabels.affinity}`,
+    egressOf(labels) && "tasks with weft.egress are not placed there",
+    exclusiveAddressesOf(labels) && "the ports answer at their addresses too, in spite of weft.address",
+    affinityLabelOf(labels) && "clients there ignore weft.affinity",
   ];
   return consequences.flatMap((text) => (text && unsupportedNodesWarning(nodes, text)) || []);
 }

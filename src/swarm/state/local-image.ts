@@ -1,5 +1,5 @@
 // Services whose image comes from a manager instead of a registry. Their spec names it as `NAME@ID`.
-import { getOwn } from "../../base/records.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { TaskSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import type { Annotations } from "../../wire/gen/swarm_types_pb.ts";
@@ -8,7 +8,7 @@ import { contentMountsOf } from "./content-mounts.ts";
 export const localImageLabel = { name: "weft.image", value: "local" } as const;
 
 export function wantsLocalImage(annotations: Annotations | undefined): boolean {
-  return getOwn(annotations?.labels, localImageLabel.name) === localImageLabel.value;
+  return readLabel(annotations?.labels, localImageLabel.name) === localImageLabel.value;
 }
 
 function localImageOf(annotations: Annotations | undefined, spec: TaskSpec | undefined): string | undefined {

@@ -1,6 +1,7 @@
 import { create } from "@bufbuild/protobuf";
 import { tryParseCidr } from "../../base/ip.ts";
-import { drainLabel, drainMsOf } from "../../http-routing/mod.ts";
+import { prefixOf, readLabel } from "../../base/labels/read.ts";
+import type { LabelName } from "../../base/labels/table.ts";
 import {
   isNamedOnly,
   type ServiceSettings,
@@ -14,7 +15,7 @@ import {
   type WeftWorkload,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { alwaysResolves, labelFamilies, serviceLabels, stackLabel } from "../service-labels.ts";
+import { alwaysResolves, stackLabel } from "../service-labels.ts";
 import { networksOfService } from "./claims.ts";
 import { affinityLabelOf, egressOf, exclusiveAddressesOf, gatewayNamesOf } from "./edge-labels.ts";
 import { namedPorts } from "./named-ports.ts";
@@ -26,17 +27,17 @@ type Labels = Readonly<Record<string, string>>;
 
 /** The labels that every node gets. A service's other labels reach only the nodes of its tasks. */
 const networkLabels: readonly string[] = [
-  serviceLabels.address,
-  serviceLabels.affinity,
-  serviceLabels.egress,
-  serviceLabels.clientAddress,
-  serviceLabels.ipv6,
-  serviceLabels.resolve,
-  drainLabel,
-];
+  "weft.address",
+  "weft.affinity",
+  "weft.egress",
+  "weft.client-address",
+  "weft.ipv6",
+  "weft.resolve",
+  "weft.http.drain",
+] satisfies LabelName[];
 
 function isNetworkLabel(label: string): boolean {
-  return networkLabels.includes(label) || label.startsWith(labelFamilies.port);
+  return networkLabels.includes(label) || label.startsWith(prefixOf("weft.port.NAME"));
 }
 
 /** The message for nodes; undefined until the allocator has given the service its endpoint. */
@@ -44,7 +45,7 @@ export function encodeServiceSettings(view: Pick<View, "get">, service: Service)
   const { id, meta, spec, endpoint } = service;
   if (endpoint === undefined) return undefined;
   const all = spec?.annotations?.labels ?? {};
-  const isSent = (label: string) => isNetworkLabel(label) || (label === stackLabel && serviceLabels.egress in all);
+  const isSent = (label: string) => isNetworkLabel(label) || (label === stackLabel && "weft.egress" in all);
   const labels = Object.entries(all).filter(([label]) => isSent(label));
   const { identity, labels: policyLabels, networks } = workloadIn(view, service);
   return create(WeftServiceSettingsSchema, {
@@ -102,17 +103,17 @@ function decodeWorkload({ id, ports }: WeftServiceSettings, workload: WeftWorklo
 
 /** Values with a mistake count as missing. The user got a warning. */
 export function readTaskSettings(labels: Labels): TaskSettings {
-  const affinity = labels[serviceLabels.affinity];
-  const drainMs = drainMsOf(labels);
+  const affinity = readLabel(labels, "weft.affinity");
+  const drainMs = readLabel(labels, "weft.http.drain");
   const affinityLabel = affinityLabelOf(labels);
   const egress = egressOf(labels);
   return {
     sourceAffinity: affinity === "source",
-    masquerade: labels[serviceLabels.clientAddress] === "hide",
+    masquerade: readLabel(labels, "weft.client-address") === "hide",
     ...(affinity === "node" && { nodeAffinity: true }),
     ...(affinityLabel !== undefined && { affinityLabel }),
     ...(egress !== undefined && { egress: gatewayNamesOf(egress) }),
-    ...(labels[serviceLabels.ipv6] === "direct" && { directIpv6: true }),
+    ...(readLabel(labels, "weft.ipv6") === "direct" && { directIpv6: true }),
     ...(drainMs !== undefined && { drainMs }),
   };
 }

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { checkLabelValues } from "../../base/labels/mistakes.ts";
 import { ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { Mount_Type } from "../../wire/gen/swarm_types_pb.ts";
 import { backupLabelsOf, checkBackupLabels } from "./backup-labels.ts";
@@ -29,15 +30,15 @@ test("labels set the interval, the longest pause and a dump, or leave the servic
 
 test("values outside the limits are refused, and count as missing where they are stored", () => {
   const cases = [
-    ["weft.backup.every", "intervalMs", ["1m", "744h"], ["59s", "744h1s", "-1h", "1d", "60", ""]],
+    ["weft.backup.every", "intervalMs", ["1m", "744h"], ["59s", "744h1s", "-1h", "32d", "59", ""]],
     ["weft.backup.max-pause", "maxPauseMs", ["1ms", "1h"], ["0", "1h1ms", "soon"]],
     ["weft.backup.dump", "dump", ["true"], ["", " "]],
   ] as const;
   for (const [label, field, valid, invalid] of cases) {
-    for (const value of valid) assert.doesNotThrow(() => checkBackupLabels(specWith({ [label]: value })));
+    for (const value of valid) assert.notEqual(backupLabelsOf(specWith({ [label]: value }))[field], undefined);
     for (const value of invalid) {
       const spec = specWith({ [label]: value });
-      assert.throws(() => checkBackupLabels(spec), { code: "invalid", message: new RegExp(`^label ${label}: "`) });
+      assert.throws(() => checkLabelValues({ [label]: value }), { message: new RegExp(`^label ${label}: "`) });
       assert.equal(backupLabelsOf(spec)[field], undefined);
     }
   }

@@ -1,6 +1,7 @@
 // `weft.volumes.group`: the services of a stack that have the same value keep their volumes on one node.
+import { readLabel } from "../../base/labels/read.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { serviceLabels, stackLabel } from "../service-labels.ts";
+import { stackLabel } from "../service-labels.ts";
 import type { View } from "../state/objects.ts";
 import { effectiveNameOf } from "../state/one-off.ts";
 import { bindingOf, volumeRecordOf } from "./locations.ts";
@@ -10,7 +11,7 @@ import { keepsVolumes, keptVolumesOf, sharesVolumes, slotCountOf } from "./mount
 export function groupNameOf(service: Service | undefined): string {
   const spec = service?.spec;
   const hasOnePlace = sharesVolumes(spec) || (keepsVolumes(spec) && (slotCountOf(spec) ?? 0n) <= 1n);
-  return hasOnePlace ? (spec?.annotations?.labels[serviceLabels.volumeGroup] ?? "") : "";
+  return hasOnePlace ? (readLabel(spec?.annotations?.labels, "weft.volumes.group") ?? "") : "";
 }
 
 /** The services with volumes in the service's group, including itself. */

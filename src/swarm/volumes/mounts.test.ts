@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { checkLabelValues } from "../../base/labels/mistakes.ts";
 import { TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type ServiceSpec, ServiceSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
@@ -20,6 +21,7 @@ function specOf(source: string, { replicas = 1n, options = {}, labels = {}, ofCo
 
 function outcomeOf(spec: ServiceSpec): string {
   try {
+    checkLabelValues(spec.annotations?.labels);
     checkVolumesLabel(spec);
   } catch {
     return "refused";

@@ -1,29 +1,30 @@
 // Which volumes of a service tie its tasks to a node.
+
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../../base/errors.ts";
 import { TemplateError, TemplateExpander } from "../../base/go-template/mod.ts";
+import { labelNamesOf, readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import { isMountedVolume, isVolumeName } from "../../engine/mod.ts";
 import { type Task, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { type ServiceSpec, type TaskSpec, TaskSpecSchema } from "../../wire/gen/swarm_specs_pb.ts";
 import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import { runsAtMostOne } from "../at-most-one.ts";
-import { serviceLabels } from "../service-labels.ts";
 import { slotScope } from "../templates/task-scope.ts";
 
-const label = serviceLabels.volumes;
-const backupLabels = Object.values(serviceLabels).filter((name) => name.startsWith(serviceLabels.backup));
+const label = "weft.volumes";
+const backupLabels = labelNamesOf("service").filter((name) => name.startsWith("weft.backup"));
 /** For how many slots the name of a kept volume is tried. */
 const maxCheckedSlots = 100;
 
 /** Whether the service's tasks wait for their volumes instead of starting without them. */
 export function keepsVolumes(spec: ServiceSpec | undefined): boolean {
-  return spec?.annotations?.labels[label] === "keep" || sharesVolumes(spec);
+  return readLabel(spec?.annotations?.labels, label) === "keep" || sharesVolumes(spec);
 }
 
 /** Whether the service keeps its volumes, and several of its tasks may use one at once. */
 export function sharesVolumes(spec: ServiceSpec | undefined): boolean {
-  return spec?.annotations?.labels[label] === "share";
+  return readLabel(spec?.annotations?.labels, label) === "share";
 }
 
 /** The names of the kept volumes that the task shares with the others of its service. */
@@ -74,10 +75,8 @@ export function keptVolumesOf(spec: ServiceSpec): readonly string[] {
 
 /** @throws {EngineError} `invalid` if the service's label asks for what cannot be enforced. */
 export function checkVolumesLabel(spec: ServiceSpec): void {
-  const value = spec.annotations?.labels[label];
-  if (value === undefined || value === "ignore") return;
+  if (!keepsVolumes(spec)) return;
   const refuse = (reason: string) => new EngineError("invalid", `label ${label}: ${reason}`);
-  if (!keepsVolumes(spec)) throw refuse(`${JSON.stringify(value)} is not keep, share or ignore`);
   const tasks = exampleTasks(spec);
   for (const { source } of localMountsOf(spec, spec.task)) {
     const cannot = `cannot keep volume ${JSON.stringify(source)}`;
@@ -102,19 +101,19 @@ export function hasUnprotectedVolumes(spec: ServiceSpec | undefined): boolean {
 /** Warnings about settings that do not protect the service's data as they seem to. */
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
-  const misplaced = [label, serviceLabels.volumeGroup, serviceLabels.atMostOne, ...backupLabels]
+  const misplaced = [label, "weft.volumes.group", "weft.at-most-one", ...backupLabels]
     .filter((name) => getOwn(containerOf(spec.task)?.labels, name) !== undefined)
     .filter((name) => getOwn(spec.annotations?.labels, name) === undefined)
     .map((name) => `label ${name} has no effect on containers: set it on the service, in a compose file under deploy`);
-  const isGroupIgnored = spec.annotations?.labels[serviceLabels.volumeGroup] && hasUnprotectedVolumes(spec);
-  const ignored = isGroupIgnored ? [`label ${serviceLabels.volumeGroup} has no effect without ${label}=keep`] : [];
+  const isGroupIgnored = readLabel(spec.annotations?.labels, "weft.volumes.group") && hasUnprotectedVolumes(spec);
+  const ignored = isGroupIgnored ? [`label weft.volumes.group has no effect without ${label}=keep`] : [];
   return [...misplaced, ...ignored, ...(keepsVolumes(spec) ? keepWarnings(spec) : startFirstWarnings(spec))];
 }
 
 function keepWarnings(spec: ServiceSpec): readonly string[] {
   if (slotCountOf(spec) === undefined) return [`label ${label} has no effect on a global service`];
   if (keptVolumesOf(spec).length > 0) return [];
-  const hint = `; for data in a bind mount or share, use ${serviceLabels.atMostOne}=true`;
+  const hint = "; for data in a bind mount or share, use weft.at-most-one=true";
   return [
     `label ${label} has no effect: the service has no local volume with a name${runsAtMostOne(spec.annotations) ? "" : hint}`,
   ];
@@ -132,7 +131,7 @@ function startFirstWarnings(spec: ServiceSpec): readonly string[] {
 }
 
 export function localMountsOf(spec: ServiceSpec | undefined, task: TaskSpec | undefined): readonly Mount[] {
-  if (slotCountOf(spec) === undefined || spec?.annotations?.labels[label] === "ignore") return [];
+  if (slotCountOf(spec) === undefined || readLabel(spec?.annotations?.labels, label) === "ignore") return [];
   return (containerOf(task)?.mounts ?? []).filter(({ type, source, volumeOptions }) => {
     const { name = "", options = {} } = volumeOptions?.driverConfig ?? {};
     if (type !== Mount_Type.VOLUME || source === "" || (name !== "" && name !== "local")) return false;

@@ -1,22 +1,25 @@
 // A restore marks the jobs whose work its snapshot lacks, such as a migration. The mark is a label, so the next
 // deployment finds a difference and runs the job again.
+
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
-import { serviceLabels } from "../service-labels.ts";
 import type { Draft } from "../state/objects.ts";
 import { isOneOff } from "../state/one-off.ts";
 import { releasesByStack, stackOf } from "../state/releases.ts";
+
+const outdatedRunLabel = "weft.outdated-run";
 
 export function markOutdatedJobs(draft: Draft, stack: string, savedAtMs: number): void {
   if ((releasesByStack(draft.list("config")).get(stack)?.changedAtMs ?? 0) <= savedAtMs) return;
   for (const job of draft.list("service").filter((service) => stackOf(service) === stack)) {
     const { id, spec, jobStatus } = job;
     if (jobStatus === undefined || spec?.annotations === undefined || isOneOff(spec.annotations)) continue;
-    if (getOwn(spec.annotations.labels, serviceLabels.schedule) !== undefined) continue;
+    if (readLabel(spec.annotations.labels, "weft.schedule") !== undefined) continue;
     const times = [jobStatus.lastExecution, ...draft.tasksOf("service", id).map(({ status }) => status?.timestamp)];
     if (!times.some((time) => time !== undefined && timestampMs(time) > savedAtMs)) continue;
-    const labels = { ...spec.annotations.labels, [serviceLabels.outdatedRun]: runOf(job) };
+    const labels = { ...spec.annotations.labels, [outdatedRunLabel]: runOf(job) };
     draft.put("service", { ...job, spec: { ...spec, annotations: { ...spec.annotations, labels } } });
   }
 }
@@ -24,7 +27,7 @@ export function markOutdatedJobs(draft: Draft, stack: string, savedAtMs: number)
 /** The names of the marked jobs that have not been started since. */
 export function outdatedJobsOf(services: readonly Service[]): readonly string[] {
   return services
-    .filter((job) => getOwn(job.spec?.annotations?.labels, serviceLabels.outdatedRun) === runOf(job))
+    .filter((job) => getOwn(job.spec?.annotations?.labels, outdatedRunLabel) === runOf(job))
     .map(({ spec }) => spec?.annotations?.name ?? "");
 }
 

@@ -6,7 +6,6 @@ import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import { hasCapability } from "../capabilities.ts";
-import { serviceLabels } from "../service-labels.ts";
 import type { View } from "../state/objects.ts";
 import { nodeNameOf, volumeRecordOf } from "./locations.ts";
 import { boundVolumesOf, exampleTask, sharedVolumesOf, sharesVolumes } from "./mounts.ts";
@@ -15,7 +14,7 @@ import { isCurrent } from "./status.ts";
 /** @throws {EngineError} `invalid` if the service's tasks could not share one copy of each volume. */
 export function checkSharing(view: View, spec: ServiceSpec, serviceId: string): void {
   if (!sharesVolumes(spec)) return;
-  const refuse = (reason: string) => new EngineError("invalid", `label ${serviceLabels.volumes}=share: ${reason}`);
+  const refuse = (reason: string) => new EngineError("invalid", `label weft.volumes=share: ${reason}`);
   const manager = view
     .list("node")
     .find((node) => [node.role, node.spec?.desiredRole].includes(NodeRole.MANAGER) && cannotShare(node));

@@ -1,0 +1,29 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { checkLabelValues, labelWarnings } from "./mistakes.ts";
+
+test("misspelt labels and values are named with the right ones", () => {
+  for (const [name, text, reason] of [
+    ["weft.drain-timout", "30s", "did you mean weft.drain-timeout?"],
+    ["weft.start_afterr", "db", "did you mean weft.start-after?"],
+    ["weft.affinity", "nodes", '"nodes" is not source or node or label:KEY'],
+    ["com.docker.lb.host", "a.test", "did you mean com.docker.lb.hosts?"],
+    ["com.docker.lb.hosts", "", "it is empty"],
+  ] as const)
+    assert.deepEqual(labelWarnings({ [name]: text }, "service"), [`label ${name} has no effect: ${reason}`]);
+  assert.match(labelWarnings({ "weft.trusted": "yes" }, "node").join(), /"yes" is not true or false/);
+});
+
+test("other labels get no warning", () => {
+  const right = { "weft.rebalance": "auto", "weft.ip.front": "10.0.5.10", "weft.http.sticky": "cookie" };
+  const records = ["weft.http-rules", "weft.http-authority", "weft.one-off", "weft.outdated-run", "weft.deploy"];
+  for (const name of [...records, "team", "weft.color-of-the-team", "com.example.weft", "com.docker.stack.image"])
+    assert.deepEqual(labelWarnings({ ...right, [name]: "x" }, "service"), []);
+  assert.deepEqual(labelWarnings({ "com.docker.lb.hosts": "", "com.docker.lb.default_backend": "1" }, "service"), []);
+});
+
+test("only some wrong values keep a service from being stored", () => {
+  assert.throws(() => checkLabelValues({ "weft.at-most-one": "maybe" }), /"maybe" is not true or false/);
+  assert.throws(() => checkLabelValues({ "weft.volumes": "kept" }), /"kept" is not keep, share or ignore/);
+  assert.doesNotThrow(() => checkLabelValues({ "weft.http.hold": "soon", "weft.ipv6": "x", "weft.pid": "x" }));
+});

@@ -1,0 +1,63 @@
+// Finds wrong values and misspelt names in labels.
+import { nearestName } from "../nearest-name.ts";
+import type { Label, LabelledObject, Labels } from "./model.ts";
+import { findLabel, labelNamesOf, readLabel } from "./read.ts";
+
+export interface InvalidLabel extends Pick<Label, "ifInvalid"> {
+  readonly name: string;
+  readonly reason: string;
+}
+
+/** Undefined for a valid or missing text. */
+export function whyInvalid({ grammar }: Label, text: string | undefined): string | undefined {
+  if (text === undefined || grammar.parse(text) !== undefined) return undefined;
+  return `${JSON.stringify(text)} is not ${grammar.expected}`;
+}
+
+export function findInvalidLabels(labels: Labels, object: LabelledObject): readonly InvalidLabel[] {
+  return Object.entries(labels).flatMap(([name, text]) => {
+    const label = findLabel(name, object);
+    const reason = label && whyInvalid(label, text);
+    return label === undefined || reason === undefined ? [] : { name, reason, ifInvalid: label.ifInvalid };
+  });
+}
+
+/** @throws {SyntaxError} for the first value with which no service is stored. */
+export function checkLabelValues(labels: Labels = {}): void {
+  const wrong = findInvalidLabels(labels, "service").find(({ ifInvalid }) => ifInvalid === "rejected");
+  if (wrong !== undefined) throw new SyntaxError(`label ${wrong.name}: ${wrong.reason}`);
+}
+
+/** One warning for each label that has no effect. Such labels are accepted, because Docker accepts any. */
+export function labelWarnings(labels: Labels, object: LabelledObject): readonly string[] {
+  const ignored = findInvalidLabels(labels, object).filter(({ ifInvalid }) => ifInvalid === "ignored");
+  const hosts = "com.docker.lb.hosts";
+  const lacksHost = readLabel(labels, hosts)?.length === 0 && !readLabel(labels, "com.docker.lb.default_backend");
+  return [
+    ...findMisspeltNames(labels, object),
+    ...ignored,
+    ...(lacksHost ? [{ name: hosts, reason: "it is empty" }] : []),
+  ].map(({ name, reason }) => `label ${name} has no effect: ${reason}`);
+}
+
+/** Whether the labels may give a service an HTTP route. That also depends on the settings of the proxies. */
+export function requestsRoute(labels: Labels): boolean {
+  const pattern = /^(?:com\.docker\.lb\.(?:hosts|default_backend)$|com\.docker\.ucp\.mesh\.http|traefik\.)/;
+  return Object.keys(labels).some((name) => pattern.test(name));
+}
+
+function findMisspeltNames(labels: Labels, object: LabelledObject) {
+  const skipped = [
+    // The proxies' own service keeps its settings in this one.
+    "weft.http-rules",
+    // These mistakes stop a route, which has its own warning.
+    ...(requestsRoute(labels) ? ["weft.http."] : []),
+    ...(Object.hasOwn(labels, "com.docker.lb.hosts") ? ["com.docker.lb."] : []),
+  ];
+  const known = labelNamesOf(object);
+  return Object.keys(labels).flatMap((name) => {
+    if (!/^(?:weft\.|com\.docker\.l)/.test(name) || findLabel(name, object) !== undefined) return [];
+    const meant = skipped.some((prefix) => name.startsWith(prefix)) ? undefined : nearestName(name, known);
+    return meant === undefined ? [] : { name, reason: `did you mean ${meant}?` };
+  });
+}

@@ -1,0 +1,28 @@
+import type { Grammar } from "./grammars.ts";
+
+export type Labels = Readonly<Record<string, string>>;
+
+export type LabelledObject = "service" | "container" | "network" | "node" | "secret" | "config";
+
+/** When a label or one of its values was added. */
+interface Addition {
+  /** The first release that knows it. */
+  readonly since: `${number}.${number}.${number}`;
+  /** Set if an earlier release does worse than to ignore it: what that release would do, and the remedy. */
+  readonly harm?: string;
+}
+
+export interface Label<Value = unknown> extends Addition {
+  readonly on: readonly LabelledObject[];
+  readonly grammar: Grammar<Value>;
+  /** Whether a wrong value fails the request, counts as missing, or keeps the service's HTTP routes from being served. */
+  readonly ifInvalid: "rejected" | "ignored" | "stops-route";
+  /** The text that a missing label stands for. */
+  readonly default?: string;
+  readonly laterValue?: Addition & { readonly value: string };
+  /** Whether its value may have a password or token in it. */
+  readonly isSensitive?: boolean;
+  readonly examples: readonly string[];
+  /** The manual's sentence, with links from `docs/`. */
+  readonly about: string;
+}

@@ -1,0 +1,47 @@
+// Makes docs/labels.md from the table of labels.
+import type { Label } from "../src/base/labels/model.ts";
+import { labelSections } from "../src/base/labels/table.ts";
+
+export function labelsPage(): string {
+  const sections = Object.entries(labelSections).map(
+    ([title, labels]) =>
+      `## ${title}\n\n| label | example | effect |\n|---|---|---|\n${Object.entries(labels).map(rowOf).join("")}`,
+  );
+  return `# Labels
+
+Labels enable features that Docker's API has no field for. Set them on the service, unless a table names other objects:
+
+\`\`\`sh
+docker service create --label weft.affinity=source …
+\`\`\`
+
+In a Compose file, put them in \`labels:\` under \`deploy:\`. If you misspell a name or value, a warning or error suggests the right one.
+
+A duration is \`500ms\`, \`1m30s\`, \`2d\`, or a number of seconds. Values are stored as earlier releases read them, so
+\`docker service inspect\` may show \`90s\` for \`1m30s\`, or \`true\` for \`yes\`.
+
+\`docker service update --label-add\` and \`--label-rm\` change \`weft.address\`, \`weft.affinity\`, \`weft.client-address\`,
+\`weft.egress\`, \`weft.ipv6\`, \`weft.resolve\` and \`weft.port.NAME\` on all nodes at once, without replacing tasks. If the leader runs dockerd,
+add \`--force\`.
+
+${sections.join("\n")}
+## Labels that Weft sets
+
+\`weft deploy\` adds \`weft.image\`, \`weft.volumes\`, \`weft.resolve\` and \`weft.remote-commands\` where they apply.
+
+Weft also keeps its own records in labels, such as \`weft.deploy…\`, \`weft.content…\`, \`weft.version\`, \`weft.outdated-run\` and \`weft.old-copy-of\`.
+Do not set or change a \`weft.\` label that this manual does not offer: a service with \`weft.one-off\`, for example, is removed after 30 seconds.
+
+A node's engine labels report whether it can run a proxy (\`weft.http\`), offers devices (\`weft.host-access\`), cannot encrypt (\`weft.encryption\`), or has a disk problem (\`weft.disk\`).
+`;
+}
+
+function rowOf([name, label]: readonly [string, Label]): string {
+  const objects = label.on.join() === "service" ? "" : ` (${label.on.join(", ")})`;
+  const fallback = label.default === undefined ? "" : ` (default ${code(label.default)})`;
+  return `| ${code(name)}${objects} | ${label.examples.map(code).join(", ")} | ${label.about}${fallback} |\n`;
+}
+
+function code(text: string): string {
+  return text.includes("`") ? `\`\`${text}\`\`` : `\`${text}\``;
+}
