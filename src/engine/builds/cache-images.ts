@@ -1,5 +1,6 @@
 import * as z from "zod";
 import { messageOf } from "../../base/errors.ts";
+import { isInUserNamespace } from "../../kernel/files/mod.ts";
 import type { BuildListener } from "./events.ts";
 import type { ImageSource } from "./plan/plan.ts";
 import type { Sources } from "./sources.ts";
@@ -57,7 +58,12 @@ export class ImportedSteps {
       const image: ImageSource = { kind: "image", name, platform: "" };
       try {
         await this.#sources.bring([image], signal);
-        const steps = list.safeParse(this.#sources.image(image)?.rawConfig[field]);
+        const config = this.#sources.image(image)?.rawConfig;
+        // There containerd keeps only the deletions of files in lower layers. An image of steps alone lacks their base.
+        if (isInUserNamespace && config?.["history"] === undefined) {
+          throw new Error("weftd runs in a user namespace, where it needs a cache from --cache-to type=inline");
+        }
+        const steps = list.safeParse(config?.[field]);
         for (const step of steps.data ?? []) this.#found.set(step.key, { step, image });
       } catch (error) {
         signal.throwIfAborted();

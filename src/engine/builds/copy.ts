@@ -6,7 +6,7 @@ import { mkdir, mkdtemp, rm, utimes, writeFile } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { pipeline } from "node:stream/promises";
 import { EngineError } from "../../base/errors.ts";
-import { ConfinedPath, overlayOptions } from "../../kernel/files/mod.ts";
+import { ConfinedPath, wholeCopyOptions } from "../../kernel/files/mod.ts";
 import { startHelper } from "../files/process.ts";
 import { decompress } from "../images/mod.ts";
 import { BuildError } from "./build-error.ts";
@@ -267,7 +267,7 @@ async function unpackInto(
     `upperdir=${upper}`,
     `workdir=${work}`,
     "index=off",
-    ...overlayOptions,
+    ...wholeCopyOptions,
   ];
   const { destination: path, owner } = options;
   const user = owner === undefined ? "" : `${owner.uid}:${owner.gid}`;

@@ -1,5 +1,5 @@
 import { createWriteStream } from "node:fs";
-import { mkdir } from "node:fs/promises";
+import { mkdir, mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
 import * as z from "zod";
@@ -25,7 +25,7 @@ import type { Plan } from "./plan/plan.ts";
 import type { BuildRequest, CacheExport, FilesOutput } from "./request.ts";
 import { shortNames } from "./short-names.ts";
 import type { BuiltStage, HistoryLine, StageFiles } from "./stages.ts";
-import { type DoneStep, hashOf, type StepStore } from "./step-store.ts";
+import { archiveVersion, type DoneStep, hashOf, type StepStore } from "./step-store.ts";
 import { TemporaryImages } from "./temporary-images.ts";
 
 /** The last progress of a push, as Docker's clients read it. */
@@ -123,17 +123,15 @@ export class Outputs {
   ): Promise<string> {
     const layers = image.layers.map(
       ({ step, layer, lower }): BuiltLayer => ({
-        archive: step.archive,
-        compared: async () => this.#compare(layer, await lower(), join(work, `deleted-${step.id}`), signal),
-        fill: async (to) => {
-          await this.#deps.threads.run({ kind: "link", from: layer, to }, signal);
-        },
+        archive: step?.archive,
+        compared: async () => this.#compare({ layers: [layer], lower: await lower() }, work, signal),
+        fill: async (to) => (await this.#deps.threads.run({ kind: "link", from: layer, to }, signal)) !== "",
       }),
     );
     const { id, archives } = await this.#deps.images.addLayers({ ...image, layers }, signal);
     for (const [at, { step }] of image.layers.entries()) {
       const archive = archives[at];
-      if (archive !== undefined && archive.digest !== step.archive?.digest)
+      if (step !== undefined && archive !== undefined && archive.digest !== step.archive?.digest)
         this.#deps.store.recordArchive(step, archive);
     }
     return id;
@@ -154,9 +152,11 @@ export class Outputs {
     const { os, architecture } = hostPlatform(process.arch);
     const configure = (diffIds: readonly string[]) => {
       const rootfs = { type: "layers", diff_ids: diffIds };
-      return Buffer.from(JSON.stringify({ architecture, os, config: {}, rootfs, ...cacheField(listed, 0) }));
+      return Buffer.from(JSON.stringify({ architecture, os, config: {}, rootfs, ...cacheField(listed, 1) }));
     };
-    const id = await this.#addLayers({ base: undefined, layers: [...layers.values()], configure }, work, signal);
+    // containerd drops the deletions of an image's lowest layer, so that is not a step's.
+    const empty = { layer: await mkdtemp(join(work, "empty-")), lower: async () => [] };
+    const id = await this.#addLayers({ base: undefined, layers: [empty, ...layers.values()], configure }, work, signal);
     await images.tag(id, to.reference);
     try {
       await this.push(to.reference, { request, report, title: `exporting cache to ${to.reference}` }, signal);
@@ -200,12 +200,16 @@ export class Outputs {
   }
 
   /**
-   * Gives containerd only the layer to compare, and what it deletes. Comparing all files of the image takes much longer.
+   * Gives containerd only the layers to compare, and what they delete. Comparing all files of the image takes much
+   * longer, and misses a file that was replaced by one of the same size and time.
    */
-  async #compare(layer: string, lower: Tree, place: string, signal: AbortSignal) {
-    const deleted = await this.#deps.threads.run({ kind: "deleted", layer, lower, place }, signal);
-    if (deleted === "") return { left: [], right: readOnlyMounts([layer]) };
-    return { left: readOnlyMounts([deleted]), right: readOnlyMounts([layer, deleted]) };
+  async #compare({ layers, lower }: Record<"layers" | "lower", Tree>, work: string, signal: AbortSignal) {
+    const own = await mkdtemp(join(work, "compared-"));
+    const place = join(own, "deleted");
+    const deleted = await this.#deps.threads.run({ kind: "deleted", layers, lower, place }, signal);
+    const left = deleted === "" ? [] : [deleted];
+    const right = await shortNames([...layers, ...left], join(own, "layers"));
+    return { left: readOnlyMounts(left), right: readOnlyMounts(right) };
   }
 
   /** Makes one layer of all new ones. */
@@ -215,8 +219,9 @@ export class Outputs {
     signal: AbortSignal,
   ): Promise<string> {
     const { base, layers, tree } = target.files;
-    const short = await shortNames(await tree(), join(work, "layers"));
-    const compared = async () => ({ left: readOnlyMounts(short.slice(layers.length)), right: readOnlyMounts(short) });
+    const all = await tree();
+    const compared = () =>
+      this.#compare({ layers: all.slice(0, layers.length), lower: all.slice(layers.length) }, work, signal);
     const created = parts.history.findLast((line) => line.created !== undefined)?.created;
     const emptied = parts.history.map((line): HistoryLine => ({ ...line, empty_layer: true }));
     const merged = { ...(created === undefined ? {} : { created }), created_by: "", comment: "merge of all layers" };
@@ -256,12 +261,12 @@ function pushing<T>(
 
 /** A layer of a stage, and those below it. */
 interface StageLayer {
-  readonly step: DoneStep;
+  readonly step?: DoneStep;
   readonly layer: string;
   readonly lower: () => Promise<Tree>;
 }
 
-function layersOf({ layers, tree }: StageFiles): readonly StageLayer[] {
+function layersOf({ layers, tree }: StageFiles): readonly Required<StageLayer>[] {
   const below = async (at: number) => (await tree()).slice(layers.length - at);
   return layers.map((step, at) => ({ step, layer: step.layer ?? "", lower: () => below(at) }));
 }
@@ -285,5 +290,6 @@ async function isHere(id: string, images: Images): Promise<boolean> {
 function sourceField(stages: readonly BuiltStage[], request: BuildRequest): { readonly comment?: string } {
   const builder = request.arguments[builderArgument];
   if (!builder) return {};
-  return { comment: formatImageSource({ digest: hashOf(stages.map(({ files }) => files.source)), builder }) };
+  const digest = hashOf([archiveVersion, stages.map(({ files }) => files.source)]);
+  return { comment: formatImageSource({ digest, builder }) };
 }

@@ -24,7 +24,7 @@ import type { BuildNetworks, OpenNetwork } from "./run/network.ts";
 import { refuseForeign } from "./run/platform.ts";
 import { type Attempt, retryWithVolumes } from "./run/volumes.ts";
 import type { SourceFiles, Sources } from "./sources.ts";
-import { type DoneStep, hashOf, type StepStore } from "./step-store.ts";
+import { archiveVersion, type DoneStep, hashOf, type StepStore } from "./step-store.ts";
 
 export interface StagesDeps extends CopyDeps, CommandDeps {
   readonly digests: Digests;
@@ -238,7 +238,7 @@ export class Stages {
     const { store, work, random, clock } = this.#deps;
     const { inputs, source = inputs, isRepeatable, make } = wanted;
     const key = hashOf([files.id, ...inputs]);
-    const portableKey = hashOf([files.portableId, ...inputs]);
+    const portableKey = hashOf([archiveVersion, files.portableId, ...inputs]);
     const asPortable = (step: DoneStep): PortableStep => ({
       ...step,
       portable: { key: portableKey, id: isRepeatable ? portableKey : step.id },

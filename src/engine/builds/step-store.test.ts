@@ -35,6 +35,19 @@ test("a step is found again, also after a restart", async () => {
   assert.equal(await store.find(key), undefined);
 });
 
+test("a step of release 0.5.0 is found without its archive, which can lack deletions", async () => {
+  await using store = open("one");
+  await store.use(async () => {
+    const step = await keep(store, "file");
+    const archive = { digest: `sha256:${key}`, sizeBytes: 1024 };
+    const earlier = { id: key, hasLayer: true, createdAt: step.createdAt, boot: "one", archive };
+    writeFileSync(join(place, "store/steps", key), JSON.stringify(earlier));
+    assert.deepEqual(store.find(key), { ...step, archive: undefined });
+    store.recordArchive(step, archive);
+    assert.deepEqual(store.find(key)?.archive, archive);
+  });
+});
+
 test("after a power cut only layers count that were written to disk", async () => {
   const first = open("one");
   const second = open("two");

@@ -30,6 +30,12 @@ export interface BuildCache {
   readonly isInUse: boolean;
 }
 
+/**
+ * How layers become archives. No archive of another version is reused: not from this cache, from a cache image, or as
+ * another manager's build. Those of releases up to 0.5.0 can lack deletions.
+ */
+export const archiveVersion = 2;
+
 const record = z.object({
   /** The name of the layer's directory. */
   id: z.string().regex(/^[0-9a-f]{64}$/),
@@ -39,6 +45,7 @@ const record = z.object({
   /** The boot in which the layer was written. */
   boot: z.string(),
   archive: z.object({ digest: z.string(), sizeBytes: z.number() }).optional(),
+  archiveVersion: z.number().optional(),
 });
 
 type Record = z.infer<typeof record>;
@@ -167,7 +174,15 @@ export class StepStore {
   recordArchive({ key, id, layer, createdAt, isForced }: DoneStep, archive: LayerArchive): void {
     // Steps of other images are not stored here.
     if (layer !== this.#path("layers", id)) return;
-    this.#write(key, { id, hasLayer: layer !== undefined, createdAt, isForced, boot: this.#boot, archive });
+    this.#write(key, {
+      id,
+      hasLayer: layer !== undefined,
+      createdAt,
+      isForced,
+      boot: this.#boot,
+      archive,
+      archiveVersion,
+    });
   }
 
   /**
@@ -296,7 +311,9 @@ export class StepStore {
     return this.#stepOf(key, content);
   }
 
-  #stepOf(key: string, { id, hasLayer, createdAt, isForced, archive }: Record): DoneStep {
+  #stepOf(key: string, stored: Record): DoneStep {
+    const { id, hasLayer, createdAt, isForced } = stored;
+    const archive = stored.archiveVersion === archiveVersion ? stored.archive : undefined;
     return { key, id, layer: hasLayer ? this.#path("layers", id) : undefined, createdAt, isForced, archive };
   }
 

@@ -27,7 +27,7 @@ const ours = new Set([
  */
 export function findChanges(upper: string, lower: string): readonly FileChange[] {
   const changes: FileChange[] = [];
-  walk({ upper, lower, changes }, "");
+  walk({ upper, lower, changes }, "", "merged");
   return changes.sort((a, b) => (a.path < b.path ? -1 : 1));
 }
 
@@ -37,8 +37,15 @@ interface Walk {
   readonly changes: FileChange[];
 }
 
+/** What has become of the lower layers' directory of the same path. */
+type LowerDirectory = "merged" | "hidden" | "none";
+
 /** @returns `hasChanges`: whether something below was listed; `passed`: whether one of our own files was skipped. */
-function walk(context: Walk, directory: string): { readonly hasChanges: boolean; readonly passed: boolean } {
+function walk(
+  context: Walk,
+  directory: string,
+  below: LowerDirectory,
+): { readonly hasChanges: boolean; readonly passed: boolean } {
   const { upper, lower, changes } = context;
   const before = changes.length;
   let passed = false;
@@ -47,14 +54,14 @@ function walk(context: Walk, directory: string): { readonly hasChanges: boolean;
     const path = `${directory}/${name}`;
     const stat = lstatSync(`${upper}${path}`, { throwIfNoEntry: false });
     if (stat === undefined) continue;
-    const old = lstatSync(`${lower}${path}`, { throwIfNoEntry: false });
+    const old = below === "none" ? undefined : lstatSync(`${lower}${path}`, { throwIfNoEntry: false });
     if (isWhiteout(stat)) {
       if (old !== undefined && !ours.has(path)) changes.push({ path, kind: "deleted" });
       continue;
     }
     if (old === undefined && ours.has(path)) {
       passed = true;
-      if (stat.isDirectory()) walk(context, path);
+      if (stat.isDirectory()) walk(context, path, "none");
       continue;
     }
     if (!stat.isDirectory()) {
@@ -62,13 +69,14 @@ function walk(context: Walk, directory: string): { readonly hasChanges: boolean;
       if (kind !== undefined) changes.push({ path, kind });
       continue;
     }
-    const inside = walk(context, path);
+    // An opaque directory hides the lower layers at every depth.
+    const state = below === "hidden" || isOpaque(`${upper}${path}`) ? "hidden" : "merged";
+    const inside = walk(context, path, old?.isDirectory() === true ? state : "none");
     if (old === undefined) changes.push({ path, kind: "added" });
     else if (inside.hasChanges || differs(context, path, stat, old, inside.passed))
       changes.push({ path, kind: "modified" });
   }
-  // An opaque directory hides everything below it.
-  if (directory !== "" && isOpaque(`${upper}${directory}`)) {
+  if (below === "hidden") {
     const kept = new Set(names);
     for (const name of readDirectory(`${lower}${directory}`)) {
       if (!kept.has(name)) changes.push({ path: `${directory}/${name}`, kind: "deleted" });

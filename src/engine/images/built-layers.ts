@@ -34,8 +34,8 @@ export interface BuiltLayer {
   }>;
   /** The archive that an earlier image has of this layer, if there is one. */
   readonly archive: LayerArchive | undefined;
-  /** Puts the layer's files into an empty directory. Undefined: the archive is unpacked. */
-  readonly fill: ((directory: string) => Promise<void>) | undefined;
+  /** Puts the layer's files into an empty directory. If it is undefined or gives false, the archive is unpacked. */
+  readonly fill: ((directory: string) => Promise<boolean>) | undefined;
 }
 
 /** An uncompressed archive. Its digest is the layer's diff id. */
@@ -97,12 +97,10 @@ async function unpackLayers(
 ): Promise<void> {
   const diffIds = [...image.below];
   for (const { fill, made } of image.layers) {
-    const diffId = made.then(({ digest }) => digest);
-    // The failure of an archive is thrown below, unless something else has failed before.
-    diffId.catch(() => {});
-    if (fill !== undefined) await unpacker.place(leased, { fill, diffId }, diffIds, signal);
-    diffIds.push(await diffId);
-    if (fill === undefined) await unpacker.unpack(leased, describe(await made), diffIds, signal);
+    const archive = async () => describe(await made);
+    if (fill !== undefined) await unpacker.place(leased, { fill, archive }, diffIds, signal);
+    diffIds.push((await made).digest);
+    if (fill === undefined) await unpacker.unpack(leased, await archive(), diffIds, signal);
   }
 }
 

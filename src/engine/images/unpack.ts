@@ -55,16 +55,20 @@ export class Unpacker {
   async place(
     leased: Leased,
     layer: {
-      /** Puts the files into the new layer's directory. */
-      readonly fill: (directory: string) => Promise<void>;
-      /** It may still be computed meanwhile. */
-      readonly diffId: Promise<string>;
+      /** Puts the files into the new layer's directory. If it gives false, the archive is unpacked there. */
+      readonly fill: (directory: string) => Promise<boolean>;
+      /** It is not compressed, and may still be made meanwhile. */
+      readonly archive: () => Promise<Descriptor>;
     },
     below: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
-    const name = async () => chainIds([...below, await layer.diffId]).at(-1) as string;
-    const write = (mounts: readonly SnapshotMount[]) => layer.fill(layersOf(mounts)[0] ?? "");
+    const name = async () => chainIds([...below, (await layer.archive()).digest]).at(-1) as string;
+    const write = async (mounts: readonly SnapshotMount[]) => {
+      if (await layer.fill(layersOf(mounts)[0] ?? "")) return;
+      const archive = await layer.archive();
+      await apply(leased, { layer: archive, diffId: archive.digest, mounts }, signal);
+    };
     const step = { name, parent: chainIds(below).at(-1) ?? "", labels: {}, write };
     // Another image may have the same layer, and may be removed before the lease keeps it.
     while (!(await this.#make(leased.containerd, step, signal)) && !(await this.#exists(leased, await name(), signal)));

@@ -17,4 +17,4 @@ export {
 export { allocateFile, resizePipe, syncFileSystem, syncFileSystemNow } from "../ffi/libc.ts";
 export { ConfinedPath, readAndClose, readNames } from "./confined-path.ts";
 export { withDirectoryCache } from "./directory-cache.ts";
-export { isOpaque, markOpaque, overlayOptions, wholeCopyOptions } from "./overlay.ts";
+export { isInUserNamespace, isOpaque, markOpaque, overlayOptions, wholeCopyOptions } from "./overlay.ts";

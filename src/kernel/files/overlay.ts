@@ -4,7 +4,7 @@ import { getXattr, setXattr } from "../ffi/filesystem.ts";
 
 const uidMap = "/proc/self/uid_map";
 /** Read at the start, because a process that has entered a container's root has no /proc. */
-const isInUserNamespace = existsSync(uidMap) && !/^ *0 +0 +4294967295$/m.test(readFileSync(uidMap, "latin1"));
+export const isInUserNamespace = existsSync(uidMap) && !/^ *0 +0 +4294967295$/m.test(readFileSync(uidMap, "latin1"));
 
 /** The options that every overlay mount needs. A user namespace has no attributes in `trusted`. */
 export const overlayOptions: readonly string[] = isInUserNamespace ? ["userxattr"] : [];

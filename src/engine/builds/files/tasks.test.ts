@@ -154,8 +154,8 @@ test("a digest tells different files apart, but not when they were written", { s
 });
 
 test("a layer is linked with what it deletes, and its deletions are listed", { skip }, () => {
-  const lower = make("lower", { "d/gone": "", "o/hidden": "", kept: "" });
-  const layer = make("layer", { "d/new": "new", "o/": "" });
+  const lower = make("lower", { "d/gone": "", "o/hidden": "", "o/sub/old": "", kept: "" });
+  const layer = make("layer", { "d/new": "new", "o/sub/new": "" });
   makeNode(join(layer, "d/gone"), 0o020000, 0);
   setXattr(join(layer, "o"), "trusted.overlay.opaque", Buffer.from("y"));
   const to = make("to", {});
@@ -165,9 +165,20 @@ test("a layer is linked with what it deletes, and its deletions are listed", { s
   assert.equal(follow([to, lower], "d/gone").entry, undefined);
   assert.equal(follow([to, lower], "o/hidden").entry, undefined);
   const deleted = join(place, "deleted");
-  assert.equal(perform({ kind: "deleted", layer, lower: [lower], place: deleted }), deleted);
+  assert.equal(perform({ kind: "deleted", layers: [layer], lower: [lower], place: deleted }), deleted);
   assert.ok(existsSync(join(deleted, "d/gone")) && existsSync(join(deleted, "o/hidden")));
-  assert.equal(perform({ kind: "deleted", layer: lower, lower: [], place: join(place, "none") }), "");
+  assert.deepEqual(namesIn(rootOf([join(deleted, "o/sub")])), ["old"]);
+  assert.equal(perform({ kind: "deleted", layers: [lower], lower: [], place: join(place, "none") }), "");
+});
+
+test("a layer is not linked if its archive cannot have one of its files", { skip }, () => {
+  const withSocket = make("socket", { a: "", "d/": "" });
+  makeNode(join(withSocket, "d/socket"), 0o140000, 0);
+  const to = make("to", {});
+  for (const from of [withSocket, make("named", { a: "", "d/.wh.b": "" })]) {
+    assert.equal(perform({ kind: "link", from, to }), "");
+    assert.deepEqual(namesIn(rootOf([to])), []);
+  }
 });
 
 test("files of a context become files of a layer without a copy, but only once", { skip }, () => {

@@ -7,7 +7,8 @@ import { ContextCache } from "./context-cache.ts";
 import { digestOf } from "./context-index.ts";
 import { digestSelection } from "./digest.ts";
 import { type FeedMemory, readFeed } from "./feed.ts";
-import { linkLayer, listDeleted } from "./link-layer.ts";
+import { linkLayer } from "./link-layer.ts";
+import { listDeleted } from "./list-deleted.ts";
 import { parseMode } from "./mode.ts";
 import { asItIs, NewLayer, type Owner, root } from "./new-layer.ts";
 import { receiveArchive, receivePackets } from "./receive.ts";
@@ -27,14 +28,14 @@ export type FilesTask =
       readonly path: string;
       readonly owner: Owner;
     }
-  /** Gives `to`, which is empty, all files of a layer, in overlay's form. */
+  /** Gives `to`, which is empty, all files of a layer, in overlay's form. Gives an empty text if it cannot. */
   | { readonly kind: "link"; readonly from: string; readonly to: string }
   /** Copies the files of a tree into a directory. */
   | { readonly kind: "flatten"; readonly tree: Tree; readonly to: string; readonly links: "always" | undefined }
   /** Packs the content of a directory into a file. */
   | { readonly kind: "pack"; readonly directory: string; readonly to: string }
-  /** Lists at `place` what a layer deletes. Gives an empty text if it deletes nothing. */
-  | { readonly kind: "deleted"; readonly layer: string; readonly lower: Tree; readonly place: string };
+  /** Lists at `place` what layers delete. Gives an empty text if they delete nothing. */
+  | { readonly kind: "deleted"; readonly layers: Tree; readonly lower: Tree; readonly place: string };
 
 /** Gives the digest of the index. */
 export interface ReceiveTask {
@@ -89,8 +90,7 @@ function dispatch(task: FilesTask, send: (bytes: Uint8Array) => void): string {
       new NewLayer(task.upper, task.lower).makeDirectory(task.path, task.owner);
       return "";
     case "link":
-      linkLayer(new ConfinedPath(task.from), new ConfinedPath(task.to));
-      return "";
+      return linkLayer(new ConfinedPath(task.from), new ConfinedPath(task.to)) ? task.to : "";
     case "flatten": {
       const source = entryOf(task.tree);
       if (source !== undefined) new NewLayer(task.to, []).copyContent(source, "/", { ...asItIs, ...linksOf(task) });
@@ -107,7 +107,8 @@ function dispatch(task: FilesTask, send: (bytes: Uint8Array) => void): string {
     }
     case "deleted": {
       const place = new ConfinedPath(dirname(task.place), basename(task.place));
-      listDeleted(new ConfinedPath(task.layer), rootOf(task.lower), place);
+      const [added, before] = [rootOf(task.layers), rootOf(task.lower)];
+      listDeleted({ added, before, after: [...added, ...before] }, place);
       return place.lstat() === undefined ? "" : task.place;
     }
   }
