@@ -1391,7 +1391,7 @@ paths:
   /weft/http/openings:
     post:
       operationId: postHttpOpenings
-      summary: Preview which routes would lose protection by changes of services
+      summary: Preview which routes would stop or lose protection by changes of services
       requestBody:
         required: true
         content:
@@ -1422,8 +1422,26 @@ paths:
                     type: array
                     items:
                       $ref: "#/components/schemas/RouteOpening"
+                  problems:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        service:
+                          type: string
+                        text:
+                          type: string
+                        isFatal:
+                          type: boolean
+                          description: Whether `weft deploy` refuses it.
+                      required:
+                        - service
+                        - text
+                        - isFatal
+                    description: The routes that would not be served, and the host names that would vanish.
                 required:
                   - openings
+                  - problems
         default:
           $ref: "#/components/responses/Error"
   /weft/http/disable:

@@ -161,6 +161,8 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   deploy: ["cli", "node/images", "api/routes/remote-tasks"],
   "deploy/folders": ["engine/files", "engine/volumes", "node/tasks"],
   "deploy/host-access": ["node/tasks", "manager/scheduler"],
+  "deploy/labels": ["base/labels", "http-routing/labels"],
+  "http-routing/labels-between-releases": ["base/labels"],
   "deploy/nearby": ["http-routing", "manager/volumes"],
   "deploy/mistakes": ["http-routing/haproxy", "manager/orchestrator", "problems"],
   "deploy/shop-sample": ["http-routing", "node/tasks", "swarm-backup"],

@@ -4,6 +4,7 @@ import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
 import { swarmBackupCommands, volumeRestoreCommand } from "./backups.ts";
 import { bugReportCommand } from "./bugreport.ts";
+import { checkDowngradeCommand } from "./check-downgrade.ts";
 import { type Command, parseArguments, quotedWord } from "./command.ts";
 import { connectCommand } from "./connect.ts";
 import { dashboardCommand } from "./dashboard.ts";
@@ -76,7 +77,7 @@ export const sections: readonly Section[] = [
   {
     topic: "Servers",
     title: "Manage servers",
-    commands: [setupCommand, connectCommand, drainCommand, rebalanceCommand, bugReportCommand],
+    commands: [setupCommand, connectCommand, drainCommand, rebalanceCommand, checkDowngradeCommand, bugReportCommand],
   },
   { topic: "Servers", title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { topic: "Servers", title: "Back up a host", commands: backupCommands },

@@ -11,6 +11,7 @@ import type { Command, ParsedArguments } from "./command.ts";
 import { confirm } from "./confirm.ts";
 import { formatChanges, formatData, formatFinding, formatNewPort, formatUnmount } from "./deploy-output.ts";
 import { loadDeploy, openStatusLine, operatorName, reportToStderr } from "./deploy-project.ts";
+import { findPlanWarnings, labelFinding } from "./deploy-warnings.ts";
 import { describeFailingTasks } from "./failing-tasks.ts";
 import { partsOf } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
@@ -57,7 +58,7 @@ function httpStatus(signal: AbortSignal, awaited: readonly string[] = []): Promi
   return callWeft("GET /weft/http", { query: { wait: awaited.join() } }, signal);
 }
 
-/** @returns the routes that the plan opens. @throws {Error} with all that keeps it from being deployed. */
+/** @returns the routes that the plan opens or stops. @throws {Error} with all that keeps it from being deployed. */
 export async function checkPlan(api: DockerApi, deployment: PreparedDeployment, given: ParsedArguments) {
   const deploy = await loadDeploy();
   const { stack, swarm, unmounts, shouldPrune } = deployment;
@@ -123,7 +124,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   };
   const status = openStatusLine(given);
   const reportProgress = (line: string) => {
-    if (/^\S+: warning: /.test(line) && !warnings.some((one) => line.includes(one.replace("Warning: ", ""))))
+    if (/^\S+: warning: /.test(line) && !warnings.some((one) => one.endsWith(line.replace(/^\S+: warning:/, ""))))
       warnings.push(line);
     if (status === undefined) report(line);
     else status.report(line);
@@ -165,10 +166,14 @@ async function presentPlan(
 ): Promise<string[]> {
   const deploy = await loadDeploy();
   const { stack, swarm, unmounts } = deployment;
-  const { notes } = stack;
   if (files.length > 0 && !given.has("json")) reportToStderr(`Stack ${stack.name}, from ${files.join(" + ")}`);
-  const openings = await checkPlan(api, deployment, given);
+  const { openings, problems } = await checkPlan(api, deployment, given);
+  refuse(
+    stack.name,
+    problems.flatMap((one) => (one.isFatal ? labelFinding(stack, one) : [])),
+  );
   const changes = deploy.withChangedValues(deployment);
+  const notes = [...stack.notes, ...findPlanWarnings(stack, { changes, problems })];
   const ports = deploy.findNewPorts(stack, swarm);
   const warnings = [
     ...notes.filter(({ isWarning }) => isWarning).map((note) => `Warning: ${formatFinding(note)}`),

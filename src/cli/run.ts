@@ -118,7 +118,7 @@ async function start(given: ParsedArguments, resources: AsyncDisposableStack, si
   const folders = { services: part.services, swarm, overwrite: [], isOneOff: true, isDryRun: false, report };
   const stack = await deploy.sendFolders(api, translated, folders);
   const deployment = await deploy.prepareDeployment(api, { stack, selected, shouldPull: false, shouldPrune: false });
-  const openings = await checkPlan(api, deployment, given);
+  const { openings } = await checkPlan(api, deployment, given);
   for (const note of deployment.stack.notes) {
     if (selected.size > 1 || note.owner.startsWith("folder ")) report(`Note: ${formatFinding(note)}`);
   }

@@ -51,6 +51,7 @@ export { decodeRules, encodeRules, type LabelRules, proxySetOf, withRules } from
 export { ReceivedRoutes } from "./received-routes.ts";
 export { type RouteRefusal, type RouteReport, refusedRoutes, reportRoutes } from "./report.ts";
 export { httpsOnlyHosts, type RouteEffect, routeEffects } from "./route-changes.ts";
+export { forecastRoutes } from "./route-forecast.ts";
 export { type RouteChange, RoutePublisher, type SwarmObjects, type Touched, touchedBy } from "./route-publisher.ts";
 export { countsOf, type RouteTraffic, statusClasses, sumTraffic } from "./route-traffic.ts";
 export { isRouted, namesSecrets, readService, type SwarmFacts } from "./service.ts";

@@ -98,7 +98,7 @@ export {
   workloadOfService,
 } from "./state/policy.ts";
 export { stackOf } from "./state/releases.ts";
-export { type EditedSwarm, routeImpact, routingState } from "./state/route-openings.ts";
+export { type EditedSwarm, routeImpact, routingState, servicesAt } from "./state/route-openings.ts";
 export { isShuttingDown } from "./state/shutting-down.ts";
 export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";

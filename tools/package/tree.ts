@@ -5,7 +5,7 @@ import { home } from "../../src/base/installation.ts";
 import { completionOf } from "./completion.ts";
 import { addGoProgram } from "./go-programs.ts";
 import { addHaproxy } from "./haproxy.ts";
-import type { Architecture, Tree } from "./model.ts";
+import { type Architecture, installedVersion, type Tree } from "./model.ts";
 import { addNativeModules, libraryLicences, runtimeModules } from "./npm-modules.ts";
 import type { Pin } from "./pins/model.ts";
 import { goPrograms } from "./pins/programs.ts";
@@ -71,7 +71,8 @@ export async function buildTree(
 
 function addScripts(root: string): void {
   for (const name of libraryFiles) cpSync(join(home, name), join(root, "usr/lib/weft", name));
-  for (const [name, place] of placedFiles) fillTemplate(name, { to: join(root, place) });
+  for (const [name, place] of placedFiles)
+    fillTemplate(name, { to: join(root, place), fields: { VERSION: installedVersion() } });
   mkdirSync(join(root, "etc/docker"));
   mkdirSync(join(root, "usr/bin"));
   // These are no links, because SELinux chooses a service's domain by the place of its program.

@@ -127,9 +127,20 @@ export const httpOperations = {
     response: httpPreview,
   },
   "POST /weft/http/openings": {
-    summary: "Preview which routes would lose protection by changes of services",
+    summary: "Preview which routes would stop or lose protection by changes of services",
     body: httpOpeningsBody,
-    response: z.object({ openings: z.array(routeOpening) }),
+    response: z.object({
+      openings: z.array(routeOpening),
+      problems: z
+        .array(
+          z.object({
+            service: z.string(),
+            text: z.string(),
+            isFatal: z.boolean().describe("Whether `weft deploy` refuses it."),
+          }),
+        )
+        .describe("The routes that would not be served, and the host names that would vanish."),
+    }),
   },
   "POST /weft/http/disable": { summary: "Disable HTTP routing", body: httpClusterBody, response: z.object({}) },
 } satisfies Operations;

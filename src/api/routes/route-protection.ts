@@ -1,9 +1,10 @@
-// Tells clients which HTTP routes a change of services opens.
+// Tells clients which HTTP routes a change of services opens or stops.
 import { create } from "@bufbuild/protobuf";
 import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import {
   affectsRoutes,
   describeRouteOpening,
+  forecastRoutes,
   foreignAliasWarnings,
   ignoredRouters,
   isRouted,
@@ -13,13 +14,22 @@ import {
   readAccess,
 } from "../../http-routing/mod.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
-import { type EditedSwarm, policyLockKind, readRoutingObjects, routeImpact, routingState } from "../../swarm/mod.ts";
-import { ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import {
+  type EditedSwarm,
+  policyLockKind,
+  readRoutingObjects,
+  routeImpact,
+  routingState,
+  servicesAt,
+  stackLabel,
+} from "../../swarm/mod.ts";
+import { type Secret, SecretSchema, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { Call } from "../call.ts";
 import { httpOpeningsBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { parseServiceSpec } from "../parse/service.ts";
+import { routeRefusal } from "./route-policy.ts";
 
 async function readSwarm({ swarm, networks }: ApiModules): Promise<EditedSwarm> {
   const { services, secrets, networkOf } = await readRoutingObjects(swarm.control(), networks);
@@ -52,18 +62,33 @@ export async function previewOpenings(call: Call, modules: ApiModules) {
     return { before, after: { ...(before ?? create(ServiceSchema, { id: `new ${name}`, meta })), spec } };
   });
   const locks = new Map((await modules.swarm.control().resources(policyLockKind)).map((one) => [one.name, one.value]));
-  const { openings } = routeImpact(
-    {
-      ...swarm,
-      networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
-      locks,
-    },
-    [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))],
-  );
+  const planned: EditedSwarm = {
+    ...swarm,
+    networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
+    secrets: () => [...written.flatMap(({ after }) => plannedSecretsOf(after)), ...swarm.secrets()],
+    locks,
+  };
+  const edits = [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))];
+  const { openings } = routeImpact(planned, edits);
   return {
+    problems: forecastRoutes({
+      before: routingState(swarm),
+      after: routingState(planned, servicesAt("after", { services: swarm.services(), edits })),
+      edits,
+      refusal: await routeRefusal(modules, { isPlanned: true }),
+    }),
     openings: openings.map(({ route, owner, effect }) => {
       const lock = lockNameOf(owner);
       return { route, service: owner.name, effect, lock: locks.has(lock) ? lock : "" };
     }),
   };
+}
+
+/** The secrets that a deployment has yet to create. A label may name one as a certificate. */
+function plannedSecretsOf(service: Service): readonly Secret[] {
+  const runtime = service.spec?.task?.runtime;
+  const labels = { [stackLabel]: ownerOf(service).stack };
+  return (runtime?.case === "container" ? runtime.value.secrets : [])
+    .filter(({ secretId }) => secretId === "")
+    .map(({ secretName: name }) => create(SecretSchema, { id: name, spec: { annotations: { name, labels } } }));
 }

@@ -1,6 +1,6 @@
 // Derives the service that runs one command of `weft run`. The manager gives it the policy identity and the volumes of
 // the service that its label names. Pure.
-import { getOwn } from "../../base/records.ts";
+import { isFeatureLabel, readLabel } from "../../base/labels/read.ts";
 import type { Finding } from "../compose/model.ts";
 import { findService, type SwarmState } from "../observe/observe.ts";
 import { isImageVolume } from "../plan/image-volumes.ts";
@@ -17,7 +17,6 @@ import {
   type StackFile,
   type StackService,
   swarmName,
-  volumesLabel,
 } from "../stack/model.ts";
 import { anonymousVolumeName } from "../stack/mounts.ts";
 
@@ -35,7 +34,6 @@ export interface OneOffCommand {
 }
 
 /** Other labels of Weft and of proxies would give it the service's routes, addresses or start order. */
-const featureLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/i;
 const inheritedLabelPattern = /^weft\.(?:allow\.|policy|egress$|volumes$|volumes\.group$)/;
 
 /** Splits the service's dependencies into those that are deployed, and those that are selected for a plan with it. */
@@ -59,7 +57,7 @@ export function selectForOneOff(
 
 export function checkOneOff({ name, spec }: StackService, swarm: SwarmState): readonly Finding[] {
   const label = "weft.at-most-one";
-  if (![spec, findService(swarm, spec.Name)?.Spec].some((one) => getOwn(one?.Labels, label) === "true")) return [];
+  if (![spec, findService(swarm, spec.Name)?.Spec].some((one) => readLabel(one?.Labels, label) === "true")) return [];
   return [{ owner: `service ${name}`, key: label, text: "it must not have a second container: use weft exec" }];
 }
 
@@ -91,7 +89,7 @@ export function planOneOff(
   };
   const mark = { [oneOffLabel]: spec.Name };
   const labels = Object.entries(spec.Labels).filter(
-    ([label]) => !featureLabelPattern.test(label) || inheritedLabelPattern.test(label),
+    ([label]) => !isFeatureLabel(label.toLowerCase()) || inheritedLabelPattern.test(label),
   );
   const nameOf = (variable: string) => variable.split("=")[0];
   const inherited: readonly string[] = Array.isArray(container["Env"]) ? container["Env"] : [];
@@ -103,7 +101,7 @@ export function planOneOff(
     Name: swarmName(stack.name, `${service.name}-run-${run.id}`),
     Labels: {
       ...Object.fromEntries(labels),
-      ...(isGlobal && { [volumesLabel]: "ignore" }),
+      ...(isGlobal && { "weft.volumes": "ignore" }),
       "weft.remote-commands": "true",
       ...mark,
     },

@@ -1,8 +1,9 @@
 // The old and new values of a plan's updates. Plans end up in the logs of CI, so a value is hidden unless it is plainly
 // harmless. Pure.
+import { findLabel } from "../../base/labels/read.ts";
 import { differences } from "../observe/differences.ts";
-import { findService, type SwarmState } from "../observe/observe.ts";
-import { type Change, type Deployment, specFor } from "./plan.ts";
+import { findService } from "../observe/observe.ts";
+import { type Change, type Plan, specFor } from "./plan.ts";
 
 export interface ChangedValue {
   /** Such as `Env.GREETING`. */
@@ -10,6 +11,8 @@ export interface ChangedValue {
   /** Undefined if it is not set. */
   readonly before: string | undefined;
   readonly after: string | undefined;
+  /** Set if a variable becomes empty or a credential is removed, as by a missing line in `.env`. */
+  readonly isEmptied?: boolean;
 }
 
 const hidden = "(hidden)";
@@ -18,13 +21,10 @@ const commandPattern = /^(?:Command|Args|Healthcheck\.Test)$/;
 const freeTextPattern = /^(?:Env|Labels|ContainerLabels)\.|\.(?:Options|DriverOpts)\./;
 const secretNamePattern =
   /pass|pw|secret|token|key|auth|cred|salt|pepper|seed|private|cert|sign|hash|dsn|hook|header|users|cookie|session|licen[cs]e|code|(?:^|[^a-z])(?:pin|otp|psk|jwt)/i;
-const ruleLabelPattern = /^Labels\.weft\.(?:allow\.\w+|policy)$/;
 const plainWordPattern = /^(?:[A-Z]?[a-z]{0,12}|[A-Z]{1,8}|v?\d{1,5}[a-zA-Z]{0,2})$/;
 const maxPlainLength = 60;
 
-export function withChangedValues(
-  plan: Deployment & { readonly swarm: SwarmState; readonly changes: readonly Change[] },
-): readonly (Change & { readonly values?: readonly ChangedValue[] })[] {
+export function withChangedValues(plan: Plan): readonly (Change & { readonly values?: readonly ChangedValue[] })[] {
   return plan.changes.map((change) => {
     const service = plan.stack.services.find(({ spec }) => spec.Name === change.name);
     const deployed = findService(plan.swarm, change.name)?.Spec;
@@ -58,7 +58,8 @@ export function withChangedValues(
       if (isSame) return [];
       const isShown = [old, next].every((value) => value === undefined || isHarmless(path, String(value)));
       const show = (value: unknown) => (value === undefined ? undefined : isShown ? format(value) : hidden);
-      return { path, before: show(old), after: show(next) };
+      const isEmptied = path.startsWith("Env.") && old && !next && (next === "" || secretNamePattern.test(path));
+      return { path, before: show(old), after: show(next), ...(isEmptied === true && { isEmptied }) };
     });
     return { ...change, values };
   });
@@ -75,7 +76,8 @@ function leavesOf(path: string, value: unknown): readonly (readonly [string, unk
 
 function isHarmless(path: string, text: string): boolean {
   if (commandPattern.test(path)) return false;
-  if (!freeTextPattern.test(path) || ruleLabelPattern.test(path)) return true;
+  const label = findLabel(path.replace(/^Labels\./, ""), "service");
+  if (!freeTextPattern.test(path) || (label !== undefined && !label.isSensitive)) return true;
   const isPlain = text.length <= maxPlainLength && text.split(/[ .,:/_-]/).every((word) => plainWordPattern.test(word));
   return isPlain && !secretNamePattern.test(path) && !secretNamePattern.test(text);
 }

@@ -1,4 +1,5 @@
 // Keeps the volumes that have no name in the file. As with compose, such a path gets the volume that was there before. Pure.
+import { readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
 import { type Containers, slotOf } from "../observe/containers.ts";
@@ -14,7 +15,6 @@ import {
   type Stack,
   type StackService,
   stackLabel,
-  volumesLabel,
   withMounts,
 } from "../stack/model.ts";
 import { anonymousVolumeName } from "../stack/mounts.ts";
@@ -36,7 +36,7 @@ export function isImageVolume({ VolumeOptions }: Mount): boolean {
 
 /** A job would be tied to one node, and a migration often has the image of its database. */
 export function keepsImageVolumes(spec: ServiceSpec): boolean {
-  return !isJob(spec) && getOwn(spec.Labels, volumesLabel) !== "ignore";
+  return !isJob(spec) && readLabel(spec.Labels, "weft.volumes") !== "ignore";
 }
 
 /** Adds a mount for each `VOLUME` of the services' images. */
@@ -160,7 +160,7 @@ function withVolumes(spec: ServiceSpec, volumes: readonly Mount[]): ServiceSpec 
   );
   return {
     ...withMounts(spec, [...others, ...volumes]),
-    Labels: { ...(!("Global" in spec.Mode) && { [volumesLabel]: "keep" }), ...spec.Labels },
+    Labels: { ...(!("Global" in spec.Mode) && { "weft.volumes": "keep" }), ...spec.Labels },
     UpdateConfig: { ...spec.UpdateConfig, Order: "stop-first" },
     RollbackConfig: { ...spec.RollbackConfig, Order: "stop-first" },
   };

@@ -3,14 +3,11 @@ import { EngineError } from "../../base/errors.ts";
 import type { Finding } from "../compose/model.ts";
 import { managersSupport } from "../observe/capabilities.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
-import type { SwarmState } from "../observe/observe.ts";
 import { hostAccessKeysOf } from "../stack/host-access.ts";
 import type { ServiceSpec, StackService } from "../stack/model.ts";
-import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
+import { isScheduled } from "../stack/schedule.ts";
 import { addressLabelPattern, planHandovers, prerequisitesOf } from "./handovers.ts";
-import { type Change, type Deployment, specFor } from "./plan.ts";
-
-type Plan = Deployment & { readonly swarm: SwarmState; readonly changes: readonly Change[] };
+import { type Change, type Plan, specFor } from "./plan.ts";
 
 /** Lets the manager try all writes of the plan, without making them. */
 export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readonly Finding[]> {
@@ -49,7 +46,7 @@ export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readon
 /** An earlier manager would accept the labels, and run a scheduled job at once, or a task without its devices. */
 async function findIgnoredKeys(api: DockerApi, services: readonly StackService[]): Promise<readonly Finding[]> {
   const keysByCapability = {
-    schedules: (spec: ServiceSpec) => (isScheduled(spec) ? [scheduleLabel] : []),
+    schedules: (spec: ServiceSpec) => (isScheduled(spec) ? ["weft.schedule"] : []),
     "host-access": hostAccessKeysOf,
   };
   const text = "a manager would ignore it: upgrade all managers first";

@@ -3,6 +3,7 @@
 
 import { shell } from "../../base/foreign-text.ts";
 import { hostAccessEngineLabel, isPermitted, permissionsForLabels } from "../../base/host-access.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import type { Finding } from "../compose/model.ts";
 import type { Node, Service, Task } from "../observe/docker-api.ts";
@@ -16,8 +17,6 @@ import {
   type ServiceSpec,
   type Stack,
   type StackService,
-  volumeGroupLabel,
-  volumesLabel,
 } from "../stack/model.ts";
 
 const pinPrefix = "node.id==";
@@ -96,9 +95,9 @@ function isLeftToScheduler(
 
 /** The same rule as the managers' in swarm/volumes/groups.ts, for the API's form of a spec. */
 function groupNameOf({ Labels, Mode }: ServiceSpec): string {
-  const value = getOwn(Labels, volumesLabel);
+  const value = readLabel(Labels, "weft.volumes");
   const slots = Mode.Replicated?.Replicas ?? Mode.ReplicatedJob?.TotalCompletions ?? 0;
-  return value === "share" || (value === "keep" && slots <= 1) ? (getOwn(Labels, volumeGroupLabel) ?? "") : "";
+  return value === "share" || (value === "keep" && slots <= 1) ? (readLabel(Labels, "weft.volumes.group") ?? "") : "";
 }
 
 function shareGroup(one: ServiceSpec, other: ServiceSpec | undefined): boolean {

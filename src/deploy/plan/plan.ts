@@ -6,7 +6,6 @@ import { progressOf } from "../observe/progress.ts";
 import {
   type FileKind,
   isJob,
-  localImageLabel,
   type ServiceSpec,
   type Stack,
   type StackService,
@@ -14,7 +13,7 @@ import {
   swarmName,
   type TaskTemplate,
 } from "../stack/model.ts";
-import { isScheduled, scheduleLabel } from "../stack/schedule.ts";
+import { isScheduled } from "../stack/schedule.ts";
 import type { Images } from "./resolve-images.ts";
 
 export interface Change {
@@ -32,6 +31,8 @@ export interface Deployment {
   /** Whether services that the project does not have are removed. */
   readonly shouldPrune: boolean;
 }
+
+export type Plan = Deployment & { readonly swarm: SwarmState; readonly changes: readonly Change[] };
 
 /** The settings of a network that a swarm cannot change. */
 const fixedNetworkFields = ["Internal", "Attachable", "EnableIPv6"];
@@ -70,7 +71,7 @@ export function checkStack(stack: Stack, swarm: SwarmState): readonly Finding[] 
     if (deployed === undefined || Object.hasOwn(spec.Mode, deployed)) return [];
     if (isScheduled(before) && !isJob(spec)) {
       const text = `without this label its command would run all the time: put it back, with deploy.replicas: 0 to pause the job; if it is a server now, run 'docker service rm ${spec.Name}' first`;
-      return { owner: `service ${name}`, key: scheduleLabel, text };
+      return { owner: `service ${name}`, key: "weft.schedule", text };
     }
     const text = `a swarm cannot change it from ${deployed}: run 'docker service rm ${spec.Name}' first; ${caution}`;
     return { owner: `service ${name}`, key: "mode", text };
@@ -178,7 +179,7 @@ export function specFor(
   // The start period alone is no reason to replace tasks.
   const TaskTemplate =
     deployed !== undefined && hasSameTasks(template, deployed) ? template : withStartPeriod(template);
-  return { ...spec, Labels: { ...spec.Labels, ...(platform && { [localImageLabel]: "local" }) }, TaskTemplate };
+  return { ...spec, Labels: { ...spec.Labels, ...(platform && { "weft.image": "local" }) }, TaskTemplate };
 }
 
 const startPeriodNs = 300e9;

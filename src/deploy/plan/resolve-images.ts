@@ -4,7 +4,7 @@ import { getOwn } from "../../base/records.ts";
 import type { Containers } from "../observe/containers.ts";
 import { type DockerApi, orRefusal, type Service } from "../observe/docker-api.ts";
 import { findService } from "../observe/observe.ts";
-import { imageLabel, isJob, localImageLabel, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
+import { imageLabel, isJob, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
 import { isSameBuild, type LocalImage } from "./same-image.ts";
 
 /** The exact image of each service, by the service's name in the compose file. */
@@ -105,7 +105,7 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
 }
 
 function imageOf(spec: ServiceSpec | undefined): ResolvedImage {
-  const isLocal = getOwn(spec?.Labels, localImageLabel) !== undefined;
+  const isLocal = getOwn(spec?.Labels, "weft.image") !== undefined;
   const { ContainerSpec: container, Placement: placement } = spec?.TaskTemplate ?? {};
   return { reference: container?.Image ?? "", platform: isLocal ? placement?.Platforms?.[0] : undefined };
 }

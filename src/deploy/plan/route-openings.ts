@@ -1,39 +1,34 @@
-import type { RouteOpening } from "../../api/contract/mod.ts";
-import { EngineError, hasCode } from "../../base/errors.ts";
+import type { ResponseOf, RouteOpening } from "../../api/contract/mod.ts";
+import { EngineError } from "../../base/errors.ts";
 import { shell, visible } from "../../base/foreign-text.ts";
 import { getOwn } from "../../base/records.ts";
-import { type DockerApi, type Service, withFilters } from "../observe/docker-api.ts";
-import type { SwarmState } from "../observe/observe.ts";
+import { type DockerApi, orRefusal, type Service, withFilters } from "../observe/docker-api.ts";
 import { stackLabel } from "../stack/model.ts";
-import { type Change, type Deployment, specFor } from "./plan.ts";
+import { type Plan, specFor } from "./plan.ts";
+
+type Preview = Partial<ResponseOf<"POST /weft/http/openings">>;
 
 /**
- * The HTTP routes that a deployment would open.
+ * The HTTP routes that a deployment would open or stop.
  * @throws {EngineError} `conflict` if a lock would stop the deployment halfway.
  */
-export async function checkRouteOpenings(
-  api: DockerApi,
-  plan: Deployment & { readonly swarm: SwarmState; readonly changes: readonly Change[] },
-): Promise<readonly RouteOpening[]> {
+export async function checkRouteOpenings(api: DockerApi, plan: Plan) {
   const { stack, changes } = plan;
   const body = {
     services: stack.services.map((service) => specFor(service, plan)),
     removed: changes.flatMap(({ action, kind, name }) => (action === "remove" && kind === "service" ? name : [])),
   };
-  const { openings } = await api
-    .call<{ readonly openings: readonly RouteOpening[] }>("POST", "/weft/http/openings", body)
-    .catch((error: unknown) => {
-      // Release 0.3.0 lacks this route.
-      if (hasCode(error, "unsupported")) return { openings: [] };
-      throw error;
-    });
+  // Release 0.3.0 lacks this route, and 0.5.0 its problems.
+  const response = await orRefusal(api.call<Preview>("POST", "/weft/http/openings", body));
+  if (response instanceof EngineError && response.code !== "unsupported") throw response;
+  const { openings = [], problems = [] } = response instanceof EngineError ? {} : response;
   const refused = openings
     .filter(({ lock }) => lock !== "")
     .map((one) => {
       const remedy = `correct the labels, or run '${shell`weft policy unlock ${one.lock}`}'`;
       return `\n  ${visible(`${describe(one)}, and ${one.lock} is locked: ${remedy}`)}`;
     });
-  if (refused.length === 0) return openings;
+  if (refused.length === 0) return { openings, problems };
   throw new EngineError("conflict", `cannot deploy ${stack.name}; nothing was changed:${refused.join("")}`);
 }
 

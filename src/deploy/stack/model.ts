@@ -3,6 +3,7 @@
 import { createHash } from "node:crypto";
 import { posix } from "node:path";
 import { contentLabel } from "../../base/content-manifest.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import { isSystemPath } from "../../base/system-paths.ts";
 import type { LocalPath } from "../compose/local-paths.ts";
@@ -11,9 +12,6 @@ import type { Finding, Project } from "../compose/model.ts";
 /** The labels that `docker stack deploy` sets, by which `docker stack ps` and `rm` find a stack's objects. */
 export const stackLabel = "com.docker.stack.namespace";
 export const imageLabel = "com.docker.stack.image";
-export const localImageLabel = "weft.image";
-export const volumesLabel = "weft.volumes";
-export const volumeGroupLabel = "weft.volumes.group";
 /** Marks a service of `weft run`, and names the service that it stands for. */
 export const oneOffLabel = "weft.one-off";
 /** Marks the secrets and configs that a deployment may remove when no service uses them, and the volumes of images. */
@@ -230,7 +228,7 @@ export function holdsData({ Type, Source = "", ReadOnly }: Mount): boolean {
 
 /** Whether several tasks of a service with these labels may use the volume at once. A slot's own volume is not shared. */
 export function isSharedVolume({ Type, Source = "" }: Mount, labels: Labels): boolean {
-  return getOwn(labels, volumesLabel) === "share" && Type === "volume" && !Source.includes(".Task.Slot");
+  return readLabel(labels, "weft.volumes") === "share" && Type === "volume" && !Source.includes(".Task.Slot");
 }
 
 /** Whether a new image may convert the service's files. Old and new tasks use a shared volume side by side. */

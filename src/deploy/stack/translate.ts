@@ -1,3 +1,4 @@
+import { isFeatureLabel, readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
@@ -13,17 +14,13 @@ import {
   stackLabel,
   swarmName,
   type Translation,
-  volumeGroupLabel,
-  volumesLabel,
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
 import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
-import { isScheduled, scheduleLabel } from "./schedule.ts";
+import { isScheduled } from "./schedule.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
 import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
-/** Compose has these labels on containers. In a swarm they only work on services. */
-const serviceLabelPattern = /^(?:weft\.|com\.docker\.lb\.|com\.docker\.ucp\.mesh\.|traefik\.)/;
 /** With compose, `docker exec` and `docker logs` work for every container of the project. */
 const defaultLabels = { "weft.remote-commands": "true" };
 /** With compose, a name exists before its container is healthy. Jobs go without: a new label would run deployed ones again. */
@@ -85,14 +82,15 @@ function translateService(
     .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
   const hasSchedule = isScheduled({ Labels: { ...service.labels, ...deploy.labels } });
   if (hasSchedule && isAwaited) {
-    refuse(scheduleLabel, "a deployment does not run it, so no service can wait for it: remove it from depends_on");
+    refuse("weft.schedule", "a deployment does not run it, so no service can wait for it: remove it from depends_on");
   }
   const Mode = modeOf(service, { completes: isAwaited || hasSchedule });
   const { mounts, secrets, configs, projectMounts } = translateMounts(named, translation);
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
   const Ports = translatePorts({ serviceName, service }, translation);
+  // Compose has these labels on containers. In a swarm they only work on services.
   const { moved = [], kept = [] } = Object.groupBy(Object.entries(service.labels ?? {}), ([key]) =>
-    serviceLabelPattern.test(key) && !isHostAccessLabel(key) ? "moved" : "kept",
+    isFeatureLabel(key) && !isHostAccessLabel(key) ? "moved" : "kept",
   );
   const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
   const image = imageOf(named, project);
@@ -115,14 +113,14 @@ function translateService(
     RollbackConfig: { ...updateConfigOf(deploy.rollback_config, order), ...enforced },
   };
   // A server may get volumes from its image later. A job does not, and a new label would run it again.
-  const isGrouped = project.keepsVolumesTogether && (!isJob({ Mode }) || volumesLabel in volumes.labels);
+  const isGrouped = project.keepsVolumesTogether && (!isJob({ Mode }) || "weft.volumes" in volumes.labels);
   const spec = {
     Name: serviceName,
     Labels: {
       ...defaultLabels,
       ...(!isJob({ Mode }) && serverLabels),
       ...volumes.labels,
-      ...(isGrouped && { [volumeGroupLabel]: project.name }),
+      ...(isGrouped && { "weft.volumes.group": project.name }),
       ...labels,
       [stackLabel]: project.name,
       [imageLabel]: image.name,
@@ -165,7 +163,7 @@ function translateService(
     secrets: [...translateFiles("secret", service, translation), ...secrets],
     configs: [...translateFiles("config", service, translation), ...configs],
     localVolumes:
-      getOwn(spec.Labels, volumesLabel) === "ignore"
+      readLabel(spec.Labels, "weft.volumes") === "ignore"
         ? []
         : localMountsOf(mounts, project).flatMap(({ Source = "" }) => (Source.includes("{{") ? [] : Source)),
     projectMounts,

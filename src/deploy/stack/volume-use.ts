@@ -1,16 +1,8 @@
 // Chooses a service's value of `weft.volumes`. With compose a volume has its data wherever the container runs. In a swarm
 // the task must wait for the volume's node.
-import { getOwn } from "../../base/records.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
-import {
-  contentImageOf,
-  holdsData,
-  isSharedVolume,
-  type Labels,
-  type Mount,
-  type Translation,
-  volumesLabel,
-} from "./model.ts";
+import { contentImageOf, holdsData, isSharedVolume, type Labels, type Mount, type Translation } from "./model.ts";
 import { replicasOf } from "./scheduling.ts";
 
 export interface VolumeUse {
@@ -19,7 +11,8 @@ export interface VolumeUse {
   readonly hasOneWriter: boolean;
 }
 
-const shareAdvice = `if several tasks may use it at once, as with uploads but not with a database, set the label ${volumesLabel}=share`;
+const shareAdvice =
+  "if several tasks may use it at once, as with uploads but not with a database, set the label weft.volumes=share";
 
 export function translateVolumeUse(
   {
@@ -32,7 +25,7 @@ export function translateVolumeUse(
   const local = localMountsOf(mounts, project);
   const chosen = chosenValueOf(service);
   if (local.length === 0 || service.deploy?.mode?.startsWith("global") === true) {
-    return { labels: chosen === undefined ? {} : { [volumesLabel]: chosen }, hasOneWriter: false };
+    return { labels: chosen === undefined ? {} : { "weft.volumes": chosen }, hasOneWriter: false };
   }
   const othersOn = (mount: Mount) => otherUsersOf(mount, { service, project });
   const onlyReads = !mounts.some(holdsData);
@@ -58,7 +51,7 @@ export function translateVolumeUse(
   } else if (common !== undefined && value === "ignore" && hasReplicas) {
     note("volumes", `each node has its own ${common.Source}, so replicas see different files; ${shareAdvice}`);
   }
-  const labels = { [volumesLabel]: value };
+  const labels = { "weft.volumes": value };
   return { labels, hasOneWriter: value !== "ignore" && !local.every((mount) => isSharedVolume(mount, labels)) };
 }
 
@@ -74,7 +67,7 @@ export function localMountsOf(mounts: readonly Mount[], project: Project): reado
 }
 
 function chosenValueOf({ labels, deploy }: ComposeService): string | undefined {
-  return getOwn(deploy?.labels, volumesLabel) ?? getOwn(labels, volumesLabel);
+  return readLabel(deploy?.labels, "weft.volumes") ?? readLabel(labels, "weft.volumes");
 }
 
 /** The other services that the file gives the same volume or folder. */

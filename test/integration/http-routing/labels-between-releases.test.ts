@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { home } from "../../../src/base/installation.ts";
+import { findDowngradeProblems } from "../../../src/base/labels/downgrade.ts";
 import { anyText } from "../../../src/base/labels/grammars.ts";
 import { checkLabelValues, labelWarnings } from "../../../src/base/labels/mistakes.ts";
 import type { Label, Labels } from "../../../src/base/labels/model.ts";
@@ -112,3 +113,19 @@ test("what 0.5.0 accepts keeps its meaning, and it reads what is stored as this 
   assert.ok(counts.accepted > 0 && counts.respelt > 0);
   t.diagnostic(JSON.stringify(counts));
 });
+
+for (const [release, commit] of Object.entries({ "0.3.0": "ea60346b", "0.4.0": "7028c83f", "0.5.0": "3347a47b" })) {
+  test(`the check before a downgrade names exactly the labels that stop a route in ${release}`, async () => {
+    using tree = await unpackRelease(commit);
+    const [before, now] = [await routeReader(tree.path), await routeReader(home)];
+    for (const [name, label] of rows) {
+      for (const text of [...label.examples, ...words, ...lists]) {
+        const labels = { ...site, [name]: text };
+        if (now(labels).faults.length > 0) continue;
+        const problems = findDowngradeProblems(labels, { object: "service", release });
+        const isNamed = problems.some(({ effect }) => effect.includes("HTTP routes"));
+        assert.equal(isNamed, before(labels).faults.length > 0, `${name}=${text}`);
+      }
+    }
+  });
+}
