@@ -1,6 +1,7 @@
+import { timeZoneWarnings } from "../base/time-zone.ts";
 import type { Command } from "./command.ts";
 import { dockerApi } from "./docker-api.ts";
-import { print, table } from "./output.ts";
+import { print, table, warn } from "./output.ts";
 
 interface Service {
   readonly Spec: { readonly Name: string; readonly Labels: Readonly<Record<string, string>> };
@@ -29,6 +30,7 @@ export const schedulesCommand: Command = {
       state === "paused" ? "-" : formatTime(nextRun, timezone),
     ]);
     print(table([["JOB", "SCHEDULE", "TIME ZONE", "LAST RUN", "STATE", "NEXT RUN"], ...rows]), jobs, has("json"));
+    for (const { name, timezone } of jobs) for (const text of timeZoneWarnings(timezone)) warn(`${name}: ${text}`);
     return 0;
   },
 };

@@ -85,7 +85,7 @@ export const causes = {
   WEFT604: "two containers share no network",
   WEFT605: "a service has written to another copy of its volume while it was displaced",
   ...workloadCauses,
-  WEFT616: "a scheduled job is overdue, or its run was interrupted",
+  WEFT616: "a scheduled job is overdue, or its run takes too long or was interrupted",
   WEFT620: "a task and its data are on different nodes",
   WEFT621: "a task waits for the data in its volume",
   WEFT622: "a volume could not be moved off a drained node",

@@ -14,7 +14,7 @@ export { leaderHandlers } from "./leader-handlers.ts";
 export { LocalManager } from "./local-manager.ts";
 export { type ManagerStore, openManagerStore, openRecords } from "./manager-store.ts";
 export { isDirty } from "./orchestrator/dirty.ts";
-export { isPaused } from "./orchestrator/schedule-labels.ts";
+export { isPaused, scheduleWarnings } from "./orchestrator/schedule-labels.ts";
 export { requestAdmission } from "./quorum/admission.ts";
 export { queryEpoch } from "./quorum/epochs.ts";
 export { noLeader } from "./quorum/leader-client.ts";

@@ -29,6 +29,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "backups",
     "schedules",
     "host-access",
+    "schedule-timeouts",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

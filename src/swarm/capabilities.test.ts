@@ -28,6 +28,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "backups",
     "schedules",
     "host-access",
+    "schedule-timeouts",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -37,6 +37,8 @@ const capabilities = [
   "schedules",
   /** Gives tasks the devices and privileges that it allows. As the leader, it chooses such nodes. */
   "host-access",
+  /** Stops a run at its `weft.schedule.timeout` as the leader. */
+  "schedule-timeouts",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -17,6 +17,11 @@ const settings: readonly Setting[] = [
     name: "the host access",
     isUsedBy: (spec) => neededPermissionsOf(spec?.task).length > 0,
   },
+  {
+    capability: "schedule-timeouts",
+    name: "weft.schedule.timeout",
+    isUsedBy: (spec) => spec?.annotations?.labels["weft.schedule.timeout"] !== undefined,
+  },
 ];
 
 /** Why a node with these capabilities must not become a manager; undefined if it may. */

@@ -124,6 +124,87 @@ for (const mode of ["replicatedJob", "globalJob"] as const) {
   });
 }
 
+const withTimeout = (timeout: string) => ({ "weft.schedule": "@daily", "weft.schedule.timeout": timeout });
+
+for (const mode of ["replicatedJob", "globalJob"] as const) {
+  test(`a ${mode} and its retries stop at the time limit, also under a new leader, and the next run is on time`, async () => {
+    const { world, runs, deploy, pass, finish, problems } = await openJob("@daily");
+    const restart = restartPolicy({ condition: RestartPolicy_RestartCondition.ON_FAILURE });
+    await deploy({ mode, task: { restart } }, withTimeout("30m"));
+    await pass(24 * hourMs);
+    await finish(TaskState.FAILED);
+    await pass(10 * minuteMs);
+    await world.restartManager();
+    await pass(20 * minuteMs - 1000);
+    assert.equal(world.running(id).length, 1);
+    await pass(1000);
+    assert.deepEqual(world.tasks(id).filter(isLive), []);
+    assert.match(problems(), /^WEFT616 a run was stopped at its weft.schedule.timeout/);
+    await pass(23.5 * hourMs);
+    await finish();
+    assert.deepEqual(
+      runs.map(({ at }) => at.toISOString().slice(8, 16)),
+      ["02T00:00", "02T00:00", "03T00:00"],
+    );
+    assert.equal(problems(), "");
+  });
+}
+
+test("a run that has ended while there was no leader has not timed out", async () => {
+  for (const [state, problem] of [
+    [TaskState.COMPLETE, /^$/],
+    [TaskState.FAILED, /^WEFT613/],
+  ] as const) {
+    const { world, deploy, pass, finish, problems } = await openJob("@daily");
+    await deploy({}, withTimeout("30m"));
+    await pass(24 * hourMs);
+    world.orchestrator[Symbol.dispose]();
+    await finish(state);
+    await pass(hourMs);
+    await world.restartManager();
+    await world.settle();
+    assert.match(problems(), problem);
+  }
+});
+
+test("a first run that hangs is reported, and a new limit lets the forced run of the corrected job begin", async () => {
+  const { world, deploy, pass, finish, problems } = await openJob("@daily");
+  await deploy();
+  await pass(24 * hourMs);
+  await pass(2 * hourMs);
+  assert.equal(problems(), "");
+  await pass(1000);
+  assert.match(problems(), /^WEFT616 .* has not ended after 120 min/);
+  await deploy({ image: "corrected", task: { forceUpdate: 1n } }, withTimeout("1h"));
+  assert.deepEqual(world.running(id).map(imageOf), ["corrected"]);
+  await finish();
+  assert.equal(problems(), "");
+});
+
+test("a run is reported after five minutes and three times the longest of the last ten", async () => {
+  const { world, deploy, pass, finish, problems } = await openJob("@daily");
+  const runFor = async (minutes: number) => {
+    await pass(24 * hourMs - (world.clock.now() % (24 * hourMs)));
+    await pass(minutes * minuteMs);
+  };
+  await deploy();
+  for (const [earlier, limit] of [
+    [[20, 1, 1, 1, 1, 1, 1, 1, 1, 1], 60],
+    [[1], 5],
+  ] as const) {
+    for (const minutes of earlier) {
+      await runFor(minutes);
+      await finish();
+    }
+    await world.restartManager();
+    await runFor(limit);
+    assert.equal(problems(), "");
+    await pass(1000);
+    assert.match(problems(), new RegExp(`^WEFT616 .* recent runs took at most ${earlier[0]} min`));
+    await finish(TaskState.FAILED);
+  }
+});
+
 test("a week without a leader gives one run, and a restore gives none", async () => {
   for (const isRestored of [false, true]) {
     const { world, runs, deploy, pass, finish } = await openJob("@hourly");
@@ -218,7 +299,14 @@ test("a schedule that would not be kept is refused", async () => {
   await assert.rejects(deploy({}, { "weft.schedule": "0 3 * *" }), /expected five fields/);
   await assert.rejects(deploy({ mode: "replicated" }, { "weft.shedule": "0 3 * * *" }), /weft.shedule is unknown/);
   await assert.rejects(deploy({}, { "weft.schedule": "@daily", "weft.schedule.tz": "CET" }), /tz is unknown/);
+  for (const text of ["", "0s", "-1h", "soon"])
+    await assert.rejects(deploy({}, withTimeout(text)), /weft.schedule.timeout.*duration/);
   await deploy({}, { "weft.scheduler": "ours", "left.schedule": "@daily" });
   await world.changeNode("n1", (node) => ({ ...node, role: NodeRole.MANAGER }));
   await assert.rejects(deploy(), /manager n1 would ignore it/);
+  await world.changeNode("n1", (node) => ({
+    ...node,
+    description: node.description && { ...node.description, weftCapabilities: ["schedules"] },
+  }));
+  await assert.rejects(deploy({}, withTimeout("1h")), /manager n1 would ignore weft.schedule.timeout/);
 });

@@ -8,10 +8,12 @@ import { readSwarmObjects, type SwarmObjects } from "./workloads.ts";
 
 type JobObjects = Omit<SwarmObjects, "services">;
 
-/** docs/services.md states this time. */
+// docs/services.md states these numbers.
 const overdueMs = 5 * 60_000;
+const slowFactor = 3;
+const slowFirstRunMs = 2 * 3_600_000;
 
-/** Names the scheduled runs that are late or were lost. Failed tasks are reported as those of any job. */
+/** Names the scheduled runs that are late, take too long or were lost. Failed tasks are reported as those of any job. */
 export const schedulesCheck: SwarmCheck = {
   name: "schedules",
   examine: async ({ swarm, clock }) => findScheduleProblems(await readSwarmObjects(swarm), clock.wall().getTime()),
@@ -34,6 +36,12 @@ function problemOf({ id, spec, jobStatus }: Service, { tasks, nodes }: JobObject
   const lastRun = `its run of ${new Date(lastMs).toISOString()}`;
   const inspect = advise`see its tasks: ${run`docker service ps --no-trunc ${name}`}`;
   const runNow = advise`run it now: ${run`docker service update --detach --force ${name}`}`;
+  const limit = run`docker service update --detach --label-add weft.schedule.timeout=DURATION ${name}`;
+  const endRun = joinRemedies([
+    inspect,
+    ...stopAdvice({ tasks, nodes }),
+    advise`to limit this run and later ones: ${limit}`,
+  ]);
   const missed = (evidence: string, remedy: Remedy) =>
     cause("WEFT616", "warning", { what: `job ${name} does not keep its schedule`, evidence: [evidence], remedy });
 
@@ -41,7 +49,7 @@ function problemOf({ id, spec, jobStatus }: Service, { tasks, nodes }: JobObject
     const remedy = advise`upgrade all managers, then run: ${run`docker service update --detach ${name}`}`;
     return missed("it was last changed by a manager without schedules", remedy);
   }
-  const { nextRunMs, isRunning, result } = jobStatus.weftSchedule;
+  const { nextRunMs, isRunning, result, durationsMs } = jobStatus.weftSchedule;
   const waiting = tasks.find(
     ({ desiredState, status, meta }) =>
       desiredState <= TaskState.COMPLETE &&
@@ -53,12 +61,31 @@ function problemOf({ id, spec, jobStatus }: Service, { tasks, nodes }: JobObject
   if (nowMs - nextRunMs > overdueMs) {
     const due = `it was due at ${new Date(nextRunMs).toISOString()}`;
     if (!isRunning) return missed(due, advise`check that an active node meets its constraints, and ${inspect}`);
-    return missed(`${due}, but ${lastRun} has not ended`, joinRemedies([inspect, ...stopAdvice({ tasks, nodes })]));
+    return missed(`${due}, but ${lastRun} has not ended`, endRun);
   }
+  const slowness = isRunning ? slownessOf(nowMs - lastMs, durationsMs) : undefined;
+  if (slowness !== undefined) return missed(`${lastRun} ${slowness}`, endRun);
   if (lastMs - nowMs > overdueMs)
     return missed(`${lastRun} is in the future: a manager's clock is or was wrong`, runNow);
   if (result === WeftSchedule_Result.INTERRUPTED) return missed("a node was lost or drained during its run", runNow);
+  if (result === WeftSchedule_Result.TIMED_OUT) {
+    const logs = run`docker service logs --tail 50 ${name}`;
+    return missed(
+      "a run was stopped at its weft.schedule.timeout",
+      advise`see ${logs}, correct the job or raise the limit, and ${runNow}`,
+    );
+  }
   return undefined;
+}
+
+/** The longest recent run counts as usual, so that a nightly job may have more to do once a week. */
+function slownessOf(elapsedMs: number, durationsMs: readonly number[]): string | undefined {
+  const taken = `has not ended after ${Math.floor(elapsedMs / 60_000)} min`;
+  if (durationsMs.length === 0)
+    return elapsedMs > slowFirstRunMs ? `${taken}; its usual time is not known yet` : undefined;
+  const usualMs = Math.max(...durationsMs);
+  if (elapsedMs <= Math.max(slowFactor * usualMs, overdueMs)) return undefined;
+  return `${taken}; recent runs took at most ${Math.ceil(usualMs / 60_000)} min`;
 }
 
 function stopAdvice({ tasks, nodes }: JobObjects): readonly Remedy[] {

@@ -26,7 +26,7 @@ import {
   type ServiceSpec,
 } from "../../wire/gen/swarm_specs_pb.ts";
 import { UpdateStatus_UpdateState, UpdateStatusSchema, VersionSchema } from "../../wire/gen/swarm_types_pb.ts";
-import { checkScheduleLabels } from "../orchestrator/schedule-labels.ts";
+import { checkScheduleLabels, isForcedUpdate } from "../orchestrator/schedule-labels.ts";
 import { changedJobStatus } from "../orchestrator/schedules.ts";
 import { awaitedBy, cycleOf } from "../orchestrator/start-order.ts";
 import { checkEdgeLabels } from "./edge-checks.ts";
@@ -119,7 +119,7 @@ export function updateService(draft: Draft, update: ServiceUpdate): void {
   const written = { ...next, spec: nextSpec };
   if (!isJob(update.spec)) draft.put("service", written);
   else {
-    const isForced = update.rollback === "" && (spec.task?.forceUpdate ?? 0n) > (service.spec?.task?.forceUpdate ?? 0n);
+    const isForced = update.rollback === "" && isForcedUpdate(service.spec, spec);
     const change = { before: service, spec: nextSpec, isForced, nowMs: update.now.getTime() };
     draft.put("service", { ...written, jobStatus: changedJobStatus(draft, change) });
   }

@@ -1,18 +1,13 @@
-import { Cron } from "croner";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { shell } from "../../base/foreign-text.ts";
 import { defaultOf, readLabel } from "../../base/labels/read.ts";
 import { nearestName } from "../../base/nearest-name.ts";
+import { resolveTimeZone, timeZoneWarnings } from "../../base/time-zone.ts";
 import { earlierManagerOf } from "../../swarm/capabilities.ts";
 import type { View } from "../../swarm/state/objects.ts";
+import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
-
-export interface Schedule {
-  readonly expression: string;
-  readonly timezone: string;
-}
-
-/** A name, or five fields. croner would take text with a colon for a single date. */
-const expressionPattern = /^(?=[^:]{1,500}$)\s*(?:@\w+|\S+(?:\s+\S+){4})\s*$/;
+import { expressionPattern, nextDueMs, type Schedule } from "./cron.ts";
 
 export function scheduleOf(spec: ServiceSpec | undefined): Schedule | undefined {
   const labels = spec?.annotations?.labels;
@@ -25,12 +20,8 @@ export function isPaused(spec: ServiceSpec | undefined): boolean {
   return spec?.mode.case === "replicatedJob" && spec.mode.value.totalCompletions === 0n;
 }
 
-/** The first due time after `afterMs`. @throws for an invalid schedule. */
-export function nextDueMs({ expression, timezone }: Schedule, afterMs: number): number {
-  if (!expressionPattern.test(expression)) throw new SyntaxError("expected five fields");
-  const due = new Cron(expression, { timezone, mode: "5-part" }).nextRun(new Date(afterMs));
-  if (due === null) throw new RangeError("it is never due");
-  return due.getTime();
+export function runTimeoutMs(spec: ServiceSpec | undefined): number | undefined {
+  return readLabel(spec?.annotations?.labels, "weft.schedule.timeout");
 }
 
 /** @throws {EngineError} `invalid` if the service would not run as its labels say. */
@@ -42,7 +33,7 @@ export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> 
   if (spec.mode.case !== "replicatedJob" && spec.mode.case !== "globalJob") {
     throw refuse("the service is not a job: create it with the mode replicated-job or global-job");
   }
-  if (!isTimezone(schedule.timezone)) {
+  if (resolveTimeZone(schedule.timezone) === undefined) {
     throw refuse(`${JSON.stringify(schedule.timezone)} is not a time zone such as Europe/Berlin`);
   }
   try {
@@ -53,28 +44,43 @@ export function checkScheduleLabels(spec: ServiceSpec, view: Pick<View, "list"> 
   }
   const earlier = earlierManagerOf(view.list("node"), "schedules");
   if (earlier !== undefined) throw refuse(`manager ${earlier.description?.hostname} would ignore it: upgrade it first`);
+  const unlimited = runTimeoutMs(spec) && earlierManagerOf(view.list("node"), "schedule-timeouts");
+  if (unlimited)
+    throw refuse(`manager ${unlimited.description?.hostname} would ignore weft.schedule.timeout: upgrade it first`);
 }
 
 /** Other misspelt labels only get a warning. With these, the command would run at once or at the wrong hour. */
 function checkSpelling(spec: ServiceSpec): void {
-  const [schedule, scheduleTimezone] = ["weft.schedule", "weft.schedule.timezone"];
+  const schedule = "weft.schedule";
+  const settings = ["weft.schedule.timezone", "weft.schedule.timeout"];
   const hasSchedule = scheduleOf(spec) !== undefined;
   for (const [label, text] of Object.entries(spec.annotations?.labels ?? {})) {
-    if (!label.startsWith("weft.") || label === schedule || label === scheduleTimezone) continue;
+    if (!label.startsWith("weft.") || label === schedule || settings.includes(label)) continue;
     const isMisspelt = hasSchedule
-      ? label.startsWith(schedule) || nearestName(label, [scheduleTimezone]) !== undefined
+      ? label.startsWith(schedule) || nearestName(label, settings) !== undefined
       : nearestName(label, [schedule]) !== undefined && expressionPattern.test(text);
     if (isMisspelt) {
-      throw new EngineError("invalid", `label ${label} is unknown: a schedule has ${schedule} and ${scheduleTimezone}`);
+      throw new EngineError(
+        "invalid",
+        `label ${label} is unknown: a schedule has ${schedule}, ${settings.join(" and ")}`,
+      );
     }
   }
 }
 
-function isTimezone(timeZone: string): boolean {
-  try {
-    Intl.DateTimeFormat("en", { timeZone });
-    return true;
-  } catch {
-    return false;
+/** Warns where an accepted change of a job does not do what it seems to. */
+export function scheduleWarnings(before: Service | undefined, { spec }: Service): readonly string[] {
+  const schedule = scheduleOf(spec);
+  if (schedule === undefined) {
+    return runTimeoutMs(spec) === undefined ? [] : ["label weft.schedule.timeout has no effect without weft.schedule"];
   }
+  const isQueued = before?.jobStatus?.weftSchedule?.isRunning === true && isForcedUpdate(before.spec, spec);
+  const limit = shell`docker service update --detach --label-add weft.schedule.timeout=DURATION ${spec?.annotations?.name ?? ""}`;
+  const queued = `the job runs again when its current run has ended. If that hangs, stop it with a time limit: ${limit}`;
+  return [...timeZoneWarnings(schedule.timezone), ...(isQueued ? [queued] : [])];
+}
+
+/** Whether the change is that of `docker service update --force`. */
+export function isForcedUpdate(before: ServiceSpec | undefined, after: ServiceSpec | undefined): boolean {
+  return (after?.task?.forceUpdate ?? 0n) > (before?.task?.forceUpdate ?? 0n);
 }

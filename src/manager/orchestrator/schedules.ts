@@ -2,6 +2,7 @@
 //
 //   idle --- it is due, and no task is left ---> running --- no task is left or will follow ---> idle
 //
+// After `weft.schedule.timeout` the tasks of a run are stopped, and none follows.
 // One write begins the run and stores the next due time, so neither a new leader nor a clock that is set back repeats it.
 import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
@@ -15,16 +16,20 @@ import {
   JobStatusSchema,
   WeftSchedule_Result as Result,
   TaskState,
+  type WeftSchedule,
   WeftScheduleSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
+import { nextDueMs } from "./cron.ts";
 import { isDirty } from "./dirty.ts";
-import { firstOf, nothing, type Plan, type ServiceView } from "./model.ts";
+import { earlier, firstOf, nothing, type Plan, type ServiceView } from "./model.ts";
 import { hasEndedUnasked } from "./restarts.ts";
-import { isPaused, nextDueMs, scheduleOf } from "./schedule-labels.ts";
+import { isPaused, runTimeoutMs, scheduleOf } from "./schedule-labels.ts";
 import { isLost, isOfThisRun, isWanted, slotsOf } from "./slots.ts";
 
 /** Timers do not follow a clock that is set, or a host that was suspended. */
 const maxWaitMs = 60_000;
+/** docs/services.md states this number. */
+const maxDurations = 10;
 
 /** Plans a job. Without a schedule it has only the run that its last change has begun. */
 export function planRuns(view: ServiceView, planRun: (view: ServiceView) => Plan): Plan {
@@ -39,8 +44,18 @@ export function planRuns(view: ServiceView, planRun: (view: ServiceView) => Plan
       () => planOutdated(view),
       () => planRun(view),
     );
-    if (hasTasks || plan.steps.length > 0 || plan.recheckMs !== undefined) return plan;
-    return statusPlan({ ...jobStatus, weftSchedule: { ...state, isRunning: false, result: resultOf(view) } });
+    const wouldContinue = plan.steps.length > 0 || plan.recheckMs !== undefined;
+    const elapsedMs = nowMs - lastRunMs(jobStatus);
+    const end = (result: Result) => statusPlan({ ...jobStatus, weftSchedule: afterRun(state, { result, elapsedMs }) });
+    const leftMs = (runTimeoutMs(service.spec) ?? Number.POSITIVE_INFINITY) - elapsedMs;
+    if (leftMs > 0) {
+      const recheckMs = earlier(plan.recheckMs, nowMs + Math.min(leftMs, maxWaitMs));
+      return hasTasks || wouldContinue ? { ...plan, recheckMs } : end(resultOf(view));
+    }
+    const stop = planStop(view);
+    if (hasTasks || stop.steps.length > 0) return stop;
+    // A new leader may find a run that has ended by itself long ago.
+    return end(wouldContinue || wasStopped(view) ? Result.TIMED_OUT : resultOf(view));
   }
   if (hasTasks) return nothing;
   if (nowMs < state.nextRunMs) return { steps: [], recheckMs: Math.min(state.nextRunMs, nowMs + maxWaitMs) };
@@ -58,6 +73,29 @@ function planOutdated(view: ServiceView): Plan {
     (task) => isWanted(task) && stateOf(task) < TaskState.ASSIGNED && isDirty(view, task),
   );
   return { steps: outdated.map((task) => ({ kind: "desire", task, state: TaskState.REMOVE })), recheckMs: undefined };
+}
+
+/** A completed task of a job keeps its desired state. */
+function planStop({ tasks }: ServiceView): Plan {
+  const open = tasks.filter((task) => isWanted(task) && stateOf(task) !== TaskState.COMPLETE);
+  return { steps: open.map((task) => ({ kind: "desire", task, state: TaskState.SHUTDOWN })), recheckMs: undefined };
+}
+
+function wasStopped(view: ServiceView): boolean {
+  const tasks = view.tasks.filter((task) => isOfThisRun(view, task));
+  return slotsOf({ tasks }).some((slot) => !slot.tasks.slice(-1).every(hasEndedUnasked));
+}
+
+function afterRun(
+  state: WeftSchedule,
+  { result, elapsedMs }: { readonly result: Result; readonly elapsedMs: number },
+): WeftSchedule {
+  const measured = result === Result.COMPLETE && elapsedMs >= 0 ? [elapsedMs] : [];
+  return { ...state, isRunning: false, result, durationsMs: [...state.durationsMs, ...measured].slice(-maxDurations) };
+}
+
+function lastRunMs({ lastExecution }: JobStatus): number {
+  return lastExecution === undefined ? 0 : timestampMs(lastExecution);
 }
 
 function isUnfinished(task: Task): boolean {
@@ -98,8 +136,9 @@ export function changedJobStatus(draft: Draft, { before, spec, isForced, nowMs }
   const state = status.weftSchedule ?? create(WeftScheduleSchema, { isRunning: hasTasks });
   if (isForced) return { ...status, weftSchedule: { ...state, nextRunMs: nowMs } };
   if (status.weftSchedule !== undefined && isDeepStrictEqual(schedule, scheduleOf(before?.spec))) return status;
-  const lastMs = status.lastExecution === undefined ? 0 : timestampMs(status.lastExecution);
-  return { ...status, weftSchedule: { ...state, nextRunMs: nextDueMs(schedule, Math.max(nowMs, lastMs)) } };
+  // The clock may have been set back since the last run.
+  const nextRunMs = nextDueMs(schedule, Math.max(nowMs, lastRunMs(status)));
+  return { ...status, weftSchedule: { ...state, nextRunMs } };
 }
 
 /** Records from a backup do not show which runs have happened since, so none is made up for. */

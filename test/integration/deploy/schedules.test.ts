@@ -42,6 +42,15 @@ test("a scheduled job runs the current release, and no deploy starts it", async 
     await until("complete");
     assert.equal(await project.exec("web", "cat /data/log"), "two\nsecret");
 
+    await define(leapDay, "trap exit TERM; sleep 1000 & wait");
+    await project.deploy();
+    const force = () => project.run("docker", "service", "update", "--detach", "--force", "shop_report");
+    await force();
+    await until("running");
+    const [, advice = ""] = /current run has ended.*: docker (.*)/.exec((await force()).output) ?? [];
+    await lab.ok(1, ...advice.replace("DURATION", "1s").split(" "));
+    await until("timed_out");
+
     await define("* * * * *", "exit 3");
     await project.deploy();
     await until("failed");
