@@ -140,7 +140,7 @@ paths:
                             type: string
                         problem:
                           type: string
-                          description: Why it has none.
+                          description: Why its IPv4 address, or any, is unknown.
                       required:
                         - node
                         - addresses

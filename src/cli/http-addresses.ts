@@ -23,7 +23,9 @@ export const httpAddressesCommand: Command = {
     const rows = status.nodes.map(({ node, addresses }) => [node, addresses.join(",") || "none"]);
     const note = status.program === "" ? "" : `The leader runs ${status.program} when they change.\n`;
     print(table([["NODE", "ADDRESSES"], ...rows]) + note, status, has("json"));
-    for (const { node, problem } of status.nodes) if (problem !== "") warn(`${node} is left out: ${problem}`);
+    for (const { node, addresses, problem } of status.nodes) {
+      if (problem !== "") warn(`${node}${addresses.length === 0 ? " is left out" : ""}: ${problem}`);
+    }
     return 0;
   },
 };

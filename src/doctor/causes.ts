@@ -50,6 +50,7 @@ export const causes = {
   WEFT321: "the data root's disk is slow",
   WEFT330: "a program was upgraded, but its old version is still running",
   WEFT331: "a program that weftd needs was removed",
+  WEFT332: "other users can replace a program that root runs",
   WEFT335: "a network has a misspelt option",
   WEFT340: "a task has more UDP clients than the routing mesh can track",
   WEFT341: "NAT has run out of source ports",

@@ -11,6 +11,7 @@ import { hasLostPackets } from "./host/full-tables.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
+import { operatorProgramsCheck, readOperatorPrograms } from "./host/operator-programs.ts";
 import { peerCheck } from "./host/peers.ts";
 import { probeHost } from "./host/probes.ts";
 import { nodeReadings, type ReadOptions, readHost } from "./host/read.ts";
@@ -36,8 +37,8 @@ const sampleIntervalMs = 1000;
 const firewallAgeMs = 300_000;
 /** For callers that look regularly, the costly checks of the swarm are only made again after this time. */
 const costlyAgeMs = 60_000;
-/** Limits the search for missing files, so that the other findings are reported even if containerd hangs. */
-const missingFilesTimeoutMs = 10_000;
+/** Limits the checks of files, so that the other findings are reported even if containerd or a share hangs. */
+const filesTimeoutMs = 10_000;
 
 /** The result of a regular look: what is wrong, how full the kernel's tables are, and how busy the host is. */
 export interface HostSummary extends Pick<HostReadings, "connections" | "neighbours" | "load"> {
@@ -143,23 +144,22 @@ export function openDoctor(options: DoctorOptions): Doctor {
     },
     examineHost: async (only, signal) => {
       const startedMs = clock.now();
-      const isTrying = hostChecks.some((check) => check.isTrying && (only.length === 0 || only.includes(check.name)));
-      const checksFiles = only.length === 0 || only.includes(missingFilesCheck.name);
-      const checksPeers = only.length === 0 || only.includes(peerCheck.name);
-      const checksPaths = only.length === 0 || only.includes(tunnelPathCheck.name);
-      const [first, tries, missingFiles, peers, nodePaths] = await Promise.all([
+      const isWanted = ({ name }: { readonly name: string }) => only.length === 0 || only.includes(name);
+      const isTrying = hostChecks.some((check) => check.isTrying && isWanted(check));
+      const limited = AbortSignal.any([signal, clock.timeout(filesTimeoutMs)]);
+      const [first, tries, missingFiles, peers, nodePaths, operatorPrograms] = await Promise.all([
         readHost(sources, signal),
         isTrying ? probeHost(options, signal) : undefined,
-        checksFiles ? options.missingFiles(AbortSignal.any([signal, clock.timeout(missingFilesTimeoutMs)])) : undefined,
-        checksPeers ? options.edge.peers.list(signal) : undefined,
-        checksPaths ? readNodePaths(swarm, signal) : undefined,
+        isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
+        isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,
+        isWanted(tunnelPathCheck) ? readNodePaths(swarm, signal) : undefined,
+        isWanted(operatorProgramsCheck) ? readOperatorPrograms(swarm, limited) : undefined,
       ]);
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
-      const wanted = swarmChecks.filter(({ name }) => only.length === 0 || only.includes(name));
-      const outcomes = await examineSwarm(wanted, options, signal);
-      const requested = { tries, missingFiles, peers, nodePaths };
+      const outcomes = await examineSwarm(swarmChecks.filter(isWanted), options, signal);
+      const requested = { tries, missingFiles, peers, nodePaths, operatorPrograms };
       return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only, outcomes));
     },
     examineProduction: async (signal) => {

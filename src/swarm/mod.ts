@@ -18,6 +18,7 @@ export { hasCapability } from "./capabilities.ts";
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { hostAccessEngineLabels, hostAccessWarnings } from "./host-access.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
+export { readDnsProgram } from "./http-proxies/account.ts";
 export { awaitProxies } from "./http-proxies/await-proxies.ts";
 export {
   disableProxies,

@@ -6,6 +6,7 @@ import { toolboxArchive } from "../../src/lab/mod.ts";
 import { namespacePath } from "../../src/lab/model.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { underLoad } from "../support/requests.ts";
+import { followRemedyOn } from "./findings.ts";
 import { codeBlocksOf } from "./manual.ts";
 import { bootLaptop, bootServer, installClient, listNodes } from "./ssh-hosts.ts";
 
@@ -60,6 +61,9 @@ test("any server may reboot or die", async (t) => {
       await server.ok(`chmod +x ${program}`);
     }
     assert.match(await refusal(), /no interface has a public address/);
+    await c.ok("ip address add 2001:db8::3/128 dev eth0 nodad");
+    assert.match(await refusal(), /no proxy's IPv4 address is known/);
+    await c.ok("ip address delete 2001:db8::3/128 dev eth0");
     await c.ok(`ip address add ${publicOfC}/32 dev eth0`);
     assert.match(await refusal(), /update-dns ended with/);
     for (const server of servers) server.write("/etc/weft/dns.key", key);
@@ -69,6 +73,11 @@ test("any server may reboot or die", async (t) => {
       await a.ok(`docker node update --label-add weft.public-address=${address} ${name}`);
     }
     await c.ok(`ip address delete ${publicOfC}/32 dev eth0`);
+  });
+
+  await t.test("the doctor reports the program while others can write to it", async () => {
+    await b.ok(`chown nobody ${program}; chmod 777 ${program}`);
+    await followRemedyOn(b, "WEFT332");
   });
 
   await t.test("a restart of weftd moves no task", async () => {

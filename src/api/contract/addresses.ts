@@ -37,7 +37,7 @@ export const addressOperations = {
         z.object({
           node: z.string(),
           addresses: z.array(z.string()),
-          problem: z.string().describe("Why it has none."),
+          problem: z.string().describe("Why its IPv4 address, or any, is unknown."),
         }),
       ),
     }),

@@ -112,6 +112,7 @@ const healthy: HostReadings = {
   unrecovered: [],
   containers: [],
   missingFiles: complete,
+  operatorPrograms: [],
   peers: [],
   programs: { missing: [], replaced: [] },
   runtimes: [
@@ -133,6 +134,19 @@ const encrypted = (extra: Partial<EncryptedNetwork>): Partial<HostReadings> => (
 });
 
 const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, what: RegExp])[] = [
+  [
+    "WEFT332",
+    {
+      operatorPrograms: [
+        {
+          path: "/dns",
+          option: "--on-change",
+          writable: [{ path: "/dns", mode: "-rwxr-xr-x", owner: "ann", group: "ann" }],
+        },
+      ],
+    },
+    /^root runs \/dns for --on-change/,
+  ],
   [
     "WEFT103",
     { nameservers: { addresses: [parseIp("172.18.0.53"), parseIp("10.0.1.53")], askedBy: "host" } },

@@ -12,6 +12,7 @@ import { kernelFeatureCheck } from "./kernel-features.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
+import { operatorProgramsCheck } from "./operator-programs.ts";
 import { peerCheck } from "./peers.ts";
 import { programCheck } from "./programs.ts";
 import type { Fill, HostReadings } from "./readings.ts";
@@ -208,6 +209,7 @@ export const hostChecks: readonly HostCheck[] = [
   },
   peerCheck,
   ...edgeChecks,
+  operatorProgramsCheck,
   containersCheck,
   recoveryCheck,
 ];

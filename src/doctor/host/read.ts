@@ -31,7 +31,7 @@ export interface ReadOptions {
   readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
   readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "underlay">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "resources" | "underlay">;
   readonly examiner: Pick<
     NetworkInspector,
     "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers"

@@ -62,12 +62,31 @@ export interface HostReadings {
   readonly peers?: readonly PeerStatus[] | undefined;
   /** Missing in regular checks, for which it costs too much. */
   readonly missingFiles?: MissingFiles | undefined;
+  /** Missing in regular checks, because it takes processes. */
+  readonly operatorPrograms?: readonly OperatorProgram[] | { readonly untested: string } | undefined;
   /** The data path addresses of the hosts that do not reply to this node's regular probes. */
   readonly blockedHosts?: readonly IpAddress[];
   /** The same of other nodes. Only on managers, and missing in regular checks. */
   readonly nodePaths?: readonly NodePaths[] | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
+}
+
+/** A program of the operator that this host may run as root. */
+export interface OperatorProgram {
+  readonly path: string;
+  /** The option that has named it. */
+  readonly option: string;
+  /** What other users can change on its path. */
+  readonly writable: readonly PathEntry[];
+}
+
+/** A file, directory or link, as `ls -l` shows it. */
+export interface PathEntry {
+  readonly path: string;
+  readonly mode: string;
+  readonly owner: string;
+  readonly group: string;
 }
 
 export interface ProgramReadings {

@@ -1,5 +1,5 @@
 // Finds the nodes whose HTTP proxy runs, and their public addresses.
-import { messageOf } from "../../base/errors.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
 import { familyOf, type IpAddress, isPrivate, parseIp } from "../../base/ip.ts";
 import { getOwn } from "../../base/records.ts";
 import { proxyServiceName } from "../../http-routing/mod.ts";
@@ -13,13 +13,14 @@ import { hostnameOf } from "../hostname.ts";
 export interface ProxyNode {
   readonly node: string;
   readonly addresses: readonly IpAddress[];
-  /** Why it has no address; empty if it has one. */
+  /** Why its IPv4 address, or any, is unknown; empty if they are known. */
   readonly problem: string;
 }
 
 type Sources = Pick<Swarm, "control" | "nodes" | "nodeClient">;
 
 const callTimeoutMs = 3000;
+const giveLabel = `give the node the label ${publicAddressLabel}=ADDRESS`;
 
 export class ProxyNodes {
   readonly #swarm: Sources;
@@ -50,11 +51,10 @@ export class ProxyNodes {
   async #describe(node: Node, signal: AbortSignal): Promise<ProxyNode> {
     try {
       const label = getOwn(node.spec?.annotations?.labels, publicAddressLabel);
-      const addresses = label?.split(",").map((text) => parseIp(text.trim())) ?? (await this.#detect(node.id, signal));
-      return { node: hostnameOf(node), addresses, problem: "" };
+      if (label === undefined) return describeInterfaces(hostnameOf(node), await this.#detect(node.id, signal));
+      return { node: hostnameOf(node), addresses: label.split(",").map((text) => parseIp(text.trim())), problem: "" };
     } catch (error) {
-      const problem = `${messageOf(error)}; give the node the label ${publicAddressLabel}=ADDRESS`;
-      return { node: hostnameOf(node), addresses: [], problem };
+      return { node: hostnameOf(node), addresses: [], problem: `${messageOf(error)}; ${giveLabel}` };
     }
   }
 
@@ -65,8 +65,40 @@ export class ProxyNodes {
     } catch (error) {
       if (!this.#reported.has(nodeId)) throw error;
     }
-    const usable = (this.#reported.get(nodeId) ?? []).map(parseIp).filter((one) => !isPrivate(one) && !isSpecial(one));
-    if (usable.length === 0) throw new Error("no interface has a public address");
-    return [4, 6].flatMap((family) => usable.find((one) => familyOf(one) === family) ?? []);
+    return (this.#reported.get(nodeId) ?? []).map(parseIp);
   }
+}
+
+/** A provider may translate a public IPv4 address to a private one, which the node cannot see. Pure. */
+export function describeInterfaces(node: string, all: readonly IpAddress[]): ProxyNode {
+  const usable = all.filter((one) => !isPrivate(one) && !isSpecial(one));
+  const addresses = [4, 6].flatMap((family) => usable.find((one) => familyOf(one) === family) ?? []);
+  if (addresses.length === 0) return { node, addresses, problem: `no interface has a public address; ${giveLabel}` };
+  const translated = all.filter(isPrivate).find(isIpv4);
+  if (translated === undefined || addresses.some(isIpv4)) return { node, addresses, problem: "" };
+  const advice = `${giveLabel},${addresses.join()}, or only its IPv6 address if it has no other`;
+  return {
+    node,
+    addresses,
+    problem: `its public IPv4 address is unknown, because ${translated} is private; ${advice}`,
+  };
+}
+
+/**
+ * The addresses that replace the records in DNS. Pure.
+ * @throws {EngineError} `conflict` if that would delete all A records only because an address is unknown.
+ */
+export function addressesForDns(nodes: readonly ProxyNode[]): readonly IpAddress[] {
+  const addresses = [...new Set(nodes.flatMap((node) => node.addresses))].sort((a, b) => a.localeCompare(b));
+  const unknown = nodes.find(({ problem }) => problem !== "");
+  if (unknown === undefined || addresses.some(isIpv4)) return addresses;
+  const missing = addresses.length === 0 ? "address" : "IPv4 address";
+  throw new EngineError(
+    "conflict",
+    `no proxy's ${missing} is known, so DNS is left as it is. Node ${unknown.node}: ${unknown.problem}`,
+  );
+}
+
+function isIpv4(address: IpAddress): boolean {
+  return familyOf(address) === 4;
 }

@@ -8,7 +8,7 @@ import { EdgeCalls } from "../../wire/gen/node_edge_pb.ts";
 import { NodeRole, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { hostnameOf } from "../hostname.ts";
 import { runProgram } from "../operator-program.ts";
-import { type ProxyNode, ProxyNodes } from "./observe.ts";
+import { addressesForDns, type ProxyNode, ProxyNodes } from "./observe.ts";
 import { publishChanges } from "./publish.ts";
 
 interface ProxyAddressesDeps {
@@ -75,11 +75,7 @@ export class ProxyAddresses {
   }
 
   async #addresses(signal: AbortSignal): Promise<readonly string[]> {
-    const nodes = await this.#nodes.list(signal);
-    const addresses = new Set(nodes.flatMap((node) => node.addresses));
-    const [first] = nodes;
-    if (first === undefined || addresses.size > 0) return [...addresses].sort((a, b) => a.localeCompare(b));
-    throw new EngineError("conflict", `no proxy's address is known. Node ${first.node}: ${first.problem}`);
+    return addressesForDns(await this.#nodes.list(signal));
   }
 
   async #publish(program: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { publishChanges } from "./publish.ts";
 
-/** The calls of five minutes, with their seconds. Each letter is an address. */
+/** The calls of five minutes, with their seconds. Each letter is an IPv4 address, and a colon is an IPv6 address. */
 async function callsFor(workingAt: (second: number) => string): Promise<readonly string[]> {
   const calls: string[] = [];
   let nowMs = 0;
@@ -34,4 +34,8 @@ test("the last addresses stay while none works, and the first that works replace
 
 test("a new leader keeps an address that it misses once", async () => {
   assert.deepEqual(await callsFor((at) => (at === 10 ? "a" : "ab")), ["10 ab"]);
+});
+
+test("the only IPv4 address is replaced in one call, also while an IPv6 address works", async () => {
+  assert.deepEqual(await callsFor((at) => (at < 50 ? ":a" : ":b")), ["10 :a", "60 :b"]);
 });

@@ -31,11 +31,17 @@ export async function publishChanges({ observe, publish, clock }: PublishOptions
     changedAt = new Map([...working.symmetricDifference(published)].map((one) => [one, changedAt.get(one) ?? now]));
     const due = [...changedAt].filter(([one, at]) => now - at >= (working.has(one) ? addAfterMs : removeAfterMs));
     const settled = published.symmetricDifference(new Map(due));
-    const next = settled.size > 0 ? settled : working;
+    // An address does not wait while DNS would have none of its family.
+    const families = new Set([...settled].map(isIpv6));
+    const next = new Set([...settled, ...[...working].filter((one) => !families.has(isIpv6(one)))]);
     const changes = next.symmetricDifference(published);
     if (working.size === 0 || changes.size === 0) continue;
     await publish([...next].sort((a, b) => a.localeCompare(b)));
     published = next;
     for (const address of changes) changedAt.delete(address);
   }
+}
+
+function isIpv6(address: string): boolean {
+  return address.includes(":");
 }

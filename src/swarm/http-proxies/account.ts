@@ -125,3 +125,9 @@ function changedDns(before: AuthorityChoice | undefined, given: AuthorityRequest
   const { challenge = before?.challenge ?? (dnsProvider ? "dns" : undefined) } = given;
   return { ...(dnsProvider ? { dnsProvider } : { dnsProgram }), ...(challenge !== undefined && { challenge }) };
 }
+
+/** The program that the leader runs for the DNS challenge, if there is one. */
+export async function readDnsProgram(control: ServiceControl): Promise<string | undefined> {
+  const [account] = await listRecords(control, accountKind);
+  return account?.choice?.dnsProgram;
+}
