@@ -127,6 +127,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/docker-host": ["daemon", "cli"],
   "installed/monitoring": ["daemon", "engine/containers", "engine/lifecycle"],
   "installed/host-loss": ["swarm-backup", "manager/volumes/restores", "backup", "notify"],
+  "installed/protections": ["doctor/host", "network/firewall"],
   "installed/reboots": ["daemon", "edge/proxy-addresses", "manager/dispatcher", "node/agent"],
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/setup-readme": ["setup", "cli", "deploy"],

@@ -16,6 +16,7 @@ import { peerCheck } from "./host/peers.ts";
 import { probeHost } from "./host/probes.ts";
 import { nodeReadings, type ReadOptions, readHost } from "./host/read.ts";
 import type { HostReadings, Samples } from "./host/readings.ts";
+import { readRuleFiles, savedRulesCheck } from "./host/saved-rules.ts";
 import { leaderless } from "./host/swarm.ts";
 import { tunnelPathCheck } from "./host/tunnel-paths.ts";
 import { isLost } from "./host/underlay.ts";
@@ -147,19 +148,20 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const isWanted = ({ name }: { readonly name: string }) => only.length === 0 || only.includes(name);
       const isTrying = hostChecks.some((check) => check.isTrying && isWanted(check));
       const limited = AbortSignal.any([signal, clock.timeout(filesTimeoutMs)]);
-      const [first, tries, missingFiles, peers, nodePaths, operatorPrograms] = await Promise.all([
+      const [first, tries, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] = await Promise.all([
         readHost(sources, signal),
         isTrying ? probeHost(options, signal) : undefined,
         isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
         isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,
         isWanted(tunnelPathCheck) ? readNodePaths(swarm, signal) : undefined,
         isWanted(operatorProgramsCheck) ? readOperatorPrograms(swarm, limited) : undefined,
+        isWanted(savedRulesCheck) ? readRuleFiles(limited) : undefined,
       ]);
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
       const outcomes = await examineSwarm(swarmChecks.filter(isWanted), options, signal);
-      const requested = { tries, missingFiles, peers, nodePaths, operatorPrograms };
+      const requested = { tries, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles };
       return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only, outcomes));
     },
     examineProduction: async (signal) => {

@@ -1,4 +1,5 @@
 // Reads commands and files from the manual, so that tests follow it word for word.
+import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { home } from "../../src/base/installation.ts";
 import type { BootedHost } from "../support/booted-host.ts";
@@ -7,6 +8,11 @@ import type { BootedHost } from "../support/booted-host.ts";
 export function codeBlocksOf(page: string): readonly string[] {
   const blocks = readFileSync(`${home}/${page}`, "utf8").matchAll(/^```\w+\n(.*?)\n```/gms);
   return [...blocks].map(([, code = ""]) => code.replace(/^sudo /gm, ""));
+}
+
+/** The first code block of a page that contains this text. */
+export function codeBlockWith(page: string, text: string): string {
+  return codeBlocksOf(page).find((code) => code.includes(text)) ?? assert.fail(`${page} has no code with "${text}"`);
 }
 
 /** The commands that install Weft on a host by hand. */

@@ -88,6 +88,7 @@ const healthy: HostReadings = {
   swarm,
   encryption: keys,
   firewall: {
+    userRules: 0,
     chains: [{ hook: "forward", families: [4], name: "ufw", policy: "drop", hasOurRule: true, isEmpty: false }],
   },
   takenPorts: [],
@@ -134,6 +135,7 @@ const encrypted = (extra: Partial<EncryptedNetwork>): Partial<HostReadings> => (
 });
 
 const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, what: RegExp])[] = [
+  ["WEFT336", { firewall: { chains: [], userRules: 1 }, ruleFiles: [] }, /will be lost at the next reboot/],
   [
     "WEFT332",
     {
@@ -181,6 +183,7 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     "WEFT304",
     {
       firewall: {
+        userRules: 0,
         chains: [{ hook: "forward", families: [4], name: "ufw", policy: "drop", hasOurRule: false, isEmpty: false }],
       },
     },
@@ -190,6 +193,7 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     "WEFT304",
     {
       firewall: {
+        userRules: 0,
         chains: [
           {
             hook: "forward",

@@ -16,6 +16,7 @@ import { operatorProgramsCheck } from "./operator-programs.ts";
 import { peerCheck } from "./peers.ts";
 import { programCheck } from "./programs.ts";
 import type { Fill, HostReadings } from "./readings.ts";
+import { savedRulesCheck } from "./saved-rules.ts";
 import { findOldEncryption, findStrayAddress, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
@@ -64,6 +65,7 @@ export const hostChecks: readonly HostCheck[] = [
           }),
         ),
   },
+  savedRulesCheck,
   {
     name: "way back",
     seen: ({ strictLinks, counters }) =>

@@ -23,7 +23,7 @@ export interface HostReadings {
   /** How many VXLAN packets were dropped because they would have taken the default route of another interface. */
   readonly misroutedPackets?: bigint | undefined;
   readonly encryption: EncryptionReport;
-  readonly firewall: Pick<FirewallReport, "chains">;
+  readonly firewall: Pick<FirewallReport, "chains" | "userRules">;
   /** Ports that containers or services should have published, but which another program uses. */
   readonly takenPorts: readonly TakenPort[];
   /** The networks of containers on this host. */
@@ -64,12 +64,25 @@ export interface HostReadings {
   readonly missingFiles?: MissingFiles | undefined;
   /** Missing in regular checks, because it takes processes. */
   readonly operatorPrograms?: readonly OperatorProgram[] | { readonly untested: string } | undefined;
+  /** Missing in regular checks, because it takes processes. */
+  readonly ruleFiles?: readonly RuleFile[] | { readonly untested: string } | undefined;
   /** The data path addresses of the hosts that do not reply to this node's regular probes. */
   readonly blockedHosts?: readonly IpAddress[];
   /** The same of other nodes. Only on managers, and missing in regular checks. */
   readonly nodePaths?: readonly NodePaths[] | undefined;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
+}
+
+/** A file for nft that a systemd service loads. */
+export interface RuleFile {
+  readonly path: string;
+  readonly unit: string;
+  readonly isEnabled: boolean;
+  /** The number of its rules for the administrator's chain. */
+  readonly rules: number;
+  /** Why nft rejects it. */
+  readonly error: string | undefined;
 }
 
 /** A program of the operator that this host may run as root. */

@@ -2,15 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { toolboxArchive } from "../../../src/lab/mod.ts";
+import { codeBlockWith } from "../../installed/manual.ts";
 import { eventually } from "../../support/lab.ts";
 import { addClient, dockerTools, startDockerd, WholeHost } from "../../support/whole-host.ts";
 
-const userTable = `table inet user-weft {
-  chain forward {
-    type filter hook forward priority filter - 20;
-    meta l4proto tcp ct original proto-dst 8080 drop
-  }
-}`;
+const userTable = codeBlockWith("docs/networks.md", "table inet user-weft");
 
 test("weft take-over does not open what DOCKER-USER has closed", async () => {
   await using host = await WholeHost.open(dockerTools);
@@ -27,14 +23,18 @@ test("weft take-over does not open what DOCKER-USER has closed", async () => {
   };
   await checkPorts();
 
-  assert.match(await host.ok("weft take-over --check"), /needs --accept-exposure\):\n {2}firewall: .*DOCKER-USER/);
+  const dryRun = await host.ok("weft take-over --check");
+  assert.match(dryRun, /needs --accept-exposure\):\n {2}firewall: .*DOCKER-USER/);
   const refused = await host.run("weft take-over --leave");
   assert.equal(refused.code, 1);
   assert.match(refused.stderr, /DOCKER-USER .*inet user-weft.*--accept-exposure/);
   await checkPorts();
 
-  await host.ok(`echo '${userTable}' | nft -f -`);
-  assert.match(await host.ok("weft take-over --accept-exposure"), /^Warning: the rules in the chain DOCKER-USER/m);
+  await host.ok(`nft -f - <<'END'\n${userTable}\nEND`);
+  const [, advised = ""] = /the host over with '(.*)'/.exec(dryRun) ?? [];
+  assert.match(await host.ok(advised), /^Warning: the rules in the chain DOCKER-USER/m);
   await host.ok("docker version -f '{{.Server.Platform.Name}}' | grep -q Weft");
   await checkPorts();
+  await host.ok(`ip -n client address add 203.0.113.2/32 dev eth0; ip route add 203.0.113.2 dev outside
+    nsenter --net=/run/netns/client curl -s -m 60 --interface 203.0.113.2 http://198.51.100.1:8080/`);
 });
