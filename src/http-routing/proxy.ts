@@ -87,7 +87,8 @@ export class HttpProxy implements AsyncDisposable {
         const { labels, task } = spec;
         const container = { id, pid: state.pid, labels, taskId: task.id, serviceId: task.serviceId, folder };
         const onRefusal = () => this.#refused.notify();
-        const proxy = new RunningProxy(this.#options, container, { totals: this.#totals, onRefusal });
+        const proxies = () => this.#running.values();
+        const proxy = new RunningProxy(this.#options, container, { totals: this.#totals, onRefusal, proxies });
         // The proxy that this one replaces stops as soon as this one serves. The call never rejects.
         for (const other of this.#running.values())
           if (other.cluster === proxy.cluster) void other.traffic.followUntilExit();

@@ -8,13 +8,7 @@ import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
 import { Scope } from "../base/scope.ts";
 import { Wakeup } from "../base/wakeup.ts";
-import type {
-  ContainerList,
-  ContainerNetworking,
-  ContainerRecord,
-  InsideDirectory,
-  RunningContainer,
-} from "../engine/mod.ts";
+import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState, withoutBlocked } from "../network/mod.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
@@ -27,6 +21,7 @@ import { HealthMonitor } from "./health/monitor.ts";
 import { isReached, type ProxyReport, targetStates } from "./proxy-report.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
+import { type Reaches, ReplacementCheck, reachesThrough } from "./replacement.ts";
 import type { TrafficTotals } from "./route-traffic.ts";
 import { type Backend, type RouteTable, routeTable } from "./table.ts";
 
@@ -46,8 +41,14 @@ interface Joined {
   isComplete: boolean;
 }
 
-/** After this time a proxy serves what it can, although it is not on all networks yet. */
-const timeoutMs = 10_000;
+interface ProxyContext {
+  readonly totals: TrafficTotals;
+  /** Called when `refusal` has a new reason. */
+  readonly onRefusal: () => void;
+  /** The proxies that run on this node. */
+  readonly proxies: () => Iterable<RunningProxy>;
+}
+
 /** A stopping task waits no longer than this for its last requests, unless its service says so. */
 const divertMs = defaultOf("weft.http.drain");
 /** The only directory in a proxy's container that HAProxy can use after it has given up root's rights. */
@@ -70,22 +71,18 @@ export class RunningProxy implements AsyncDisposable {
   readonly #joining: KeyedLoop<string>;
   readonly #health: HealthMonitor;
   readonly #scope: Scope;
-  readonly #startedMs: number;
-  readonly #timeout: Disposable;
+  readonly #proxies: ProxyContext["proxies"];
+  readonly #replacement = new ReplacementCheck();
   readonly #closed = new AbortController();
   #table: RouteTable | undefined;
   /** The table that HAProxy has; undefined until it serves. */
   #served: RouteTable | undefined;
   #refusal: string | undefined;
 
-  /** `onRefusal` is called when `refusal` has a new reason. */
-  constructor(
-    options: HttpProxyOptions,
-    container: ProxyContainer,
-    { totals, onRefusal }: { readonly totals: TrafficTotals; readonly onRefusal: () => void },
-  ) {
+  constructor(options: HttpProxyOptions, container: ProxyContainer, { totals, onRefusal, proxies }: ProxyContext) {
     this.#options = options;
     this.#container = container;
+    this.#proxies = proxies;
     const { clock, log } = options;
     const settings = settingsOfContainer(container.labels);
     this.#settings = settings;
@@ -129,8 +126,10 @@ export class RunningProxy implements AsyncDisposable {
     this.#joining = new KeyedLoop({
       clock,
       apply: (networkId, signal) => this.#settleNetwork(networkId, signal),
-      onRefused: (network, error) =>
-        log.warn("the HTTP proxy cannot join a network, trying again", { network, error: messageOf(error) }),
+      onRefused: (network, error) => {
+        log.warn("the HTTP proxy cannot join a network, trying again", { network, error: messageOf(error) });
+        this.#reconcile();
+      },
       keysPerTurn: 1,
     });
     this.#health = new HealthMonitor({
@@ -140,14 +139,11 @@ export class RunningProxy implements AsyncDisposable {
     });
     this.#scope = new Scope({ clock, log });
     this.#scope.keep("route-health", (signal) => this.#health.run(signal));
-    this.#startedMs = clock.now();
-    this.#timeout = clock.after(timeoutMs, () => this.#reconcile());
     this.#reconcile();
   }
 
   /** Never rejects. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#timeout[Symbol.dispose]();
     this.#closed.abort(new Error("the proxy has exited"));
     await this.#scope[Symbol.asyncDispose]();
     await this.#joining.stop();
@@ -237,14 +233,44 @@ export class RunningProxy implements AsyncDisposable {
 
   /**
    * Whether the first configuration may be written. After a restart of weftd the running HAProxy knows more than we do,
-   * until the routes are loaded, which a locked manager cannot do, and the tasks on its networks are known.
+   * until the routes are loaded, which a locked manager cannot do, and the tasks on its networks are known. A new proxy
+   * first tries to join every network.
    */
   #mayBegin(networkIds: ReadonlySet<string>): boolean {
-    const { routes, containers, clock } = this.#options;
-    if (networkIds.size === 0) return routes.isComplete;
-    const container = containers.find(this.#container.id);
-    const isJoinOverdue = clock.now() >= this.#startedMs + timeoutMs;
-    return [...networkIds].every((id) => this.#joined.get(id)?.isComplete ?? (isJoinOverdue && !isOn(container, id)));
+    if (networkIds.size === 0) return this.#options.routes.isComplete;
+    const mayLack = (id: string) => !this.#isOn(id) && (this.#joining.refused.has(id) || this.#haproxy.hasServed());
+    return [...networkIds].every((id) => this.#joined.get(id)?.isComplete ?? mayLack(id));
+  }
+
+  /** @throws while this is a new proxy that does not reach all tasks that the serving one of its set reaches. */
+  async #checkReplacement({ backends }: RouteTable, signal: AbortSignal): Promise<void> {
+    if (this.#haproxy.hasServed()) return;
+    for (const other of this.#proxies()) {
+      if (other.cluster !== this.cluster || !other.#haproxy.hasServed()) continue;
+      const joined = new Map([...other.#joined, ...this.#joined]);
+      const tasks = [...backends.values()].flatMap((backend) =>
+        backend.targets.flatMap((target) =>
+          tasksOf({ ...backend, targets: [target] }, joined).map((task) => ({ ...task, network: target.network })),
+        ),
+      );
+      const proxies = { successor: this.#reaches(), predecessor: other.#reaches() };
+      const [task] = await this.#replacement.missing(tasks, proxies, signal);
+      if (task === undefined) continue;
+      throw new Error(
+        `the new proxy does not reach ${task.address}:${task.port} on network ${task.network} yet, so the earlier one serves`,
+      );
+    }
+  }
+
+  #reaches(): Reaches {
+    const { openSocket, clock } = this.#options;
+    return reachesThrough((id) => (this.#joined.has(id) ? openSocket(this.#container.id) : undefined), clock);
+  }
+
+  #isOn(networkId: string): boolean {
+    return this.#options.containers
+      .find(this.#container.id)
+      .spec.endpoints.some(({ network }) => network === networkId);
   }
 
   async #serve(signal: AbortSignal): Promise<void> {
@@ -257,8 +283,13 @@ export class RunningProxy implements AsyncDisposable {
     );
     const table = this.#table;
     const wanted = networksOf(table);
-    this.#joining.mark([...wanted].filter((id) => !this.#joined.has(id)));
-    if (this.#served === undefined && !this.#mayBegin(wanted)) return;
+    this.#joining.mark([...wanted].filter((id) => !this.#joined.has(id) && !this.#joining.refused.has(id)));
+    if (this.#served === undefined) {
+      if (!this.#mayBegin(wanted)) return;
+      await this.#checkReplacement(table, signal);
+      // Routes have changed meanwhile, so another turn follows.
+      if (this.#table !== table) return;
+    }
     await this.#haproxy.serve(
       {
         table,
@@ -286,7 +317,7 @@ export class RunningProxy implements AsyncDisposable {
       await containers.disconnect(id, networkId, true, signal);
     }
     if (!isWanted || joined !== undefined) return;
-    if (!isOn(containers.find(id), networkId)) await containers.connect(id, plainEndpoint(networkId), signal);
+    if (!this.#isOn(networkId)) await containers.connect(id, plainEndpoint(networkId), signal);
     signal.throwIfAborted();
     const services = new Map<string, ServiceState>();
     const followed = networks.follow(networkId, {
@@ -350,10 +381,6 @@ function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Join
       return { ...serverOf(endpointId.slice(0, nameLength), address), ...(isNear && { isNear }) };
     });
   });
-}
-
-function isOn({ spec }: ContainerRecord, networkId: string): boolean {
-  return spec.endpoints.some(({ network }) => network === networkId);
 }
 
 export interface HttpProxyOptions {

@@ -112,6 +112,11 @@ export class Haproxy {
     this.checkEvents.served(this.#adminSocket());
   }
 
+  /** Whether the container gets clients, perhaps since before this weftd started. */
+  hasServed(): boolean {
+    return this.#folder.names().includes(files.ready);
+  }
+
   /** Forgets what HAProxy had, because it runs no more or does not do what it was sent. The next call starts it. */
   forget(): void {
     this.#isLost = true;

@@ -87,7 +87,7 @@ export async function awaitProxies(
     if (leftMs <= 0) {
       throw notRunning(
         name,
-        `no proxy has started with them on ${[...waiting.values()].join(", ")} in ${timeoutMs / 1000} s`,
+        `no proxy has started with them on ${[...waiting.values()].join(", ")} in ${timeoutMs / 1000} s. An earlier proxy serves until the new one reaches the same tasks; weftd's log there says what is missing`,
       );
     }
     using _timer = clock.after(leftMs, () => changed.notify());

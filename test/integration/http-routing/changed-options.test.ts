@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { home } from "../../../src/base/installation.ts";
 import { bundledHaproxy } from "../../../src/http-routing/haproxy/program.ts";
@@ -42,6 +43,29 @@ test("the only proxy serves while its options change", {
       answers.filter((one) => !one.endsWith(" 200")),
       [],
     );
+
+    // The gateway, the node, a virtual IP, a task, the proxy and `filler` take all six addresses.
+    await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "--subnet", "10.99.0.0/29", "full");
+    await createService(lab, "blog", ["--network", "full", ...labels("hosts=blog.example", "port=80")]);
+    const askBlog = () => requestFrom(lab, `http://${address}/`, "blog.example");
+    await eventually("the second route is served", async () => (await askBlog()) === "blog 200");
+    await lab.ok(1, "run", "-d", "--name", "filler", "--network", "full", "toolbox", "sleep", "3600");
+    const earlier = await lab.ok(1, "ps", "-q", "--filter", "name=weft-http");
+    await lab.ok(1, "service", "update", "-d", "--force", "weft-http");
+    await eventually("the new proxy waits for an address", async () => {
+      answers.push(await askBlog());
+      return /the new proxy does not reach 10\.99\.0\./.test(await readFile(lab.host(1).logFile, "utf8"));
+    });
+    await lab.ok(1, "rm", "-f", "filler");
+    await eventually("the earlier proxy is retired", async () => {
+      answers.push(await askBlog());
+      return !(await lab.ok(1, "ps", "-q", "--filter", "name=weft-http")).includes(earlier);
+    });
+    assert.deepEqual(
+      answers.filter((one) => !one.endsWith(" 200")),
+      [],
+    );
+    await lab.ok(1, "service", "rm", "blog");
 
     await weft(lab, 1, "http", "enable", "--http", "8081");
     await eventually("the new port is served", async () => (await ask(8081)).endsWith(" 200"));
