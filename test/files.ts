@@ -41,6 +41,7 @@ export const slowUnitFiles: readonly string[] = [
   "src/underlay/machine.test.ts",
   "tools/package/pins/audit.test.ts",
   "tools/package/pins/unpack.test.ts",
+  "tools/test-runner/main.test.ts",
 ];
 
 /** Integration files that keep a processor busy. Fewer others run beside them (tools/test-runner/jobs.ts). */

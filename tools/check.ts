@@ -2,7 +2,7 @@
 // prints one line.
 
 import { spawnSync } from "node:child_process";
-import { copyFileSync, existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -10,15 +10,18 @@ import { findInvalidCommands } from "./checks/commands.ts";
 import { findImportProblems } from "./checks/imports.ts";
 import { findContentsProblems } from "./checks/manual-contents.ts";
 import { findUncheckedKeys } from "./checks/record-keys.ts";
+import { findTypeErrors, openCompiler } from "./checks/types.ts";
+import { projectFiles } from "./git.ts";
 import { findManualProblems } from "./manual.ts";
-import { findMisplacedTests } from "./test-runner/choose.ts";
+import { checkScript, findMisplacedTests } from "./test-runner/choose.ts";
+import { emptyResult, formatResult } from "./test-runner/model.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
 // Biome's own package lists binaries for systems we do not run on; its two Linux packages are the dependency.
 const biome = `${home}node_modules/@biomejs/cli-linux-${process.arch}/biome`;
 
-// The compiler is a Go program. Fewer garbage collections make it faster.
-process.env["GOGC"] ??= "300";
+const files = projectFiles(home);
+using compiler = openCompiler(home);
 
 /** The tools must use the Node that runs this program, even if `PATH` has another one. */
 const env = {
@@ -36,11 +39,6 @@ function command(...args: readonly string[]): readonly string[] {
   const [file, ...rest] = args;
   const done = spawnSync(file as string, rest, { cwd: home, encoding: "utf8", env });
   return done.status === 0 ? [] : `${done.stdout}${done.stderr}`.trimEnd().split("\n");
-}
-
-function trackedFiles(): readonly string[] {
-  const done = spawnSync("git", ["ls-files", "-co", "--exclude-standard"], { cwd: home, encoding: "utf8" });
-  return done.stdout.split("\n").filter((path) => path !== "");
 }
 
 /** Checks that the linter still finds a fixture of faults, because its type-aware rules are young. */
@@ -65,16 +63,9 @@ function lintFixture(): readonly string[] {
   }
 }
 
-/** Checks the types. The compiler keeps its results, so that the next check takes half the time. */
-function types(): readonly string[] {
-  const kept = ["--incremental", "--tsBuildInfoFile", `${home}.weft/types.json`];
-  // Each further checker would work out the shared types again.
-  return command(`${home}node_modules/.bin/tsc`, "--checkers", "1", "--pretty", "false", ...kept);
-}
-
 /** Checks that the lockfiles do not name the registry with which they were made. */
 function lockfiles(): readonly string[] {
-  return trackedFiles()
+  return files
     .filter((path) => path.endsWith("package-lock.json"))
     .filter((path) => readFileSync(`${home}${path}`, "utf8").includes('"resolved"'))
     .map((path) => `${path} holds download addresses; see .npmrc`);
@@ -95,8 +86,8 @@ function walkthrough(): readonly string[] {
 
 /** Finds comments that begin like half a sentence, which only who wrote them understands. */
 function comments(): readonly string[] {
-  return trackedFiles()
-    .filter((path) => path.endsWith(".ts") && !path.includes("/gen/") && existsSync(`${home}${path}`))
+  return files
+    .filter((path) => path.endsWith(".ts") && !path.includes("/gen/"))
     .flatMap((path) =>
       readFileSync(`${home}${path}`, "utf8")
         .split("\n")
@@ -114,20 +105,20 @@ const packageScripts = [
 const checks: readonly Check[] = [
   { name: "format and lint", run: () => command(biome, "check", "--error-on-warnings", ".") },
   { name: "lint fixture", run: lintFixture },
-  { name: "types", run: types },
-  { name: "imports between modules", run: () => findImportProblems(home, trackedFiles()) },
-  { name: "keys of records", run: () => findUncheckedKeys(home, trackedFiles()) },
+  { name: "types", run: () => findTypeErrors(home, compiler.project) },
+  { name: "imports between modules", run: () => findImportProblems(home, files) },
+  { name: "keys of records", run: () => findUncheckedKeys(home, compiler.project, files) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
-  { name: "manual", run: () => findManualProblems(trackedFiles()) },
+  { name: "manual", run: () => findManualProblems(files) },
   { name: "contents and size of the manual", run: () => findContentsProblems(`${home}docs`) },
-  { name: "commands in texts", run: () => findInvalidCommands(home, trackedFiles()) },
+  { name: "commands in texts", run: () => findInvalidCommands(home, compiler.project, files) },
   { name: "comments", run: comments },
   { name: "lockfiles", run: lockfiles },
   { name: "conformance checks", run: walkthrough },
   {
     name: "shell scripts",
     run: () =>
-      ["weft", "weftd", ...packageScripts.map((name) => `tools/package/${name}`)]
+      ["weft", "weftd", "tools/setup.sh", "tools/machine.sh", ...packageScripts.map((name) => `tools/package/${name}`)]
         .flatMap((path) => command("sh", "-n", path))
         .concat(
           ["rootfs", "debian-suite", "hosts/full-kernel", "hosts/booted-host"].flatMap((name) =>
@@ -145,5 +136,5 @@ for (const check of checks) {
   print(`${problems.length === 0 ? "ok     " : "not-ok "} ${check.name}`);
   for (const problem of problems.slice(0, 60)) print(`      | ${problem}`);
 }
-print(`checks: ${checks.length - failed} passed, ${failed} failed, 0 skipped`);
+print(formatResult({ ...emptyResult(checkScript), passed: checks.length - failed, failed, seconds: process.uptime() }));
 process.exitCode = failed === 0 ? 0 : 1;

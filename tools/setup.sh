@@ -182,8 +182,11 @@ setup_node() {
     cp "$home/package-lock.json" "$stamp"
   fi
   find_node && return 0
-  [ "$(uname -s)" = Linux ] || fail "Node 24.21 or a later 24 is needed, found $(node --version): install it"
-  fail "no Node 24: package-lock.json brings one for x86_64 and aarch64; remove $home/node_modules and run this again"
+  # Only weftd needs a certain version. The lockfile has none for macOS or Alpine, which cannot be hosts.
+  case $(node --version 2>/dev/null) in
+    v2[4-9].* | v[3-9][0-9].*) node=$(command -v node) ;;
+    *) fail "Node 24 or newer is needed, found $(node --version 2>/dev/null || echo none): install it" ;;
+  esac
 }
 
 # Lets Node keep its compiled code, for this process and those that it starts. A start then takes half the processor
@@ -253,8 +256,24 @@ setup_package() {
   esac
 }
 
+# setup_tests WORD...: installs what these tests use. Where no lab can run, WEFT_LAB_PROBLEM makes the runner skip the
+# tests that need one.
+setup_tests() {
+  WEFT_LAB_PROBLEM=$(lab_problem "test${*:+ $*}")
+  export WEFT_LAB_PROBLEM
+  # Some tests keep layers or a data root among their temporary files.
+  if [ -z "$WEFT_LAB_PROBLEM" ] && is_on_overlayfs "${TMPDIR:-/tmp}"; then
+    export TMPDIR=/tmp/weft
+    avoid_overlayfs $TMPDIR
+    chmod 1777 $TMPDIR
+  fi
+  setup_node
+  command -v git >/dev/null || need_packages git
+  for step in $("$node" "$home/tools/test-runner/setup-steps.ts" "$@"); do "setup_$step" "test${*:+ $*}"; done
+}
+
 setup_labs() { # COMMAND
-  setup_root "$1"
+  need_lab "$1"
   setup_system
   setup_engine
   setup_test_cli
@@ -264,12 +283,19 @@ setup_labs() { # COMMAND
   say "testing with $(containerd --version)"
 }
 
-# Installs what unit tests, the simulation and the first tier (test/files.ts) use. dockerd is never started by its
-# package.
-setup_first_tests() {
-  need_packages tcpdump openssl iputils-ping iptables libdevmapper1.02.1 pebble wireguard-go wireguard-tools
+# Installs the programs that unit tests run. They skip themselves where that is not possible.
+setup_unit_tests() {
+  can_install || return 0
+  need_packages openssl pebble procps curl tini netbase xz-utils bzip2 rsync
   setup_any_haproxy
   unpack_packages here etcd etcd-server
+}
+
+# Installs what the first tier (test/files.ts) uses. It takes only pinned files from sid, which changes daily. dockerd
+# is never started by its package.
+setup_first_tests() {
+  setup_unit_tests
+  need_packages tcpdump iputils-ping iptables libdevmapper1.02.1 wireguard-go wireguard-tools
   if is_ubuntu; then
     say "the tests with dockerd 20.10 and with examples/shop are skipped, because they need Debian's archive"
     return 0
@@ -282,7 +308,7 @@ setup_first_tests() {
 setup_shop() {
   need_packages restic
   unpack_packages here rclone rclone
-  unpack_packages sid buildx docker-buildx docker-compose
+  unpack_packages trixie buildx-stable docker-buildx docker-compose
   setup_postgres
   unpack_packages bookworm shop +nginx +redis-tools +python3.11 +python3.11-minimal +python3-psycopg2 \
     python3-gunicorn python3-pkg-resources python3-redis python3-async-timeout python3-packaging \
@@ -353,6 +379,7 @@ setup_test_peers() {
   unpack_packages bookworm etcd-3.4 etcd-server
   unpack_packages trixie etcd-3.5 etcd-server
   unpack_packages sid docker-28 docker.io docker-cli
+  unpack_packages sid buildx docker-buildx docker-compose
   unpack_packages bookworm containerd-1.6 containerd
   unpack_packages sid containerd-sid containerd
   install_conda compose-5 docker-compose

@@ -142,12 +142,28 @@ test("Ubuntu's docker command comes from its own archive", () => {
 });
 
 test("on Ubuntu, the first tier asks for no suite of Debian, and says what it skips", () => {
-  const lines = asked("is_ubuntu() { :; }; node=echo; setup_test_cli; setup_first_tests 2>&1", []);
+  const lines = asked(
+    "is_ubuntu() { :; }; can_install() { :; }; node=echo; setup_test_cli; setup_first_tests 2>&1",
+    [],
+  );
   assert.deepEqual(
     lines.filter((line) => /^unpack (?!here )/.test(line)),
     [],
   );
   assert.match(lines.join(), /the tests with dockerd 20.10 .* are skipped/);
+});
+
+test("the first tier takes nothing from sid", () => {
+  const lines = asked("node=echo; can_install() { :; }; cmp() { :; }; setup_test_cli; setup_first_tests", []);
+  assert.match(lines.join(), /docker-compose/);
+  assert.doesNotMatch(lines.join(), /unpack sid/);
+});
+
+test("where the lockfile has no Node, any from 24 on runs the client", () => {
+  const withNode = (version: string) =>
+    refusal(`cmp() { :; }; has_npm_installed() { false; }; node() { echo ${version}; }; setup_node`);
+  for (const version of ["v24.0.0", "v24.20.1", "v26.1.0", "v30.0.0"]) assert.equal(withNode(version), "");
+  assert.equal(withNode("v22.9.0"), "Node 24 or newer is needed, found v22.9.0: install it");
 });
 
 test("without apt-get, the client is built with Node, and the servers' packages in a container", () => {
@@ -169,7 +185,7 @@ test("without root or apt-get, a checkout runs exactly the commands that the cli
 });
 
 test("the first tier needs no virtual machine, one dockerd, an etcd and HAProxy", () => {
-  const lines = asked("node=echo; setup_shop() { :; }; setup_first_tests", []);
+  const lines = asked("node=echo; can_install() { :; }; setup_shop() { :; }; setup_first_tests", []);
   assert.ok(lines.some((line) => line.endsWith("/tools/package/haproxy.ts")));
   assert.deepEqual(
     lines.filter((line) => line.startsWith("unpack")),

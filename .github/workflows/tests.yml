@@ -21,7 +21,7 @@ jobs:
     name: weft test ${{ matrix.suite }}
     runs-on: ubuntu-24.04
     # The tests need Debian's archive, and make namespaces, cgroups and overlay mounts. The volumes give them a file
-    # system that is no overlay itself.
+    # system that is no overlay itself. A privileged container also has the runner's /dev/kvm, for the kernel suite.
     container:
       image: debian:12
       options: --privileged --init --cgroupns=host --tmpfs /run:exec --volume /tmp --volume /var
@@ -32,8 +32,9 @@ jobs:
         # Changes get the first tier. The long suites run at night, or on request.
         suite: >-
           ${{ fromJSON((github.event_name == 'push' || github.event_name == 'pull_request')
-          && '["first"]'
-          || '["all", "kernel", "mutation", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
+          && '["first --strict"]'
+          || '["all --strict --shard 1/2", "all --strict --shard 2/2", "kernel --strict",
+          "mutation", "faults --minutes 20", "simulated-faults --minutes 20", "fuzz --minutes 20"]') }}
     steps:
       - run: apt-get update && apt-get install -y git ca-certificates && git config --system safe.directory '*'
       - uses: actions/checkout@v7
@@ -47,5 +48,12 @@ jobs:
         with:
           name: failures-${{ strategy.job-index }}
           path: .weft/failures
+          include-hidden-files: true
+          if-no-files-found: ignore
+      - if: always()
+        uses: actions/upload-artifact@v7
+        with:
+          name: results-${{ strategy.job-index }}
+          path: .weft/results
           include-hidden-files: true
           if-no-files-found: ignore

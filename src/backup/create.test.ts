@@ -6,6 +6,7 @@ import { test } from "node:test";
 import { systemClock } from "../base/clock.ts";
 import { silentLog } from "../base/log.ts";
 import { systemRandom } from "../base/random.ts";
+import { needsPrivileges } from "../base/testing-programs.ts";
 import type { Volume } from "../engine/mod.ts";
 import { openSqliteStore } from "../store/mod.ts";
 import type { BackupDeps } from "./backups.ts";
@@ -13,7 +14,7 @@ import { openBackups } from "./mod.ts";
 
 const never = new AbortController().signal;
 
-test("a volume that was removed meanwhile is left out, and the rest is there", async () => {
+test("a volume that was removed meanwhile is left out, and the rest is there", needsPrivileges(), async () => {
   const dataRoot = await mkdtemp(join(tmpdir(), "weft-backup-"));
   try {
     const volumeOf = (name: string): Volume => {

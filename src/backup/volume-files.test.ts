@@ -5,10 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { test } from "node:test";
+import { needsPrivileges } from "../base/testing-programs.ts";
 import { getXattr, mountAt, setXattr, unmountAt } from "../kernel/files/mod.ts";
 import { packDirectory, unpackDirectory } from "./volume-files.ts";
 
-const skip = process.getuid?.() === 0 ? false : "only root can confine a program";
+const { skip } = needsPrivileges();
 
 test("ACLs come back, also from an archive that has users' names", { skip }, async ({ signal }) => {
   using root = mkdtempDisposableSync(join(tmpdir(), "weft-volume-"));

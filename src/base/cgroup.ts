@@ -59,7 +59,7 @@ function hierarchies(): readonly string[] {
 }
 
 function removeIfUnused(path: string): void {
-  if (isUsed(path)) return;
+  if (!existsSync(path) || isUsed(path)) return;
   // Only cgroups that look empty are removed. If one gets a process meanwhile, the kernel refuses to remove it.
   for (const name of childrenOf(path)) removeIfUnused(join(path, name));
   try {

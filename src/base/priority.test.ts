@@ -3,8 +3,9 @@ import { execFileSync } from "node:child_process";
 import { getPriority, setPriority } from "node:os";
 import { test } from "node:test";
 import { atUsualPriority, restoreUsualPriority } from "./priority.ts";
+import { needsPrivileges } from "./testing-programs.ts";
 
-const skip = process.getuid?.() === 0 ? false : "needs root";
+const { skip } = needsPrivileges();
 
 test("what runs before others while it starts has the usual priority later, and its children have it at once", {
   skip,

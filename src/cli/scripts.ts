@@ -21,19 +21,32 @@ function flagsOf(given: ParsedArguments, ...names: readonly string[]): readonly 
   return names.flatMap((name) => (given.value(name) === undefined ? [] : `--${name}=${given.value(name)}`));
 }
 
+function switchesOf(given: ParsedArguments, ...names: readonly string[]): readonly string[] {
+  return names.filter((name) => given.has(name)).map((name) => `--${name}`);
+}
+
 /** Commands that run a script of this project. */
 export const scriptCommands: readonly Command[] = [
   {
     name: "test",
     summary: "Run the checks, the unit tests and the most important integration tests",
     details:
-      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you changed. `failed` repeats the files that failed, and continues an interrupted run. Part of a path, such as network/dns, selects the matching files. Part of a test name can follow.",
+      "`all` runs every test but those in emulated machines, `kernel` runs those, and `changed` the tests for the sources that you changed. `failed` repeats the files that failed or did not finish. The long suites continue where they stopped, if the source is the same. Part of a path, such as network/dns, selects the matching files. Part of a test name can follow.",
     takes: [
       { name: "WHAT", about: "all, kernel, changed, failed, a part, or a path", isOptional: true, isRepeated: true },
     ],
-    options: { coverage: { about: "report code coverage by module, including the daemons" } },
+    options: {
+      status: { about: "run nothing, and list the files that have not passed on this source" },
+      again: { about: "in a long suite, also repeat the files that have passed on this source" },
+      shard: { value: "I/N", about: "divide the files into N shards, and take shard I" },
+      strict: { about: "fail where hosts cannot run, instead of skipping their tests" },
+      coverage: { about: "report code coverage by module, including the daemons" },
+    },
     example: "weft test changed",
-    run: ({ words, has }) => runScript("tools/test-runner/main.ts", has("coverage") ? ["--coverage", ...words] : words),
+    run: (given) => {
+      const switches = switchesOf(given, "status", "again", "strict", "coverage");
+      return runScript("tools/test-runner/main.ts", [...switches, ...flagsOf(given, "shard"), "--", ...given.words]);
+    },
   },
   {
     name: "test faults",
@@ -131,7 +144,7 @@ export const scriptCommands: readonly Command[] = [
     example: "weft bench host --parts images --image-mb 3420 --runs 1",
     run: (given) => {
       const flags = flagsOf(given, "parts", "runs", "image-mb", "engine");
-      const switches = ["slow-link", "no-dns-cache"].filter((name) => given.has(name)).map((name) => `--${name}`);
+      const switches = switchesOf(given, "slow-link", "no-dns-cache");
       return runScript("bench/host-run.ts", [...flags, ...switches]);
     },
   },
@@ -168,7 +181,7 @@ export const scriptCommands: readonly Command[] = [
     example: "weft package /tmp/packages",
     run: (given) => {
       if (given.has("update-pins")) return runScript("tools/package/pins/update.ts", []);
-      const switches = ["source", "locked"].filter((name) => given.has(name)).map((name) => `--${name}`);
+      const switches = switchesOf(given, "source", "locked");
       const args = [given.words[0] ?? "", ...flagsOf(given, "only", "format"), ...switches];
       return runScript(`tools/package/${given.has("container") ? "container" : "build"}.ts`, args);
     },

@@ -6,12 +6,13 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { hasCode } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
+import { needsPrivileges } from "../base/testing-programs.ts";
 import { aesSeal, Collection, MemoryStore, openSqliteStore, type Store, type StoreEvent } from "./mod.ts";
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 const text = (value: Uint8Array | undefined) => (value === undefined ? undefined : new TextDecoder().decode(value));
 const never = new AbortController().signal;
-const skipWithoutRoot = process.getuid?.() === 0 ? false : "only root may mount a small disk";
+const skipWithoutRoot = needsPrivileges().skip;
 
 /** The behaviour that every store must have. It is tested with the memory store and with SQLite. */
 async function contract(store: Store): Promise<void> {

@@ -41,7 +41,7 @@ export interface Shop {
 export async function openShop(lab: TestLab, resources: AsyncDisposableStack): Promise<Shop> {
   await loadBaseImages((...words) => lab.ok(1, ...words));
   const checkout = await checkOut(`${lab.lab.dataDirectory}/shop`);
-  const plugins = resources.use(await openPlugins());
+  const plugins = resources.use(await openPlugins("stable"));
   const entries = lab.hosts.map(({ address }) => `http://${address}`);
   let backups: Backups | undefined;
   const shop: Shop = {

@@ -7,13 +7,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 const retryMs = 50;
 
 /** Waits until one of these locks is free, and takes it. */
-export async function takeLock(...names: readonly string[]): Promise<AsyncDisposable> {
+export async function takeLock(...names: readonly string[]): Promise<AsyncDisposable & { readonly name: string }> {
   for (;;) {
     for (const name of names) {
       const lock = createServer().listen(`\0weft-test/${name}`);
       try {
         await once(lock, "listening");
-        return lock;
+        return Object.assign(lock, { name });
       } catch (error) {
         if ((error as NodeJS.ErrnoException).code !== "EADDRINUSE") throw error;
       }

@@ -1,8 +1,8 @@
 // Gives each `weft` command in the product's texts and in the manual to the parser of the command line.
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { type Node, SyntaxKind } from "typescript/unstable/ast";
 import { isTemplateExpression } from "typescript/unstable/ast/is";
-import { API } from "typescript/unstable/sync";
+import type { Project } from "typescript/unstable/sync";
 import { commandProblems, type Text, unknownValue } from "./command-line.ts";
 
 /** Tests and the changelog name commands that are wrong on purpose, and the generated pages repeat the sources. */
@@ -14,28 +14,21 @@ const notCommands = /^weft (underlay probe 1|egress |source |take-over --back --
 type Located = Text & { readonly offset: number };
 
 /** A line for each command that `weft` would refuse. */
-export function findInvalidCommands(home: string, files: readonly string[]): readonly string[] {
-  const api = new API({ cwd: home });
-  try {
-    const [project] = api.updateSnapshot({ openProjects: [`${home}tsconfig.json`] }).getProjects();
-    if (project === undefined) return ["cannot open tsconfig.json"];
-    return files
-      .filter((path) => /^src\/.*\.tsx?$|\.md$/.test(path) && !exempt.test(path) && existsSync(`${home}${path}`))
-      .flatMap((path) => {
-        const content = readFileSync(`${home}${path}`, "utf8");
-        if (!content.includes("weft ")) return [];
-        const source = path.endsWith(".md") ? undefined : project.program.getSourceFile(`${home}${path}`);
-        return (source === undefined ? textsOfPage(content) : textsOfSource(source, content))
-          .filter(({ text }) => !notCommands.test(text))
-          .flatMap((one) =>
-            commandProblems(one).map(
-              (problem) => `${path}:${content.slice(0, one.offset).split("\n").length} ${problem}`,
-            ),
-          );
-      });
-  } finally {
-    api.close();
-  }
+export function findInvalidCommands(home: string, project: Project, files: readonly string[]): readonly string[] {
+  return files
+    .filter((path) => /^src\/.*\.tsx?$|\.md$/.test(path) && !exempt.test(path))
+    .flatMap((path) => {
+      const content = readFileSync(`${home}${path}`, "utf8");
+      if (!content.includes("weft ")) return [];
+      const source = path.endsWith(".md") ? undefined : project.program.getSourceFile(`${home}${path}`);
+      return (source === undefined ? textsOfPage(content) : textsOfSource(source, content))
+        .filter(({ text }) => !notCommands.test(text))
+        .flatMap((one) =>
+          commandProblems(one).map(
+            (problem) => `${path}:${content.slice(0, one.offset).split("\n").length} ${problem}`,
+          ),
+        );
+    });
 }
 
 function textsOfPage(page: string): readonly Located[] {

@@ -2,31 +2,24 @@
 // there is no such label, and `labels["__proto__"] = value` stores nothing.
 import { type Node, SyntaxKind } from "typescript/unstable/ast";
 import { isBinaryExpression, isElementAccessExpression } from "typescript/unstable/ast/is";
-import { API, TypeFlags } from "typescript/unstable/sync";
+import { type Project, TypeFlags } from "typescript/unstable/sync";
 
 const exempt = /\/gen\/|\.test\.ts$|\/(testing|fake)[\w-]*\.ts$|^src\/base\/records\.ts$/;
 
 /** A line for each `object[key]` and `key in object` in the product whose key has the type `string`. */
-export function findUncheckedKeys(home: string, files: readonly string[]): readonly string[] {
-  const api = new API({ cwd: home });
-  try {
-    const [project] = api.updateSnapshot({ openProjects: [`${home}tsconfig.json`] }).getProjects();
-    if (project === undefined) return ["cannot open tsconfig.json"];
-    return files
-      .filter((path) => path.startsWith("src/") && path.endsWith(".ts") && !exempt.test(path))
-      .flatMap((path) => {
-        const source = project.program.getSourceFile(`${home}${path}`);
-        const keys = source === undefined ? [] : keysIn(source, []);
-        if (source === undefined || keys.length === 0) return [];
-        const types = project.checker.getTypeAtLocation(keys);
-        return keys
-          .filter((_key, at) => ((types[at]?.flags ?? 0) & TypeFlags.String) !== 0)
-          .map(({ end }) => source.text.slice(0, end).split("\n").length)
-          .map((line) => `${path}:${line} may reach Object.prototype: use a Map, Object.hasOwn or base/records.ts`);
-      });
-  } finally {
-    api.close();
-  }
+export function findUncheckedKeys(home: string, project: Project, files: readonly string[]): readonly string[] {
+  return files
+    .filter((path) => path.startsWith("src/") && path.endsWith(".ts") && !exempt.test(path))
+    .flatMap((path) => {
+      const source = project.program.getSourceFile(`${home}${path}`);
+      const keys = source === undefined ? [] : keysIn(source, []);
+      if (source === undefined || keys.length === 0) return [];
+      const types = project.checker.getTypeAtLocation(keys);
+      return keys
+        .filter((_key, at) => ((types[at]?.flags ?? 0) & TypeFlags.String) !== 0)
+        .map(({ end }) => source.text.slice(0, end).split("\n").length)
+        .map((line) => `${path}:${line} may reach Object.prototype: use a Map, Object.hasOwn or base/records.ts`);
+    });
 }
 
 function keysIn(node: Node, found: Node[]): Node[] {

@@ -3,7 +3,9 @@ import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { firstTier } from "../../test/files.ts";
-import { chooseTests, setupStepsOf, testsOf } from "./choose.ts";
+import { chooseTests, shardOf, testsOf } from "./choose.ts";
+import { parseOptions } from "./options.ts";
+import { setupStepsOf } from "./setup-steps.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
 
@@ -35,8 +37,18 @@ test("all runs every part but the emulated machines, which kernel runs", () => {
 });
 
 test("checks, unit tests and simulations need neither root nor an installation", () => {
-  assert.deepEqual(setupStepsOf(home, ["check", "unit", "simulation"]), []);
-  assert.deepEqual(setupStepsOf(home, ["conformance"]), ["labs", "first_tests"]);
+  assert.deepEqual(setupStepsOf(home, ["check", "unit", "simulation"], { canRunLabs: true }), []);
+  assert.deepEqual(setupStepsOf(home, ["conformance"], { canRunLabs: true }), ["labs", "first_tests"]);
+  assert.deepEqual(setupStepsOf(home, ["all", "--status"], { canRunLabs: true }), []);
+  assert.deepEqual(setupStepsOf(home, [], { canRunLabs: false }), ["unit_tests"]);
+});
+
+test("each file is in one shard", () => {
+  const { parts, files } = chosen("all");
+  const sharded = [1, 2, 3].flatMap((number) => shardOf(parts, { number, count: 3 }).flatMap((part) => part.files));
+  assert.deepEqual(sharded.sort(), files.sort());
+  for (const wrong of ["0/2", "3/2", "2", "a/b"])
+    assert.match(String(parseOptions(["--shard", wrong])), /invalid shard/);
 });
 
 test("on hosts the first tier runs only what its own set-up brings", () => {

@@ -1,8 +1,6 @@
-// Decides which tests a command line means. Run as a program, it prints what must be installed for these tests, so that
-// ./weft can set it up.
+// Decides which tests a command line means.
 import { existsSync, globSync } from "node:fs";
 import { dirname, matchesGlob } from "node:path";
-import { fileURLToPath } from "node:url";
 import {
   alone,
   extraSubjects,
@@ -16,6 +14,7 @@ import {
 import { dependentsOf, readImports } from "../checks/imports.ts";
 import { changedFiles } from "./changed-files.ts";
 import { readFailedFiles } from "./failed-files.ts";
+import type { Shard } from "./options.ts";
 
 export type PartName =
   | "check"
@@ -36,6 +35,8 @@ export interface Part {
 }
 
 export interface Selection {
+  /** A suite is named by a word such as `unit`, and runs on a copy. A long one also continues where it stopped. */
+  readonly kind: "files" | "suite" | "long-suite";
   readonly parts: readonly Part[];
   /** Files that match the command line but do not run, because they need an emulated machine. */
   readonly leftOut: readonly string[];
@@ -61,8 +62,9 @@ const folders: Readonly<Record<PartName, readonly string[]>> = {
 const partNames = Object.keys(folders) as readonly PartName[];
 /** The words that a command line can have. `conformance` names a part of the integration tests. */
 const known = ["first", "all", "changed", "failed", "kernel", "conformance", ...partNames];
+const longSuites = ["all", "kernel", "integration", "installed", "full-kernel"];
 
-const firstFiles = firstTier.map(pathOf);
+export const firstFiles = firstTier.map(pathOf);
 export const nameOf = (path: string) => path.replace(/^test\/(.*)\.test\.ts$/, "$1");
 
 function filesOf(home: string, part: PartName): readonly string[] {
@@ -110,7 +112,28 @@ export function chooseTests(home: string, words: readonly string[]): Selection |
       ...(testName !== undefined && { testName }),
     }))
     .filter((part) => part.files.length > 0);
-  return { parts, leftOut: [...emulated.difference(chosen)] };
+  return { kind: kindOf(wanted), parts, leftOut: [...emulated.difference(chosen)] };
+}
+
+function kindOf(words: readonly string[]): Selection["kind"] {
+  if (words.some((word) => longSuites.includes(word))) return "long-suite";
+  return words.some((word) => known.includes(word)) ? "suite" : "files";
+}
+
+export function needsHosts({ name }: Part): boolean {
+  return !["check", "unit", "simulation"].includes(name);
+}
+
+export function filterParts(parts: readonly Part[], isKept: (file: string) => boolean): readonly Part[] {
+  return parts.map((part) => ({ ...part, files: part.files.filter(isKept) })).filter(({ files }) => files.length > 0);
+}
+
+/** Gives the files to the shards in turn, the long ones first. Every machine gets the same result. */
+export function shardOf(parts: readonly Part[], { number, count }: Shard): readonly Part[] {
+  const files = parts.flatMap((part) => part.files);
+  const ordered = new Set([...longFiles.map(pathOf).filter((file) => files.includes(file)), ...files]);
+  const own = new Set([...ordered].filter((_, index) => index % count === number - 1));
+  return filterParts(parts, (file) => own.has(file));
 }
 
 function filesFor(home: string, word: string): readonly string[] {
@@ -209,47 +232,4 @@ export function findMisplacedTests(home: string): readonly string[] {
       .filter((subject) => !isSubject(subject))
       .map((subject) => `test/files.ts: there is no src/${subject}`),
   ];
-}
-
-/** The functions of tools/setup.sh that these tests need, without the beginning "setup_". */
-function needsOf(parts: readonly Part[]): readonly string[] {
-  const files = parts.flatMap((part) => (["check", "unit", "simulation"].includes(part.name) ? [] : part.files));
-  if (files.length === 0) return [];
-  const isFirst = files.every((file) => firstFiles.includes(file));
-  const isMachine = parts.some(({ name }) => name === "full-kernel" || name === "machines");
-  const hasHosts = parts.some(({ name }) => name === "installed");
-  const hasPages = files.some((file) => inBrowser.includes(nameOf(file)));
-  return [
-    "labs",
-    "first_tests",
-    ...(isFirst ? [] : ["all_tests"]),
-    ...(hasHosts ? ["installed_tests", "installed_apps"] : []),
-    ...(hasPages ? ["browser"] : []),
-    ...(files.includes(pathOf("integration/cli/site")) ? ["site"] : []),
-    ...(isMachine ? ["full_kernel"] : []),
-  ];
-}
-
-/** The same for the words that start a program of their own (src/cli/scripts.ts). */
-const needsOfPrograms: ReadonlyMap<string, readonly string[]> = new Map([
-  ["faults", ["labs", "all_tests"]],
-  ["soak", ["labs", "all_tests", "soak"]],
-  ["simulated-faults", []],
-  ["fuzz", []],
-  ["mutation", ["mutation"]],
-]);
-
-export function setupStepsOf(home: string, args: readonly string[]): readonly string[] {
-  const words = args.filter((word) => word !== "--coverage");
-  const ofProgram = needsOfPrograms.get(words[0] ?? "");
-  if (ofProgram !== undefined) return ofProgram;
-  const selection = chooseTests(home, words);
-  // If the words are invalid, the run itself reports it.
-  if (typeof selection === "string") return [];
-  return [...needsOf(selection.parts), ...(args.includes("--coverage") ? ["coverage"] : [])];
-}
-
-if (import.meta.main) {
-  const steps = setupStepsOf(fileURLToPath(new URL("../..", import.meta.url)), process.argv.slice(2));
-  process.stdout.write(`${steps.join("\n")}\n`);
 }

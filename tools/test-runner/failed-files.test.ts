@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { noteChosen, notePassed, passedOf, readFailedFiles } from "./failed-files.ts";
+import { noteChosen, notePassed, readFailedFiles } from "./failed-files.ts";
 
 test("a file is listed from when it is chosen until it passes, whatever runs in between", () => {
   using home = mkdtempDisposableSync(`${tmpdir()}/weft-failed-`);
@@ -11,11 +11,4 @@ test("a file is listed from when it is chosen until it passes, whatever runs in 
   notePassed(home.path, ["src/a.ts"]);
   noteChosen(home.path, ["src/c.ts"]);
   assert.deepEqual(readFailedFiles(home.path), ["src/b.ts", "src/c.ts"]);
-});
-
-test("a file has passed if it has finished, and every failure of its process is another file's", () => {
-  const run = { hasFailures: true, finished: new Set(["a", "b"]), failed: new Set(["a"]) };
-  assert.deepEqual(passedOf(["a", "b", "c"], run), ["b"]);
-  assert.deepEqual(passedOf(["b"], run), []);
-  assert.deepEqual(passedOf(["b"], { ...run, hasFailures: false }), ["b"]);
 });

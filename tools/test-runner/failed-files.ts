@@ -18,16 +18,3 @@ export function noteChosen(home: string, files: readonly string[]): void {
 export function notePassed(home: string, files: readonly string[]): void {
   for (const file of files) rmSync(markOf(home, file), { force: true });
 }
-
-/** The files of one process that have passed. A failure that names no file counts against all of them. */
-export function passedOf(
-  files: readonly string[],
-  run: {
-    readonly hasFailures: boolean;
-    readonly finished: ReadonlySetLike<string>;
-    readonly failed: ReadonlySet<string>;
-  },
-): readonly string[] {
-  if (run.hasFailures && !files.some((file) => run.failed.has(file))) return [];
-  return files.filter((file) => run.finished.has(file) && !run.failed.has(file));
-}

@@ -12,12 +12,6 @@ test("lines() is empty when nothing failed", () => {
   assert.deepEqual(linesOf(["== unit", "ok      one", "      | what an ok check may say"]), []);
 });
 
-test("files() names the files with failures, also of tests with brackets in their names", () => {
-  const failures = new Failures();
-  for (const line of ["not-ok  a (twice) (test/x.test.ts)", "not-ok  format and lint"]) failures.note(line);
-  assert.deepEqual([...failures.files()], ["test/x.test.ts"]);
-});
-
 test("lines() has each failure with its details, and nothing else", () => {
   const first = ["not-ok  a (x.test.ts)", "      | Error: no", "      |     at b", "      > output"];
   const second = ["not-ok  b (y.test.ts)", "      | Error: yes"];

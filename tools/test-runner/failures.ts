@@ -20,11 +20,6 @@ export class Failures {
     }
   }
 
-  /** The files with failures. */
-  files(): ReadonlySet<string> {
-    return new Set(this.#found.flatMap(([line = ""]) => /\(([^()]+\.ts)\)$/.exec(line)?.[1] ?? []));
-  }
-
   /** Returns the lines to print; none if nothing has failed. */
   lines(): readonly string[] {
     if (this.#found.length === 0) return [];

@@ -1,13 +1,12 @@
-// Runs tests in the virtual machine of tools/hosts/full-kernel, and lets tools/test-runner/main.ts count them.
+// Runs tests in the virtual machine of tools/hosts/full-kernel.
 import { spawnSync } from "node:child_process";
 import { rmSync } from "node:fs";
 import { withoutDebian11 } from "../../test/support/debian.ts";
 import { diagnosticsFlag, failuresDirectory } from "../../test/support/diagnostics.ts";
 import { imagesVariable } from "../../test/support/lab-images.ts";
 import { machineCommand } from "../../test/support/machine.ts";
-import type { Part } from "./choose.ts";
-import type { Totals } from "./report.ts";
-import { type Print, runScript } from "./script.ts";
+import { emptyResult } from "./model.ts";
+import { type Reporter, runScript } from "./script.ts";
 
 /**
  * The time limit for all of test/full-kernel, in seconds. An emulated machine starts a process 15 to 50 times slower.
@@ -26,8 +25,8 @@ const emulatedFlags = [
   "--initial-old-space-size=128",
 ];
 
-/** The variables that choose combinations of the connectivity suite, and its timeout. */
-const passedVariables = ["WEFT_CONDITIONS", "WEFT_PROBE_TIMEOUT_S"];
+/** The variables that choose single tests and combinations of the connectivity suite, and its timeout. */
+const passedVariables = ["WEFT_TEST_NAME", "WEFT_CONDITIONS", "WEFT_PROBE_TIMEOUT_S"];
 
 /**
  * Prepares Node's compile cache for the machine, with the sources without their types (tools/test-runner/warm-cache.ts says why),
@@ -44,7 +43,7 @@ function warmNodeCache(home: string, cache: string, files: readonly string[]): s
     [diagnosticsFlag, `${home}tools/test-runner/warm-cache.ts`],
     [`${home}src/cli/main.ts`, "help"],
     [...emulatedFlags, diagnosticsFlag, "--test", "--test-isolation=none", "--test-name-pattern=^none$", ...files],
-    [...emulatedFlags, `${home}tools/test-runner/main.ts`, "no-such-part"],
+    ...["run", "report"].map((name) => [...emulatedFlags, `${home}tools/test-runner/${name}.ts`]),
   ];
   const env = { ...process.env, NODE_COMPILE_CACHE: cache };
   const [warmed] = commands.map((args) => spawnSync(process.execPath, args, { cwd: home, env, stdio: "ignore" }));
@@ -53,9 +52,6 @@ function warmNodeCache(home: string, cache: string, files: readonly string[]): s
     : `full-kernel: tools/test-runner/warm-cache.ts ended with ${warmed?.status ?? warmed?.signal}`;
 }
 
-/** A line by which the runner in the machine tells the one outside how long a file took. */
-export const setClock = (file: string, seconds: number) => `time    ${file} ${seconds}`;
-
 /** The folder in .weft/tools with the kernel for a file: `linux-5.10.test.ts` gets that version. */
 function kernelFor(file: string): string {
   const [, version] = /\/linux(-[\d.]+)\.test\.ts$/.exec(file) ?? [];
@@ -63,37 +59,27 @@ function kernelFor(file: string): string {
 }
 
 /** Runs test files in one virtual machine for each kernel. A machine that does not start or does not end is a failure. */
-export async function runMachine(
-  home: string,
-  part: Pick<Part, "files" | "testName">,
-  print: Print,
-  time: (file: string, seconds: number) => void,
-): Promise<Totals> {
-  const sum = { passed: 0, failed: 0, skipped: 0 };
-  for (const [kernel, files] of Map.groupBy(part.files, kernelFor)) {
+export async function runMachine(home: string, all: readonly string[], reporter: Reporter): Promise<void> {
+  for (const [kernel, files] of Map.groupBy(all, kernelFor)) {
     const skip = kernel !== "kernel" && withoutDebian11(kernel);
-    if (skip) {
-      for (const file of files) print(`skip    ${file}: ${skip}`);
-      sum.skipped += files.length;
-      continue;
+    if (!skip) await runUnder(home, { kernel, files }, reporter);
+    for (const file of skip ? files : []) {
+      reporter.print(`skip    ${file}: ${skip}`);
+      reporter.finish({ ...emptyResult(file), skipped: 1 });
     }
-    const totals = await runUnder(home, { ...part, kernel, files }, print, time);
-    for (const kind of ["passed", "failed", "skipped"] as const) sum[kind] += totals[kind];
   }
-  return sum;
 }
 
 async function runUnder(
   home: string,
-  { kernel, files, testName }: Pick<Part, "files" | "testName"> & { readonly kernel: string },
-  print: Print,
-  time: (file: string, seconds: number) => void,
-): Promise<Totals> {
+  { kernel, files }: { readonly kernel: string; readonly files: readonly string[] },
+  reporter: Reporter,
+): Promise<void> {
   const cache = `${home}.weft/node-cache`;
   const weftd = `${home}.weft/weftd.mjs`;
-  const fail = (reason: string): Totals => {
-    print(`not-ok  ${reason}`);
-    return { passed: 0, failed: 1, skipped: 0 };
+  const fail = (reason: string) => {
+    reporter.print(`not-ok  ${reason}`);
+    for (const file of files) reporter.finish({ ...emptyResult(file), failed: 1 });
   };
   // Starting the launcher once builds the program.
   if (spawnSync(`${home}weftd`, ["--version"], { stdio: ["ignore", "ignore", "inherit"] }).status !== 0)
@@ -115,12 +101,7 @@ async function runUnder(
     ...[...machineCommand, "-k", kernel, "-m", "6000", "-t", String(limitSeconds), "-o", failuresDirectory],
     ...Object.entries(environment).flatMap(([name, value]) => ["-e", `${name}=${value}`]),
     ...passedVariables.flatMap((name) => (process.env[name] === undefined ? [] : ["-e", name])),
-    ...["--", process.execPath, ...emulatedFlags, `${home}tools/test-runner/main.ts`],
-    ...[...files, ...(testName === undefined ? [] : [testName])],
+    ...["--", process.execPath, ...emulatedFlags, `${home}tools/test-runner/run.ts`, ...files],
   ];
-  return runScript({ name: "full-kernel", command, directory: home }, (line) => {
-    const [, file, seconds] = /^time {4}(\S+) ([\d.]+)$/.exec(line) ?? [];
-    if (file === undefined) print(line);
-    else time(file, Number(seconds));
-  });
+  await runScript({ command, directory: home, files }, reporter);
 }

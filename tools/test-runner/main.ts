@@ -1,104 +1,78 @@
-// Runs checks and tests. The last line is "N passed, N failed, N skipped", and above it all failures are repeated and
-// the slowest files are listed. The arguments choose the tests (tools/test-runner/choose.ts); without any it is the first tier
-// (test/files.ts).
-import { readFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+// `weft test`: decides which files run and on which source, records their results, and prints the summary. The last
+// line is "N passed, N failed, N skipped".
+import { fileURLToPath, pathToFileURL } from "node:url";
 import { messageOf } from "../../src/base/errors.ts";
-import { keepImages } from "../../test/support/lab-images.ts";
-import { machineBudget, runWithinBudget } from "./budget.ts";
-import { checkScript, chooseTests, type Part } from "./choose.ts";
-import { noteChosen, notePassed, passedOf } from "./failed-files.ts";
+import { git } from "../git.ts";
+import { chooseTests, filterParts, needsHosts, type Part, type Selection, shardOf } from "./choose.ts";
+import { noteChosen, notePassed } from "./failed-files.ts";
 import { Failures } from "./failures.ts";
-import { type Job, planJobs } from "./jobs.ts";
-import { runMachine, setClock } from "./machine.ts";
-import { runFiles, type Totals } from "./report.ts";
-import { runScript } from "./script.ts";
-import { Timings } from "./timings.ts";
+import { emptyResult, type FileResult, sumOf } from "./model.ts";
+import { type Options, parseOptions } from "./options.ts";
+import { hasPassedOn, openResults, readResults } from "./results.ts";
+import { openCopy, readSource } from "./source.ts";
+import { costLines, statusLines, totalsLine } from "./summary.ts";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
 // weftd must find the host's own authorities by itself. With this variable it would only trust them in the tests.
 delete process.env["NODE_EXTRA_CA_CERTS"];
-const isInMachine = process.env["FULL_KERNEL"] !== undefined;
+/** The variables that the user gave, without those that the runner adds. */
+const environment = { ...process.env };
+/** Why no lab can run here, and what to do (tools/machine.sh). Empty if one can. */
+const labProblem = process.env["WEFT_LAB_PROBLEM"] ?? "";
+/** Sources without their history, as from an archive, are neither copied nor recorded. */
+const isRepository = git(home, "ls-tree", "HEAD", "package.json").length > 0;
 const failures = new Failures();
-const timings = new Timings(`${home}.weft`);
-const time = (file: string, seconds: number) => timings.note(file, seconds);
 
 function print(line: string): void {
   failures.note(line);
   process.stdout.write(`${line}\n`);
 }
 
-function runJob(job: Job): Promise<Totals> {
-  const { name, files, testName } = job;
-  if (name === "check") return runChecks();
-  if (name === "full-kernel" && !isInMachine) return runMachine(home, job, print, time);
-  const filter = testName !== undefined && { testNamePatterns: [literally(testName), /in a machine of its own$/] };
-  return runFiles({ home, files, ...filter }, print, time);
+const filesOf = (parts: readonly Part[]) => parts.flatMap(({ files }) => files);
+
+function printStatus(parts: readonly Part[]): boolean {
+  const source = readSource(home, environment);
+  const results = readResults(home, source);
+  for (const line of statusLines(filesOf(parts), source, results)) print(line);
+  return filesOf(parts).every((file) => hasPassedOn(source, results.get(file)));
 }
 
-async function runChecks(): Promise<Totals> {
-  const began = performance.now();
-  const totals = await runScript({ name: "check", command: [process.execPath, checkScript], directory: home }, print);
-  time(checkScript, (performance.now() - began) / 1000);
-  return totals;
-}
-
-function add(total: Record<keyof Totals, number>, { passed, failed, skipped }: Totals): void {
-  total.passed += passed;
-  total.failed += failed;
-  total.skipped += skipped;
-}
-
-const literally = (text: string) => new RegExp(RegExp.escape(text));
-
-/** Inside an emulated machine, the files run one by one. */
-function jobsOf(parts: readonly Part[]): readonly Job[] {
-  if (!isInMachine) return planJobs(parts, (file) => readFileSync(`${home}${file}`, "utf8"));
-  return parts.flatMap((part) => part.files.map((file) => ({ ...part, files: [file], shares: machineBudget.shares })));
-}
-
-/** Saves each result as it comes, so that `weft test failed` can continue a run that is interrupted. */
-async function runJobs(jobs: readonly Job[]): Promise<Totals> {
-  const total = { passed: 0, failed: 0, skipped: 0 };
-  // A run of single tests says nothing about whole files.
-  const isRecorded = !isInMachine && jobs.every(({ testName }) => testName === undefined);
-  if (isRecorded)
-    noteChosen(
-      home,
-      jobs.flatMap(({ files }) => files),
-    );
-  let started = 0;
-  using waiting = setTimeout(() => print("== waiting for other test runs on this machine"), 2000);
-  await runWithinBudget(jobs, machineBudget, async (job) => {
-    clearTimeout(waiting);
-    started += 1;
-    const [first, ...others] = job.files;
-    print(`== ${started} of ${jobs.length}: ${first}${others.length === 0 ? "" : ` and ${others.length} more`}`);
-    const totals = await runJob(job);
-    add(total, totals);
-    if (!isRecorded) return;
-    const run = { hasFailures: totals.failed > 0, finished: timings.seconds, failed: failures.files() };
-    notePassed(home, passedOf(job.files, run));
-    timings.save();
-  });
-  return total;
-}
-
-/** The images need a lab of their own, which costs more than they save a few files outside an emulated machine. */
-function gainsByImages(parts: readonly Part[]): boolean {
-  return parts.some(
-    ({ name, files }) => name === "full-kernel" || (["integration", "alone"].includes(name) && files.length > 2),
+/** Runs the files, and records each result as it comes. The results include those that are taken from an earlier run. */
+async function runAndRecord(
+  parts: readonly Part[],
+  { kind }: Selection,
+  options: Options,
+): Promise<readonly FileResult[]> {
+  // Coverage has a copy of its own.
+  await using copy = isRepository && kind !== "files" && !options.coverage ? await openCopy(home) : undefined;
+  const directory = copy?.home ?? home;
+  const source = readSource(directory, environment);
+  const isWhole = parts.every(({ testName }) => testName === undefined);
+  const isResumed = kind === "long-suite" && isWhole && !options.again && !options.coverage;
+  const earlier = isResumed ? readResults(home, source) : undefined;
+  const isDone = (file: string) => hasPassedOn(source, earlier?.get(file));
+  const results: FileResult[] = filesOf(parts)
+    .filter(isDone)
+    .flatMap((file) => earlier?.get(file) ?? []);
+  if (results.length > 0) print(`== ${results.length} files have passed on this source before; --again repeats them`);
+  const left = filterParts(parts, (file) => !isDone(file));
+  if (isWhole) noteChosen(home, filesOf(left));
+  const record = openResults(home, source);
+  const isUnchanged = () => copy !== undefined || readSource(home, environment).digest === source.digest;
+  const { runParts }: typeof import("./run.ts") = await import(
+    pathToFileURL(`${directory}tools/test-runner/run.ts`).href
   );
-}
-
-/** If weftd does not start, the tests report that better, so they run all the same. */
-async function labImages(): Promise<AsyncDisposable | undefined> {
-  try {
-    return await keepImages(`${home}.weft/lab-images.${process.pid}`);
-  } catch (error) {
-    print(`      # each lab imports its image, because the first import failed: ${messageOf(error)}`);
-    return undefined;
-  }
+  await runParts(left, {
+    print: (line) => print(line.replaceAll(directory, home)),
+    finish(result) {
+      results.push(result);
+      if (!isWhole) return;
+      if (result.failed === 0) notePassed(home, [result.file]);
+      const lacksRights = labProblem !== "" && result.skipped > 0;
+      if (isRepository && !lacksRights && isUnchanged()) record(result);
+    },
+  });
+  return results;
 }
 
 /** Lets all processes that start from now on count what they run. Its libraries are loaded only for this. */
@@ -110,41 +84,45 @@ async function startCoverage(): Promise<() => string> {
   return reportCoverage;
 }
 
-async function main(args: readonly string[]): Promise<number> {
-  const words = args.filter((word) => word !== "--coverage");
-  const selection = chooseTests(home, words);
-  if (typeof selection === "string") {
-    print(`weft test: ${selection}`);
-    return 1;
-  }
-  const { parts, leftOut } = selection;
+async function main(args: readonly string[]): Promise<boolean> {
+  const options = parseOptions(args);
+  if (typeof options === "string") throw new Error(options);
+  const selection = chooseTests(home, options.words);
+  if (typeof selection === "string") throw new Error(selection);
+  const parts = shardOf(selection.parts, options.shard);
+  if (parts.length === 0) throw new Error("this shard has no file: use fewer shards");
+  if (options.status) return printStatus(parts);
   const { testName } = parts[0] ?? {};
-  // Tests that run in a machine of their own (test/support/network-world.ts) are started again inside it, and read
-  // the name there.
   if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
-  const reportCoverage = args.includes("--coverage") ? await startCoverage() : undefined;
-  await using _ = !isInMachine && gainsByImages(parts) ? await labImages() : undefined;
-  const total = { ...(await runJobs(jobsOf(parts))) };
+  const canRun = (part: Part) => labProblem === "" || !needsHosts(part);
+  const reportCoverage = options.coverage ? await startCoverage() : undefined;
+  const results = [...(await runAndRecord(parts.filter(canRun), selection, options))];
   if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
-  if (testName !== undefined && total.passed + total.failed + total.skipped === 0) {
-    total.failed += 1;
-    print(`not-ok  no test has "${testName}" in its name`);
-    print(
+  if (results.length > 0) for (const line of costLines(results)) print(line);
+  const withoutLab = filesOf(parts.filter((part) => !canRun(part)));
+  const outcome = options.strict ? "failed" : "skipped";
+  results.push(...withoutLab.map((file) => ({ ...emptyResult(file), [outcome]: 1 })));
+  if (testName !== undefined && results.every(({ passed, failed, skipped }) => passed + failed + skipped === 0)) {
+    results.push({ ...emptyResult(testName), failed: 1 });
+    failures.note(`not-ok  no test has "${testName}" in its name`);
+    failures.note(
       "      | For a test inside another, name the outer one. For more files, give a part of their path with a slash",
     );
   }
-  // The process that started the machine prints the failures and times.
-  if (isInMachine) {
-    for (const [file, seconds] of timings.seconds) print(setClock(file, seconds));
-  } else {
-    if (leftOut.length > 0)
-      print("== left out, because they need an emulated machine: name them, or run 'weft test kernel'");
-    for (const file of leftOut) print(`           ${file}`);
-    for (const line of [...timings.slowest(), ...failures.lines()]) print(line);
-    print(`== finished in ${process.uptime().toFixed(0)} s`);
-  }
-  print(`\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
-  return total.failed === 0 && total.passed > 0 ? 0 : 1;
+  if (selection.leftOut.length > 0)
+    print("== left out, because they need an emulated machine: name them, or run 'weft test kernel'");
+  for (const file of selection.leftOut) print(`           ${file}`);
+  for (const line of failures.lines()) print(line);
+  print(`== finished in ${process.uptime().toFixed(0)} s\n`);
+  if (withoutLab.length > 0)
+    print(`The test files with hosts (${withoutLab.length}) count as ${outcome}: ${labProblem}`);
+  print(totalsLine(results));
+  return sumOf(results, "failed") === 0 && sumOf(results, "passed") > 0;
 }
 
-process.exitCode = await main(process.argv.slice(2));
+try {
+  process.exitCode = (await main(process.argv.slice(2))) ? 0 : 1;
+} catch (error) {
+  print(`weft test: ${messageOf(error)}`);
+  process.exitCode = 1;
+}

@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
+import { parseResult } from "./model.ts";
 import { groupByProcess } from "./processes.ts";
 
 test("the files of a module share a process, always in the same order", () => {
@@ -31,18 +32,16 @@ test("in a shared process, hooks and failures stay with their files", (t) => {
     "src/b.test.mjs": 'throw new Error("does not load");',
     "src/c.test.mjs": 'test("c", () => { throw new Error("hooks: " + globalThis.hooks); });',
     "src/d.test.mjs": 'test("d", () => process.exit(0));',
+    "src/e.test.mjs": 'test("e", () => void process.once("exit", () => process.exit(3)));',
   };
   mkdirSync(`${home}src`);
   for (const [file, text] of Object.entries(sources)) {
     writeFileSync(`${home}${file}`, `import { beforeEach, test } from "node:test";\n${text}`);
   }
   const report = (files: readonly string[]) => {
-    const program = `import { runFiles } from ${JSON.stringify(import.meta.resolve("./report.ts"))};
-      const time = (file) => console.log("time", file);
-      console.log(await runFiles(${JSON.stringify({ home, files })}, console.log, time));`;
-    writeFileSync(`${home}main.mjs`, program);
+    const words = [`${import.meta.dirname}/report.ts`, ...files];
     // Without the variables of this run, the program is a test runner of its own.
-    return spawnSync(process.execPath, [`${home}main.mjs`], { encoding: "utf8", env: {} }).stdout;
+    return spawnSync(process.execPath, words, { cwd: home, encoding: "utf8", env: {} }).stdout;
   };
   const [a = "", b = "", c = "", d = ""] = Object.keys(sources);
 
@@ -50,8 +49,13 @@ test("in a shared process, hooks and failures stay with their files", (t) => {
   assert.match(output, /^ok {6}a \(src\/a.test.mjs\)$/m);
   assert.match(output, /^not-ok .*\(src\/b.test.mjs\)\n.*does not load$/m);
   assert.match(output, /^not-ok {2}c \(src\/c.test.mjs\)\n.*hooks: 1$/m);
-  assert.deepEqual(output.match(/(?<=^time ).*/gm), [a, b, c]);
-  assert.match(output, /passed: 1, failed: 2, skipped: 0/);
-
-  assert.deepEqual(report([d, a]).match(/(?<=^not-ok {2}the process ended .*\().*(?=\))/gm), [d, a]);
+  const counts = (text: string) =>
+    text
+      .split("\n")
+      .flatMap((line) => parseResult(line) ?? [])
+      .map(({ file, passed, failed }) => `${file} ${passed} ${failed}`);
+  assert.deepEqual(counts(output), [`${a} 1 0`, `${b} 0 1`, `${c} 0 1`]);
+  // A file without a result counts as failed (script.ts).
+  assert.deepEqual(counts(report([d, a])), []);
+  assert.deepEqual(counts(report([a, "src/e.test.mjs"])), [`${a} 1 1`, "src/e.test.mjs 1 1"]);
 });

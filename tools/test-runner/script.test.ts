@@ -1,41 +1,51 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseTotals, runScript } from "./script.ts";
+import { needsProgram } from "../../src/base/testing-programs.ts";
+import { emptyResult, type FileResult, formatResult } from "./model.ts";
+import { runMeasured, runScript } from "./script.ts";
 
-async function heard(...command: readonly string[]) {
+const passed = { ...emptyResult("a"), passed: 2, seconds: 1 };
+const printResult = `echo '${formatResult(passed)}'`;
+
+async function outputOf(command: readonly string[], { files = ["a"], run = runScript } = {}) {
   const lines: string[] = [];
-  const totals = await runScript({ name: "thing", command, directory: "/" }, (line) => lines.push(line));
-  return { lines, totals };
+  const results: FileResult[] = [];
+  await run(
+    { command, directory: "/", files },
+    { print: (line) => lines.push(line), finish: (one) => results.push(one) },
+  );
+  return { lines, results };
 }
 
-test("parseTotals() reads the last line that says something, and only that", () => {
-  assert.deepEqual(parseTotals(["ok", "3 passed, 1 failed, 2 skipped", ""]), { passed: 3, failed: 1, skipped: 2 });
-  assert.equal(parseTotals(["3 passed, 1 failed, 2 skipped", "and then it died"]), undefined);
-  assert.equal(parseTotals([]), undefined);
+test("a script's lines come in order, and its results are taken", async () => {
+  assert.deepEqual(await outputOf(["sh", "-c", `echo one; ${printResult}; echo two`]), {
+    lines: ["one", "two"],
+    results: [passed],
+  });
 });
 
-test("a script's lines come in order, and its count is taken", async () => {
-  const { lines, totals } = await heard("sh", "-c", "echo one; echo two; echo 2 passed, 0 failed, 0 skipped");
-  assert.deepEqual(lines, ["one", "two", "2 passed, 0 failed, 0 skipped"]);
-  assert.deepEqual(totals, { passed: 2, failed: 0, skipped: 0 });
-});
-
-test("a script that ends before it has counted is a failure, with its last complaints", async () => {
-  const { lines, totals } = await heard(
-    "sh",
-    "-c",
-    "echo 1 passed, 0 failed, 0 skipped; echo not yet; echo out of time >&2; exit 124",
-  );
-  assert.deepEqual(totals, { passed: 0, failed: 1, skipped: 0 });
+test("when a script ends early, only its unfinished files fail, with its last errors", async () => {
+  const { lines, results } = await outputOf(["sh", "-c", `${printResult}; echo out of time >&2; exit 124`], {
+    files: ["a", "b"],
+  });
+  assert.deepEqual(results, [passed, { ...emptyResult("b"), failed: 1 }]);
   assert.deepEqual(lines.slice(-2), [
-    "not-ok  thing ended with 124 before it counted its checks",
+    "not-ok  there is no result, because the process ended with 124 (b)",
     "      > out of time",
   ]);
 });
 
 test("a script that is killed or cannot be started is a failure", async () => {
-  assert.match((await heard("sh", "-c", "kill -9 $$")).lines.join("\n"), /thing ended with SIGKILL/);
-  const missing = await heard("/nowhere/thing");
-  assert.equal(missing.totals.failed, 1);
-  assert.match(missing.lines.join("\n"), /could not be started/);
+  assert.match((await outputOf(["sh", "-c", "kill -9 $$"])).lines.join(), /ended with SIGKILL/);
+  const { lines, results } = await outputOf(["/nowhere/thing"]);
+  assert.equal(results[0]?.failed, 1);
+  assert.match(lines.join(), /could not be started/);
+});
+
+test("the CPU time includes a daemon whose parent has ended", needsProgram("tini"), async () => {
+  const daemon = `"$0" -e 'while (process.cpuUsage().user < 300_000);' & echo $!`;
+  const script = `pid=$(${daemon}); while [ -e /proc/$pid ]; do sleep 0.1; done; ${printResult}`;
+  const { lines, results } = await outputOf(["sh", "-c", script, process.execPath], { run: runMeasured });
+  assert.deepEqual(lines, []);
+  assert.ok((results[0]?.cpuSeconds ?? 0) >= 0.29, JSON.stringify(results));
 });

@@ -1,47 +1,67 @@
-// Runs scripts that count what they have checked.
+// Runs a program that tests some files, and collects its results.
 import { spawn } from "node:child_process";
 import { createInterface } from "node:readline";
-import type { Totals } from "./report.ts";
+import { findProgram } from "../../src/base/programs.ts";
+import { emptyResult, type FileResult, type Print, parseResult, sumOf } from "./model.ts";
 
-export type Print = (line: string) => void;
-
-/** The numbers in the last line of a script's output; undefined if it has ended before that line. */
-export function parseTotals(lines: readonly string[]): Totals | undefined {
-  const last = lines.findLast((line) => line.trim() !== "") ?? "";
-  const match = /(\d+) passed, (\d+) failed, (\d+) skipped\s*$/.exec(last);
-  return match === null ? undefined : { passed: Number(match[1]), failed: Number(match[2]), skipped: Number(match[3]) };
-}
-
-export interface ScriptOptions {
-  readonly name: string;
+export interface Script {
   readonly command: readonly string[];
   readonly directory: string;
+  readonly files: readonly string[];
 }
 
-/**
- * Runs `command`. The last line of its standard output must be "N passed, N failed, N skipped"; anything else is a
- * failure.
- */
-export async function runScript({ name, command, directory }: ScriptOptions, print: Print): Promise<Totals> {
-  const [file = "", ...args] = command;
-  const child = spawn(file, args, { cwd: directory, stdio: ["ignore", "pipe", "pipe"], env: process.env });
-  const counted: string[] = [];
-  const complaints: string[] = [];
+export interface Reporter {
+  readonly print: Print;
+  readonly finish: (result: FileResult) => void;
+}
+
+/** Reports exactly one result for each file. A file for which the program prints none has failed. */
+export async function runScript({ command, directory, files }: Script, { print, finish }: Reporter): Promise<void> {
+  const [program = "", ...args] = command;
+  const child = spawn(program, args, { cwd: directory, stdio: ["ignore", "pipe", "pipe"] });
+  const unfinished = new Set(files);
+  const errors: string[] = [];
   createInterface({ input: child.stdout }).on("line", (line) => {
-    counted.push(line);
-    print(line);
+    const result = parseResult(line);
+    if (result === undefined) print(line);
+    else if (unfinished.delete(result.file)) finish(result);
   });
   createInterface({ input: child.stderr }).on("line", (line) => {
-    complaints.push(line);
+    errors.push(line);
     print(line);
   });
   const end = await new Promise<string>((resolve) => {
     child.on("error", (error) => resolve(`could not be started: ${error.message}`));
     child.on("close", (code, signal) => resolve(`ended with ${code ?? signal}`));
   });
-  const totals = parseTotals(counted);
-  if (totals !== undefined) return totals;
-  print(`not-ok  ${name} ${end} before it counted its checks`);
-  for (const line of complaints.slice(-12)) print(`      > ${line}`);
-  return { passed: 0, failed: 1, skipped: 0 };
+  for (const file of unfinished) {
+    print(`not-ok  there is no result, because the process ${end} (${file})`);
+    for (const line of errors.splice(0).slice(-12)) print(`      > ${line}`);
+    finish({ ...emptyResult(file), failed: 1 });
+  }
+}
+
+/**
+ * The same, and measures the CPU time. The kernel adds a process's time to the parent that waits for it, so tini adopts
+ * the daemons and shims whose parents have ended.
+ */
+export async function runMeasured(script: Script, { print, finish }: Reporter): Promise<void> {
+  const reaper = findProgram("tini") === undefined ? [] : ["tini", "-s", "-g", "--"];
+  const timed = 'TIMEFORMAT="cpu-time %U %S"; time "$@"';
+  const results: FileResult[] = [];
+  let cpuSeconds = 0;
+  await runScript(
+    { ...script, command: ["bash", "-c", timed, "bash", ...reaper, ...script.command] },
+    {
+      finish: (result) => results.push(result),
+      print(line) {
+        const [, user, system] = /^cpu-time (\S+) (\S+)$/.exec(line.replaceAll(",", ".")) ?? [];
+        if (user === undefined) print(line);
+        else cpuSeconds = Number(user) + Number(system);
+      },
+    },
+  );
+  const seconds = sumOf(results, "seconds") || 1;
+  for (const result of results)
+    finish({ ...result, cpuSeconds: Math.round((100 * cpuSeconds * result.seconds) / seconds) / 100 });
 }

@@ -7,6 +7,7 @@ import { after, beforeEach, test } from "node:test";
 import { systemClock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import type { Images } from "../mod.ts";
 import { cacheField, ImportedSteps } from "./cache-images.ts";
 import { Digests } from "./digests.ts";
@@ -216,7 +217,7 @@ test("a cache image that was built with another one serves all its steps", { ski
   assert.deepEqual(cached, ["", "0.1", "0.1 0.2 0.3"]);
 });
 
-test("ADD of an archive does not take the step of a COPY from the cache", { skip }, async () => {
+test("ADD of an archive does not take the step of a COPY from the cache", needsPrivileges(), async () => {
   execFileSync("tar", ["-cf", "files.tar", "a"], { cwd: context });
   await run([stage(0, image, copy("files.tar", "/x/"))]);
   const added = await run([stage(0, image, { ...copy("files.tar", "/x/"), isUnpacked: true })]);

@@ -3,12 +3,13 @@ import { constants, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync, wr
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { makeNode } from "../../kernel/files/mod.ts";
 import type { FilesTask } from "./model.ts";
 import { deviceOf } from "./pack.ts";
 import { startHelper } from "./process.ts";
 
-const options = { skip: process.getuid?.() === 0 ? false : "only root can mount", timeout: 60_000 };
+const options = { skip: needsPrivileges().skip, timeout: 60_000 };
 
 let place = "";
 const at = (name: string) => join(place, name);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { needsProgram } from "../../base/testing-programs.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { cardCounters } from "./card-counters.ts";
 
 test("cardCounters() is empty for links without counters and for none", () => {
@@ -9,7 +9,7 @@ test("cardCounters() is empty for links without counters and for none", () => {
   assert.equal(cardCounters("no-such-link").size, 0);
 });
 
-const skip = process.getuid?.() === 0 ? needsProgram("ip").skip : "needs root";
+const { skip } = needsPrivileges("ip");
 
 test("cardCounters() gives a driver's counters by name", { skip }, () => {
   const code = `import { cardCounters } from "${import.meta.dirname}/card-counters.ts";

@@ -9,6 +9,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { closeFd } from "../ffi/libc.ts";
 import { openBoundSocket } from "../sockets.ts";
 import { openSocketStore, type SocketStore } from "./socket-store.ts";
@@ -35,43 +36,47 @@ async function withDirectory(body: (open: () => Promise<SocketStore>, file: stri
 const holderPid = async (file: string) => Number((await readFile(file, "utf8")).split(" ")[0]);
 const isGone = (pid: number) => !existsSync(`/proc/${pid}/cmdline`);
 
-test("what is sent while nobody has a kept socket open is read by the next who takes it", async () => {
-  await withDirectory(async (open, file) => {
-    const before = await open();
-    const fd = bound();
-    const kept = before.keep(here, [fd]);
-    assert.deepEqual(kept?.sockets, [fd]);
-    const sender = createSocket("udp4");
-    const first = createSocket("udp4");
-    await new Promise<void>((resolve) => first.bind({ fd }, () => resolve()));
-    const { port } = first.address();
-    await before[Symbol.asyncDispose]();
-    await new Promise<void>((resolve) => first.close(() => resolve()));
-    const pid = await holderPid(file);
+test(
+  "what is sent while nobody has a kept socket open is read by the next who takes it",
+  needsPrivileges(),
+  async () => {
+    await withDirectory(async (open, file) => {
+      const before = await open();
+      const fd = bound();
+      const kept = before.keep(here, [fd]);
+      assert.deepEqual(kept?.sockets, [fd]);
+      const sender = createSocket("udp4");
+      const first = createSocket("udp4");
+      await new Promise<void>((resolve) => first.bind({ fd }, () => resolve()));
+      const { port } = first.address();
+      await before[Symbol.asyncDispose]();
+      await new Promise<void>((resolve) => first.close(() => resolve()));
+      const pid = await holderPid(file);
 
-    await new Promise((resolve) => sender.send("late", port, "127.0.0.1", resolve));
-    const after = await open();
-    assert.equal(await holderPid(file), pid, "the same process holds");
-    assert.equal(after.take(there), undefined);
-    const taken = after.take(here);
-    assert.equal(after.take(here), undefined, "once");
-    const [again] = taken?.sockets ?? [];
-    assert.ok(again !== undefined);
-    const second = createSocket("udp4");
-    const message = new Promise((resolve) => second.once("message", (bytes) => resolve(String(bytes))));
-    second.bind({ fd: again });
-    assert.equal(await message, "late");
-    second.close();
-    sender.close();
+      await new Promise((resolve) => sender.send("late", port, "127.0.0.1", resolve));
+      const after = await open();
+      assert.equal(await holderPid(file), pid, "the same process holds");
+      assert.equal(after.take(there), undefined);
+      const taken = after.take(here);
+      assert.equal(after.take(here), undefined, "once");
+      const [again] = taken?.sockets ?? [];
+      assert.ok(again !== undefined);
+      const second = createSocket("udp4");
+      const message = new Promise((resolve) => second.once("message", (bytes) => resolve(String(bytes))));
+      second.bind({ fd: again });
+      assert.equal(await message, "late");
+      second.close();
+      sender.close();
 
-    taken?.[Symbol.dispose]();
-    await after[Symbol.asyncDispose]();
-    assert.ok(!existsSync(file), "nothing to keep: no file");
-    while (!isGone(pid)) await sleep(5);
-  });
-});
+      taken?.[Symbol.dispose]();
+      await after[Symbol.asyncDispose]();
+      assert.ok(!existsSync(file), "nothing to keep: no file");
+      while (!isGone(pid)) await sleep(5);
+    });
+  },
+);
 
-test("what nobody takes is closed, and so is what is given up, however often", async () => {
+test("what nobody takes is closed, and so is what is given up, however often", needsPrivileges(), async () => {
   await withDirectory(async (open) => {
     const isFree = (port: number) => {
       try {

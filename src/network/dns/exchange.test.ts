@@ -7,13 +7,13 @@ import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { seededRandom } from "../../base/random.ts";
 import { manualTimers } from "../../base/testing-clock.ts";
-import { needsProgram } from "../../base/testing-programs.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { decodeQuery } from "../../wire/dns/mod.ts";
 import { queryOverUdp } from "./exchange.ts";
 
 const signal = new AbortController().signal;
-const skip = process.getuid?.() === 0 ? needsProgram("nft").skip : "needs root";
+const { skip } = needsPrivileges("nft");
 const query = decodeQuery(dnsPacket.encode({ type: "query", id: 1, questions: [{ name: "example.org", type: "A" }] }));
 
 test("a silent name server is given up after 4 s, or sooner if clients wait less", { skip }, async () => {

@@ -15,7 +15,7 @@ import { parseIp } from "../../base/ip.ts";
 import { type Log, silentLog } from "../../base/log.ts";
 import { systemRandom } from "../../base/random.ts";
 import { withHeldConnections } from "../../base/testing-connections.ts";
-import { needsProgram } from "../../base/testing-programs.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { type DnsServer, openDnsServer, openNameTable, type Upstream } from "./mod.ts";
 
@@ -55,7 +55,7 @@ socket.connect(port, "127.0.0.11", () => {
   some();
 });`;
 
-const skip = process.getuid?.() === 0 ? needsProgram("nft").skip : "needs root";
+const { skip } = needsPrivileges("nft");
 
 /** Opens a name server that answers all queries but those of the flood. */
 async function openUpstream(t: TestContext): Promise<Upstream> {

@@ -7,7 +7,7 @@ import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
 import { withHeldConnections } from "../../base/testing-connections.ts";
 import { freePort } from "../../base/testing-port.ts";
-import { needsProgram } from "../../base/testing-programs.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { startRelay } from "./relay.ts";
 import { RelayedClients } from "./relayed-clients.ts";
@@ -31,7 +31,7 @@ function connection(port: number): Promise<ReturnType<typeof connect>> {
   });
 }
 
-const skip = process.getuid?.() === 0 ? needsProgram("nft").skip : "needs root";
+const { skip } = needsPrivileges("nft");
 
 test("ten thousand silent connections to one port: those that send stay, and new ones reach every port", {
   skip,

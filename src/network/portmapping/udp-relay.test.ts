@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import { silentLog } from "../../base/log.ts";
-import { needsProgram } from "../../base/testing-programs.ts";
+import { needsPrivileges } from "../../base/testing-programs.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { startUdpRelay } from "./udp-relay.ts";
 
-const skip = process.getuid?.() === 0 ? needsProgram("nft").skip : "needs root";
+const { skip } = needsPrivileges("nft");
 
 test("another program can't bind a relayed port, and its datagrams reach the container", { skip }, async () => {
   await using stack = new AsyncDisposableStack();

@@ -76,5 +76,5 @@ test("wrong commands get one clear sentence and a non-zero exit", async () => {
   }
   const unnamed = await command(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups", "sh", weft, "demo"]);
   assert.notEqual(unnamed.code, 0);
-  assert.match(unnamed.stderr, /^weft: must run as root/);
+  assert.match(unnamed.stderr, /^weft: .* only root can make\nRun: sudo .*weft demo\n$/);
 });

@@ -16,6 +16,7 @@ import {
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
+import { needsPrivileges } from "../../../base/testing-programs.ts";
 import { makeNode, setXattr } from "../../../kernel/files/mod.ts";
 import { NothingSelected } from "./select.ts";
 import { type CopyTask, perform } from "./tasks.ts";
@@ -54,7 +55,7 @@ function copyTask(
   return { ...plain, links: undefined, ...rest, selection };
 }
 
-test("a tree shows layers as overlay does", { skip }, () => {
+test("a tree shows layers as overlay does", needsPrivileges(), () => {
   const lower = make("lower", { "etc/old": "old", "etc/both": "low", "gone/x": "", "new/hidden": "" });
   const upper = make("upper", { "etc/both": "up", "new/": "", link: "-> /etc/../../etc/both", loop: "-> loop" });
   makeNode(join(upper, "gone"), 0o020000, 0);
@@ -153,7 +154,7 @@ test("a digest tells different files apart, but not when they were written", { s
   assert.notEqual(digest(), changed);
 });
 
-test("a layer is linked with what it deletes, and its deletions are listed", { skip }, () => {
+test("a layer is linked with what it deletes, and its deletions are listed", needsPrivileges(), () => {
   const lower = make("lower", { "d/gone": "", "o/hidden": "", "o/sub/old": "", kept: "" });
   const layer = make("layer", { "d/new": "new", "o/sub/new": "" });
   makeNode(join(layer, "d/gone"), 0o020000, 0);

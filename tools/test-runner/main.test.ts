@@ -1,0 +1,94 @@
+// Runs the real runner in a small repository of its own.
+import assert from "node:assert/strict";
+import { execFileSync, spawnSync } from "node:child_process";
+import { cpSync, mkdirSync, mkdtempDisposableSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { test } from "node:test";
+import { home } from "../../src/base/installation.ts";
+import { needsProgram } from "../../src/base/testing-programs.ts";
+
+const [a, b] = ["test/installed/a.test.ts", "test/installed/b.test.ts"];
+
+function openRepository(bodies: Readonly<Record<string, string>>) {
+  const world = mkdtempDisposableSync(`${tmpdir()}/weft-runner-`);
+  const cwd = `${world.path}/checkout`;
+  const filter = (path: string) => !path.endsWith(".test.ts");
+  const runner = [
+    "tools/test-runner",
+    "tools/git.ts",
+    "tools/checks/imports.ts",
+    "test/files.ts",
+    "test/support",
+    "src/base",
+  ];
+  for (const path of [...runner, "package.json", ".gitignore"])
+    cpSync(`${home}/${path}`, `${cwd}/${path}`, { recursive: true, filter });
+  for (const folder of ["node_modules", "test/installed"]) mkdirSync(`${cwd}/${folder}`);
+  symlinkSync(`${home}/node_modules/zod`, `${cwd}/node_modules/zod`);
+  // The run around this test holds shares of the machine's budget. With one share, the files run in order.
+  const budget = `${cwd}/tools/test-runner/budget.ts`;
+  writeFileSync(
+    budget,
+    readFileSync(budget, "utf8").replace(/name: "budget".*}/, `name: "${process.pid}", shares: 1 }`),
+  );
+  for (const [file, body] of Object.entries(bodies))
+    writeFileSync(
+      `${cwd}/${file}`,
+      `import fs from "node:fs"; import test from "node:test"; test("it", () => { ${body} });`,
+    );
+  const env = { PATH: process.env["PATH"], NODE_COMPILE_CACHE: `${world.path}/cache`, WORLD: world.path };
+  const commit = "git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm first";
+  execFileSync("sh", ["-ec", commit], { cwd, env, stdio: "pipe" });
+  const run = (words: string, more = {}) => {
+    const script = `RUNNER=$$ exec "$0" tools/test-runner/main.ts ${words} 2>&1`;
+    const { status, stdout } = spawnSync("sh", ["-c", script, process.execPath], {
+      cwd,
+      env: { ...env, ...more },
+      encoding: "utf8",
+    });
+    return { status, stdout, started: stdout.match(/(?<=^== \d+ of \d+: ).*/gm) ?? [] };
+  };
+  return { ...world, cwd, run };
+}
+
+test("a killed suite continues on the same source only, and the status says what is left", needsProgram("git"), () => {
+  using repository = openRepository({ [a]: "", [b]: "if (process.env.KILL) process.kill(process.env.RUNNER, 9);" });
+  const { run, cwd } = repository;
+  assert.equal(run("installed", { KILL: "1" }).status, null);
+  const left = run("installed --status");
+  assert.equal(left.status, 1);
+  assert.deepEqual(left.stdout.match(/^not run.*/gm), [`not run  ${b}`]);
+
+  const continued = run("installed");
+  assert.deepEqual(continued.started, [b]);
+  assert.match(continued.stdout, /\n2 passed, 0 failed, 0 skipped\n$/);
+  assert.equal(run("installed --status", { WEFT_HAPROXY: "host" }).status, 1);
+  writeFileSync(`${cwd}/src/new.ts`, "");
+  assert.match(
+    run("installed --status").stdout,
+    /a.test.ts \(passed on \w{8}\)\n.*\n== 0 of 2 files have passed on \w{8}\+/,
+  );
+  rmSync(`${cwd}/src/new.ts`);
+  assert.equal(run("installed --status").status, 0);
+  assert.deepEqual(run("installed --again --shard 2/2").started, [b]);
+});
+
+test("an edit of the checkout reaches the next suite, but not the running one", needsProgram("git"), () => {
+  using repository = openRepository({
+    [a]: `fs.writeFileSync(process.env.WORLD + "/checkout/${b}", "broken");`,
+    [b]: 'fs.readlinkSync(".weft/tools");',
+  });
+  assert.match(repository.run("installed").stdout, /\n2 passed, 0 failed, 0 skipped\n$/);
+  assert.match(repository.run("installed").stdout, /\n1 passed, 1 failed, 0 skipped\n$/);
+  assert.match(repository.run("installed --status").stdout, /^failed .*b.test.ts$/m);
+});
+
+test("where no lab can run, its files are skipped with the reason, and fail a strict run", needsProgram("git"), () => {
+  using repository = openRepository({ [a]: "", "src/unit.test.ts": "" });
+  const machine = { WEFT_LAB_PROBLEM: "the reason\nthe advice" };
+  const { status, stdout } = repository.run("unit installed", machine);
+  assert.match(stdout, /count as skipped: the reason\nthe advice\n1 passed, 0 failed, 1 skipped\n$/);
+  assert.equal(status, 0);
+  assert.equal(repository.run("unit installed --strict", machine).status, 1);
+  assert.equal(repository.run("installed --status").status, 1);
+});
