@@ -53,6 +53,9 @@ export const haproxy: Program = {
   hasOwnLibraries: true,
 };
 
+/** Once the pinned files are gone, the demo and the tests get a stable release's, so that they do not depend on the day. */
+export const checkoutHaproxy: Program = { ...haproxy, suites: ["trixie"], substitutes: /^[3-9]\.[02468]\./ };
+
 export function isUbuntu(): boolean {
   return /^UBUNTU_CODENAME=/m.test(readFileSync(process.env["OS_RELEASE"] ?? "/etc/os-release", "utf8"));
 }

@@ -10,7 +10,7 @@ import { needsProgram } from "../../../src/base/testing-programs.ts";
 import { Archive } from "./archive.ts";
 import type { DebianPackage, Pin } from "./model.ts";
 import { noticesOf } from "./notices.ts";
-import { haproxy } from "./programs.ts";
+import { checkoutHaproxy, haproxy } from "./programs.ts";
 import { type BuildOptions, unpackPinned, unpackUpdate } from "./unpack.ts";
 
 let world = "";
@@ -95,6 +95,14 @@ describe("pinned packages", needsProgram("apt-get"), () => {
     assert.match(warnings.join(), /is not available.*3\.4\.1-1, which is not pinned/);
     process.env["WEFT_DEBIAN_MIRROR"] = `file:${world}/saved/`;
     assert.equal(await build({ isLocked: true }), "haproxy 3.2.9-1+b1");
+  });
+
+  test("when the file is gone, a checkout takes the stable release's, whatever sid has", async () => {
+    rmSync(join(world, "mirror", pin.packages[0].path));
+    publish("sid", upload("haproxy", "3.2.10-1"));
+    publish("trixie", upload("haproxy", "3.0.11-1"));
+    const unpacked = await unpackPinned(checkoutHaproxy, { ...options(), isLocked: false, warn: () => {} });
+    assert.equal(unpacked.pin.packages[0].version, "3.0.11-1");
   });
 
   test("a build on Ubuntu fails if a program is missing", async () => {
