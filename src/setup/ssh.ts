@@ -1,7 +1,7 @@
 // Runs scripts as root through the user's own ssh, which checks host keys and asks for passphrases as usual.
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempDisposable } from "node:fs/promises";
+import { mkdtemp, rm } from "node:fs/promises";
 import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
@@ -41,7 +41,8 @@ export async function openSsh(target: Target, signal: AbortSignal): Promise<Ssh>
   // All commands share one login. OpenSSH for Windows cannot do that.
   if (process.platform !== "win32") {
     // The temporary directory of macOS is too long for a socket's path.
-    const { path } = stack.use(await mkdtempDisposable("/tmp/weft-ssh-"));
+    const path = await mkdtemp("/tmp/weft-ssh-");
+    stack.defer(() => rm(path, { recursive: true, force: true }));
     login.unshift("-o", "ControlMaster=auto", "-o", `ControlPath=${path}/socket`, "-o", "ControlPersist=600");
     stack.defer(async () => {
       // This fails if the login has.
