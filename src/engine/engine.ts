@@ -31,6 +31,13 @@ export interface ImagePart {
 /** Reads the parts of one image on another host. */
 export type ImageReader = (part: ImagePart, signal: AbortSignal) => AsyncIterable<Uint8Array>;
 
+export interface LoadOptions {
+  /** If set, only images of this platform are loaded. */
+  readonly platform?: string | undefined;
+  /** Takes the blobs that this host has in place of the archive's, and stops reading once nothing is missing. */
+  readonly skipsStoredBlobs?: boolean;
+}
+
 export interface Images {
   /** Lists the newest image first. */
   list(): Promise<readonly ImageSummary[]>;
@@ -58,11 +65,8 @@ export interface Images {
     },
     signal: AbortSignal,
   ): Promise<void>;
-  /**
-   * `docker load`: reads a docker-archive or an OCI layout, also with gzip. With `platform` only images of that
-   * platform.
-   */
-  load(archive: Readable, progress: (p: Progress) => void, signal: AbortSignal, platform?: string): Promise<void>;
+  /** `docker load`: reads a docker-archive or an OCI layout, also with gzip. */
+  load(archive: Readable, progress: (p: Progress) => void, signal: AbortSignal, options?: LoadOptions): Promise<void>;
   /**
    * Adds an image that a build has made, without a name.
    * @returns the id, and the archives that the new layers have got, lowest first.
@@ -91,7 +95,11 @@ export interface Images {
   /** `docker save`: a tar stream. Unknown names are refused before this returns. */
   save(
     terms: readonly string[],
-    options: { readonly platform?: string },
+    options: {
+      readonly platform?: string;
+      /** Writes the documents first and the lowest layer last, so that a reader that has the base can stop early. */
+      readonly isBaseLast?: boolean;
+    },
     signal: AbortSignal,
   ): Promise<AsyncIterable<Uint8Array>>;
   /** Writes images as one for several platforms: a tar with an OCI layout. */

@@ -36,7 +36,12 @@ const savedRecords = z.object({
   /** Some nodes, by which a recovery sees that the swarm still runs. */
   nodes: z.array(z.object({ name: z.string(), address: z.string(), isManager: z.boolean() })),
 });
-const savedImage = z.object({ id: z.string().regex(/^sha256:[0-9a-f]{64}$/), names: z.array(z.string()) });
+const savedImage = z.object({
+  id: z.string().regex(/^sha256:[0-9a-f]{64}$/),
+  names: z.array(z.string()),
+  /** Whether only a rollback needs it. A recovery restores it after the volumes. */
+  isForRollback: z.boolean().optional(),
+});
 
 export type SavedVolume = z.infer<typeof savedVolume>;
 export type SavedRecords = z.infer<typeof savedRecords>;

@@ -4,7 +4,8 @@ import { Readable } from "node:stream";
 import { EngineError, hasCode, messageOf } from "../base/errors.ts";
 import { Secret } from "../base/secret.ts";
 import { currentLocalImageOf, isProxyService, localImagesOf, releaseImageKind, type Swarm } from "../swarm/mod.ts";
-import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
+import type { Service } from "../wire/gen/swarm_objects_pb.ts";
+import { NodeRole, UpdateStatus_UpdateState } from "../wire/gen/swarm_types_pb.ts";
 import type { RecordsEntry, SavedImage, SavedRecords } from "./catalogue.ts";
 import type { SwarmBackupDeps } from "./deps.ts";
 import type { Repository } from "./repository.ts";
@@ -35,13 +36,10 @@ export async function imagesToSave(
   deps: SwarmBackupDeps,
   former: readonly SavedImage[],
 ): Promise<readonly SavedImage[]> {
-  const { swarm, images } = deps;
+  const { images } = deps;
   const used = await imagesInUse(deps);
   const here = new Map((await images.list()).map((image) => [image.id, image]));
-  const ids = new Set(used.ids);
-  for (const { name, value } of await swarm.control().resources(releaseImageKind)) {
-    if (value.expiry === undefined && here.has(name)) ids.add(name);
-  }
+  const current = new Set(used.currentIds);
   for (const name of used.names) {
     const own = here.get(
       await images.toRun(name).then(
@@ -51,16 +49,28 @@ export async function imagesToSave(
     );
     const id =
       own === undefined ? former.find(({ names }) => names.includes(name))?.id : own.repoDigests.length === 0 && own.id;
-    if (id) ids.add(id);
+    if (id) current.add(id);
   }
+  const ids = current.union(used.ids).union(used.releaseIds.intersection(here));
   return [...ids].map((id) => ({
     id,
     names: [...(here.get(id)?.repoTags ?? former.find((one) => one.id === id)?.names ?? [])],
+    ...(current.has(id) ? {} : { isForRollback: true }),
   }));
 }
 
-/** The ids of the images that services get from the managers, and the names of their other images. */
-export async function imagesInUse({ swarm }: SwarmBackupDeps) {
+interface UsedImages {
+  /** Those that services get from the managers, also for their previous specs. */
+  readonly ids: ReadonlySet<string>;
+  /** Those among them that tasks may need now. */
+  readonly currentIds: ReadonlySet<string>;
+  /** Those of the releases that `weft deploy` keeps. */
+  readonly releaseIds: ReadonlySet<string>;
+  /** The names of services' other images. */
+  readonly names: ReadonlySet<string>;
+}
+
+export async function imagesInUse({ swarm }: SwarmBackupDeps): Promise<UsedImages> {
   const services = (await swarm.control().services()).filter((service) => !isProxyService(service));
   const names = services.flatMap((service) => {
     const runtime = service.spec?.task?.runtime;
@@ -68,7 +78,21 @@ export async function imagesInUse({ swarm }: SwarmBackupDeps) {
     const { image } = runtime.value;
     return /:[^/]*$/.test(image) ? image : `${image}:latest`;
   });
-  return { ids: new Set(services.flatMap(localImagesOf)), names: new Set(names) };
+  const released = await swarm.control().resources(releaseImageKind);
+  return {
+    ids: new Set(services.flatMap(localImagesOf)),
+    currentIds: new Set(services.flatMap(currentImagesOf)),
+    releaseIds: new Set(released.flatMap(({ name, value }) => (value.expiry === undefined ? name : []))),
+    names: new Set(names),
+  };
+}
+
+/** Until an update has ended, tasks of the previous spec may run. */
+function currentImagesOf(service: Service): readonly string[] {
+  const state = service.updateStatus?.state;
+  const hasEnded =
+    state === UpdateStatus_UpdateState.COMPLETED || state === UpdateStatus_UpdateState.ROLLBACK_COMPLETED;
+  return localImagesOf(hasEnded ? { ...service, previousSpec: undefined } : service);
 }
 
 /** Each image is saved once, with its id as its tag. @throws {EngineError} after all were tried. */
@@ -85,7 +109,7 @@ export async function saveImages(
   const problems: string[] = [];
   for (const { id } of missing) {
     try {
-      const input = await local.save([id], {}, signal);
+      const input = await local.save([id], { isBaseLast: true }, signal);
       await restic.backup(repository, { source: { fileName: imageFileName, input }, tags: [id] }, signal);
     } catch (error) {
       signal.throwIfAborted();

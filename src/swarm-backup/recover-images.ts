@@ -24,7 +24,7 @@ export async function loadImages(
     ({ id, names }) => !here.some((image) => image.id === id && names.every((name) => image.repoTags.includes(name))),
   );
   const read = async ({ id, names }: SavedImage, archive: Readable) => {
-    await images.load(archive, () => {}, signal);
+    await images.load(archive, () => {}, signal, { skipsStoredBlobs: true });
     crashPoint("recovery.image-loaded");
     for (const name of names) await images.tag(id, name);
     report(`restored image ${names[0] ?? id}`);
@@ -33,7 +33,7 @@ export async function loadImages(
   for (const problem of problems) report(problem);
 }
 
-/** Loads the saved images that services still use. @returns whether each service can get its images. */
+/** Loads the saved images that services and releases still use. @returns whether each service can get its images. */
 export async function completeImages(
   deps: SwarmBackupDeps,
   request: ImageRequest & { readonly keepNodes: boolean },
@@ -44,7 +44,9 @@ export async function completeImages(
   const taken = new Set((await deps.images.list()).flatMap(({ repoTags }) => repoTags));
   const images = request.images
     .map(({ id, names }) => ({ id, names: names.filter((name) => !taken.has(name)) }))
-    .filter(({ id, names }) => used.ids.has(id) || names.some((name) => used.names.has(name)));
+    .filter(
+      ({ id, names }) => used.ids.has(id) || used.releaseIds.has(id) || names.some((name) => used.names.has(name)),
+    );
   await loadImages(deps, { ...request, images }, signal);
   const services = (await deps.swarm.control().services()).filter((service) => !isProxyService(service));
   const check = async (service: Service) => {

@@ -1,8 +1,8 @@
 // Brings a swarm back from its repository. A file in the data root has the phase, so the same request continues:
 //
-//   no file --- images and records are restored, weftd restarts ---> records
+//   no file --- current images and records are restored, weftd restarts ---> records
 //   records --- this host is the only manager, backups are held, lost nodes are removed ---> volumes
-//   volumes --- each service has its data and its image ---> no file
+//   volumes --- each service has its data and its image, earlier images are restored ---> no file
 
 import { rm } from "node:fs/promises";
 import { writeFileAtomic } from "../base/atomic-file.ts";
@@ -18,6 +18,8 @@ import type { Report, SwarmBackupDeps } from "./deps.ts";
 import { describeReadOnlyPaths } from "./read-only-paths.ts";
 import { openRecords } from "./records.ts";
 import { completeImages, loadImages } from "./recover-images.ts";
+import { adoptNode } from "./recover-node.ts";
+import { acceptUnsavedOfOldBackup } from "./recover-unsaved.ts";
 import { restoreLostVolumes } from "./recover-volumes.ts";
 import { type Recovery, readRecovery, recoveryFileName, recoveryPathIn } from "./recovery-state.ts";
 import { reportRemainingSteps } from "./remaining-steps.ts";
@@ -50,6 +52,8 @@ export async function recoverSwarm(
   await checkIsSameRecovery(deps, { ...source, state });
   if (state.phase === "records") {
     await takeOverSwarm(deps, { ...request, state }, signal);
+    await adoptNode(deps, { ...state, report: request.report });
+    await acceptUnsavedOfOldBackup(deps, { ...request, state }, signal);
     await writeFileAtomic(recoveryPathIn(deps.dataRoot), JSON.stringify({ ...state, phase: "volumes" }));
     crashPoint("recovery.manager");
   }
@@ -63,11 +67,7 @@ export async function recoverSwarm(
   }
   for (const line of describeReadOnlyPaths(await deps.swarm.control().services())) request.report(line);
   const problems = [
-    ...(waiting.length > 0
-      ? [
-          `the services of ${waiting.join(", ")} wait for their data (add the nodes or node labels that they need, or change their constraints)`,
-        ]
-      : []),
+    ...(waiting.length > 0 ? [`the services of ${waiting.join(", ")} wait for their data`] : []),
     ...(hasImages ? [] : ["images are missing (deploy or load them)"]),
     ...(await reportRemainingSteps(deps, source)),
   ];
@@ -122,7 +122,7 @@ async function restoreRecords(deps: SwarmBackupDeps, request: RecoverRequest, si
   await checkIsLost(entry, request, signal);
   report(describeSnapshot(deps, { name: "the swarm", timeMs: entry.timeMs }));
   // An image that fails is tried again at the end, so that it keeps no data from coming back.
-  await loadImages(deps, { ...request, images: entry.images }, signal);
+  await loadImages(deps, { ...request, images: entry.images.filter(({ isForRollback }) => !isForRollback) }, signal);
   const { nodeId, entryId, isLocked } = entry;
   const state: Recovery = {
     phase: "records",

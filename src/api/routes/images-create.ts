@@ -69,7 +69,7 @@ function load(call: Call, modules: ApiModules): Promise<Reply> {
       call.body,
       (step) => (isQuiet && step.stream === undefined ? undefined : progress(step)),
       call.gone,
-      platform,
+      { platform },
     ),
   );
 }

@@ -14,6 +14,7 @@ import type {
   ImageReader,
   Images,
   IndexMember,
+  LoadOptions,
   Progress,
   RegistryAuth,
 } from "../engine.ts";
@@ -59,7 +60,7 @@ import { type Login, logIn } from "./registry/login.ts";
 import { type SearchRequest, searchRegistry } from "./registry/search.ts";
 import { listTags } from "./registry/tags.ts";
 import { pruneImages, removeImage } from "./remove.ts";
-import { chooseImages, type Saved, saveImages } from "./save.ts";
+import { chooseImages, type SaveRequest, saveImages } from "./save.ts";
 import { containerBytes, snapshotBytes, usageOf } from "./sizes.ts";
 import { SharedWork, Slots } from "./transfers.ts";
 import { Unpacker } from "./unpack.ts";
@@ -215,10 +216,10 @@ class OpenImages implements Images, AsyncDisposable {
     archive: Readable,
     progress: (p: Progress) => void,
     signal: AbortSignal,
-    platform?: string,
+    { platform, ...options }: LoadOptions = {},
   ): Promise<void> {
     const wanted = platform === undefined ? undefined : parsePlatform(platform, this.#platform);
-    const deps = { ...this.#localDeps(), wanted };
+    const deps = { ...this.#localDeps(), ...options, wanted };
     const loaded = await this.#work((all) => loadImages(deps, archive, progress, all), signal);
     for (const { id, names } of loaded) {
       const shown = names.length === 0 ? [id] : names.map(familiarOf);
@@ -267,18 +268,19 @@ class OpenImages implements Images, AsyncDisposable {
     const images = chooseImages(terms, entries, find);
     if (images.length === 0) throw new EngineError("invalid", "no image specified to save");
     for (const { entry, names } of images) this.#checkPlatform(entry, names[0] ?? entry.id, options.platform);
-    return this.#save(images, signal);
+    return this.#save({ images, isBaseLast: options.isBaseLast }, signal);
   }
 
   async saveIndex(members: readonly IndexMember[], signal: AbortSignal): Promise<AsyncIterable<Uint8Array>> {
     const images = (await this.#entriesOf(members)).map((member) => ({ ...member, names: [] }));
-    return this.#save(images, signal);
+    return this.#save({ images }, signal);
   }
 
-  #save(images: readonly Saved[], signal: AbortSignal): AsyncIterable<Uint8Array> {
+  #save(request: SaveRequest, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const all = AbortSignal.any([signal, this.#closed.signal]);
-    const archive = saveImages(this.#localDeps(), images, all);
-    for (const { entry } of images) this.#emit("save", entry.id, { ...entry.document.config.labels, name: entry.id });
+    const archive = saveImages(this.#localDeps(), request, all);
+    for (const { entry } of request.images)
+      this.#emit("save", entry.id, { ...entry.document.config.labels, name: entry.id });
     return archive;
   }
 

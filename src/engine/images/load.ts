@@ -1,10 +1,14 @@
-import * as z from "zod";
-import type { Clock } from "../../base/clock.ts";
 import { EngineError } from "../../base/errors.ts";
-import { newHexId } from "../../base/ids.ts";
-import type { Random } from "../../base/random.ts";
 import type { Progress } from "../engine.ts";
-import { type ArchiveEntry, detectCompression, peek, readArchive } from "./archive.ts";
+import {
+  type ArchivedFile,
+  type ArchivedFiles,
+  decodeArchiveManifest,
+  maxHeldFileBytes,
+  maxImages,
+  type ReadDeps,
+  readFiles,
+} from "./archived-files.ts";
 import { configDescriptor, storeDocuments } from "./assemble.ts";
 import type { Catalog } from "./catalog.ts";
 import {
@@ -21,7 +25,7 @@ import {
   parseJson,
   shortDigest,
 } from "./codec.ts";
-import { ensureBlob, openBlob, readBlob, type Stored } from "./content.ts";
+import { ensureBlob, readBlob } from "./content.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { type LegacyLayer, legacyImages } from "./legacy-archive.ts";
 import { isForPlatform, type Platform, platformString, selectPlatform } from "./platform.ts";
@@ -29,9 +33,7 @@ import type { StoredImage } from "./record-index.ts";
 import { canonicalString, familiarOf, familiarString, parseReference, withDefaultTag } from "./reference.ts";
 import type { Unpacker } from "./unpack.ts";
 
-export interface LoadDeps {
-  readonly clock: Clock;
-  readonly random: Random;
+export interface LoadDeps extends ReadDeps {
   readonly catalog: Catalog;
   readonly lease: WorkLease;
   readonly unpacker: Unpacker;
@@ -49,21 +51,6 @@ interface ArchivedImage {
   /** The layers that are so small that they are not in the content store yet. */
   readonly heldLayers: readonly Uint8Array[];
 }
-
-/** A file of the archive. Small files are in memory, others are already in the content store. */
-type ArchivedFile = Stored & { readonly layerType: string; readonly bytes: Uint8Array | undefined };
-
-/** Documents and old metadata are never larger than this, so larger files are layers. */
-const maxHeldFileBytes = 256 << 10;
-const maxHeldBytes = 32 << 20;
-const maxLinks = 16;
-const maxImages = 1000;
-
-const archiveManifest = z
-  .array(
-    z.object({ Config: z.string(), RepoTags: z.array(z.string()).nullish(), Layers: z.array(z.string()).nullish() }),
-  )
-  .max(maxImages);
 
 interface LoadedImage extends StoredImage {
   readonly names: readonly string[];
@@ -105,92 +92,6 @@ function onlyFor(wanted: Platform | undefined, images: readonly ArchivedImage[])
   throw new EngineError("invalid", `the archive has no image for the platform ${platformString(wanted)}`);
 }
 
-/** The files of an archive by path. Links are followed. */
-class ArchivedFiles {
-  readonly #files = new Map<string, ArchivedFile>();
-  readonly #links = new Map<string, string>();
-
-  add(path: string, file: ArchivedFile): void {
-    this.#files.set(path, file);
-  }
-
-  paths(): readonly string[] {
-    return [...this.#files.keys()];
-  }
-
-  link(path: string, target: string): void {
-    this.#links.set(path, target);
-  }
-
-  find(path: string): ArchivedFile | undefined {
-    let at = path;
-    for (let hops = 0; hops <= maxLinks; hops++) {
-      const file = this.#files.get(at);
-      if (file !== undefined) return file;
-      const target = this.#links.get(at);
-      if (target === undefined) return undefined;
-      at = target;
-    }
-    return undefined;
-  }
-
-  get(path: string): ArchivedFile {
-    const file = this.find(path.replace(/^\.?\//, ""));
-    if (file === undefined) throw new EngineError("invalid", `invalid archive: ${path} is referenced but missing`);
-    return file;
-  }
-}
-
-async function readFiles(
-  deps: LoadDeps,
-  leased: Leased,
-  source: AsyncIterable<Uint8Array>,
-  signal: AbortSignal,
-): Promise<ArchivedFiles> {
-  const files = new ArchivedFiles();
-  let heldBytes = 0;
-  for await (const entry of readArchive(source, signal)) {
-    if (entry.type === "link") {
-      files.link(entry.path, entry.target);
-    } else if (entry.sizeBytes <= maxHeldFileBytes && heldBytes + entry.sizeBytes <= maxHeldBytes) {
-      heldBytes += entry.sizeBytes;
-      files.add(entry.path, await hold(entry));
-    } else {
-      files.add(entry.path, await store(deps, leased, entry, signal));
-    }
-  }
-  return files;
-}
-
-async function hold(entry: ArchiveEntry): Promise<ArchivedFile> {
-  const chunks: Uint8Array[] = [];
-  for await (const chunk of entry.body) chunks.push(chunk);
-  const bytes = Buffer.concat(chunks);
-  return { bytes, digest: digestOf(bytes), sizeBytes: bytes.length, layerType: layerType(bytes) };
-}
-
-async function store(deps: LoadDeps, leased: Leased, entry: ArchiveEntry, signal: AbortSignal): Promise<ArchivedFile> {
-  const { head, body } = await peek(entry.body);
-  const spec = { ref: `weft-load-${newHexId(deps.random).slice(0, 16)}`, sizeBytes: entry.sizeBytes };
-  await using writer = await openBlob(leased.containerd, spec, deps.clock, signal);
-  if (writer === undefined) throw new EngineError("conflict", "a write with this name already exists");
-  for await (const chunk of body) await writer.write(chunk);
-  return { ...(await writer.commit()), layerType: layerType(head), bytes: undefined };
-}
-
-function layerType(head: Uint8Array): string {
-  switch (detectCompression(head)) {
-    case "gzip":
-      return mediaTypes.ociLayerGzip;
-    case "zstd":
-      return mediaTypes.ociLayerZstd;
-    case "none":
-    case "xz":
-    case "bzip2":
-      return mediaTypes.ociLayer;
-  }
-}
-
 async function describe(files: ArchivedFiles, leased: Leased, platform: Platform): Promise<readonly ArchivedImage[]> {
   const read = async (path: string, maxBytes: number): Promise<Uint8Array> => {
     const file = files.get(path);
@@ -206,11 +107,8 @@ async function describe(files: ArchivedFiles, leased: Leased, platform: Platform
 type ReadFile = (path: string, maxBytes: number) => Promise<Uint8Array>;
 
 async function describeDocker(files: ArchivedFiles, read: ReadFile): Promise<readonly ArchivedImage[]> {
-  const json = parseJson("manifest.json", await read("manifest.json", maxManifestBytes), maxManifestBytes);
-  const listed = archiveManifest.safeParse(json);
-  if (!listed.success) throw new DocumentError("manifest.json", listed.error.issues[0]?.message ?? "malformed");
   const images: ArchivedImage[] = [];
-  for (const item of listed.data) {
+  for (const item of decodeArchiveManifest(await read("manifest.json", maxManifestBytes))) {
     const configBytes = await read(item.Config, maxConfigBytes);
     const layerFiles = (item.Layers ?? []).map((path) => files.get(path));
     images.push(assembled(configBytes, layerFiles, item.RepoTags ?? []));

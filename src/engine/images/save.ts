@@ -29,6 +29,11 @@ export interface Saved {
   readonly platform?: Platform;
 }
 
+export interface SaveRequest {
+  readonly images: readonly Saved[];
+  readonly isBaseLast?: boolean | undefined;
+}
+
 interface Described extends Saved {
   readonly manifest: Manifest;
 }
@@ -78,7 +83,7 @@ export function chooseImages(
  */
 export async function* saveImages(
   deps: { readonly containerd: Containerd; readonly lease: WorkLease } & ArchiveDeps,
-  images: readonly Saved[],
+  { images, isBaseLast }: SaveRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const tar = pack();
@@ -109,14 +114,12 @@ export async function* saveImages(
     for (const name of ["blobs/", "blobs/sha256/"]) {
       tar.entry({ name, type: "directory", mode: 0o755, mtime: epoch }).on("error", () => {});
     }
-    for (const [digest, size] of blobs) {
+    if (isBaseLast) writeDocuments(tar, described);
+    for (const [digest, size] of isBaseLast ? [...blobs].reverse() : blobs) {
       await writeEntry(tar, { name: blobPath(digest), size }, streamBlob(deps.containerd, digest, signal));
     }
     crashPoint("save.blobs");
-    for (const [name, document] of documents(described)) {
-      const content = document instanceof Uint8Array ? Buffer.from(document) : JSON.stringify(document);
-      tar.entry({ name, mode: 0o644, mtime: epoch }, content).on("error", () => {});
-    }
+    if (!isBaseLast) writeDocuments(tar, described);
     tar.finalize();
   });
   written.catch((error: unknown) => tar.destroy(error instanceof Error ? error : new Error(String(error))));
@@ -158,7 +161,14 @@ async function writeEntry(
   await promise;
 }
 
-/** The archive's metadata, written last, when it is complete. Pure. */
+function writeDocuments(tar: Tar, images: readonly Described[]): void {
+  for (const [name, document] of documents(images)) {
+    const content = document instanceof Uint8Array ? Buffer.from(document) : JSON.stringify(document);
+    tar.entry({ name, mode: 0o644, mtime: epoch }, content).on("error", () => {});
+  }
+}
+
+/** The archive's metadata. Pure. */
 export function documents(images: readonly Described[]): readonly (readonly [string, unknown])[] {
   const entries = images.flatMap(({ entry, platform }) =>
     platform === undefined ? [] : { ...entry.target, ...platform },

@@ -20,6 +20,8 @@ async function recoverOnThisRelease(lab: TestLab): Promise<void> {
   await project.define({ db: { ...idle, volumes: ["data:/data"] } }, { volumes: { data: {} } });
   await project.deploy();
   await project.exec("db", "echo orders >/data/file");
+  const logs = ["--name=web", `--mount=type=bind,src=${lab.lab.dataDirectory}/shop,dst=/logs`];
+  await lab.ok(1, "service", "create", "-q", "--init", "--no-resolve-image", ...logs, "toolbox", "sleep", "10000");
   const passwordFile = await enableBackups(lab, storage);
   await assertRefused(project.tryDeploy("--backup"), /needs a newer manager/);
   await weftOk(lab, "backups", "run");
@@ -27,8 +29,15 @@ async function recoverOnThisRelease(lab: TestLab): Promise<void> {
 
   await restart(lab, 2, { environment: { WEFTD_PROGRAM: "" } });
   const options = ["--advertise-addr", lab.host(2).address, "--password-file", passwordFile];
-  await succeeds("recover", () => weftWith(storage, lab.host(2), "backups", "recover", storage.location, ...options));
-  const id = await eventually("the task runs", async () => (await lab.ok(2, "ps", "-q")) || false);
+  const output = await succeeds("recover", () =>
+    weftWith(storage, lab.host(2), "backups", "recover", storage.location, ...options),
+  );
+  assert.match(output, /host path \S+\/shop of service web was not backed up, and comes back empty/);
+  const running = (name: string) =>
+    eventually(`${name} runs`, async () => (await lab.ok(2, "ps", "-qf", `name=${name}`)) || false);
+  await running("web");
+  await succeeds("accept", () => weftOn(lab, 2, "volume", "accept", "web"));
+  const id = await running("shop_db");
   assert.equal(await lab.ok(2, "exec", id, "cat", "/data/file"), "orders");
   for (const verb of ["enable", "run", "verify"]) await succeeds(verb, () => weftOn(lab, 2, "backups", verb));
   assert.match((await weftOn(lab, 2, "backups", "status", "--json")).stdout, /"state": ?"saved"/);

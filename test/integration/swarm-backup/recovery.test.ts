@@ -7,6 +7,7 @@ import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
 import "../../support/etcd.ts";
 import { command, eventually, restart, succeeds, withLab } from "../../support/lab.ts";
 import { votersOf } from "../../support/managers.ts";
+import { runPrinted } from "../../support/remedies.ts";
 import { sh } from "../../support/volume-files.ts";
 
 test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, async (t) => {
@@ -47,7 +48,10 @@ test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, asyn
     await sh('echo hush >"$1"', join(storage.scratch, "secret"));
     await lab.ok(1, "secret", "create", "key", join(storage.scratch, "secret"));
     await lab.ok(1, "node", "update", "--label-add", "second=true", "host2");
-    await create("site", "--label", "weft.image=local", "--secret", "key", "site");
+    await lab.ok(1, "node", "update", "--availability=drain", "--label-add=weft.public-address=203.0.113.7", "host1");
+    await lab.ok(1, "commit", "base", "draft");
+    await create("site", "--label", "weft.image=local", "--secret", "key", "--update-monitor=1ms", "draft");
+    await lab.ok(1, "service", "update", "-q", "--no-resolve-image", "--image=site", "site");
     await create("pinned", "--no-resolve-image", "--constraint", "node.labels.second==true", "toolbox");
     const agent = "service create -d --init --no-resolve-image --name=agent --mode=global --mount=src=logs,dst=/logs";
     await lab.ok(1, ...agent.split(" "), "toolbox", "sleep", "10000");
@@ -99,14 +103,24 @@ test("a lost swarm comes back from its repository", { timeout: 1_800_000 }, asyn
       assert.equal(await lab.ok(4, "info", "-f", "{{.Swarm.LocalNodeState}}"), "inactive");
     });
 
-    await t.test("one command brings back services, secrets, images and data", async () => {
-      await assertRefused(
-        recover(passwordFile),
-        /restored site on host4[\s\S]*the services of pinned wait for their data|pinned: cannot restore[\s\S]*restored site on host4/,
-      );
-      assert.equal(await inTask(4, "site", "cat /built /run/secrets/key /data/file"), "built\nhush\norders");
-      assert.equal(await lab.ok(4, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"), "host4 Leader");
-    });
+    await t.test(
+      "one command brings back services, secrets, images and data, although the leader was drained",
+      async () => {
+        const recovered = recover(passwordFile);
+        await assertRefused(
+          recovered,
+          /restored site on host4[\s\S]*the services of pinned wait for their data|pinned: cannot restore[\s\S]*restored site on host4/,
+        );
+        assert.equal(await inTask(4, "site", "cat /built /run/secrets/key /data/file"), "built\nhush\norders");
+        assert.equal(await lab.ok(4, "node", "ls", "--format", "{{.Hostname}} {{.ManagerStatus}}"), "host4 Leader");
+        const { output } = await recovered;
+        assert.match(output, /restored image site.*was drained.*restored site on host4.*restored image draft/s);
+        const labels = () => lab.ok(4, "node", "inspect", "-f", "{{json .Spec.Labels}}", "host4");
+        assert.equal(await labels(), "{}");
+        await runPrinted(lab, /public address.*run: (.*)/.exec(output)?.[1] ?? assert.fail(output), { host: 4 });
+        assert.equal(await labels(), '{"weft.public-address":"203.0.113.7"}');
+      },
+    );
 
     await t.test("a global service waits for its unsaved volume", async () => {
       assert.equal(await lab.ok(4, "ps", "-aq", "--filter", "name=agent"), "");

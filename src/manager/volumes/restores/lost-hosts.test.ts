@@ -6,6 +6,7 @@ import {
   bound,
   copy,
   inShop,
+  putMove,
   putNode,
   putRecord,
   putRelease,
@@ -14,7 +15,8 @@ import {
   withRecords,
 } from "../../../swarm/volumes/testing.ts";
 import { NodeRole, NodeStatus_State, TaskState } from "../../../wire/gen/swarm_types_pb.ts";
-import { recoverService } from "./lost-hosts.ts";
+import { VolumeMove_Phase } from "../../../wire/gen/volumes_pb.ts";
+import { forgetMoves, recoverService } from "./lost-hosts.ts";
 import { planRestore } from "./plan.ts";
 import { switchToRestored } from "./switch.ts";
 
@@ -46,6 +48,20 @@ test(
     );
     assert.deepEqual(draft.get("task", "db")?.spec?.placement?.constraints, ["node.id==n3"]);
     assert.deepEqual([waits(draft, "db"), waits(draft, "logs")], [false, true]);
+  }),
+);
+
+test(
+  "a volume that was leaving the lost leader is restored on its successor",
+  withRecords((draft) => {
+    putRecord(draft, { bindings: [bound("db", "n1", "a:1")], copies: [copy("n1", "a:1")] });
+    const plan = () => planRestore(draft, { names: ["data"], service: "", nodeId: "n1" });
+    for (const phase of [VolumeMove_Phase.COPYING, VolumeMove_Phase.SWITCHED]) {
+      putMove(draft, phase);
+      assert.throws(plan, /move/);
+      forgetMoves(draft);
+      assert.equal(plan().nodeId, "n1");
+    }
   }),
 );
 

@@ -33,8 +33,14 @@ interface Recovery {
   readonly lost: LostHosts;
 }
 
+/** No node has a copy to finish or to set aside, and a volume cannot be restored while a move waits for that. */
+export function forgetMoves(draft: Draft): void {
+  for (const { id } of draft.list("move")) draft.delete("move", id);
+}
+
 /** Call it before the recovered manager `nodeId` gets its tasks. It has the id of a lost host, but none of its files. */
 export async function recoverServices(objects: ObjectStore, recovery: Recovery): Promise<void> {
+  if (recovery.lost === "all") await objects.write(forgetMoves);
   await Promise.all(
     objects.list("service").map(({ id }) => objects.write((draft) => recoverService(draft, id, recovery))),
   );

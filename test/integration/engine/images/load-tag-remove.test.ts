@@ -47,6 +47,30 @@ describe("Images without a registry", { timeout: 1_800_000 }, () => {
   }
 
   describe("load()", () => {
+    it("reads a backup's archive only down to the layers that the host has", async () => {
+      const base = { base: randomBytes(2_000_000) };
+      const [first, second] = [
+        await makeImage([base, { a: "1" }]),
+        await makeImage([base, { a: randomBytes(300_000) }]),
+      ];
+      const save = async ({ id }: TestImage, isBaseLast = true) =>
+        Buffer.concat(await Array.fromAsync(await world.images.save([id], { isBaseLast }, never)));
+      const restore = (archive: Buffer) =>
+        world.images.load(Readable.from(pieces(archive)), () => {}, never, { skipsStoredBlobs: true });
+      for (const image of [first, second]) await load(await dockerArchive(image, []));
+      const [whole, baseFirst] = [await save(second), await save(second, false)];
+      const withoutBase = whole.subarray(0, 1_000_000);
+      for (const read of [() => restore(withoutBase), () => restore(baseFirst), () => load(whole)]) {
+        await world.images.remove(second.id, noUser);
+        await read();
+        assert.ok((await save(second)).equals(whole));
+      }
+      await assert.rejects(load(withoutBase), /unexpected EOF/);
+      for (const { id } of [first, second]) await world.images.remove(id, noUser);
+      await eventually("the base is deleted", async () => (await world.contents()).blobs.length === 0);
+      await assert.rejects(restore(withoutBase), /unexpected EOF/);
+    });
+
     it("takes docker-archives, plain and compressed, with layers of any size", async () => {
       const image = await makeImage([{ "etc/a": "small" }, { big: randomBytes(600_000) }]);
       for (const [i, compress] of [(b: Buffer) => b, gzipSync, zstdCompressSync].entries()) {
