@@ -37,7 +37,7 @@ interface Walk {
   readonly changes: FileChange[];
 }
 
-/** What has become of the lower layers' directory of the same path. */
+/** The state of the lower layers' directory of the same path. */
 type LowerDirectory = "merged" | "hidden" | "none";
 
 /** @returns `hasChanges`: whether something below was listed; `passed`: whether one of our own files was skipped. */

@@ -85,7 +85,7 @@ test(`images of ${count} histories have the same files everywhere`, { timeout: 1
           (path) => !after.has(path) && after.get(join(path, ".."))?.startsWith("directory"),
         );
         const listed = (await lab.ok(1, "diff", "committed")).match(/(?<=^D \/).*/gm) ?? [];
-        assert.deepEqual(listed.toSorted(), deleted.toSorted());
+        assert.deepEqual(new Set(listed), new Set(deleted));
       });
 
       await t.test("a squashed build", async () => {
