@@ -588,6 +588,47 @@ paths:
                   - capabilities
         default:
           $ref: "#/components/responses/Error"
+  /weft/deploy/pages:
+    get:
+      operationId: getDeployPages
+      summary: Request the front page of each of a stack's HTTP routes from its tasks
+      parameters:
+        - in: query
+          name: stack
+          required: true
+          schema:
+            type: string
+            description: The stack's name.
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  pages:
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        route:
+                          type: string
+                        status:
+                          type: number
+                          description: 502 or 504 without a response.
+                      required:
+                        - route
+                        - status
+                    description: Without routes that have only wildcards, h2c, TLS passthrough, or no task that listens.
+                  isComplete:
+                    type: boolean
+                    description: False if no node of a set of proxies has responded.
+                required:
+                  - pages
+                  - isComplete
+        default:
+          $ref: "#/components/responses/Error"
   /weft/deploy/ports:
     get:
       operationId: getDeployPorts
@@ -4101,6 +4142,9 @@ components:
         fault:
           type: string
           description: Why the route is not served; empty if it is.
+        serviceFault:
+          description: Set if the service fails, even while a task serves the route.
+          type: string
         faultCode:
           description: "`invalid-labels`, `unknown-entry-point`, `excluded`, `no-proxy`, `no-certificate`, `no-task`, `not-ready`, `unreachable`, `no-sign-in`, `refused`, `shadowed`, `failing`, `some-proxies`, or empty. Release 0.2.0 does not send it."
           type: string
@@ -4936,6 +4980,9 @@ components:
         recentFailures:
           type: number
           description: How many retained tasks of its slot and spec have failed in the last 10 minutes.
+        isCrashLoop:
+          description: Whether its slot keeps failing. Releases up to 0.5.0 do not send it.
+          type: boolean
         usage:
           anyOf:
             - $ref: "#/components/schemas/TaskUsage"

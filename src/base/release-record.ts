@@ -1,5 +1,6 @@
 // The stored form of a release of `weft deploy`: a config, which clients write and managers read.
 import { gunzipSync } from "node:zlib";
+import * as z from "zod";
 
 export const releaseLabels = {
   number: "weft.release",
@@ -8,7 +9,29 @@ export const releaseLabels = {
   /** The ids of the manager's images that the release needs, and of those that were built. */
   images: "weft.release.images",
   built: "weft.release.built",
+  /** `ReleaseProgress` as JSON, until the rollout has succeeded. */
+  progress: "weft.release.progress",
 } as const;
+
+const progressSchema = z.object({
+  /** False while the rollout is under way or interrupted. */
+  hasFailed: z.boolean(),
+  /** The services whose changes have begun, in that order. */
+  begun: z.array(z.string()).readonly(),
+  /** The updates that the leader rolls back if they fail without a client: a service's id, and its version before. */
+  updates: z.array(z.object({ id: z.string(), version: z.int() })).readonly(),
+});
+export type ReleaseProgress = z.infer<typeof progressSchema>;
+
+/** Undefined after a success, and for clients up to 0.5.0. */
+export function parseReleaseProgress(labels: Readonly<Record<string, string>>): ReleaseProgress | undefined {
+  const text = labels[releaseLabels.progress];
+  try {
+    return text === undefined ? undefined : progressSchema.parse(JSON.parse(text));
+  } catch {
+    return undefined;
+  }
+}
 
 /** Clients of 0.4.0 fail if a manager keeps more. */
 const keptReleases = 5;

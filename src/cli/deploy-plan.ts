@@ -12,7 +12,6 @@ import { confirm } from "./confirm.ts";
 import { formatChanges, formatData, formatFinding, formatNewPort, formatUnmount } from "./deploy-output.ts";
 import { loadDeploy, openStatusLine, operatorName, reportToStderr } from "./deploy-project.ts";
 import { findPlanWarnings, labelFinding } from "./deploy-warnings.ts";
-import { describeFailingTasks } from "./failing-tasks.ts";
 import { partsOf } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
 import { isWatched } from "./status-line.ts";
@@ -156,7 +155,7 @@ async function findFailingTasks(stack: string, signal: AbortSignal): Promise<rea
   const { orRefusal } = await loadDeploy();
   const report = await orRefusal(callWeft("GET /weft/tasks", { query: { name: stack } }, signal));
   const tasks = report instanceof EngineError ? [] : report.tasks;
-  return describeFailingTasks(tasks).map((line) => `Warning: ${line}`);
+  return [...new Set(tasks.flatMap((one) => (one.isCrashLoop ? `Warning: tasks of ${one.service} keep failing` : [])))];
 }
 
 /** Checks and prints a plan, and asks a person before it affects another stack's routes. @returns its warnings. */

@@ -314,7 +314,8 @@ export function formatStoppedRoutes(status: Status): string {
   return `These HTTP routes are not served:\n${lines.join("")}${formatPending(status)}`;
 }
 
-function servedText(checkedBy: number | undefined): string {
+function servedText(checkedBy: number | undefined, serviceFault: string | undefined): string {
+  if (serviceFault !== undefined) return `served, but the service fails (${serviceFault})`;
   return checkedBy === 0 ? "served (no proxy has confirmed it)" : "served";
 }
 
@@ -325,7 +326,18 @@ export function formatStatus(status: Status): string {
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", ...(hasProtected ? ["PROTECTION"] : []), "STATUS"],
     ...routes.map(
-      ({ route, service, running, wanted, certificate, protection, checkedBy, leadsTo, fault: problem }) => [
+      ({
+        route,
+        service,
+        running,
+        wanted,
+        certificate,
+        protection,
+        checkedBy,
+        leadsTo,
+        serviceFault,
+        fault: problem,
+      }) => [
         route,
         service,
         `${running}/${wanted}`,
@@ -334,7 +346,7 @@ export function formatStatus(status: Status): string {
         problem ||
           (isEnabled
             ? leadsTo === ""
-              ? servedText(checkedBy)
+              ? servedText(checkedBy, serviceFault)
               : `leads to ${leadsTo}`
             : "HTTP routing is not enabled"),
       ],

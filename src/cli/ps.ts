@@ -1,7 +1,8 @@
 import type { ListedTask } from "../api/mod.ts";
+import { shell } from "../base/foreign-text.ts";
 import { humanSize } from "../base/human-size.ts";
+import { crashLoop } from "../problems/mod.ts";
 import type { Command } from "./command.ts";
-import { describeFailingTasks, keepsFailing } from "./failing-tasks.ts";
 import { print, table, warn } from "./output.ts";
 import { withProjectNames } from "./project-names.ts";
 import { callWeft } from "./weft-api.ts";
@@ -22,10 +23,15 @@ export const psCommand: Command = {
     const titles = ["NAME", "NODE", "STATE", "HEALTH", "CPU", "MEMORY"];
     print(table([titles, ...report.tasks.map(rowOf)]), report, has("json"));
     for (const { node, reason } of report.missingNodes) warn(`no statistics from ${node}: ${reason}`);
-    for (const line of describeFailingTasks(report.tasks)) warn(line);
+    for (const name of new Set(report.tasks.filter(keepsFailing).map(({ service }) => service)))
+      warn(`tasks of ${name} have failed repeatedly: see '${shell`docker service logs --tail 50 ${name}`}'`);
     return 0;
   },
 };
+
+function keepsFailing({ isCrashLoop, recentFailures }: ListedTask): boolean {
+  return isCrashLoop ?? recentFailures >= crashLoop.crashes;
+}
 
 function stateOf(task: ListedTask): string {
   if (task.isStopping) return "stopping";

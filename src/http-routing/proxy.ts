@@ -58,6 +58,11 @@ export class HttpProxy implements AsyncDisposable {
     await Promise.allSettled([...this.#running.values()].map((proxy) => proxy.untilReached(serviceIds, signal)));
   }
 
+  /** The status of the front pages of these services' routes. */
+  async probePages(serviceIds: readonly string[], signal: AbortSignal) {
+    return (await Promise.all([...this.#running.values()].map((proxy) => proxy.probePages(serviceIds, signal)))).flat();
+  }
+
   /** The requests since weftd has started, for the routes that are served now. */
   async traffic(): Promise<readonly RouteTraffic[]> {
     const { clock } = this.#options;

@@ -18,6 +18,7 @@ import type { ProxySettings } from "./haproxy/settings.ts";
 import type { TrafficReader } from "./haproxy/traffic-reader.ts";
 import { readingIntervalMs } from "./health/machine.ts";
 import { HealthMonitor } from "./health/monitor.ts";
+import { probePages, type WatchedRoute } from "./health/probe.ts";
 import { isReached, type ProxyReport, targetStates } from "./proxy-report.ts";
 import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
@@ -216,14 +217,25 @@ export class RunningProxy implements AsyncDisposable {
     };
   }
 
+  probePages(serviceIds: readonly string[], signal: AbortSignal) {
+    const { clock, openSocket } = this.#options;
+    const routes = this.#servedRoutes().filter(({ backend }) =>
+      backend.targets.some(({ serviceId }) => serviceIds.includes(serviceId)),
+    );
+    return probePages({ clock, openSocket: () => openSocket(this.#container.id) }, routes, signal);
+  }
+
   async #readOutcomes(signal: AbortSignal) {
     const outcomesOf = await this.traffic.takeOutcomes(signal);
+    return this.#servedRoutes().map((route) => ({ ...route, outcomes: outcomesOf(route.backend) }));
+  }
+
+  #servedRoutes(): readonly WatchedRoute[] {
     const table = this.#served;
     return [...(table?.backends.values() ?? [])].map((backend) => ({
       backend,
       routes: [...(table?.routeNames.get(backend.key) ?? [])],
       tasks: tasksOf(backend, this.#joined),
-      outcomes: outcomesOf(backend),
     }));
   }
 

@@ -1,7 +1,7 @@
 import { shell } from "../base/foreign-text.ts";
+import { conditionOf, crashLoop } from "./condition.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts, WorkloadProblem } from "./model.ts";
 import { taskErrorKind } from "./task-error.ts";
-import { hasOutsideCause } from "./task-messages.ts";
 import { countTasks, type PlacedTask, type TasksByService } from "./tasks.ts";
 
 interface Workloads extends TasksByService {
@@ -14,8 +14,6 @@ type Found = readonly Omit<WorkloadProblem, "object">[];
 
 /** A task may take this long to start before it counts as a problem. */
 const startTimeoutMs = 15_000;
-/** Only failures within this time are counted. */
-export const recentMinutes = 10;
 
 export function findWorkloadProblems(workloads: Workloads, nowMs: number): readonly WorkloadProblem[] {
   const about = (kind: WorkloadProblem["object"]["kind"], { id, name }: Pick<NodeFacts, "id" | "name">, found: Found) =>
@@ -41,45 +39,33 @@ function ofManager({ id, name, state, reachability }: NodeFacts): Found {
 function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number): Found {
   const { id, name } = service;
   const { running, wanted } = countTasks(service, tasks);
-  const failures = (tasks.history.get(id) ?? []).filter(
-    ({ task, condition }) =>
-      condition === "failed" && !hasOutsideCause(task.message) && nowMs - task.sinceMs < recentMinutes * 60_000,
+  // A paused update is a problem of its own.
+  const { reason, crashes } = conditionOf(
+    { service: { ...service, update: "" }, tasks: tasks.history.get(id) ?? [] },
+    nowMs,
   );
-  const [latest] = failures;
+  const latest = crashes.find(({ condition }) => condition === "failed");
+  if (reason === "crash-loop" && latest === undefined) {
+    const evidence = [
+      "Its tasks exit with code 0 within seconds. A server must stay in the foreground",
+      "A worker that exits on purpose is not reported with a restart delay of 15 s or more",
+    ];
+    const command = shell`docker service logs --tail 50 ${name}`;
+    return [{ code: "WEFT611", severity: "warning", what: `${name} keeps exiting`, evidence, command }];
+  }
   const missing = (tasks.current.get(id) ?? []).filter(({ condition }) => condition !== "running");
   const isLate = missing.length === 0 || missing.some(({ task }) => nowMs > dueMs(task, service));
-  const isOnlyLost =
-    missing.length > 0 && running > 0 && latest === undefined && missing.every(({ condition }) => condition === "lost");
-  const count = failures.length > 1 ? [`${failures.length} tasks failed in the last ${recentMinutes} min`] : [];
+  const isOnlyLost = missing.length > 0 && running > 0 && missing.every(({ condition }) => condition === "lost");
+  const count = crashes.length > 1 ? [`${crashes.length} tasks failed in the last ${crashLoop.minutes} min`] : [];
   const details = { evidence: [reasonOf(missing, latest), ...count], command: inspectCommand(name, latest) };
-
-  if (running < wanted && !isOnlyLost && (isLate || latest !== undefined)) {
-    if (latest === undefined && missing.length > 0 && missing.every(isStarting)) {
-      return [{ code: "WEFT610", severity: "warning", what: `${name} is still starting`, ...details }];
-    }
-    const what = running === 0 ? `${name} is not running` : `${name} runs ${running} of ${wanted}`;
-    return [{ code: "WEFT610", severity: running === 0 ? "error" : "warning", what, ...details }];
-  }
-  return failures.length > 2
-    ? [{ code: "WEFT611", severity: "warning", what: `${name} keeps failing`, ...details }]
-    : ofEarlyExits(service, tasks, nowMs);
-}
-
-/** A server that puts itself into the background exits with 0, and is restarted for ever without a failure. */
-function ofEarlyExits({ id, name }: ServiceFacts, { history }: TasksByService, nowMs: number): Found {
-  const isEarlyExit = ({ task }: PlacedTask) =>
-    task.state === "complete" &&
-    task.desired !== "remove" &&
-    task.sinceMs - task.createdMs < startTimeoutMs &&
-    nowMs - task.sinceMs < 60_000;
-  const exits = Map.groupBy((history.get(id) ?? []).filter(isEarlyExit), (one) => one.name);
-  if (exits.values().every(({ length }) => length < 3)) return [];
-  const evidence = [
-    "Its tasks exit with code 0 within seconds. A server must stay in the foreground",
-    "A worker that exits on purpose is not reported with a restart delay of 15 s or more",
-  ];
-  const command = shell`docker service logs --tail 50 ${name}`;
-  return [{ code: "WEFT611", severity: "warning", what: `${name} keeps exiting`, evidence, command }];
+  if (running >= wanted || (latest === undefined && (isOnlyLost || !isLate)))
+    return reason === "crash-loop"
+      ? [{ code: "WEFT611", severity: "warning", what: `${name} keeps failing`, ...details }]
+      : [];
+  if (latest === undefined && missing.length > 0 && missing.every(isStarting))
+    return [{ code: "WEFT610", severity: "warning", what: `${name} is still starting`, ...details }];
+  const what = running === 0 ? `${name} is not running` : `${name} runs ${running} of ${wanted}`;
+  return [{ code: "WEFT610", severity: running === 0 ? "error" : "warning", what, ...details }];
 }
 
 /** When a task should run. */

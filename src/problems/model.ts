@@ -40,9 +40,13 @@ export interface ServiceFacts {
   readonly updateMessage: string;
   /** The start period of the service's health check. Managers do not know that of an image. */
   readonly startPeriodMs?: number;
+  /** Identifies its current spec. A task with another one is outdated. */
+  readonly revision: string;
 }
 
 export interface TaskFacts {
+  readonly id: string;
+  readonly revision: string;
   /** The service's id; empty for a plain container on a swarm network. */
   readonly service: string;
   readonly slot: number;
@@ -55,6 +59,17 @@ export interface TaskFacts {
   readonly message?: string;
   /** The reason why the task has failed or waits. */
   readonly error: string;
+}
+
+/** A route of `GET /weft/http`, with what is known of its responses. */
+export interface RouteFacts {
+  readonly route: string;
+  readonly fault: string;
+  readonly faultCode?: string | undefined;
+  readonly checkedBy?: number | undefined;
+  /** The HTTP status of its front page. */
+  readonly status?: number | undefined;
+  readonly requests?: { readonly good: number; readonly failed: number } | undefined;
 }
 
 /** A container that is no task of a service. */

@@ -1,13 +1,13 @@
 import type { NodeFacts, ServiceFacts, TaskFacts } from "./model.ts";
 
 /** The state of a task, reduced to the differences that matter to a person. */
-export type Condition = "running" | "starting" | "stopping" | "failed" | "lost" | "ended";
+export type TaskCondition = "running" | "starting" | "stopping" | "failed" | "lost" | "ended";
 
 const startingStates = ["new", "pending", "assigned", "accepted", "preparing", "ready", "starting"];
 const failedStates = ["failed", "rejected", "orphaned"];
 const maxCommandMs = 3_600_000;
 
-function conditionOf(task: TaskFacts, node: NodeFacts | undefined): Condition {
+function taskConditionOf(task: TaskFacts, node: NodeFacts | undefined): TaskCondition {
   const isWanted = task.desired === "running" || task.desired === "ready" || task.desired === "complete";
   if (failedStates.includes(task.state)) return "failed";
   const isStarting = startingStates.includes(task.state);
@@ -23,7 +23,7 @@ export interface PlacedTask<T = TaskFacts, S = ServiceFacts, N = NodeFacts> {
   readonly name: string;
   readonly service: S | undefined;
   readonly node: N | undefined;
-  readonly condition: Condition;
+  readonly condition: TaskCondition;
 }
 
 export interface TasksByService<P = PlacedTask> {
@@ -47,7 +47,7 @@ export function groupTasks<T extends TaskFacts, S extends ServiceFacts, N extend
       service,
       node,
       name: `${service?.name ?? task.service}.${slot}`,
-      condition: conditionOf(task, node),
+      condition: taskConditionOf(task, node),
     };
   };
   const placed = [...tasks]
@@ -72,18 +72,17 @@ function currentOf<P extends PlacedTask>(all: readonly P[]): readonly P[] {
   return kept.sort((a, b) => a.task.slot - b.task.slot || a.name.localeCompare(b.name));
 }
 
-export function countTasks(
-  service: ServiceFacts,
-  tasks: TasksByService,
-): { readonly running: number; readonly wanted: number } {
-  const current = tasks.current.get(service.id) ?? [];
-  const running = current.filter(({ condition }) => condition === "running").length;
-  // A service on every node has no wanted number, so it is the number of its current tasks.
-  const given = current.filter(({ condition }) => condition !== "stopping" && condition !== "lost").length;
-  if (service.mode !== "replicated") return { running, wanted: service.replicas ?? given };
-  const slots = Map.groupBy(tasks.history.get(service.id) ?? [], ({ name }) => name);
-  const finished = [...slots.values()].filter(hasFinished).length;
-  return { running, wanted: Math.max((service.replicas ?? given) - finished, 0) };
+/** A service on every node has no wanted number, so it is the number of its current slots. */
+export function countSlots({ replicas }: ServiceFacts, history: readonly PlacedTask[]): number {
+  const given = currentOf(history).filter(({ condition }) => condition !== "stopping" && condition !== "lost");
+  return replicas ?? new Set(given.map(({ name }) => name)).size;
+}
+
+export function countTasks(service: ServiceFacts, { history }: TasksByService) {
+  const all = history.get(service.id) ?? [];
+  const running = all.filter(({ condition }) => condition === "running").length;
+  const slots = service.mode === "replicated" ? [...Map.groupBy(all, ({ name }) => name).values()] : [];
+  return { running, wanted: Math.max(countSlots(service, all) - slots.filter(hasFinished).length, 0) };
 }
 
 /**
@@ -91,7 +90,7 @@ export function countTasks(
  * long, or its earlier tasks were shut down.
  * @param slot the newest task first.
  */
-function hasFinished(slot: readonly PlacedTask[]): boolean {
+export function hasFinished(slot: readonly PlacedTask[]): boolean {
   const newest = slot[0]?.task;
   if (newest?.state !== "complete" || newest.desired === "remove") return false;
   return newest.sinceMs - newest.createdMs < maxCommandMs && !slot.some(({ task }) => task.state === "shutdown");

@@ -37,7 +37,7 @@ export {
   readRoutingObjects,
   routingFacts,
 } from "./http-proxies/plan.ts";
-export { awaitRouteTasks, readRouteTraffic } from "./http-proxies/proxy-calls.ts";
+export { awaitRouteTasks, probeStackPages, readRouteTraffic } from "./http-proxies/proxy-calls.ts";
 export { readRouteStatus } from "./http-proxies/status.ts";
 export { localAddressTowards } from "./local-address.ts";
 export type * from "./node-streams.ts";
@@ -81,6 +81,7 @@ export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
 export { allowsRemoteCommands, publicAddressLabel, stackLabel } from "./service-labels.ts";
 export { networksOfService } from "./state/claims.ts";
+export { evidenceOf, workloadFactsOf } from "./state/conditions.ts";
 export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export {
   edgeLabelWarnings,

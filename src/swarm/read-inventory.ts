@@ -39,6 +39,8 @@ export async function readInventory(
       for (const mount of response?.mounts.slice(0, maxMountsOfNode) ?? []) {
         const service = services.get(mount.serviceId);
         const isTemporary = mount.serviceId !== "" && (service === undefined || isOneOff(service.spec?.annotations));
+        // Each run of a job gets new volumes for its image's VOLUMEs, so they keep nothing.
+        if (mount.isAnonymous && service?.jobStatus !== undefined) continue;
         if (!isTemporary && !kept.has(`${mount.source} ${node}`)) locations.push(locationOf(mount, { node, service }));
       }
     }

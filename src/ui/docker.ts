@@ -1,4 +1,5 @@
 // The fields of Docker's JSON that the page needs. Fields that an engine leaves out become empty.
+import { createHmac, randomBytes } from "node:crypto";
 import { parseGoBool } from "../base/go-values.ts";
 import type {
   Attachment,
@@ -83,11 +84,25 @@ interface DockerPort {
   readonly PublishMode?: string;
 }
 
+interface Revised {
+  readonly ContainerSpec?: unknown;
+  readonly Resources?: unknown;
+  readonly ForceUpdate?: number;
+}
+
+/** A spec has the service's variables, which the page must not be able to guess from a hash. */
+const revisionKey = randomBytes(16);
+
+function revisionOf({ ContainerSpec, Resources, ForceUpdate }: Revised = {}): string {
+  const text = JSON.stringify([ContainerSpec, Resources, ForceUpdate]);
+  return createHmac("sha256", revisionKey).update(text).digest("hex").slice(0, 12);
+}
+
 export interface DockerService {
   readonly ID: string;
   readonly CreatedAt?: string;
   readonly Spec?: Named & {
-    readonly TaskTemplate?: {
+    readonly TaskTemplate?: Revised & {
       readonly ContainerSpec?: { readonly Image?: string; readonly Healthcheck?: { readonly StartPeriod?: number } };
       readonly Networks?: readonly { readonly Target?: string }[] | null;
     };
@@ -136,6 +151,7 @@ export function serviceView({ ID, CreatedAt, Spec, Endpoint, JobStatus, UpdateSt
     }),
     update: UpdateStatus?.State ?? "",
     updateMessage: UpdateStatus?.Message ?? "",
+    revision: revisionOf(template),
     startPeriodMs: (template?.ContainerSpec?.Healthcheck?.StartPeriod ?? 0) / 1e6,
     createdMs: msOf(CreatedAt),
   };
@@ -166,7 +182,7 @@ export interface DockerTask {
   readonly Slot?: number;
   readonly NodeID?: string;
   readonly DesiredState?: string;
-  readonly Spec?: {
+  readonly Spec?: Revised & {
     readonly NetworkAttachmentSpec?: { readonly ContainerID?: string };
     readonly Networks?: readonly { readonly Aliases?: readonly string[] | null }[] | null;
   };
@@ -186,6 +202,7 @@ export function taskView(task: DockerTask): TaskView {
   const { Status: status, Spec: spec } = task;
   return {
     id: task.ID,
+    revision: revisionOf(spec),
     service: task.ServiceID ?? "",
     slot: task.Slot ?? 0,
     node: task.NodeID ?? "",

@@ -83,7 +83,6 @@ export interface Attachment {
 }
 
 export interface TaskView extends TaskFacts {
-  readonly id: string;
   readonly container: string;
   /** The name of a plain container, if its node has reported it. */
   readonly containerName: string;

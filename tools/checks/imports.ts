@@ -48,7 +48,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
   host: ["network", "kernel", "base"],
   ui: ["api", "problems", "base"],
   // These need the API for the types of the daemon's answers.
-  deploy: ["api", "base"],
+  deploy: ["api", "problems", "base"],
   setup: ["api", "base"],
   cli: ["setup", "deploy", "ui", "take-over", "lab", "host", "api", "problems", "base"],
 };

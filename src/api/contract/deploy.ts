@@ -31,6 +31,16 @@ export const deployOperations = {
     summary: "List the features that all managers support",
     response: z.object({ capabilities: z.array(z.string()).describe("`weft run` needs `one-off`.") }),
   },
+  "GET /weft/deploy/pages": {
+    summary: "Request the front page of each of a stack's HTTP routes from its tasks",
+    query: z.object({ stack: z.string().describe("The stack's name.") }),
+    response: z.object({
+      pages: z
+        .array(z.object({ route: z.string(), status: z.number().describe("502 or 504 without a response.") }))
+        .describe("Without routes that have only wildcards, h2c, TLS passthrough, or no task that listens."),
+      isComplete: z.boolean().describe("False if no node of a set of proxies has responded."),
+    }),
+  },
   "GET /weft/deploy/ports": {
     summary: "List the TCP ports on which a task listens",
     query: z.object({ task: z.string().describe("A task's ID.") }),

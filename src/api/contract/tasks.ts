@@ -24,6 +24,7 @@ const listedTask = namedObject("ListedTask", {
   recentFailures: z
     .number()
     .describe("How many retained tasks of its slot and spec have failed in the last 10 minutes."),
+  isCrashLoop: z.boolean().optional().describe("Whether its slot keeps failing. Releases up to 0.5.0 do not send it."),
   usage: taskUsage
     .nullable()
     .describe("null unless it was requested, the container is running, and its node responded."),

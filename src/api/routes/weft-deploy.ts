@@ -3,7 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import { parseIp } from "../../base/ip.ts";
 import { reachablePorts } from "../../base/socket-table.ts";
 import { parseRegistryAuth } from "../../engine/mod.ts";
-import { hasCapability } from "../../swarm/mod.ts";
+import { hasCapability, probeStackPages } from "../../swarm/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
@@ -23,6 +23,9 @@ export const weftDeployRoutes: readonly Route[] = [
   jsonRoute("GET /weft/deploy/image", lookUpImage),
   jsonRoute("GET /weft/deploy/adoption", listAdoptingNodes),
   jsonRoute("GET /weft/deploy/capabilities", listCapabilities),
+  jsonRoute("GET /weft/deploy/pages", ({ query, gone }, modules) =>
+    probeStackPages(modules, query.text("stack"), gone),
+  ),
   jsonRoute("GET /weft/deploy/ports", listPorts),
   jsonRoute("GET /weft/deploy/volume", measureVolume),
   streamRoute("POST /weft/deploy/content", { handle: compareContent }),

@@ -9,11 +9,13 @@ import {
   refusedRoutes,
 } from "../../http-routing/mod.ts";
 import { constraintsOf, meetsConstraints } from "../../manager/mod.ts";
+import { conditionOf } from "../../problems/mod.ts";
 import {
   awaitProxies,
   awaitRouteTasks,
   disableProxies,
   enableProxies,
+  evidenceOf,
   findService,
   isProxyService,
   isTrusted,
@@ -148,6 +150,11 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
     const counts = service && serviceStatus(service, { tasks: tasks.get(service.id) ?? [], lostNodes });
     return { running: Number(counts?.["RunningTasks"] ?? 0), wanted: Number(counts?.["DesiredTasks"] ?? 0) };
   };
+  const faultOf = (service: Service | undefined) => {
+    const evidence = service && evidenceOf(service, { nodes, tasks: tasks.get(service.id) ?? [] });
+    const condition = evidence && conditionOf(evidence, clock.wall().getTime());
+    return condition?.state === "failing" && { serviceFault: `${condition.reason}: ${condition.text}` };
+  };
   const byName = new Map(services.map((one) => [one.spec?.annotations?.name, one]));
   const running = (tasks.get(first?.id ?? "") ?? []).filter(
     (task) => task.status?.state === TaskState.RUNNING && !lostNodes.has(task.nodeId),
@@ -158,7 +165,11 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
   const routes = await readRouteStatus({ swarm, objects, clock, refusal }, call.gone);
   return {
     isEnabled: sets.length > 0,
-    routes: routes.map((one) => ({ ...one, ...countsOf(byName.get(one.service)) })),
+    routes: routes.map((one) => ({
+      ...one,
+      ...countsOf(byName.get(one.service)),
+      ...faultOf(byName.get(one.service)),
+    })),
     nodes: nodes.map((node) => ({
       name: hostnameOf(node),
       isServing: first === undefined || serving.has(node.id),

@@ -1,5 +1,6 @@
 import { EngineError, messageOf } from "../../base/errors.ts";
-import { slotName, stackLabel, taskName } from "../../swarm/mod.ts";
+import { slotConditionOf } from "../../problems/mod.ts";
+import { slotName, stackLabel, taskName, workloadFactsOf } from "../../swarm/mod.ts";
 import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -10,7 +11,6 @@ import { stateName } from "../shapes/task.ts";
 import { jsonRoute } from "./contract-route.ts";
 import { checkCallable, containerIdOf } from "./remote-tasks/locate.ts";
 import { type MeasuredTask, measureTasks } from "./remote-tasks/measure.ts";
-import { failureCounter } from "./task-failures.ts";
 
 /** Weft's own API for `weft ps` and `weft exec`. */
 export const weftTaskRoutes: readonly Route[] = [jsonRoute("GET /weft/tasks", list)];
@@ -19,7 +19,7 @@ async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksRe
   await modules.swarm.checkRecords(gone);
   const hasNotEnded = ({ status }: Task) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
   const selected = await selectTasks(modules, query.text("name"));
-  const failuresOf = failureCounter(selected, modules.clock.wall().getTime());
+  const slots = await slotConditions(modules, selected);
   const tasks = selected
     .filter(hasNotEnded)
     .sort(
@@ -47,11 +47,26 @@ async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksRe
       containerId: containerIdOf(task) || null,
       state: stateName(task.status?.state ?? TaskState.NEW),
       isStopping: task.desiredState > TaskState.COMPLETE,
-      recentFailures: failuresOf(task),
+      recentFailures: slots.get(task.id)?.crashes.length ?? 0,
+      isCrashLoop: slots.get(task.id)?.reason === "crash-loop",
       usage: usages.get(task.id) ?? null,
     })),
     missingNodes: reports.flatMap(({ missing }) => missing),
   };
+}
+
+/** The condition of the slot of each task that has its service's current spec, by the task's id. */
+async function slotConditions({ swarm, clock }: ApiModules, tasks: readonly Task[]) {
+  const facts = workloadFactsOf({ tasks, services: await swarm.control().services(), nodes: await swarm.nodes() });
+  const entries = facts.services.flatMap((service) =>
+    [...Map.groupBy(facts.history.get(service.id) ?? [], ({ name }) => name).values()].flatMap((slot) => {
+      const condition = slotConditionOf({ service, tasks: slot }, clock.wall().getTime());
+      return slot
+        .filter(({ task }) => task.revision === service.revision)
+        .map(({ task }) => [task.id, condition] as const);
+    }),
+  );
+  return new Map(entries);
 }
 
 /** @throws {EngineError} `not-found` if the name means nothing. */

@@ -118,6 +118,9 @@ export function openNode(
             await (await later.opened).proxies.untilReached(serviceIds, until);
             return {};
           },
+          probePages: async ({ serviceIds }, until) => ({
+            pages: await (await later.opened).proxies.probePages(serviceIds, until),
+          }),
           reportTraffic: async () => ({
             routes: (await (await later.opened).proxies.traffic()).map((one) => ({
               ...one,

@@ -1,4 +1,5 @@
 import type { RouteReport } from "../../http-routing/mod.ts";
+import { routeConditionOf } from "../../problems/mod.ts";
 import {
   isProxyService,
   type PendingChange,
@@ -9,6 +10,7 @@ import {
 import { type Cause, cause } from "../host/check.ts";
 import { advise, commandLine, type Remedy, run } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
+import { recentReleases, type WithRelease } from "./recent-releases.ts";
 
 /** Names the HTTP routes that fail, and those that an upgrade has left as they were, although they should change. */
 export const httpRoutesCheck: SwarmCheck = {
@@ -18,19 +20,24 @@ export const httpRoutesCheck: SwarmCheck = {
     const objects = await readRoutingObjects(swarm.control(), networks);
     const hasProxies = objects.services.some(isProxyService);
     const routes = hasProxies ? await readRouteStatus({ swarm, objects, clock }, signal) : [];
-    return findRouteProblems(routes, pendingChanges(objects));
+    const records = { services: objects.services, configs: await swarm.control().configs() };
+    return findRouteProblems(routes, pendingChanges(objects), recentReleases(records, clock.wall().getTime()));
   },
 };
 
 /** Pure. */
-export function findRouteProblems(routes: readonly RouteReport[], pending: readonly PendingChange[]): SwarmResult {
+export function findRouteProblems(
+  routes: readonly RouteReport[],
+  pending: readonly PendingChange[],
+  withRelease: WithRelease = (_service, failure) => failure,
+): SwarmResult {
   const subjectOf = ({ service, route }: RouteReport) => `${service} ${route}`;
   return {
     seen: `${routes.length} routes managed here`,
     causes: [
       ...pending.flatMap((change) => about(change.command, problemOf(change))),
       ...routes.flatMap((route) => [
-        ...about(subjectOf(route), faultOf(route)),
+        ...about(subjectOf(route), faultOf(route, withRelease)),
         ...about(`${subjectOf(route)} certificate`, certificateFaultOf(route)),
       ]),
     ],
@@ -38,27 +45,32 @@ export function findRouteProblems(routes: readonly RouteReport[], pending: reado
   };
 }
 
-function faultOf({ route, service, fault, faultCode }: RouteReport): Cause | undefined {
+function faultOf(report: RouteReport, withRelease: WithRelease): Cause | undefined {
+  const { route, service, fault, faultCode } = report;
+  const reason = routeConditionOf(report)?.reason;
   // The check of services reports missing tasks, and the user has chosen what is excluded.
   if (["", "no-task", "excluded"].includes(faultCode)) return undefined;
-  if (faultCode === "failing") {
-    return cause("WEFT645", "error", {
-      what: `HTTP route ${route} of ${service} fails for its visitors`,
-      evidence: [fault],
-      remedy: advise`${run`docker service logs --tail 50 ${service}`} shows why; restart the service that hangs with: ${run`docker service update --force SERVICE`}`,
-    });
+  if (reason === "requests-fail") {
+    return cause(
+      "WEFT645",
+      "error",
+      withRelease(service, {
+        what: `HTTP route ${route} of ${service} fails for its visitors`,
+        evidence: [fault],
+        remedy: advise`${run`docker service logs --tail 50 ${service}`} shows why; restart the service that hangs with: ${run`docker service update --force SERVICE`}`,
+      }),
+    );
   }
   const found = { what: `HTTP route ${route} of ${service} is not served`, evidence: [fault] };
   if (faultCode === "shadowed") {
     const remedy = advise`find the other route with ${run`weft http status`}, and remove one or change their priorities`;
     return cause("WEFT633", "warning", { ...found, remedy });
   }
-  return faultCode === "invalid-labels" || faultCode === "unknown-entry-point"
-    ? cause("WEFT633", "warning", { ...found, remedy: `correct the labels of ${service}` })
-    : cause("WEFT632", "error", {
-        ...found,
-        remedy: advise`correct the cause, and check the route with: ${run`weft http status`}`,
-      });
+  if (reason === "invalid-route")
+    return cause("WEFT633", "warning", { ...found, remedy: `correct the labels of ${service}` });
+  const failure = { ...found, remedy: advise`correct the cause, and check the route with: ${run`weft http status`}` };
+  const isOfTasks = reason === "unreachable" || reason === "route-starting";
+  return cause("WEFT632", "error", isOfTasks ? withRelease(service, failure) : failure);
 }
 
 function certificateFaultOf({ route, certificate, hasCertificateFault }: RouteReport): Cause | undefined {

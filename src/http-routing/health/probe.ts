@@ -27,28 +27,52 @@ const maxTasks = 4;
 
 /** The front page fails if it does so at every task that accepts a connection. */
 export async function probeRoute(deps: ProbeDeps, route: WatchedRoute, signal: AbortSignal): Promise<ProbeResult> {
-  const { backend, routes, tasks } = route;
-  const { protocol } = backend.options;
+  const best = await requestFrontPage(deps, route, signal);
+  if (best === undefined) return { kind: "unknown" };
+  return best.status < 500 ? { kind: "works" } : { kind: "fails", reason: best.text };
+}
+
+/** The status of the front page of each route that can be requested. The routes of one backend share a request. */
+export async function probePages(deps: ProbeDeps, watched: readonly WatchedRoute[], signal: AbortSignal) {
+  const pages = watched.map(async (one) => {
+    const best = await requestFrontPage(deps, one, signal);
+    return best === undefined ? [] : one.routes.map((route) => ({ route, status: best.status }));
+  });
+  return (await Promise.all(pages)).flat();
+}
+
+/** A task that does not respond has the status that a visitor would get from the proxy. */
+interface PageResponse {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** The best response of the tasks. */
+async function requestFrontPage(
+  deps: ProbeDeps,
+  { backend, routes, tasks }: WatchedRoute,
+  signal: AbortSignal,
+): Promise<PageResponse | undefined> {
+  const { protocol, passesTls } = backend.options;
   const url = URL.parse(`http://${routes.find((name) => !name.startsWith("*")) ?? ""}`);
-  if (url === null || protocol === "h2c") return { kind: "unknown" };
+  if (url === null || protocol === "h2c" || passesTls) return undefined;
   if (backend.stripped !== "/") url.pathname = "/";
   const requests = tasks
     .slice(0, maxTasks)
-    .map((task) => failureAt(deps, { task, url, isTls: protocol === "https" }, signal));
-  const failures = (await Promise.allSettled(requests)).flatMap((one) =>
+    .map((task) => requestAt(deps, { task, url, isTls: protocol === "https" }, signal));
+  const responses = (await Promise.allSettled(requests)).flatMap((one) =>
     one.status === "fulfilled" ? [one.value] : [],
   );
-  if (failures.length === 0) return { kind: "unknown" };
-  if (failures.includes(undefined)) return { kind: "works" };
-  return { kind: "fails", reason: `GET ${url.pathname} gets ${failures[0]}` };
+  const [best] = responses.sort((a, b) => a.status - b.status);
+  return best && { ...best, text: `GET ${url.pathname} gets ${best.text}` };
 }
 
-/** Undefined if the page works. Rejects if the task accepts no connection, which HAProxy notices itself. */
-async function failureAt(
+/** Rejects if the task accepts no connection, which HAProxy notices itself. */
+async function requestAt(
   { openSocket, clock }: ProbeDeps,
   { task, url, isTls }: { readonly task: ProxyServer; readonly url: URL; readonly isTls: boolean },
   signal: AbortSignal,
-): Promise<string | undefined> {
+): Promise<PageResponse> {
   const timeout = clock.timeout(timeoutMs);
   const until = AbortSignal.any([signal, timeout]);
   using stack = new DisposableStack();
@@ -60,11 +84,11 @@ async function failureAt(
     const headers = { host: url.host, "user-agent": "weft-health" };
     const response = await fetchStream({ url, headers, createConnection }, until);
     response.destroy();
-    return (response.statusCode ?? 0) < 500 ? undefined : `status ${response.statusCode}`;
+    return { status: response.statusCode ?? 0, text: `status ${response.statusCode}` };
   } catch (error) {
-    if (timeout.aborted) return `no response within ${timeoutMs / 1000} s`;
+    if (timeout.aborted) return { status: 504, text: `no response within ${timeoutMs / 1000} s` };
     // A task with TLS may refuse this client, but not HAProxy.
     if (isTls) throw error;
-    return "its connection closed";
+    return { status: 502, text: "its connection closed" };
   }
 }

@@ -62,6 +62,17 @@ for (const [name, order, counts] of [
   });
 }
 
+test("the host does not wait for a successor in a crash loop", async () => {
+  const { world, deployOnN3 } = await openSwarm();
+  await deployOnN3(stateless);
+  world.fate = ({ nodeId }) => (nodeId === "n3" ? TaskState.RUNNING : TaskState.FAILED);
+  await announce(world, "n3");
+  await world.run(1000);
+  assert.ok(hasMovingTasks(world.objects, "n3"), "one crash may be an accident");
+  await world.run(6000);
+  assert.ok(!hasMovingTasks(world.objects, "n3"));
+});
+
 test("all tasks of a service move at once, and again if their new host shuts down too", async () => {
   const { world, deployOnN3, shown } = await openSwarm();
   const id = await deployOnN3({ ...stateless, replicas: 3 });

@@ -1,8 +1,10 @@
 // A host that shuts down is drained of the tasks that can run elsewhere. The others stop with it.
 
-import type { View } from "../../swarm/state/objects.ts";
+import { slotConditionOf } from "../../problems/mod.ts";
+import { evidenceIn } from "../../swarm/state/conditions.ts";
+import type { ObjectStore, View } from "../../swarm/state/objects.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
-import { isBlocked, isLive, stateOf } from "../../swarm/state/tasks.ts";
+import { isLive, stateOf } from "../../swarm/state/tasks.ts";
 import { volumeUsesOf } from "../../swarm/volumes/locations.ts";
 import { localMountsOf } from "../../swarm/volumes/mounts.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -24,21 +26,25 @@ export function leavesAtShutdown(view: View, task: Task): boolean {
 }
 
 /** Whether a host that shuts down has a reason to wait. */
-export function hasMovingTasks(view: View, nodeId: string): boolean {
-  const byService = Map.groupBy(view.tasksOf("node", nodeId), ({ serviceId }) => serviceId);
-  return byService
-    .keys()
-    .some((serviceId) =>
-      slotsOf({ tasks: view.tasksOf("service", serviceId) }).some((slot) =>
-        slot.tasks.some((task) => task.nodeId === nodeId && isMoving(task, slot) && leavesAtShutdown(view, task)),
-      ),
+export function hasMovingTasks(view: ObjectStore, nodeId: string): boolean {
+  const ids = new Set(view.tasksOf("node", nodeId).map(({ serviceId }) => serviceId));
+  return [...ids]
+    .flatMap((id) => view.get("service", id) ?? [])
+    .some((service) =>
+      slotsOf({ tasks: view.tasksOf("service", service.id) }).some((slot) => {
+        const leaving = slot.tasks.filter((task) => task.nodeId === nodeId && leavesAtShutdown(view, task));
+        if (leaving.length === 0) return false;
+        const elsewhere = slot.tasks.filter((task) => task.nodeId !== nodeId);
+        const successor = slotConditionOf(evidenceIn(view, service, elsewhere), view.nowMs);
+        const canStart = successor?.reason !== "blocked" && successor?.state !== "failing";
+        return leaving.some((task) => isMoving(task, { slot, canStart }));
+      }),
     );
 }
 
-function isMoving(task: Task, slot: Slot): boolean {
+function isMoving(task: Task, { slot, canStart }: { readonly slot: Slot; readonly canStart: boolean }): boolean {
   const starting = slot.live.find((other) => other !== task && stateOf(other) < TaskState.RUNNING);
-  const canStart = starting === undefined || !isBlocked(starting);
-  if (isLive(task)) return !isWanted(task) || canStart;
+  if (isLive(task)) return !isWanted(task) || starting === undefined || canStart;
   // The successor may need this host to start: it may be the only manager.
   return stateOf(task) === TaskState.SHUTDOWN && slot.tasks.at(-2) === task && starting !== undefined && canStart;
 }

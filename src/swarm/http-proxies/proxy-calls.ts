@@ -1,10 +1,12 @@
 // Calls to all nodes on which a proxy runs.
+
 import type { Clock } from "../../base/clock.ts";
 import { getOwn } from "../../base/records.ts";
 import { countsOf, type RouteTraffic, sumTraffic } from "../../http-routing/mod.ts";
 import { HttpCalls, type HttpTraffic_Route } from "../../wire/gen/node_http_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { stackOf } from "../state/releases.ts";
 import type { Swarm } from "../swarm.ts";
 import { isProxyService } from "./enable.ts";
 
@@ -16,10 +18,13 @@ interface Sources {
 const trafficTimeoutMs = 2000;
 /** The ports of a task may change without an event, so the caller reads the status again after this time. */
 const maxWaitMs = 5000;
+/** A node waits 8 s for a page. */
+const probeTimeoutMs = 12_000;
+const maxProbingNodes = 3;
 
-async function proxyNodes({ swarm }: Sources): Promise<readonly Node[]> {
+async function proxyNodes({ swarm }: Sources, isChosen = isProxyService): Promise<readonly Node[]> {
   const control = swarm.control();
-  const sets = new Set((await control.services()).filter(isProxyService).map(({ id }) => id));
+  const sets = new Set((await control.services()).filter(isChosen).map(({ id }) => id));
   const running = (await control.tasks()).filter(
     ({ serviceId, status }) => sets.has(serviceId) && status?.state === TaskState.RUNNING,
   );
@@ -37,6 +42,26 @@ export async function awaitRouteTasks(sources: Sources, names: readonly string[]
   const deadline = AbortSignal.any([signal, clock.timeout(maxWaitMs)]);
   const nodes = await proxyNodes(sources);
   await Promise.allSettled(nodes.map(async ({ id }) => swarm.nodeClient(HttpCalls, id).awaitTasks(request, deadline)));
+}
+
+/** Has one node of each set of proxies request the front pages of the stack's routes. */
+export async function probeStackPages(sources: Sources, stack: string, signal: AbortSignal) {
+  const { swarm, clock } = sources;
+  const services = await swarm.control().services();
+  const request = { serviceIds: services.filter((one) => stackOf(one) === stack).map(({ id }) => id) };
+  const ofSets = services.filter(isProxyService).map(async (set) => {
+    const nodes = await proxyNodes(sources, ({ id }) => id === set.id);
+    for (const { id } of nodes.slice(0, maxProbingNodes)) {
+      const deadline = AbortSignal.any([signal, clock.timeout(probeTimeoutMs)]);
+      const call = async () =>
+        swarm.nodeClient(HttpCalls, id).probePages(request, deadline, { timeoutMs: probeTimeoutMs });
+      const response = await call().catch(() => undefined);
+      if (response !== undefined) return response.pages.map(({ route, status }) => ({ route, status }));
+    }
+    return nodes.length === 0 ? [] : undefined;
+  });
+  const results = await Promise.all(ofSets);
+  return { pages: results.flatMap((pages) => pages ?? []), isComplete: !results.includes(undefined) };
 }
 
 interface SwarmTraffic {

@@ -165,6 +165,10 @@ export class ObjectStore implements ClaimsView, Disposable {
     return this.#quarantine.has(address);
   }
 
+  get nowMs(): number {
+    return this.#clock.wall().getTime();
+  }
+
   /** The cluster object. There is exactly one, called `default`. */
   cluster(): Cluster {
     const [cluster] = this.list("cluster");

@@ -103,7 +103,7 @@ function Content({
   if (page === "policy") return <Policy index={index} nowMs={nowMs} />;
   if (name === "") {
     const List = { services: Services, nodes: Nodes, networks: Networks, containers: Containers }[page];
-    return <List index={index} />;
+    return <List index={index} nowMs={nowMs} />;
   }
   const found = {
     services: () => {

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
-import type { Condition } from "../../problems/mod.ts";
+import type { TaskCondition } from "../../problems/mod.ts";
 import type { PortView } from "../model.ts";
 import { shortImage } from "./format.ts";
 import { linkTo } from "./route.ts";
@@ -18,7 +18,7 @@ export function State({ tone, children }: { readonly tone: Tone; readonly childr
   );
 }
 
-export const toneOf: Readonly<Record<Condition, Tone>> = {
+export const toneOf: Readonly<Record<TaskCondition, Tone>> = {
   running: "good",
   starting: "busy",
   stopping: "off",

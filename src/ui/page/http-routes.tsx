@@ -1,4 +1,5 @@
 import type { HttpStatus } from "../../api/mod.ts";
+import { routeConditionOf } from "../../problems/mod.ts";
 import { Command, Empty, State } from "./components.tsx";
 import { plural } from "./format.ts";
 import { type RouteRequests, requestsOf } from "./requests.ts";
@@ -72,9 +73,10 @@ function NoRoutes({ index }: { readonly index: Index }) {
 }
 
 function Row({ route, requests }: { readonly route: HttpRoute; readonly requests: RouteRequests | undefined }) {
-  const { url = "", service, certificate, protection, leadsTo, fault, faultCode, running, wanted } = route;
-  const tone =
-    fault === "" ? "good" : faultCode === "not-ready" || faultCode === "some-proxies" ? "warning" : "trouble";
+  const { url = "", service, certificate, protection, leadsTo, running, wanted } = route;
+  const fault = route.fault || (route.serviceFault ?? "");
+  const isDown = route.fault !== "" && (routeConditionOf(route)?.state ?? "failing") === "failing";
+  const tone = fault === "" ? "good" : isDown ? "trouble" : "warning";
   return (
     <tr>
       <th scope="row">

@@ -17,6 +17,7 @@ const service = (id: string, address: string) => ({
   networks: at(address),
   update: "",
   updateMessage: "",
+  revision: "",
   createdMs: 0,
 });
 const task = (id: string, address: string) => ({
@@ -31,6 +32,7 @@ const task = (id: string, address: string) => ({
   error: "",
   container: `c-${id}`,
   containerName: "",
+  revision: "",
   networks: at(address),
 });
 const world = [

@@ -1,6 +1,6 @@
 import type { VolumeStatus } from "../../api/mod.ts";
 import { shell } from "../../base/foreign-text.ts";
-import { countTasks } from "../../problems/mod.ts";
+import { conditionOf, countTasks, taskErrorKind } from "../../problems/mod.ts";
 import type { ServiceView } from "../model.ts";
 import { FlowCells, FlowHeads } from "./chart.tsx";
 import { Command, Empty, Facts, Image, Ports, State, type Tone, toneOf } from "./components.tsx";
@@ -10,17 +10,18 @@ import { lastBackupOf } from "./last-backup.ts";
 import { linkTo } from "./route.ts";
 import type { Index, Placed } from "./state.ts";
 
-function stateOf(service: ServiceView, index: Index): { readonly tone: Tone; readonly text: string } {
+function stateOf(service: ServiceView, index: Index, nowMs: number): { readonly tone: Tone; readonly text: string } {
   const { running, wanted } = countTasks(service, index);
   if (service.mode.endsWith("-job"))
     return { tone: running > 0 ? "busy" : "off", text: running > 0 ? `${running} running` : "job" };
-  const isFailing = (index.current.get(service.id) ?? []).some(({ condition }) => condition === "failed");
+  const { state, reason } = conditionOf({ service, tasks: index.history.get(service.id) ?? [] }, nowMs);
   const text = `${running} of ${wanted}`;
+  if (state === "failing") return { tone: running === 0 ? "trouble" : "warning", text };
   if (running >= wanted) return { tone: wanted === 0 ? "off" : service.update === "updating" ? "busy" : "good", text };
-  return { tone: running === 0 ? "trouble" : isFailing ? "warning" : "busy", text };
+  return { tone: running === 0 ? "trouble" : reason === "restarting" ? "warning" : "busy", text };
 }
 
-export function Services({ index }: { readonly index: Index }) {
+export function Services({ index, nowMs }: { readonly index: Index; readonly nowMs: number }) {
   if (index.services.length === 0) {
     return (
       <>
@@ -47,7 +48,7 @@ export function Services({ index }: { readonly index: Index }) {
         </thead>
         <tbody>
           {index.services.map((service) => {
-            const { tone, text } = stateOf(service, index);
+            const { tone, text } = stateOf(service, index, nowMs);
             return (
               <tr key={service.id}>
                 <th scope="row">
@@ -108,7 +109,7 @@ export function Service({
   readonly index: Index;
   readonly nowMs: number;
 }) {
-  const { tone, text } = stateOf(service, index);
+  const { tone, text } = stateOf(service, index, nowMs);
   const current = index.current.get(service.id) ?? [];
   const earlier = (index.history.get(service.id) ?? []).filter((one) => !current.includes(one)).slice(0, 20);
   const failed = index.history.get(service.id)?.find(({ task }) => task.state === "failed");
@@ -230,7 +231,7 @@ export function Tasks({ all, nowMs }: { readonly all: readonly Placed[]; readonl
               <State tone={toneOf[condition]}>
                 {condition === "lost" ? "node is down" : condition === "stopping" ? "stopping" : task.state}
               </State>
-              {task.error !== "" && <p class="error">{task.error}</p>}
+              {task.error !== "" && <p class={taskErrorKind(task) === "not-ready" ? "quiet" : "error"}>{task.error}</p>}
             </td>
             <td class="quiet">{duration(nowMs - task.sinceMs)}</td>
             <td>{node === undefined ? "" : <a href={linkTo("nodes", node.name)}>{node.name}</a>}</td>

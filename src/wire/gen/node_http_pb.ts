@@ -15,7 +15,63 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_http.proto.
  */
 export const file_node_http: GenFile = /*@__PURE__*/
-  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFBd2FpdFRhc2tzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSLMAgoLSHR0cFRyYWZmaWMSLAoGcm91dGVzGAEgAygLMhwud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlGiwKB0xhdGVuY3kSEAoIdG90YWxfbXMYASABKAESDwoHc2FtcGxlcxgCIAEoDRrgAQoFUm91dGUSDwoHc2VydmljZRgBIAEoCRINCgVyb3V0ZRgCIAEoCRIUCgxvdGhlcl9yb3V0ZXMYAyADKAkSPgoJcmVzcG9uc2VzGAQgAygLMisud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlLlJlc3BvbnNlc0VudHJ5Ei8KB2xhdGVuY3kYBSABKAsyHi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuTGF0ZW5jeRowCg5SZXNwb25zZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAE6AjgBIiYKE0F3YWl0UmVmdXNhbFJlcXVlc3QSDwoHdGFza19pZBgBIAEoCSImChRBd2FpdFJlZnVzYWxSZXNwb25zZRIOCgZyZWFzb24YASABKAkimQMKDFByb3h5UmVwb3J0cxIuCgdwcm94aWVzGAEgAygLMh0ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5Qcm94eRo5CgZUYXJnZXQSEgoKc2VydmljZV9pZBgBIAEoCRIMCgRwb3J0GAIgASgNEg0KBXN0YXRlGAMgASgJGi0KB1JlZnVzYWwSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyZWFzb24YAiABKAkaPQoHRmFpbHVyZRISCgpzZXJ2aWNlX2lkGAEgASgJEg4KBnJvdXRlcxgCIAMoCRIOCgZyZWFzb24YAyABKAkarwEKBVByb3h5Eg8KB2NsdXN0ZXIYASABKAkSLwoHdGFyZ2V0cxgCIAMoCzIeLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuVGFyZ2V0EjEKCHJlZnVzYWxzGAMgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5SZWZ1c2FsEjEKCGZhaWx1cmVzGAQgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5GYWlsdXJlMrsCCglIdHRwQ2FsbHMSRgoNUmVwb3J0UHJveGllcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoXLndlZnQubm9kZS5Qcm94eVJlcG9ydHMiBIC1GAESVQoMQXdhaXRSZWZ1c2FsEh4ud2VmdC5ub2RlLkF3YWl0UmVmdXNhbFJlcXVlc3QaHy53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVzcG9uc2UiBIC1GAESSAoKQXdhaXRUYXNrcxIcLndlZnQubm9kZS5Bd2FpdFRhc2tzUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJFCg1SZXBvcnRUcmFmZmljEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5ub2RlLkh0dHBUcmFmZmljIgSAtRgBYgZwcm90bzM", [file_callers, file_google_protobuf_empty]);
+  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFQcm9iZVBhZ2VzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSJuChJQcm9iZVBhZ2VzUmVzcG9uc2USMQoFcGFnZXMYASADKAsyIi53ZWZ0Lm5vZGUuUHJvYmVQYWdlc1Jlc3BvbnNlLlBhZ2UaJQoEUGFnZRINCgVyb3V0ZRgBIAEoCRIOCgZzdGF0dXMYAiABKA0iKAoRQXdhaXRUYXNrc1JlcXVlc3QSEwoLc2VydmljZV9pZHMYASADKAkizAIKC0h0dHBUcmFmZmljEiwKBnJvdXRlcxgBIAMoCzIcLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZRosCgdMYXRlbmN5EhAKCHRvdGFsX21zGAEgASgBEg8KB3NhbXBsZXMYAiABKA0a4AEKBVJvdXRlEg8KB3NlcnZpY2UYASABKAkSDQoFcm91dGUYAiABKAkSFAoMb3RoZXJfcm91dGVzGAMgAygJEj4KCXJlc3BvbnNlcxgEIAMoCzIrLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZS5SZXNwb25zZXNFbnRyeRIvCgdsYXRlbmN5GAUgASgLMh4ud2VmdC5ub2RlLkh0dHBUcmFmZmljLkxhdGVuY3kaMAoOUmVzcG9uc2VzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ASImChNBd2FpdFJlZnVzYWxSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkiJgoUQXdhaXRSZWZ1c2FsUmVzcG9uc2USDgoGcmVhc29uGAEgASgJIpkDCgxQcm94eVJlcG9ydHMSLgoHcHJveGllcxgBIAMoCzIdLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUHJveHkaOQoGVGFyZ2V0EhIKCnNlcnZpY2VfaWQYASABKAkSDAoEcG9ydBgCIAEoDRINCgVzdGF0ZRgDIAEoCRotCgdSZWZ1c2FsEhIKCnNlcnZpY2VfaWQYASABKAkSDgoGcmVhc29uGAIgASgJGj0KB0ZhaWx1cmUSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyb3V0ZXMYAiADKAkSDgoGcmVhc29uGAMgASgJGq8BCgVQcm94eRIPCgdjbHVzdGVyGAEgASgJEi8KB3RhcmdldHMYAiADKAsyHi53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlRhcmdldBIxCghyZWZ1c2FscxgDIAMoCzIfLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUmVmdXNhbBIxCghmYWlsdXJlcxgEIAMoCzIfLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuRmFpbHVyZTKMAwoJSHR0cENhbGxzEkYKDVJlcG9ydFByb3hpZXMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzIgSAtRgBElUKDEF3YWl0UmVmdXNhbBIeLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXF1ZXN0Gh8ud2VmdC5ub2RlLkF3YWl0UmVmdXNhbFJlc3BvbnNlIgSAtRgBEkgKCkF3YWl0VGFza3MSHC53ZWZ0Lm5vZGUuQXdhaXRUYXNrc1JlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESRQoNUmVwb3J0VHJhZmZpYxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5IdHRwVHJhZmZpYyIEgLUYARJPCgpQcm9iZVBhZ2VzEhwud2VmdC5ub2RlLlByb2JlUGFnZXNSZXF1ZXN0Gh0ud2VmdC5ub2RlLlByb2JlUGFnZXNSZXNwb25zZSIEgLUYAWIGcHJvdG8z", [file_callers, file_google_protobuf_empty]);
+
+/**
+ * @generated from message weft.node.ProbePagesRequest
+ */
+export type ProbePagesRequest = Message<"weft.node.ProbePagesRequest"> & {
+  /**
+   * @generated from field: repeated string service_ids = 1;
+   */
+  serviceIds: string[];
+};
+
+/**
+ * Describes the message weft.node.ProbePagesRequest.
+ * Use `create(ProbePagesRequestSchema)` to create a new message.
+ */
+export const ProbePagesRequestSchema: GenMessage<ProbePagesRequest> = /*@__PURE__*/
+  messageDesc(file_node_http, 0);
+
+/**
+ * @generated from message weft.node.ProbePagesResponse
+ */
+export type ProbePagesResponse = Message<"weft.node.ProbePagesResponse"> & {
+  /**
+   * @generated from field: repeated weft.node.ProbePagesResponse.Page pages = 1;
+   */
+  pages: ProbePagesResponse_Page[];
+};
+
+/**
+ * Describes the message weft.node.ProbePagesResponse.
+ * Use `create(ProbePagesResponseSchema)` to create a new message.
+ */
+export const ProbePagesResponseSchema: GenMessage<ProbePagesResponse> = /*@__PURE__*/
+  messageDesc(file_node_http, 1);
+
+/**
+ * @generated from message weft.node.ProbePagesResponse.Page
+ */
+export type ProbePagesResponse_Page = Message<"weft.node.ProbePagesResponse.Page"> & {
+  /**
+   * @generated from field: string route = 1;
+   */
+  route: string;
+
+  /**
+   * @generated from field: uint32 status = 2;
+   */
+  status: number;
+};
+
+/**
+ * Describes the message weft.node.ProbePagesResponse.Page.
+ * Use `create(ProbePagesResponse_PageSchema)` to create a new message.
+ */
+export const ProbePagesResponse_PageSchema: GenMessage<ProbePagesResponse_Page> = /*@__PURE__*/
+  messageDesc(file_node_http, 1, 0);
 
 /**
  * @generated from message weft.node.AwaitTasksRequest
@@ -32,7 +88,7 @@ export type AwaitTasksRequest = Message<"weft.node.AwaitTasksRequest"> & {
  * Use `create(AwaitTasksRequestSchema)` to create a new message.
  */
 export const AwaitTasksRequestSchema: GenMessage<AwaitTasksRequest> = /*@__PURE__*/
-  messageDesc(file_node_http, 0);
+  messageDesc(file_node_http, 2);
 
 /**
  * http-routing/route-traffic.ts explains the fields.
@@ -51,7 +107,7 @@ export type HttpTraffic = Message<"weft.node.HttpTraffic"> & {
  * Use `create(HttpTrafficSchema)` to create a new message.
  */
 export const HttpTrafficSchema: GenMessage<HttpTraffic> = /*@__PURE__*/
-  messageDesc(file_node_http, 1);
+  messageDesc(file_node_http, 3);
 
 /**
  * @generated from message weft.node.HttpTraffic.Latency
@@ -73,7 +129,7 @@ export type HttpTraffic_Latency = Message<"weft.node.HttpTraffic.Latency"> & {
  * Use `create(HttpTraffic_LatencySchema)` to create a new message.
  */
 export const HttpTraffic_LatencySchema: GenMessage<HttpTraffic_Latency> = /*@__PURE__*/
-  messageDesc(file_node_http, 1, 0);
+  messageDesc(file_node_http, 3, 0);
 
 /**
  * @generated from message weft.node.HttpTraffic.Route
@@ -110,7 +166,7 @@ export type HttpTraffic_Route = Message<"weft.node.HttpTraffic.Route"> & {
  * Use `create(HttpTraffic_RouteSchema)` to create a new message.
  */
 export const HttpTraffic_RouteSchema: GenMessage<HttpTraffic_Route> = /*@__PURE__*/
-  messageDesc(file_node_http, 1, 1);
+  messageDesc(file_node_http, 3, 1);
 
 /**
  * @generated from message weft.node.AwaitRefusalRequest
@@ -127,7 +183,7 @@ export type AwaitRefusalRequest = Message<"weft.node.AwaitRefusalRequest"> & {
  * Use `create(AwaitRefusalRequestSchema)` to create a new message.
  */
 export const AwaitRefusalRequestSchema: GenMessage<AwaitRefusalRequest> = /*@__PURE__*/
-  messageDesc(file_node_http, 2);
+  messageDesc(file_node_http, 4);
 
 /**
  * @generated from message weft.node.AwaitRefusalResponse
@@ -144,7 +200,7 @@ export type AwaitRefusalResponse = Message<"weft.node.AwaitRefusalResponse"> & {
  * Use `create(AwaitRefusalResponseSchema)` to create a new message.
  */
 export const AwaitRefusalResponseSchema: GenMessage<AwaitRefusalResponse> = /*@__PURE__*/
-  messageDesc(file_node_http, 3);
+  messageDesc(file_node_http, 5);
 
 /**
  * http-routing/proxy-report.ts explains the fields.
@@ -163,7 +219,7 @@ export type ProxyReports = Message<"weft.node.ProxyReports"> & {
  * Use `create(ProxyReportsSchema)` to create a new message.
  */
 export const ProxyReportsSchema: GenMessage<ProxyReports> = /*@__PURE__*/
-  messageDesc(file_node_http, 4);
+  messageDesc(file_node_http, 6);
 
 /**
  * @generated from message weft.node.ProxyReports.Target
@@ -190,7 +246,7 @@ export type ProxyReports_Target = Message<"weft.node.ProxyReports.Target"> & {
  * Use `create(ProxyReports_TargetSchema)` to create a new message.
  */
 export const ProxyReports_TargetSchema: GenMessage<ProxyReports_Target> = /*@__PURE__*/
-  messageDesc(file_node_http, 4, 0);
+  messageDesc(file_node_http, 6, 0);
 
 /**
  * @generated from message weft.node.ProxyReports.Refusal
@@ -212,7 +268,7 @@ export type ProxyReports_Refusal = Message<"weft.node.ProxyReports.Refusal"> & {
  * Use `create(ProxyReports_RefusalSchema)` to create a new message.
  */
 export const ProxyReports_RefusalSchema: GenMessage<ProxyReports_Refusal> = /*@__PURE__*/
-  messageDesc(file_node_http, 4, 1);
+  messageDesc(file_node_http, 6, 1);
 
 /**
  * @generated from message weft.node.ProxyReports.Failure
@@ -239,7 +295,7 @@ export type ProxyReports_Failure = Message<"weft.node.ProxyReports.Failure"> & {
  * Use `create(ProxyReports_FailureSchema)` to create a new message.
  */
 export const ProxyReports_FailureSchema: GenMessage<ProxyReports_Failure> = /*@__PURE__*/
-  messageDesc(file_node_http, 4, 2);
+  messageDesc(file_node_http, 6, 2);
 
 /**
  * @generated from message weft.node.ProxyReports.Proxy
@@ -271,7 +327,7 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
  * Use `create(ProxyReports_ProxySchema)` to create a new message.
  */
 export const ProxyReports_ProxySchema: GenMessage<ProxyReports_Proxy> = /*@__PURE__*/
-  messageDesc(file_node_http, 4, 3);
+  messageDesc(file_node_http, 6, 3);
 
 /**
  * @generated from service weft.node.HttpCalls
@@ -312,6 +368,16 @@ export const HttpCalls: GenService<{
     methodKind: "unary";
     input: typeof EmptySchema;
     output: typeof HttpTrafficSchema;
+  },
+  /**
+   * Requests the front pages of these services' routes from their tasks.
+   *
+   * @generated from rpc weft.node.HttpCalls.ProbePages
+   */
+  probePages: {
+    methodKind: "unary";
+    input: typeof ProbePagesRequestSchema;
+    output: typeof ProbePagesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_node_http, 0);

@@ -182,6 +182,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         break;
       }
       const task = await lab.ok(1, "inspect", "-f", '{{index .Config.Labels "com.docker.swarm.task.id"}}', client);
+      await call("GET /weft/deploy/pages", { query: { stack: "shop" } });
       await call("GET /weft/deploy/ports", { query: { task } });
       await call("GET /weft/deploy/volume", { query: { name: "data", node: "host1" } });
       const entries = [{ path: "", kind: "directory", value: "", mode: 0o755, uid: 0, gid: 0 }];

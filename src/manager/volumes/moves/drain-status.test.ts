@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bound, putNode, putRecord, withRecords } from "../../../swarm/volumes/testing.ts";
 import { NodeSpec_Availability } from "../../../wire/gen/swarm_specs_pb.ts";
-import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
+import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../../wire/gen/swarm_types_pb.ts";
+import { openSwarm } from "../../orchestrator/testing-volumes.ts";
 import { drainStatusOf } from "./drain-status.ts";
 
 test(
@@ -28,3 +29,12 @@ test(
     });
   }),
 );
+
+test("a drain says that the task which it waits for keeps failing", async () => {
+  const { world, deployOnN3 } = await openSwarm();
+  await deployOnN3({ label: "ignore", order: UpdateConfig_UpdateOrder.START_FIRST });
+  world.fate = ({ nodeId }) => (nodeId === "n3" ? TaskState.RUNNING : TaskState.FAILED);
+  await world.setAvailability("n3", NodeSpec_Availability.DRAIN);
+  await world.run(7000);
+  assert.match(drainStatusOf(world.objects, "n3").remaining.join(), /to leave, but a new one does not start: failed$/);
+});

@@ -3,15 +3,20 @@
 import { isDeepStrictEqual } from "node:util";
 import { shell } from "../../../base/foreign-text.ts";
 import { Wakeup } from "../../../base/wakeup.ts";
+import { slotConditionOf } from "../../../problems/mod.ts";
+import { evidenceIn } from "../../../swarm/state/conditions.ts";
 import type { ObjectStore, View } from "../../../swarm/state/objects.ts";
 import { bindingsAt, isLostNode, nodeNameOf } from "../../../swarm/volumes/locations.ts";
 import type { DrainStatus } from "../../../swarm/volumes/model.ts";
 import { isDrainedNode, isUndecided, movesOf, nodeToCleanUp } from "../../../swarm/volumes/moves.ts";
+import type { Task } from "../../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../../wire/gen/swarm_types_pb.ts";
 import { VolumeMove_Phase as Phase } from "../../../wire/gen/volumes_pb.ts";
 import { usesResources } from "../../scheduler/nodes.ts";
 import { attemptsOf, chooseTarget, keptGroupsOn } from "./drains.ts";
 import type { VolumeGroup } from "./group.ts";
+
+type TimedView = View & { readonly nowMs: number };
 
 /** Yields the status whenever it changes, until the drain has ended. */
 export async function* followDrain(
@@ -21,7 +26,12 @@ export async function* followDrain(
 ): AsyncGenerator<DrainStatus> {
   const changed = new Wakeup();
   using _listener = objects.changes.listen((changes) => {
-    if (changes.some((one) => one.kind !== "task" || (one.after ?? one.before)?.nodeId === nodeId)) changed.notify();
+    if (
+      changes.some(
+        (one) => one.kind !== "task" || (one.after ?? one.before)?.nodeId === nodeId || one.after?.status?.err,
+      )
+    )
+      changed.notify();
   });
   for (let sent: DrainStatus | undefined; ; await changed.wait(signal)) {
     const status = drainStatusOf(objects, nodeId);
@@ -31,7 +41,7 @@ export async function* followDrain(
   }
 }
 
-export function drainStatusOf(view: View, nodeId: string): DrainStatus {
+export function drainStatusOf(view: TimedView, nodeId: string): DrainStatus {
   if (!isDrainedNode(view, nodeId)) return { state: "failed", remaining: ["the node is no longer drained"] };
   const groups = Array.from(keptGroupsOn(view, nodeId), (group) => progressOf(view, group));
   const remaining = groups.map(({ text }) => text);
@@ -45,14 +55,23 @@ export function drainStatusOf(view: View, nodeId: string): DrainStatus {
   for (const { volumes, error } of switched)
     remaining.push(`${volumes.join(", ")}: renaming the old copy${error && ` (${error})`}`);
   const tasks = view.tasksOf("node", nodeId).filter((task) => task.serviceId !== "" && usesResources(task));
-  for (const service of new Set(tasks.map((task) => task.serviceAnnotations?.name)))
-    remaining.push(`${service}: waiting for its tasks to leave`);
+  remaining.push(...new Set(tasks.map((task) => describeWait(view, task))));
   if (remaining.length > 0) return { state: "draining", remaining };
   const left = view.list("volume").filter(({ spec }) => spec !== undefined && bindingsAt(spec, nodeId).length > 0);
   return {
     state: "drained",
     remaining: left.map(({ id }) => `${id}: its data stays on the node, because no service keeps it`),
   };
+}
+
+function describeWait(view: TimedView, { serviceId, serviceAnnotations, slot, nodeId }: Task): string {
+  const service = view.get("service", serviceId);
+  const elsewhere = view
+    .tasksOf("service", serviceId)
+    .filter((one) => slot > 0n && one.slot === slot && one.nodeId !== nodeId);
+  const successor = service && slotConditionOf(evidenceIn(view, service, elsewhere), view.nowMs);
+  const isStuck = successor?.reason === "blocked" || successor?.reason === "crash-loop";
+  return `${serviceAnnotations?.name}: waiting for its tasks to leave${isStuck ? `, but a new one does not start: ${successor.text}` : ""}`;
 }
 
 function progressOf(view: View, group: VolumeGroup): { readonly text: string; readonly isStuck: boolean } {

@@ -1,0 +1,45 @@
+import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { parseReleaseLabels, parseReleaseProgress } from "../../base/release-record.ts";
+import { stackOf } from "../../swarm/mod.ts";
+import type { Config, Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { advise, joinRemedies, type Remedy, run } from "../remedy.ts";
+
+interface Failure {
+  readonly what: string;
+  readonly evidence: readonly string[];
+  readonly remedy: Remedy | string;
+}
+
+/** Adds the stack's newest release to the failure of the service with this name, if that release is recent. */
+export type WithRelease = (service: string, failure: Failure) => Failure;
+
+/** No record says when a failure began. This covers those of a release's first minutes, until somebody looks. */
+const recentMs = 3_600_000;
+
+/** Pure. */
+export function recentReleases(
+  { services, configs = [] }: { readonly services: readonly Service[]; readonly configs?: readonly Config[] },
+  nowMs: number,
+): WithRelease {
+  const stacks = new Map(services.map((service) => [service.spec?.annotations?.name, stackOf(service)]));
+  const byStack = Map.groupBy(configs, stackOf);
+  return (service, failure) => {
+    const stack = stacks.get(service);
+    const [newest, ...earlier] = (byStack.get(stack) ?? []).flatMap(releaseOf).sort((a, b) => b.number - a.number);
+    const target = earlier.find(({ isDeployed }) => isDeployed);
+    if (stack === undefined || newest === undefined || target === undefined) return failure;
+    if (newest.hasFailed || nowMs - newest.changedMs > recentMs) return failure;
+    const minutes = Math.max(1, Math.round((nowMs - newest.changedMs) / 60_000));
+    const event = `release ${newest.number} of ${stack} was ${newest.isDeployed ? "deployed" : "begun"} ${minutes} min ago`;
+    const back = advise`to go back, run: ${run`weft rollback -p ${stack} --no-jobs ${String(target.number)}`}`;
+    return { ...failure, evidence: [...failure.evidence, event], remedy: joinRemedies([failure.remedy, back]) };
+  };
+}
+
+function releaseOf({ spec, meta }: Config) {
+  const labels = spec?.annotations?.labels ?? {};
+  const release = parseReleaseLabels(labels);
+  if (release === undefined || meta?.updatedAt === undefined) return [];
+  const hasFailed = parseReleaseProgress(labels)?.hasFailed === true;
+  return { ...release, hasFailed, changedMs: timestampMs(meta.updatedAt) };
+}
