@@ -10,6 +10,7 @@ export const firstTier: readonly string[] = [
   "simulation/cluster-basics",
   "simulation/cluster-lost-hosts",
   "simulation/data-histories",
+  "simulation/releases-sample",
   "simulation/gossip-cluster",
   "simulation/gossip-liar",
   "integration/deploy/shop-sample",

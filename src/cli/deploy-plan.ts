@@ -1,8 +1,6 @@
 // Every command that changes a stack passes these checks.
 
 import type { HttpStatus } from "../api/contract/mod.ts";
-import { systemClock } from "../base/clock.ts";
-import { EngineError } from "../base/errors.ts";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import type { DockerApi, Finding, Origin, PreparedDeployment, Stack } from "../deploy/mod.ts";
@@ -53,8 +51,8 @@ export async function checkDaemon(signal: AbortSignal): Promise<void> {
   await httpStatus(signal);
 }
 
-function httpStatus(signal: AbortSignal, awaited: readonly string[] = []): Promise<HttpStatus> {
-  return callWeft("GET /weft/http", { query: { wait: awaited.join() } }, signal);
+function httpStatus(signal: AbortSignal): Promise<HttpStatus> {
+  return callWeft("GET /weft/http", { query: {} }, signal);
 }
 
 /** @returns the routes that the plan opens or stops. @throws {Error} with all that keeps it from being deployed. */
@@ -91,36 +89,16 @@ interface ReleaseOptions {
 export async function deployRelease(options: ReleaseOptions, signal: AbortSignal): Promise<void> {
   const deploy = await loadDeploy();
   const { api, given, whole, deployment, isRollback = false } = options;
-  const { stack, swarm, changes } = deployment;
+  const { stack, swarm } = deployment;
   const warnings = await presentPlan(options, signal);
   if (given.has("dry-run")) return;
 
   if (given.has("backup")) await backUpStack(stack.name, signal);
   const origin = { ...options.origin, by: operatorName() };
-  const [markDeployed, before, describeFailedRequests] = await Promise.all([
-    deploy.beginRelease(api, { content: deploy.releaseContentOf(whole, deployment), origin, changes }),
-    httpStatus(signal),
-    deploy.countFailedRequests(
-      {
-        stack: stack.name,
-        services: swarm.services.map(({ Spec }) => Spec.Name),
-        readTraffic: () => callWeft("GET /weft/http/traffic", {}, signal),
-        clock: systemClock,
-      },
-      signal,
-    ),
-  ]);
-  const onDeployed = async () => {
-    await deploy.checkFoldersArrived(api, { stack, swarm, isRollback, overwrite: given.values("overwrite") });
-    await markDeployed();
-  };
-  const timeoutMs = timeoutMsOf(given);
-  const shouldRollBack = !given.has("no-rollback");
-  const routes = {
-    before,
-    httpStatus: (awaited: readonly string[]) => httpStatus(signal, awaited),
-    clock: systemClock,
-  };
+  const release = { content: deploy.releaseContentOf(whole, deployment), origin };
+  const confirm = () =>
+    deploy.checkFoldersArrived(api, { stack, swarm, isRollback, overwrite: given.values("overwrite") });
+  const settings = { timeoutMs: timeoutMsOf(given), shouldRollBack: !given.has("no-rollback") };
   const status = openStatusLine(given);
   const reportProgress = (line: string) => {
     if (/^\S+: warning: /.test(line) && !warnings.some((one) => one.endsWith(line.replace(/^\S+: warning:/, ""))))
@@ -128,8 +106,8 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
     if (status === undefined) report(line);
     else status.report(line);
   };
-  await deploy
-    .rollOut({ ...deployment, api, timeoutMs, report: reportProgress, shouldRollBack, routes, onDeployed }, signal)
+  const verdict = await deploy
+    .rollOut({ ...deployment, ...settings, api, report: reportProgress, release, confirm }, signal)
     .finally(() => status?.[Symbol.dispose]())
     .catch((error: unknown) => {
       if (!signal.aborted) throw error;
@@ -137,25 +115,14 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
         "interrupted; changes that have begun will continue. Run the command again to finish, or weft rollback to go back",
       );
     });
-  warnings.push(...(await describeFailedRequests()));
+  warnings.push(...verdict.warnings.map((line) => `Warning: ${line}`));
   const services = stack.services.map(({ spec }) => spec.Name);
   const addresses = deploy.listAddresses(await deploy.observeSwarm(api, stack.name), await httpStatus(signal));
   const isWhole = services.length === whole.services.length;
-  const isListening = !warnings.some((line) => line.includes(deploy.notListeningWarning));
-  const failing = await findFailingTasks(stack.name, signal);
-  warnings.push(...failing);
-  const isRunning = isWhole && isListening && failing.length === 0;
-  const outcome = isRunning ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
+  const outcome =
+    isWhole && verdict.isRunning ? `The stack ${stack.name} is running` : `Deployed: ${services.join(", ")}`;
   process.stdout.write(`${outcome}.\n${table(addresses.map((row) => row.map(visible)))}`);
   for (const line of warnings) reportToStderr(line);
-}
-
-/** @returns the warnings of `weft ps`. The manager refuses the name of a stack that has no tasks. */
-async function findFailingTasks(stack: string, signal: AbortSignal): Promise<readonly string[]> {
-  const { orRefusal } = await loadDeploy();
-  const report = await orRefusal(callWeft("GET /weft/tasks", { query: { name: stack } }, signal));
-  const tasks = report instanceof EngineError ? [] : report.tasks;
-  return [...new Set(tasks.flatMap((one) => (one.isCrashLoop ? `Warning: tasks of ${one.service} keep failing` : [])))];
 }
 
 /** Checks and prints a plan, and asks a person before it affects another stack's routes. @returns its warnings. */

@@ -25,7 +25,7 @@ export { findServices, selectServices } from "./plan/selection.ts";
 export { unconfirmedUnmounts } from "./plan/unconfirmed.ts";
 export type { Unmount } from "./plan/unmounts.ts";
 export { lockStack } from "./releases/lock.ts";
-export { beginRelease, listReleases } from "./releases/record-release.ts";
+export { listReleases } from "./releases/record-release.ts";
 export {
   chooseRelease,
   type Origin,
@@ -35,7 +35,5 @@ export {
   withRollbackObjection,
 } from "./releases/releases.ts";
 export { adviseOnFailedJob, selectForRollback } from "./releases/rollback-jobs.ts";
-export { countFailedRequests } from "./rollout/failed-requests.ts";
 export { rollOut, ServiceFailure } from "./rollout/roll-out.ts";
-export { notListeningWarning } from "./rollout/start-monitor.ts";
 export { type Stack, swarmName } from "./stack/model.ts";

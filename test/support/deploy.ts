@@ -19,6 +19,12 @@ export const idle = {
 };
 export const crashing = { ...idle, command: "false", restart: "no", healthcheck: healthcheck("false") };
 
+/** The watch for crashes would add 15 seconds to each deployment of an idle service. */
+function withShortWatch(service: { readonly healthcheck?: { readonly test?: unknown }; readonly deploy?: object }) {
+  if (service.healthcheck?.test !== idle.healthcheck.test) return service;
+  return { ...service, deploy: { update_config: { monitor: "100ms" }, ...service.deploy } };
+}
+
 /** The commands go to host 1. The folder is removed with the lab. */
 export async function openProject(lab: TestLab, name: string) {
   const plugins = await openPlugins();
@@ -53,7 +59,8 @@ export async function openProject(lab: TestLab, name: string) {
     },
     /** Writes the compose file. */
     async define(services: object, more: object = {}): Promise<void> {
-      await this.write({ "compose.yaml": JSON.stringify({ services, ...more }) });
+      const quick = Object.entries(services).map(([name, service]) => [name, withShortWatch(service)]);
+      await this.write({ "compose.yaml": JSON.stringify({ services: Object.fromEntries(quick), ...more }) });
     },
     async write(files: Readonly<Record<string, string>>): Promise<void> {
       for (const [path, text] of Object.entries(files)) {

@@ -1,4 +1,4 @@
-// The pure code that decides about access and data.
+// The pure code that decides about access, data and releases.
 
 export interface Target {
   /** A folder of src/. */
@@ -48,5 +48,6 @@ export const targets: readonly Target[] = [
   },
   { folder: "node/tasks", sources: ["task-volumes"], tests: ["task-volumes"] },
   { folder: "deploy/plan", sources: ["handovers", "plan", "unconfirmed"], tests: ["handovers", "plan", "unconfirmed"] },
-  { folder: "deploy/rollout", sources: ["rollback"], tests: ["rollback"] },
+  { folder: "deploy/rollout", sources: ["machine", "progress", "rollback", "verdict"], tests: ["rollback", "machine"] },
+  { folder: "problems", sources: ["condition"], tests: ["condition"] },
 ];

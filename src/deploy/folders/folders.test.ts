@@ -4,7 +4,7 @@ import type { ContentComparison } from "../../base/content-manifest.ts";
 import type { DockerApi } from "../observe/docker-api.ts";
 import { observeStack } from "../observe/observe.ts";
 import { releaseContentOf } from "../releases/releases.ts";
-import { describeChangedFolders } from "../rollout/roll-out.ts";
+import { describeChangedFolders } from "../rollout/clean-up.ts";
 import { mountsOf, withContentImage, withMounts } from "../stack/model.ts";
 import { stackOf, swarmOf } from "../testing.ts";
 import { withOverwrite } from "./folder-users.ts";

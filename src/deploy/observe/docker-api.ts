@@ -34,6 +34,8 @@ export interface Task {
   readonly DesiredState: string;
   readonly Status: {
     readonly State: string;
+    readonly Timestamp?: string;
+    readonly Message?: string;
     readonly Err?: string;
     readonly ContainerStatus?: { readonly ContainerID?: string; readonly ExitCode?: number };
   };
@@ -73,4 +75,9 @@ export async function orRefusal<T>(response: Promise<T>): Promise<T | EngineErro
     if (error instanceof EngineError) return error;
     throw error;
   }
+}
+
+export async function unlessRefused<T>(response: Promise<T>): Promise<T | undefined> {
+  const result = await orRefusal(response);
+  return result instanceof EngineError ? undefined : result;
 }

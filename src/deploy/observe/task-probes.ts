@@ -1,9 +1,8 @@
 // Reads from a task's container what its state does not say. Each returns undefined if the node or the manager cannot tell.
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ResponseOf } from "../../api/contract/mod.ts";
-import { EngineError } from "../../base/errors.ts";
 import { slotOf } from "./containers.ts";
-import { type DockerApi, orRefusal, type Task } from "./docker-api.ts";
+import { type DockerApi, orRefusal, type Task, unlessRefused } from "./docker-api.ts";
 
 export interface FailedCheck {
   readonly exitCode: number;
@@ -13,8 +12,6 @@ export interface FailedCheck {
 export interface TaskProbes {
   /** The TCP ports on which others can reach it. */
   ports(task: Task): Promise<readonly number[] | undefined>;
-  /** Whether it has a health check, which may come from its image. */
-  hasCheck(task: Task): Promise<boolean | undefined>;
   /** Its last health check, if that has failed. */
   failedCheck(task: Task): Promise<FailedCheck | undefined>;
   /** Runs the `Test` of a health check once, and returns its exit status. */
@@ -39,10 +36,6 @@ export function taskProbes(api: DockerApi, service: string): TaskProbes {
     async ports({ ID }) {
       const response = api.call<ResponseOf<"GET /weft/deploy/ports">>("GET", `/weft/deploy/ports?task=${ID}`);
       return (await unlessRefused(response))?.ports;
-    },
-    async hasCheck(task) {
-      const container = await inspect(task);
-      return container && container.State.Health !== undefined;
     },
     async failedCheck(task) {
       const log = (await inspect(task))?.State.Health?.Log ?? [];
@@ -71,9 +64,4 @@ async function runCheck(
     await sleep(checkPollMs);
   }
   return undefined;
-}
-
-async function unlessRefused<T>(response: Promise<T>): Promise<T | undefined> {
-  const result = await orRefusal(response);
-  return result instanceof EngineError ? undefined : result;
 }

@@ -6,30 +6,30 @@ import { watchChanges } from "../observe/watch.ts";
 import { specFor } from "../plan/plan.ts";
 import type { PreparedDeployment } from "../plan/prepare.ts";
 import { selectServices } from "../plan/selection.ts";
-import { type ConvergeOptions, converge } from "../rollout/converge.ts";
-import { rollOut } from "../rollout/roll-out.ts";
+import type { WaitOptions } from "../rollout/put-service.ts";
+import { rollOut, ServiceFailure } from "../rollout/roll-out.ts";
 import type { Stack } from "../stack/model.ts";
 import { type OneOffCommand, planOneOff } from "./one-off.ts";
 
 /** The leader removes a one-off service that has not been updated for 30 seconds. */
 const renewalMs = 5000;
 
-type Progress = Omit<ConvergeOptions, "stack">;
-
 /** Waits for services that are deployed, and changes none. @throws {EngineError} if one of them has failed. */
-export async function awaitServices(stack: Stack, options: Progress, signal: AbortSignal): Promise<void> {
-  const unchanged = { dependencies: [], strictDependencies: [], isChanged: false, apply: undefined };
-  const steps = stack.services.map(({ spec }) => ({ ...unchanged, name: spec.Name }));
-  const result = await converge(steps, { ...options, stack: stack.name }, signal);
-  const [problem] = result.kind === "failed" ? [result.failure] : result.unrelated;
-  if (problem === undefined) return;
-  throw new EngineError(
-    "conflict",
-    `the dependency ${problem.name} has failed: ${problem.reason}; --no-deps runs without it`,
-  );
+export async function awaitServices(stack: Stack, options: WaitOptions, signal: AbortSignal): Promise<void> {
+  const unchanged = {
+    changes: [],
+    images: new Map(),
+    containers: new Map(),
+    shouldPrune: false,
+    shouldRollBack: false,
+  };
+  await rollOut({ ...options, ...unchanged, stack }, signal).catch((error: unknown) => {
+    if (!(error instanceof ServiceFailure)) throw error;
+    throw new EngineError("conflict", `the dependency ${error.service} has failed; --no-deps runs without it`);
+  });
 }
 
-interface StartOptions extends Progress {
+interface StartOptions extends WaitOptions {
   /** The whole project. */
   readonly stack: Stack;
   readonly service: string;
@@ -100,7 +100,7 @@ export function hasEnded({ Status }: Task): boolean {
  */
 export async function awaitOneOff(
   id: string,
-  { api, timeoutMs, report, until }: Progress & { readonly until: (task: Task) => boolean },
+  { api, timeoutMs, report, until }: WaitOptions & { readonly until: (task: Task) => boolean },
   signal: AbortSignal,
 ): Promise<Task> {
   using changes = await watchChanges(api);

@@ -157,7 +157,7 @@ test("an unchanged service runs again if it is stuck, but not after a completed 
   const after = (State: string) =>
     planned(stack, { ...swarm, services: swarm.services.map((one) => ({ ...one, UpdateStatus: { State } })) });
   assert.deepEqual([after("paused"), after("rollback_completed")], [["run shop_web"], []]);
-  const tasks = swarm.tasks.map((task) => ({ ...task, Status: { State: "failed" } }));
+  const tasks = swarm.tasks.map((task) => ({ ...task, DesiredState: "shutdown", Status: { State: "failed" } }));
   assert.deepEqual(planned(stack, { ...swarm, tasks }), ["run shop_web"]);
 });
 

@@ -1,8 +1,10 @@
 // Compares a stack with the swarm. Pure.
+
+import { conditionOf } from "../../problems/mod.ts";
 import type { Finding } from "../compose/model.ts";
 import { differences, hasSameTasks } from "../observe/differences.ts";
+import { evidenceOf } from "../observe/evidence.ts";
 import { findService, type SwarmState } from "../observe/observe.ts";
-import { progressOf } from "../observe/progress.ts";
 import {
   type FileKind,
   isJob,
@@ -139,9 +141,8 @@ function changeOf(
   if (fields.some((field) => field !== "Placement" || !isUnconstrainedJob))
     return { action: "update", ...subject, fields };
   // Without an update, tasks that have failed for good or a paused rollout would stay as they are.
-  const { kind } = progressOf(deployed, { ...swarm, isUpdated: true, ignored: new Set() });
-  const isStuck = kind === "failed" && (isJob(spec) || deployed.UpdateStatus?.State !== "rollback_completed");
-  return isStuck ? { action: "run", ...subject } : undefined;
+  const { reason } = conditionOf(evidenceOf(deployed, swarm), Number.POSITIVE_INFINITY);
+  return reason === "stopped" || reason === "paused" ? { action: "run", ...subject } : undefined;
 }
 
 /** The complete spec of a service. Objects that do not exist yet have an empty id. */

@@ -91,7 +91,7 @@ async function acquire(
   // Events need another connection, which is slow over ssh.
   const uncontended = await create();
   if (!(uncontended instanceof EngineError)) return uncontended.ID;
-  using changes = await watchChanges(api, ["config"]);
+  using changes = await watchChanges(api, { type: ["config"] });
   const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
   let misses = 0;
   for (let first: LockRecord | undefined; ; ) {

@@ -1,10 +1,17 @@
 // A release is a stack as it was translated, with its exact images. It lacks what depends on the swarm, such as adopted
 // volumes and nodes, so that a rollback is planned and checked like any deployment. Pure.
+
 import { gzipSync } from "node:zlib";
 import * as z from "zod";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { decodeRelease, parseReleaseLabels, releaseLabels } from "../../base/release-record.ts";
+import {
+  decodeRelease,
+  parseReleaseLabels,
+  parseReleaseProgress,
+  type ReleaseProgress,
+  releaseLabels,
+} from "../../base/release-record.ts";
 import type { Finding } from "../compose/model.ts";
 import { volumeImagesOf } from "../folders/folder-users.ts";
 import type { StoredFile } from "../observe/docker-api.ts";
@@ -21,6 +28,7 @@ import {
   withContentImage,
   withMounts,
 } from "../stack/model.ts";
+import type { Baseline } from "./baseline.ts";
 
 const maxRecordBytes = 64 * 1024 * 1024;
 
@@ -35,6 +43,7 @@ export type Origin = z.infer<typeof originSchema>;
 const recordSchema = z.object({
   version: z.literal(1),
   origin: originSchema,
+  baseline: z.custom<Baseline>().optional(),
   // The manager checks the specs when they are deployed.
   content: z.custom<ReleaseContent>(
     (value) =>
@@ -51,6 +60,9 @@ export interface Release {
   readonly origin: Origin;
   /** Undefined if this version of Weft cannot read it. */
   readonly content: ReleaseContent | undefined;
+  /** Clients up to 0.5.0 store neither. */
+  readonly baseline?: Baseline | undefined;
+  readonly progress?: ReleaseProgress | undefined;
 }
 
 /** The oldest comes first. */
@@ -60,8 +72,16 @@ export function releasesIn(configs: readonly StoredFile[], stack: string): reado
       const state = parseReleaseLabels(Labels ?? {});
       if (getOwn(Labels, stackLabel) !== stack || state === undefined) return [];
       const record = recordSchema.safeParse(decodeRelease(Buffer.from(Data, "base64"), maxRecordBytes)).data;
-      const { origin = { by: "", commit: "", note: "unreadable" }, content } = record ?? {};
-      return { id, createdAt, ...state, origin, content };
+      const { origin = { by: "", commit: "", note: "unreadable" }, content, baseline } = record ?? {};
+      return {
+        id,
+        createdAt,
+        ...state,
+        origin,
+        content,
+        baseline,
+        progress: baseline && parseReleaseProgress(Labels ?? {}),
+      };
     })
     .sort((a, b) => a.number - b.number);
 }
@@ -79,7 +99,7 @@ export function summarizeReleases(releases: readonly Release[]) {
 /** The spec of the config that stores a release. */
 export function encodeRelease(
   content: ReleaseContent,
-  { number, origin }: Pick<Release, "number" | "origin">,
+  { number, origin, baseline, progress }: Pick<Release, "number" | "origin" | "baseline" | "progress">,
 ): StoredFile["Spec"] {
   const { name, services } = content.stack;
   const local = content.images.filter(([, { platform }]) => platform !== undefined);
@@ -96,8 +116,9 @@ export function encodeRelease(
       [releaseLabels.number]: String(number),
       [releaseLabels.images]: idsOf(local),
       [releaseLabels.built]: idsOf(built),
+      ...(progress && { [releaseLabels.progress]: JSON.stringify(progress) }),
     },
-    Data: gzipSync(JSON.stringify({ version: 1, origin, content })).toString("base64"),
+    Data: gzipSync(JSON.stringify({ version: 1, origin, content, baseline })).toString("base64"),
   };
 }
 
@@ -169,6 +190,15 @@ export function chooseRelease(
   const known =
     usable.length === 0 ? "weft deploy records them" : `found ${usable.map((one) => one.number).join(", ")}`;
   throw new EngineError("not-found", `cannot roll back: ${missing}; ${known}`);
+}
+
+export function isSameContent(one: ReleaseContent | undefined, other: ReleaseContent): boolean {
+  const textOf = ({ stack, images }: ReleaseContent) =>
+    JSON.stringify([
+      stack.services.map(({ spec, secrets, configs }) => [spec, secrets, configs]),
+      images.map(([, { reference }]) => reference),
+    ]);
+  return one !== undefined && textOf(one) === textOf(other);
 }
 
 export function filesOf({ stack }: ReleaseContent) {

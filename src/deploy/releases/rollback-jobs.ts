@@ -2,8 +2,8 @@
 
 import { shell } from "../../base/foreign-text.ts";
 import { getOwn } from "../../base/records.ts";
+import { isOneShot } from "../observe/evidence.ts";
 import { findService, type StackState } from "../observe/observe.ts";
-import { isOneShot } from "../observe/progress.ts";
 import { isJob, type ServiceSpec, type Stack } from "../stack/model.ts";
 import { isScheduled } from "../stack/schedule.ts";
 

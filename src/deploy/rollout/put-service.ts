@@ -1,22 +1,36 @@
 import { EngineError } from "../../base/errors.ts";
-import { orRefusal, type Service } from "../observe/docker-api.ts";
+import { differences } from "../observe/differences.ts";
+import { type DockerApi, orRefusal, type Service } from "../observe/docker-api.ts";
 import { findService, observeStack, type StackState } from "../observe/observe.ts";
 import { watchChanges } from "../observe/watch.ts";
 import { findFormerWriter } from "../plan/handovers.ts";
 import type { ServiceSpec } from "../stack/model.ts";
-import type { ConvergeOptions } from "./converge.ts";
+
+export interface WaitOptions {
+  readonly api: DockerApi;
+  readonly timeoutMs: number;
+  readonly report: (line: string) => void;
+}
+
+interface PutOptions extends WaitOptions {
+  readonly stack: string;
+  /** Saves reading the stack, if no write since then concerns this service. */
+  readonly observed?: StackState | undefined;
+  /** A return to the previous spec is then shown as a rollback in the service's status. */
+  readonly isUndo?: boolean;
+  readonly beforeWrite?: (service: Service | undefined) => Promise<void>;
+}
 
 /** The orchestrator also writes the service, so its version may be outdated before the request arrives. */
 const maxAttempts = 3;
 
 /**
  * Creates or updates a service, once the tasks that it takes data over from have ended.
- * @param options `observed` saves reading the stack, if no write since then concerns this service.
  * @returns why that was not possible, if so.
  */
 export async function putService(
   spec: ServiceSpec,
-  options: ConvergeOptions & { readonly observed?: StackState | undefined },
+  options: PutOptions,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { api, stack, report } = options;
@@ -26,8 +40,12 @@ export async function putService(
   if (writer !== undefined)
     return `task ${writer.ID} on node ${writer.NodeID} has not stopped, and may still write to its data`;
   for (let attempt = 1, service = findService(state, spec.Name); ; attempt++) {
-    const path =
-      service === undefined ? "/services/create" : `/services/${service.ID}/update?version=${service.Version.Index}`;
+    const returnsTo = (other: ServiceSpec | undefined) =>
+      options.isUndo && other && differences(spec, other).length === 0;
+    if (returnsTo(service?.Spec) && service?.UpdateStatus?.State?.startsWith("rollback")) return undefined;
+    await options.beforeWrite?.(service);
+    const query = `version=${service?.Version.Index}${returnsTo(service?.PreviousSpec) ? "&rollback=previous" : ""}`;
+    const path = service === undefined ? "/services/create" : `/services/${service.ID}/update?${query}`;
     const response = await orRefusal(api.call<{ readonly Warnings?: readonly string[] | null }>("POST", path, spec));
     if (!(response instanceof EngineError)) {
       for (const warning of response.Warnings ?? []) report(`${spec.Name}: warning: ${warning}`);
@@ -42,7 +60,7 @@ export async function putService(
 
 async function awaitFormerWriters(
   spec: ServiceSpec,
-  { api, stack, timeoutMs, report }: ConvergeOptions,
+  { api, stack, timeoutMs, report }: PutOptions,
   signal: AbortSignal,
 ): Promise<StackState> {
   report(`${spec.Name}: waiting for the previous writer of its data to stop`);

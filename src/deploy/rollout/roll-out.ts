@@ -1,246 +1,189 @@
-// Applies a plan: first networks, secrets and configs, then the services in the order of their dependencies.
-import { systemClock } from "../../base/clock.ts";
-import { EngineError, messageOf } from "../../base/errors.ts";
-import { getOwn } from "../../base/records.ts";
-import { compareCopies, noFiles } from "../folders/folder-copies.ts";
-import { replacingImages, withOverwrite } from "../folders/folder-users.ts";
-import type { Containers } from "../observe/containers.ts";
-import type { DockerApi } from "../observe/docker-api.ts";
-import { findService, observeStack, observeSwarm, type StackState, tasksOf } from "../observe/observe.ts";
-import { isOneShot } from "../observe/progress.ts";
-import { taskProbes } from "../observe/task-probes.ts";
-import { planHandovers, prerequisitesOf } from "../plan/handovers.ts";
-import { rollbackSpec } from "../plan/image-volumes.ts";
-import { withConstraints } from "../plan/placement.ts";
-import { type Change, type Deployment, specFor } from "../plan/plan.ts";
-import { filesOf, releasesIn } from "../releases/releases.ts";
-import { generatedLabel, isJob, type ServiceSpec, stackLabel, swarmName } from "../stack/model.ts";
-import { withDynamicRange } from "../stack/networks.ts";
-import { awaitRoutes, type RouteSources } from "./await-routes.ts";
-import { type ConvergeOptions, converge, type Step } from "./converge.ts";
-import { describeFailure } from "./describe-failure.ts";
-import { describeOutages } from "./outages.ts";
-import { putService } from "./put-service.ts";
-import { type Applied, planRollback, safeToUndo, type Undo } from "./rollback.ts";
-import { StartMonitor } from "./start-monitor.ts";
+// Runs the machine of a rollout: observes the stack, makes the changes that it asks for, and stores its progress.
 
-export interface RollOutOptions extends Deployment, Omit<ConvergeOptions, "stack"> {
-  readonly changes: readonly Change[];
-  readonly containers: Containers;
+import { type Clock, systemClock } from "../../base/clock.ts";
+import { EngineError, messageOf } from "../../base/errors.ts";
+import { visible } from "../../base/foreign-text.ts";
+import { withOverwrite } from "../folders/folder-users.ts";
+import { differences } from "../observe/differences.ts";
+import type { Service } from "../observe/docker-api.ts";
+import { findService, observeSwarm } from "../observe/observe.ts";
+import { watchChanges } from "../observe/watch.ts";
+import { withConstraints } from "../plan/placement.ts";
+import { beginRelease } from "../releases/record-release.ts";
+import { isSameContent, type Origin, type ReleaseContent, releasesIn } from "../releases/releases.ts";
+import { holdsUnsharedData, isJob } from "../stack/model.ts";
+import { withDynamicRange } from "../stack/networks.ts";
+import { type PlannedDeployment, planSteps } from "./begin.ts";
+import { describeChangedFolders, removeUnusedFiles } from "./clean-up.ts";
+import { advance, awaitedStep, examineMs, shortWatchMs, startRollout } from "./machine.ts";
+import type { Observation, Rollout } from "./model.ts";
+import { openObserver } from "./observer.ts";
+import { putService, type WaitOptions } from "./put-service.ts";
+import { describeFailure, progressReporter } from "./report.ts";
+import type { Applied, Undo } from "./rollback.ts";
+import { verdictOf } from "./verdict.ts";
+
+interface RollOutOptions extends PlannedDeployment, WaitOptions {
   readonly shouldRollBack: boolean;
-  /** Without this, HTTP routes are not checked. */
-  readonly routes?: RouteSources;
-  /** Called when all changes are made, even if unchanged services have failed. */
-  readonly onDeployed?: () => Promise<void>;
+  /** Without this, nothing is recorded, and routes and other services are not checked. */
+  readonly release?: { readonly content: ReleaseContent; readonly origin: Origin };
+  /** Throws if the release is not complete although its services run. */
+  readonly confirm?: () => Promise<void>;
+  readonly clock?: Clock;
 }
 
 export class ServiceFailure extends EngineError {
   /** Its name in the swarm. */
   readonly service: string;
 
-  constructor(service: string, outcome: string) {
-    super("conflict", `the deployment failed at ${service}; ${outcome}`);
+  constructor(service: string, message: string) {
+    super("conflict", message);
     this.service = service;
   }
 }
 
-/**
- * If it is interrupted, the swarm stays as it is, and the next run goes on from there.
- * @throws {EngineError} after it has reported a failure, and rolled back if a change has caused it.
- */
-export async function rollOut(options: RollOutOptions, signal: AbortSignal): Promise<void> {
-  const { api, stack, images, changes, containers, report } = options;
-  const actionFor = (kind: Change["kind"], name: string) =>
-    changes.find((one) => one.kind === kind && one.name === name)?.action;
-  for (const network of stack.networks) {
-    if (actionFor("network", network.Name) !== "create") continue;
+const longWatchMs = 60_000;
+
+/** @throws {ServiceFailure} after it has reported a failure, and rolled back if a change has caused it. */
+export async function rollOut(options: RollOutOptions, signal: AbortSignal) {
+  const { api, report, clock = systemClock } = options;
+  await createObjects(options);
+  using changes = await watchChanges(api, { clock });
+  const run = await openRun({ ...options, clock });
+  const reportProgress = progressReporter(report);
+  for (let rollout = run.start; ; ) {
+    const seen = await run.observer.next(rollout);
+    const [next, action] = advance(rollout, seen);
+    rollout = next;
+    reportProgress(rollout, seen);
+    if (action.kind === "end") return await conclude(run, rollout, seen);
+    if (action.kind === "wait") {
+      // The events of other stacks must not flood the front pages with requests.
+      const pauseMs = rollout.phase.kind === "checking" ? Math.min(action.delayMs, examineMs) : 0;
+      await Promise.all([changes.next(action.delayMs, signal), clock.sleep(pauseMs, signal)]);
+    } else if (action.kind === "undo") {
+      for (const line of await describeFailure(api, action.failure, seen)) report(line);
+      await undo(run, action.undos, signal);
+    } else for (const change of action.changes) await apply(run, { change, seen }, signal);
+    if (action.kind === "finish") await removeFirstConstraints(run, signal);
+  }
+}
+
+async function createObjects({ api, stack, changes, report }: RollOutOptions): Promise<void> {
+  const isNew = (kind: string, name: string) => changes.some((one) => one.kind === kind && one.name === name);
+  for (const network of stack.networks.filter(({ Name }) => isNew("network", Name))) {
     const spec = withDynamicRange(network, stack);
     const created = await api.call<{ readonly Warning?: string }>("POST", "/networks/create", spec);
     if (created.Warning) report(`${network.Name}: warning: ${created.Warning}`);
   }
-  for (const { kind, spec } of stack.files) {
-    if (actionFor(kind, spec.Name) === "create") await api.call("POST", `/${kind}s/create`, spec);
-  }
-  const swarm = await observeSwarm(api, stack.name);
-  const context = { ...options, stack: stack.name };
-  const orphans = new Set(changes.flatMap(({ action, name }) => (action === "remove" ? name : [])));
-  const handovers = planHandovers(stack, swarm.services);
-  const prerequisites = prerequisitesOf(stack, handovers);
-  const applied: Applied[] = [];
-  const prune = async (name: string) => {
-    if (!orphans.delete(name)) return;
-    await api.call("DELETE", `/services/${name}`);
-    applied.push({ name, before: findService(swarm, name)?.Spec, after: undefined });
-    report(`${name}: removed`);
-  };
-  const apply = async (next: ServiceSpec, monitor: StartMonitor, state: StackState) => {
-    await monitor.observePredecessor(tasksOf(swarm, next.Name));
-    for (const { from, to } of handovers) if (to === next.Name) await prune(from);
-    const deployed = findService(swarm, next.Name)?.Spec;
-    const before = deployed && rollbackSpec(deployed, { next, containers });
-    // The first write becomes the previous spec, so that `docker service rollback` keeps adopted volumes too.
-    const specs = before === undefined || before === deployed ? [next] : [before, next];
-    const observed = handovers.length === 0 && specs.length === 1 ? state : undefined;
-    for (const spec of specs) {
-      const refusal = await putService(spec, { ...context, observed }, signal);
-      if (refusal !== undefined) return refusal;
-    }
-    applied.push({ name: next.Name, before, after: next, isOneShot: isOneShot(swarm, next.Name) });
-    return undefined;
-  };
-  const unconstrained: ServiceSpec[] = [];
-  const steps = stack.services.map((service): Step => {
-    const spec = specFor(service, { swarm, images });
-    const action = actionFor("service", spec.Name);
-    const isForced =
-      action === "run" || changes.some(({ name, fields }) => name === spec.Name && fields?.includes("ForceUpdate"));
-    const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + (isForced ? 1 : 0);
-    const next = { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } };
-    const first = service.firstConstraints && withConstraints(next, service.firstConstraints);
-    if (action && first && !isJob(next)) unconstrained.push(next);
-    const monitor = new StartMonitor(next, {
-      probes: taskProbes(api, spec.Name),
-      clock: systemClock,
-      report: (text) => report(`${spec.Name}: ${text}`),
-    });
-    return {
-      name: spec.Name,
-      dependencies: prerequisites.get(spec.Name) ?? [],
-      strictDependencies: service.strictDependencies.map((name) => swarmName(stack.name, name)),
-      isChanged: action === "create" || action === "update",
-      apply: action && ((state) => apply(withOverwrite(first ?? next, stack.overwritingImages), monitor, state)),
-      monitor: action && monitor,
-    };
-  });
-  const result = await converge(steps, context, signal);
-  for (const problem of result.kind === "failed" ? [result.failure] : result.unrelated) {
-    for (const line of await describeFailure(api, problem)) report(line);
-  }
-  const undo = async (failed: ReadonlySet<string>, unserved: readonly string[] = []) => {
-    const outcome = options.shouldRollBack
-      ? await rollBack(
-          planRollback(applied, { failed, handovers, prerequisites }),
-          { ...context, forward: steps },
-          signal,
-        )
-      : "nothing was rolled back; weft rollback returns to the last release";
-    const changed = options.shouldRollBack ? await describeChangedFolders(api, applied, stack.name) : "";
-    await removeUnusedFiles(api, stack.name);
-    const release = releasesIn(swarm.files.config, stack.name).findLast(({ isDeployed }) => isDeployed)?.number;
-    const now = await observeStack(api, stack.name);
-    const outages = describeOutages(applied, { stack: stack.name, before: swarm, now, release, unserved });
-    return { outcome: `${outcome}${changed}`, outages };
-  };
-  if (result.kind === "failed") {
-    const { outcome, outages } = await undo(result.failed.union(safeToUndo(applied, result.overdue)));
-    throw new ServiceFailure(result.failure.name, `${outcome}${outages}`);
-  }
-  for (const spec of unconstrained) {
-    const refusal = await putService(spec, context, signal);
-    if (refusal !== undefined)
-      report(`${spec.Name}: warning: it stays tied to its node until the next deployment: ${refusal}`);
-  }
-  for (const name of orphans) await prune(name);
-  const { routes } = options;
-  const { faults, regressed } =
-    routes === undefined || result.unrelated.length > 0
-      ? { faults: "", regressed: [] }
-      : await awaitRoutes({ ...options, ...routes, services: steps.map(({ name }) => name) }, signal);
-  if (regressed.length > 0) {
-    const { outcome, outages } = await undo(safeToUndo(applied, regressed), regressed);
-    throw new EngineError("conflict", `the deployment failed at these routes; ${outcome}:${faults}${outages}`);
-  }
-  await options.onDeployed?.();
-  await removeUnusedFiles(api, stack.name);
-  if (result.unrelated.length > 0) {
-    const names = result.unrelated.map(({ name }) => name).join(", ");
-    throw new EngineError("conflict", `all changes are deployed, but these unchanged services have failed: ${names}`);
-  }
-  if (faults !== "")
-    throw new EngineError("conflict", `all changes are deployed, but these routes are not served:${faults}`);
+  for (const { kind, spec } of stack.files)
+    if (isNew(kind, spec.Name)) await api.call("POST", `/${kind}s/create`, spec);
 }
 
-/** @returns a sentence about the result. */
-async function rollBack(
-  plan: readonly Undo[],
-  options: ConvergeOptions & { readonly forward: readonly Step[] },
-  signal: AbortSignal,
-): Promise<string> {
-  const { api, report } = options;
-  if (plan.length === 0) return "no service was changed";
-  report("Rolling back");
-  const steps: Step[] = [];
-  const problems: string[] = [];
-  const stuck = new Set<string>();
-  for (const undo of plan) {
-    const { name } = undo;
-    try {
-      if (undo.kind === "leave") report(`${name}: not rolled back: ${undo.reason}`);
-      else if (undo.kind === "remove") {
-        await api.call("DELETE", `/services/${name}`);
-        report(`${name}: removed`);
-      } else {
-        const holder = undo.after.find((other) => stuck.has(other));
-        const refusal =
-          holder === undefined ? await putService(undo.spec, options, signal) : `${holder} has replaced it`;
-        if (refusal !== undefined) throw new EngineError("conflict", refusal);
-        const monitor = options.forward.find((step) => step.name === name)?.monitor?.forRollback(undo.spec);
-        const apply = async () => undefined;
-        steps.push({ name, dependencies: [], strictDependencies: [], isChanged: true, apply, monitor });
-      }
-    } catch (error) {
-      signal.throwIfAborted();
-      stuck.add(name);
-      problems.push(`${name}: ${messageOf(error)}`);
-    }
-  }
-  const result = await converge(steps, options, signal);
-  if (result.kind === "failed") problems.push(`${result.failure.name}: ${result.failure.reason}`);
-  if (problems.length > 0) return `the rollback failed too: ${problems.join("; ")}`;
-  const left = plan.flatMap(({ kind, name }) => (kind === "leave" ? name : []));
-  if (left.length === plan.length) return "nothing was rolled back";
-  return left.length === 0 ? "it was rolled back" : `it was rolled back, except for ${left.join(", ")}`;
+type Run = Awaited<ReturnType<typeof openRun>>;
+
+async function openRun(options: RollOutOptions & { readonly clock: Clock }) {
+  const { api, release, changes, timeoutMs, shouldRollBack } = options;
+  const stack = options.stack.name;
+  const [swarm, observer] = await Promise.all([
+    observeSwarm(api, stack),
+    openObserver({ ...options, stack, hasRoutes: release !== undefined }),
+  ]);
+  const releases = releasesIn(swarm.files.config, stack);
+  const last = release && releases.at(-1);
+  const isRepeated = release !== undefined && isSameContent(last?.content, release.content);
+  const { continued, ...planned } = await planSteps({ ...options, swarm, seen: observer.first, last, isRepeated });
+  const { baseline } = planned;
+  // A deployment of some services can break the others.
+  const others = baseline.services.filter(
+    ({ name, isWorking }) => release && isWorking && options.stack.inactive.includes(name),
+  );
+  const steps = [...planned.steps, ...others.map(({ spec }) => awaitedStep(spec))];
+  const lastRelease = releases.findLast(({ isDeployed }) => isDeployed)?.number;
+  const maxWatchMs = release ? longWatchMs : shortWatchMs;
+  const plan = { ...planned, stack, steps, lastRelease, timeoutMs, shouldRollBack, maxWatchMs };
+  const start = startRollout(plan, continued, observer.first.nowMs);
+  const updates = shouldRollBack ? [...(last?.progress?.updates ?? [])] : [];
+  const progress = { hasFailed: false, begun: [...continued], updates };
+  const changesNothing = isRepeated && last?.isDeployed && changes.every(({ action }) => action === "keep");
+  const store =
+    release && !changesNothing
+      ? await beginRelease(api, release.content, { ...release, number: (last?.number ?? 0) + 1, baseline, progress })
+      : undefined;
+  return { ...options, stack, project: options.stack, observer, progress, store, start };
 }
 
-/** @returns a clause for each volume that has the files of the failed deployment after its rollback. */
-export async function describeChangedFolders(
-  api: DockerApi,
-  applied: readonly Applied[],
-  stack: string,
-): Promise<string> {
-  const images = replacingImages(applied);
-  if (images.size === 0) return "";
-  const swarm = await observeSwarm(api, stack);
-  let text = "";
-  for (const [volume, image] of images) {
-    const { found, error } = await compareCopies(api, { volume, listing: noFiles, swarm });
-    if (found.some((copy) => copy.image === image)) text += `; the volume ${volume} keeps the files of this deployment`;
-    else if (error !== undefined) text += `; the files of the volume ${volume} could not be checked on ${error}`;
+/** The progress is stored before each write, so that it has every change that may have been made. */
+async function apply(run: Run, { change, seen }: { change: Applied; seen: Observation }, signal: AbortSignal) {
+  const { name, before, after, isOneShot } = change;
+  const { progress, project } = run;
+  const { baseline, steps } = run.start.plan;
+  const isContinued = progress.begun.includes(name);
+  if (!isContinued && steps.find((step) => step.name === name)?.isChanged !== false) progress.begun.push(name);
+  if (after === undefined) {
+    await run.store?.(progress);
+    return await remove(run, name);
   }
-  return text;
+  // The leader goes back one service at a time, which must neither run a job nor take data from another service.
+  const canGoBack = !isJob(after) && !isOneShot && !baseline.handovers.some(({ from }) => from === name);
+  // The first write becomes the previous spec, so that a rollback keeps adopted volumes, and skips an interrupted release.
+  const differs = before && differences(before, findService(seen.state, name)?.Spec ?? before).length > 0;
+  const needsPrevious = differs && (!isContinued || (canGoBack && !holdsUnsharedData(after)));
+  const constraints = project.services.find(({ spec }) => spec.Name === name)?.firstConstraints;
+  const spec = withOverwrite(constraints ? withConstraints(after, constraints) : after, project.overwritingImages);
+  const observed = baseline.handovers.length === 0 && !needsPrevious ? seen.state : undefined;
+  const beforeWrite = async (service: Service | undefined) => {
+    if (service && canGoBack && run.shouldRollBack)
+      progress.updates.push({ id: service.ID, version: service.Version.Index });
+    await run.store?.(progress);
+  };
+  const refusal =
+    (needsPrevious ? await putService(before, run, signal) : undefined) ??
+    (await putService(spec, { ...run, observed, beforeWrite }, signal));
+  if (refusal !== undefined) run.observer.refusals.set(name, refusal);
 }
 
-/** Those of the previous specs and of releases stay, so that `docker service rollback` and `weft rollback` work. */
-async function removeUnusedFiles(api: DockerApi, stack: string): Promise<void> {
-  const { services, files } = await observeSwarm(api, stack);
-  const containers = services.flatMap(({ Spec, PreviousSpec = Spec }) =>
-    [Spec, PreviousSpec].map((spec) => spec.TaskTemplate.ContainerSpec),
-  );
-  const used = new Set(
-    containers.flatMap(({ Secrets = [], Configs = [] }) => [
-      ...Secrets.map((one) => one.SecretID),
-      ...Configs.map((one) => one.ConfigID),
-    ]),
-  );
-  const released = new Set(
-    releasesIn(files.config, stack).flatMap(({ content }) => (content ? filesOf(content).map(({ name }) => name) : [])),
-  );
-  for (const kind of ["secret", "config"] as const) {
-    for (const { ID, Spec } of files[kind]) {
-      const isOurs = getOwn(Spec.Labels, stackLabel) === stack && getOwn(Spec.Labels, generatedLabel) !== undefined;
-      // The manager refuses if another stack's service uses it.
-      if (isOurs && !used.has(ID) && !released.has(Spec.Name))
-        await api.call("DELETE", `/${kind}s/${ID}`).catch(() => {});
-    }
+async function remove({ api, report }: Run, name: string): Promise<void> {
+  await api.call("DELETE", `/services/${name}`);
+  report(`${name}: removed`);
+}
+
+async function removeFirstConstraints(run: Run, signal: AbortSignal): Promise<void> {
+  for (const { name, spec, isWritten } of run.start.plan.steps) {
+    const isTied = run.project.services.some((one) => one.spec.Name === name && one.firstConstraints);
+    const refusal = isTied && isWritten && !isJob(spec) && (await putService(spec, run, signal));
+    if (refusal) run.report(`${name}: warning: it stays tied to its node until the next deployment: ${refusal}`);
   }
+}
+
+async function undo(run: Run, undos: readonly Undo[], signal: AbortSignal): Promise<void> {
+  const { refusals } = run.observer;
+  const attempt = async (one: Undo) => {
+    if (one.kind === "leave") return run.report(`${one.name}: not rolled back: ${one.reason}`);
+    if (one.kind === "remove") return await remove(run, one.name);
+    const holder = one.after.find((other) => refusals.has(other));
+    return holder ? `${holder} has replaced it` : await putService(one.spec, { ...run, isUndo: true }, signal);
+  };
+  refusals.clear();
+  if (undos.length > 0) run.report("Rolling back");
+  for (const one of undos) {
+    const refusal = await attempt(one).catch(messageOf);
+    signal.throwIfAborted();
+    if (refusal) refusals.set(one.name, refusal);
+  }
+}
+
+async function conclude(run: Run, rollout: Rollout, seen: Observation) {
+  const { api, stack, observer } = run;
+  const { isDeployed, error, remarks } = verdictOf(rollout, seen);
+  const problems = isDeployed ? rollout.progress.filter(({ status }) => status !== "passed") : [];
+  for (const one of problems) for (const line of await describeFailure(api, one, seen)) run.report(line);
+  if (isDeployed) await run.confirm?.();
+  await run.store?.(isDeployed ? "deployed" : { ...run.progress, hasFailed: true, updates: [] });
+  if (run.release || rollout.applied.length > 0) await removeUnusedFiles(api, stack);
+  const warnings = [...(isDeployed ? [] : observer.describeDowntime()), ...observer.describeRequests(), ...remarks];
+  if (error === undefined) return { isRunning: remarks.length === 0, warnings };
+  const folders = !isDeployed && run.shouldRollBack ? await describeChangedFolders(api, rollout.applied, stack) : "";
+  const failure = rollout.phase.kind === "undoing" ? rollout.phase.failure : problems[0];
+  throw new ServiceFailure(failure?.name ?? "", [`${error}${folders}`, ...warnings.map(visible)].join("\n  "));
 }

@@ -80,7 +80,7 @@ export interface ServiceSpec extends Fields {
   };
   readonly TaskTemplate: TaskTemplate;
   readonly EndpointSpec?: Fields & { readonly Ports?: readonly Port[] };
-  readonly UpdateConfig?: object;
+  readonly UpdateConfig?: Fields & { readonly Monitor?: number | undefined };
   readonly RollbackConfig?: object;
 }
 

@@ -33,7 +33,7 @@ export function restartPolicyOf(
   };
 }
 
-export function updateConfigOf(config: ComposeUpdateConfig | undefined, usualOrder: string): object {
+export function updateConfigOf(config: ComposeUpdateConfig | undefined, usualOrder: string) {
   return {
     Parallelism: config?.parallelism ?? 1,
     Order: config?.order ?? usualOrder,

@@ -25,6 +25,7 @@ import { VolumeMover } from "../volumes/moves/mover.ts";
 import { holdBackups } from "../volumes/restores/hold-backups.ts";
 import { recoverServices } from "../volumes/restores/lost-hosts.ts";
 import { VolumeTracker } from "../volumes/tracker.ts";
+import { rollBackAbandoned } from "./abandoned-releases.ts";
 import { Attachments } from "./attachments.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
 import { DerivedResources } from "./derived-resources.ts";
@@ -117,6 +118,7 @@ export class Term implements LeaderDependencies, Disposable {
     this.#resources.use(new RootRotation(options)).start();
     this.#resources.use(new DerivedResources(options)).start();
     this.#resources.use(expireOneOffs(options));
+    this.#resources.use(rollBackAbandoned(options));
     this.networkKeys.start();
   }
 

@@ -8,7 +8,7 @@ const names = z.array(z.object({ name: z.string() }));
 const services = z.array(z.object({ secrets: names, configs: names }));
 const schema = z.object({ content: z.object({ stack: z.object({ services }) }) });
 /** The main thread decodes a release. This is enough for a thousand services. */
-const maxBytes = 4 * 1024 * 1024;
+const maxBytes = 8 * 1024 * 1024;
 const decoded = new WeakMap<object, z.infer<typeof services>>();
 
 /** A release is in use until it expires, with the secrets and configs that a rollback to it needs. */

@@ -1,0 +1,52 @@
+// The state of a stack before a release. It is stored with the release, so that whoever continues has the same. Pure.
+import { compareReasons, type RouteFacts, routeConditionOf } from "../../problems/mod.ts";
+import type { Handover } from "../plan/handovers.ts";
+import type { ServiceSpec } from "../stack/model.ts";
+
+export type Route = RouteFacts & { readonly service: string };
+
+export interface ServiceBaseline {
+  readonly name: string;
+  /** The spec to go back to. */
+  readonly spec: ServiceSpec;
+  readonly isOneShot: boolean;
+  readonly isWorking: boolean;
+  readonly hasCrashed: boolean;
+  readonly ports: readonly number[];
+  /** Whether only the health check changes, and the old task fails the new one. */
+  readonly isCheckSuspect: boolean;
+}
+
+export interface Baseline {
+  readonly services: readonly ServiceBaseline[];
+  readonly routes: readonly Route[];
+  readonly handovers: readonly Handover[];
+}
+
+/** @param continued the services whose changes an earlier release has begun, and this one finishes. */
+export function continueBaseline(now: Baseline, earlier: Baseline, continued: readonly string[]): Baseline {
+  const isContinued = ({ name }: ServiceBaseline) => continued.includes(name);
+  const others = now.services.filter((one) => !isContinued(one));
+  const hasWorked = (name: string) => earlier.services.some((one) => one.name === name && one.isWorking);
+  return {
+    services: [
+      ...earlier.services.filter(isContinued),
+      ...others.map((one) => ({ ...one, isWorking: hasWorked(one.name) })),
+    ],
+    routes: earlier.routes,
+    handovers: [...earlier.handovers.filter(({ from }) => continued.includes(from)), ...now.handovers],
+  };
+}
+
+/** Whether the route fails, and was better before. Another service may have had it, as before a rename. */
+export function isRegression(route: Route, { routes }: Baseline): boolean {
+  const reasonOf = (one: Route) => routeConditionOf(one)?.reason ?? "running";
+  const reason = reasonOf(route);
+  // An invalid label is reported under its own name.
+  const earlier = routes.filter((one) =>
+    reason === "invalid-route" ? one.service === route.service : one.route === route.route,
+  );
+  const isKnown = route.fault !== "" && earlier.some(({ fault }) => fault === route.fault);
+  if (isKnown || compareReasons(reason, "requests-fail") > 0) return false;
+  return earlier.some((one) => one.fault === "" && compareReasons(reason, reasonOf(one)) < 0);
+}

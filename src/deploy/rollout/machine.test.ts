@@ -1,0 +1,199 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { evidenceFrom } from "../../problems/testing.ts";
+import type { Route, ServiceBaseline } from "../releases/baseline.ts";
+import type { ServiceSpec } from "../stack/model.ts";
+import { advance, awaitedStep, startRollout } from "./machine.ts";
+import type { RolloutPlan, Step } from "./model.ts";
+import { verdictOf } from "./verdict.ts";
+
+/** A service that worked and is updated, unless this says otherwise. Until its rollback, it is as described. */
+interface Given extends Partial<Omit<Step, "spec">> {
+  readonly spec?: Partial<ServiceSpec>;
+  readonly was?: Partial<ServiceBaseline & Route> | "absent";
+  /** The keys are the seconds from which each history applies. */
+  readonly tasks?: string | Readonly<Record<number, string>>;
+  readonly restored?: string;
+  readonly route?: Partial<Route>;
+  readonly update?: string;
+  readonly closedPort?: number;
+  readonly failedCheck?: string;
+  readonly refusal?: string;
+  readonly data?: "same image" | "new image";
+}
+
+function specOf(Name: string, { data, spec }: Given, version: string): ServiceSpec {
+  const Mounts = data ? [{ Type: "volume", Source: "data", Target: "/data" }] : [];
+  const ContainerSpec = { Image: data === "same image" ? "" : version, Env: [version], Mounts };
+  return { Name, Labels: {}, Mode: {}, TaskTemplate: { ContainerSpec }, ...spec };
+}
+
+/** @returns the actions with their seconds, and the verdict. The service `orphan` hands something over to `heir`. */
+function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPlan> = {}, continued: string[] = []) {
+  const all = Object.entries(services);
+  const routeOf = (service: string) => ({ service, route: `${service}/`, fault: "" });
+  const usual = { isWorking: true, isOneShot: false, hasCrashed: false, ports: [], isCheckSuspect: false };
+  const before = all.flatMap(([name, one]) =>
+    one.was === "absent" ? [] : { ...usual, ...routeOf(name), name, spec: specOf(name, one, "old"), ...one.was },
+  );
+  const steps = all.map(([name, one]) => {
+    const spec = specOf(name, one, "new");
+    return { ...awaitedStep(spec), isWritten: true, isChanged: true, ...one, spec };
+  });
+  const handovers = [
+    { from: "orphan", to: "heir", resource: "port" },
+    { from: "a", to: "b", resource: "port" },
+  ];
+  const baseline = { services: before, routes: [...before, routeOf("foreign")], handovers };
+  const limits = { timeoutMs: 200_000, maxWatchMs: 60_000, shouldRollBack: true, lastRelease: 7 };
+  let rollout = startRollout({ stack: "shop", steps, orphans: [], baseline, ...limits, ...more }, continued, 0);
+  const log: string[] = [];
+  for (let nowMs = 0, turns = 0; ++turns < 600; ) {
+    const undos = rollout.phase.kind === "undoing" ? rollout.phase.undos : undefined;
+    const now = all.flatMap(([name, given]) => {
+      const undo = undos?.find((one) => one.name === name)?.kind;
+      const one: Given = undo === "restore" ? { tasks: given.restored ?? "running" } : given;
+      const { tasks = "running", update = "" } = one;
+      const history =
+        typeof tasks === "string" ? tasks : Object.entries(tasks).findLast(([at]) => +at * 1000 <= nowMs)?.[1];
+      const specs = {
+        Spec: specOf(name, given, one === given ? "new" : "old"),
+        PreviousSpec: specOf(name, given, "old"),
+      };
+      if (undo === "remove" || history === undefined) return [];
+      return { ...one, ...specs, ...evidenceFrom(history, { update }), name, ID: name, Version: { Index: 1 } };
+    });
+    const seen = {
+      nowMs,
+      state: { services: now, tasks: [], nodes: [] },
+      services: new Map(now.map((one) => [one.name, one])),
+      routes: rollout.phase.kind === "applying" ? [] : now.map(({ name, route }) => ({ ...routeOf(name), ...route })),
+      refusals: new Map(now.flatMap(({ name, refusal }) => (refusal && !undos ? [[name, refusal] as const] : []))),
+    };
+    const [next, action] = advance(rollout, seen);
+    rollout = next;
+    const note = (text: string) => log.push(`${nowMs / 1000} ${text}`);
+    if (action.kind === "end") {
+      const { isDeployed, error = "ok", remarks } = verdictOf(rollout, seen);
+      note([isDeployed ? "deployed" : "failed", error, ...remarks].join(" | ").replaceAll("\n ", ""));
+      return log.join(", ");
+    }
+    if (action.kind === "wait") nowMs += action.delayMs;
+    else if (action.kind === "undo")
+      note(`(${action.failure.text}) ${action.undos.map(({ kind, name }) => `${kind} ${name}`)}`);
+    else for (const { name } of action.changes) note(name);
+  }
+  return assert.fail(`no end: ${log}`);
+}
+
+const same = { isWritten: false, isChanged: false };
+const broken = { ...same, was: { isWorking: false } };
+const crashes = (count: number, last = "ready") => `${"failed, ".repeat(count)}${last}`;
+const slow = { tasks: { 0: "starting", 20: "running" } };
+const fault = (faultCode: string) => ({ fault: faultCode, faultCode });
+const dead = { route: fault("unreachable") };
+const errors = { route: { status: 500 } };
+const noNode = { tasks: "pending error=no_suitable_node" };
+const needsDb = { dependencies: ["db"], strictDependencies: ["db"] };
+const published = {
+  EndpointSpec: { Ports: [80, 81].map((TargetPort) => ({ TargetPort, Protocol: "", PublishMode: "" })) },
+};
+const wrongCheck = { tasks: "starting", failedCheck: "404", was: { isCheckSuspect: true } };
+const churn = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [at * 10, `running id=${at}`]));
+const twoThenThree = { tasks: { 0: crashes(2), 40: crashes(3) } };
+
+const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<typeof run>])[]>> = {
+  "new tasks are watched, and only those": [
+    [/^0 web, 15 deployed \| ok$/, { web: {} }],
+    [/^0 web, 2 deployed/, { web: { spec: { UpdateConfig: { Monitor: 2e9 } } } }],
+    [/^0 web, 60 deployed/, { web: { spec: { UpdateConfig: { Monitor: 600e9 } } } }],
+    [/^0 web, 15 deployed \| ok$/, { web: {} }, { timeoutMs: 1000 }],
+    [/^0 web, 0 deployed/, { web: { spec: { TaskTemplate: { ContainerSpec: {} } } } }],
+    [/^0 job, 0 deployed \| ok$/, { job: { tasks: "complete" }, db: same }],
+    [/^35 deployed/, { web: { ...same, ...slow } }],
+    [/^15 deployed/, { web: { ...same, was: { hasCrashed: true } } }],
+    [/^15 deployed/, { web: { ...same, tasks: crashes(1, "running") } }],
+    [/ 465 \(not ready within.* restore web/, { web: { tasks: churn } }],
+  ],
+  "changes follow their dependencies, and orphans go last": [
+    [/^0 db, 0 api, 20 web, 35 deployed/, { web: { dependencies: ["db"] }, db: slow, api: {} }],
+    [/^0 db, 0 web, 30 deployed/, { web: needsDb, db: { closedPort: 80 } }],
+    [/^0 web, 0 orphan, 0 heir, 15 other, 15 deployed/, { web: {}, heir: {} }, { orphans: ["other", "orphan"] }],
+  ],
+  "a change that fails is rolled back": [
+    [/ 0 \(failed\) restore web, 0 failed \| .* at web; it was rolled back$/, { web: { tasks: crashes(2) } }],
+    [/ 40 \(failed\) remove web, .*it was rolled back$/, { web: { ...twoThenThree, was: "absent" } }],
+    [/ 40 \(failed\) restore web/, { db: slow, web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(3) } } }],
+    [/ 40 \(failed\)/, { db: { closedPort: 80 }, web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(3) } } }],
+    [/ 5 \(failed\)/, { db: { tasks: crashes(1) }, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
+    [/ 5 \(failed\)/, { db: { ...same, ...noNode }, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
+    [/ 200 \(not ready within/, { db: noNode, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
+    [/ 0 \(halted\) restore web/, { web: { update: "rollback_completed" } }],
+    [/^0 \(halted\) restore web,/, { web: { update: "paused", isWritten: false } }, {}, ["web"]],
+    [/\) restore db,restore web, /, { web: { tasks: "failed" }, db: {} }, {}, ["web"]],
+    [/\(taken\) , .*no service was changed$/, { web: { refusal: "taken" } }],
+    [/\(it was removed\) restore web/, { web: { tasks: {} } }],
+    [/ 10 \(the new health check fails/, { web: wrongCheck }],
+    [/ 200 \(not ready/, { web: { ...wrongCheck, closedPort: 80 } }],
+    [/ 200 \(not ready/, { web: { ...wrongCheck, was: {} } }],
+    [/ 200 \(not ready/, { web: { tasks: "starting", was: wrongCheck.was } }],
+    [
+      / 200 failed .*failed too: web: not ready.* \| web is down .* See why/,
+      { web: { tasks: "failed", restored: "new" } },
+    ],
+  ],
+  "an unchanged service fails the release only if that has broken it, or needs it": [
+    [/^0 web, 15 deployed .* have failed: db$/, { db: { ...broken, tasks: "failed" }, web: { dependencies: ["db"] } }],
+    [/^0 web, 15 deployed .* have failed: db$/, { db: { ...same, ...noNode }, web: {} }],
+    [/^40 deployed .* have failed: db$/, { db: { ...same, ...twoThenThree } }],
+    [/^0 deployed \| ok \| db: halted$/, { db: { ...same, update: "paused" } }],
+    [/^200 .* at db; no service/, { db: { ...broken, ...noNode }, web: needsDb, api: { dependencies: ["db"] } }],
+    [
+      /restore db, .* \| web is down \(it has failed repeatedly/,
+      { db: { data: "same image" }, web: { ...same, ...twoThenThree } },
+    ],
+  ],
+  "a route fails the release if it has become worse": [
+    [/ 10 .* routes; it was rolled back: web\/ \(web\): its front page has status 500$/, { web: errors }],
+    [/ 10 .* restore web/, { web: { route: { status: 200, requests: { good: 0, failed: 9 } } } }],
+    [/ 120 .* restore api/, { api: {}, web: { ...same, route: { status: 502 } } }],
+    [/ 40 .* restore web/, { db: { closedPort: 80 }, web: errors }],
+    [/ 30 .* restore web/, { web: dead }],
+    [/ 200 .* restore web/, { web: { route: fault("not-ready") } }],
+    [/ 0 .* restore web/, { web: { route: { ...fault("invalid-labels"), route: "label" } } }],
+    [/ 200 .* failed at web; it was/, { web: { closedPort: 80, spec: published } }],
+    [/ 30 deployed .* not served: web\/ \(web\): unreachable$/, { web: { ...dead, was: dead.route } }],
+    [/ 200 deployed .* not served/, { web: { route: fault("not-ready"), was: "absent" } }],
+  ],
+  "other faults are named, but fail nothing": [
+    [/ 15 deployed \| ok \| web: .* 502$/, { web: { route: { status: 502 }, was: { status: 502 } } }],
+    [/ 15 deployed \| ok \| web: .* 503$/, { web: { route: { status: 503 } }, db: {} }],
+    [/ 30 deployed \| ok \| web: .*no proxy has confirmed/, { web: { route: { checkedBy: 0 } } }],
+    [/ 30 deployed \| ok \| web: it does not listen on port 9$/, { web: { closedPort: 9, spec: published } }],
+    [/ok \| web: web\/ is not served any more$/, { web: { route: { route: "other/" } }, db: {} }],
+    [/ok$/, { web: { route: { route: "other/" }, was: dead.route } }],
+  ],
+  "a service that is left impaired is named with a command that leads to a spec that has worked": [
+    [
+      /nothing was rolled back \| db is down .* Unless .* rollback db$/,
+      { db: { tasks: "starting", data: "new image" } },
+    ],
+    [/except for db: .* db is failing .* Unless .* rollback db$/, { web: {}, db: { ...errors, data: "new image" } }],
+    [/restore db/, { db: { tasks: "starting", data: "same image" } }],
+    [/restore db/, { db: { ...noNode, data: "new image" } }],
+    [/leave db.* \| db: db\/: .* 503$/, { db: { data: "same image", route: { status: 503 } }, web: errors }],
+    [/nothing was rolled back$/, { job: { tasks: "failed", spec: { Mode: { GlobalJob: {} } } } }],
+    [/nothing was rolled back$/, { job: { tasks: "failed", was: { isOneShot: true } } }],
+    [/last release .* Bring it back with: docker/, { web: { tasks: "failed" } }, { shouldRollBack: false }],
+    [
+      /Unless .* --no-jobs 7$/,
+      { db: { data: "new image" }, web: { tasks: "failed", was: broken.was } },
+      { shouldRollBack: false },
+    ],
+  ],
+};
+
+for (const [title, rows] of Object.entries(cases)) {
+  for (const [index, [expected, ...given]] of rows.entries())
+    test(`${title} (${index + 1})`, () => assert.match(run(...given), expected));
+}

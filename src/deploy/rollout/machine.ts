@@ -1,0 +1,111 @@
+// The phases of a rollout. Pure.
+//
+//              all tasks run              all have passed               all have passed
+//   applying ────────────────► checking ──────────────────► finishing ──────────────────► end
+//       └─────────────────────────┴─────────────┬───────────────┘                          ▲
+//                 a change has broken a service └──► undoing ──────────────────────────────┘
+//
+// The release stores its baseline and the changes that have begun. The phase follows from these and the swarm, so a
+// command that continues it begins at `applying` too. Only the waiting times begin again.
+import type { ServiceSpec } from "../stack/model.ts";
+import type { Observation, Progress, Rollout, RolloutPlan, Step } from "./model.ts";
+import { hasAllTasks, isNeeded, progressOf } from "./progress.ts";
+import { type Applied, planRollback, safeToUndo, type Undo } from "./rollback.ts";
+
+type Action =
+  /** Until an event, or at most for this time. */
+  | { readonly kind: "wait"; readonly delayMs: number }
+  | { readonly kind: "apply" | "finish"; readonly changes: readonly Applied[] }
+  | { readonly kind: "undo"; readonly failure: Progress; readonly undos: readonly Undo[] }
+  | { readonly kind: "end" };
+
+type Transition = readonly [Rollout, Action];
+
+/** No event says that a task listens, or that its health check has failed once more. */
+export const examineMs = 1000;
+/** For a spec that has worked before, or that no release depends on. */
+export const shortWatchMs = 5000;
+
+/** @param continued the services whose changes an earlier command has begun, in that order. */
+export function startRollout(plan: RolloutPlan, continued: readonly string[], nowMs: number): Rollout {
+  const phase = { kind: "applying", pending: plan.steps.filter(({ isWritten }) => isWritten) } as const;
+  const applied = continued.map((name) => changeOf(plan, name));
+  return { plan, phase, applied, deadlineMs: nowMs + plan.timeoutMs, progress: [] };
+}
+
+export function advance(previous: Rollout, seen: Observation): Transition {
+  const { plan, phase, applied } = previous;
+  const pending = phase.kind === "applying" ? phase.pending : [];
+  const progress = plan.steps.filter((step) => !pending.includes(step)).map((step) => progressOf(step, previous, seen));
+  const rollout = { ...previous, progress };
+  const failure = phase.kind === "undoing" ? undefined : progress.find((one) => failsRelease(one, rollout));
+  if (failure !== undefined) return undo(rollout, failure, seen);
+
+  const orphans = plan.orphans.filter((name) => !applied.some((one) => one.name === name));
+  const change = (kind: "apply" | "finish", next: Rollout["phase"], names: readonly string[]): Transition => {
+    const changes = [...new Set(names)].map((name) => changeOf(plan, name));
+    const added = changes.filter(({ name }) => !applied.some((one) => one.name === name));
+    return [
+      { ...rollout, phase: next, applied: [...applied, ...added] },
+      { kind, changes },
+    ];
+  };
+  if (phase.kind === "applying") {
+    const starting = [...pending, ...progress.filter((one) => one.status === "waiting" && !hasAllTasks(one))];
+    if (starting.length === 0) return change("apply", { kind: "checking" }, []);
+    const due = pending.filter(({ dependencies }) => !starting.some(({ name }) => dependencies.includes(name)));
+    const givers = (name: string) =>
+      orphans.filter((one) => plan.baseline.handovers.some(({ from, to }) => from === one && to === name));
+    const names = due.flatMap(({ name }) => [...givers(name), name]);
+    if (due.length > 0)
+      return change("apply", { ...phase, pending: pending.filter((one) => !due.includes(one)) }, names);
+  }
+  if (progress.some(({ status }) => status === "waiting")) return [rollout, { kind: "wait", delayMs: examineMs }];
+  const endsMs = progress.flatMap(({ status, sinceMs, watchMs }) => (status === "watched" ? sinceMs + watchMs : []));
+  if (endsMs.length > 0) return [rollout, { kind: "wait", delayMs: Math.max(...endsMs) - seen.nowMs }];
+  return phase.kind === "checking" ? change("finish", { kind: "finishing" }, orphans) : [rollout, { kind: "end" }];
+}
+
+/** A step that only waits. */
+export function awaitedStep(spec: ServiceSpec): Step {
+  return { name: spec.Name, spec, dependencies: [], strictDependencies: [], isWritten: false, isChanged: false };
+}
+
+/** A rollback would not help a service or route that was broken before. */
+function failsRelease({ name, status, crashes, isRegression }: Progress, rollout: Rollout): boolean {
+  const { plan, applied } = rollout;
+  if (status === "unserved") return isRegression;
+  if (status !== "failed" && status !== "slow") return false;
+  const hasWorked = plan.baseline.services.some((one) => one.name === name && one.isWorking);
+  return isChanged(plan, name) || isNeeded(name, rollout) || (hasWorked && crashes.length > 0 && applied.length > 0);
+}
+
+function undo(
+  { plan, progress, ...rollout }: Rollout,
+  failure: Progress,
+  { nowMs, refusals }: Observation,
+): Transition {
+  const applied = rollout.applied.filter(({ name }) => !refusals.has(name));
+  const having = (...statuses: readonly Progress["status"][]) =>
+    progress.flatMap(({ name, status }) => (statuses.includes(status) ? name : []));
+  // Any of the changes may have broken an unchanged service.
+  const suspects = isChanged(plan, failure.name) ? having("slow", "unserved") : applied.map(({ name }) => name);
+  const failed = new Set(having("failed")).union(safeToUndo(applied, suspects));
+  const prerequisites = new Map(plan.steps.map(({ name, dependencies }) => [name, dependencies]));
+  const undos = plan.shouldRollBack ? planRollback(applied, { ...plan.baseline, failed, prerequisites }) : [];
+  const steps = undos.flatMap((one) => (one.kind === "restore" ? { ...awaitedStep(one.spec), isChanged: true } : []));
+  const next = { plan: { ...plan, steps, maxWatchMs: shortWatchMs }, deadlineMs: nowMs + plan.timeoutMs };
+  return [
+    { ...next, applied, progress: [], phase: { kind: "undoing", failure, undos } },
+    { kind: "undo", failure, undos },
+  ];
+}
+
+function isChanged({ steps }: RolloutPlan, name: string): boolean {
+  return steps.some((step) => step.name === name && step.isChanged);
+}
+
+function changeOf({ steps, baseline }: RolloutPlan, name: string): Applied {
+  const { spec: before, isOneShot = false } = baseline.services.find((one) => one.name === name) ?? {};
+  return { name, before, after: steps.find((step) => step.name === name)?.spec, isOneShot };
+}

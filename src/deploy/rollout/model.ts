@@ -1,0 +1,65 @@
+import type { Condition, Evidence } from "../../problems/mod.ts";
+import type { StackState } from "../observe/observe.ts";
+import type { Baseline, Route } from "../releases/baseline.ts";
+import type { ServiceSpec } from "../stack/model.ts";
+import type { Applied, Undo } from "./rollback.ts";
+
+/** A service that the rollout waits for. */
+export interface Step {
+  readonly name: string;
+  readonly spec: ServiceSpec;
+  readonly dependencies: readonly string[];
+  /** The dependencies that it does not start without, even if this release has not changed them. */
+  readonly strictDependencies: readonly string[];
+  /** Whether this command writes the spec. It also does so to run an unchanged service again. */
+  readonly isWritten: boolean;
+  /** Whether the release gives it another spec than the baseline's. */
+  readonly isChanged: boolean;
+}
+
+export interface RolloutPlan {
+  readonly stack: string;
+  readonly steps: readonly Step[];
+  readonly orphans: readonly string[];
+  readonly baseline: Baseline;
+  /** The number of the last complete release. */
+  readonly lastRelease: number | undefined;
+  readonly timeoutMs: number;
+  readonly maxWatchMs: number;
+  readonly shouldRollBack: boolean;
+}
+
+export interface Observation {
+  /** By the manager's clock. */
+  readonly nowMs: number;
+  readonly state: StackState;
+  readonly services: ReadonlyMap<string, Evidence & { readonly failedCheck?: string | undefined }>;
+  readonly routes: readonly Route[];
+  /** Why the manager has refused a change, by service. */
+  readonly refusals: ReadonlyMap<string, string>;
+}
+
+/** A service during the rollout. */
+export interface Progress extends Condition {
+  readonly name: string;
+  /** A service that is `slow` or `unserved` has not failed itself. */
+  readonly status: "waiting" | "watched" | "passed" | "failed" | "slow" | "unserved";
+  /** Changes with the reason and with each new task. */
+  readonly key: string;
+  readonly sinceMs: number;
+  readonly watchMs: number;
+  /** Its last crash while another service was starting, which it may need although the file does not say so. */
+  readonly excusedCrash: string | undefined;
+  readonly isRegression: boolean;
+}
+
+export interface Rollout {
+  readonly plan: RolloutPlan;
+  readonly phase:
+    | { readonly kind: "applying"; readonly pending: readonly Step[] }
+    | { readonly kind: "checking" | "finishing" }
+    | { readonly kind: "undoing"; readonly failure: Progress; readonly undos: readonly Undo[] };
+  readonly deadlineMs: number;
+  readonly applied: readonly Applied[];
+  readonly progress: readonly Progress[];
+}

@@ -1,0 +1,112 @@
+// Observes a stack again and again during a rollout, and sums up what its visitors have missed.
+import type { Clock } from "../../base/clock.ts";
+import { readyPortOf } from "../../base/ready-port.ts";
+import { routeConditionOf } from "../../problems/mod.ts";
+import type { DockerApi, Service } from "../observe/docker-api.ts";
+import { evidenceOf, isRunning } from "../observe/evidence.ts";
+import { observeStack, type StackState, tasksOf } from "../observe/observe.ts";
+import { observeRoutes, requestsBetween, type Traffic } from "../observe/routes.ts";
+import { taskProbes } from "../observe/task-probes.ts";
+import type { Baseline, Route } from "../releases/baseline.ts";
+import { hasHealthCheck, isJob } from "../stack/model.ts";
+import type { Observation, Rollout } from "./model.ts";
+
+interface ObserverOptions {
+  readonly api: DockerApi;
+  readonly stack: string;
+  readonly clock: Clock;
+  readonly hasRoutes: boolean;
+}
+
+/** A busy site always has a few errors. */
+const minFailedShare = 0.01;
+
+export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOptions) {
+  const { SystemTime } = await api.call<{ readonly SystemTime: string }>("GET", "/info");
+  const offsetMs = Date.parse(SystemTime) - clock.now();
+  const refusals = new Map<string, string>();
+  const downMs = new Map<string, number>();
+  /** The reading from which each route's requests are judged: the last at which something else was wrong. */
+  const windows = new Map<string, Traffic>();
+  let traffic: Traffic;
+
+  async function readRoutes({ services }: StackState, rollout: Rollout | undefined): Promise<readonly Route[]> {
+    const awaited = rollout?.progress.flatMap(({ name, reason }) => (reason === "route-starting" ? name : [])) ?? [];
+    const found = await observeRoutes(api, { stack, services: services.map(({ Spec }) => Spec.Name), awaited });
+    traffic = found.traffic;
+    const isStarting = rollout?.progress.some(({ status, state }) => status === "waiting" && state === "starting");
+    return found.routes.map((route) => {
+      if (rollout === undefined) return { ...route, requests: requestsBetween(route, [], traffic) };
+      const key = [route.service, route.route, rollout.phase.kind === "undoing"].join();
+      const requests = requestsBetween(route, windows.get(key), traffic);
+      if (traffic && (routeConditionOf(route) || isStarting || !requests)) windows.set(key, traffic);
+      return { ...route, requests: requestsBetween(route, windows.get(key), traffic) };
+    });
+  }
+
+  async function observe(rollout?: Rollout): Promise<Observation> {
+    const state = await observeStack(api, stack);
+    const nowMs = clock.now() + offsetMs;
+    const services = state.services.map(async (service) => {
+      const probed = rollout && { ignored, ...(await probe(api, { service, state, baseline: rollout.plan.baseline })) };
+      return [service.Spec.Name, { ...evidenceOf(service, state), ...probed }] as const;
+    });
+    const entries = await Promise.all(services);
+    const routes = hasRoutes && rollout?.phase.kind !== "applying" ? await readRoutes(state, rollout) : [];
+    return { nowMs, state, services: new Map(entries), routes, refusals };
+  }
+
+  const first = await observe();
+  const firstTraffic = traffic;
+  const ignored = new Set(
+    first.state.tasks.flatMap(({ ID, Status }) => (/^(?:failed|rejected|complete)$/.test(Status.State) ? ID : [])),
+  );
+  let last = first;
+  return {
+    first,
+    refusals,
+    async next(rollout: Rollout): Promise<Observation> {
+      const seen = await observe(rollout);
+      for (const { name, isWorking } of rollout.plan.baseline.services) {
+        if (isWorking && !tasksOf(last.state, name).some(isRunning))
+          downMs.set(name, (downMs.get(name) ?? 0) + seen.nowMs - last.nowMs);
+      }
+      last = seen;
+      return seen;
+    },
+    describeDowntime: () =>
+      [...downMs].map(([name, ms]) => `${name} had no running task for ${Math.ceil(ms / 1000)} s`),
+    describeRequests: () =>
+      first.routes.flatMap((one) => {
+        const remains = last.routes.some(({ route, service }) => route === one.route && service === one.service);
+        if (!remains || !first.services.has(one.service)) return [];
+        const requests = requestsBetween(one, firstTraffic, traffic);
+        if (requests === undefined) return `the requests to ${one.route} could not be counted during the deployment`;
+        const [failed, total] = [requests.failed, requests.good + requests.failed];
+        return failed > total * minFailedShare
+          ? `${failed} of ${total} requests to ${one.route} failed during the deployment: see docs/deploy.md#update-without-failed-requests`
+          : [];
+      }),
+  };
+}
+
+/** Reads from the service's containers what their tasks do not say. */
+async function probe(
+  api: DockerApi,
+  { service: { Spec: spec }, state, baseline }: { service: Service; state: StackState; baseline: Baseline },
+) {
+  if (isJob(spec)) return {};
+  const probes = taskProbes(api, spec.Name);
+  const tasks = tasksOf(state, spec.Name).filter(({ DesiredState }) => DesiredState === "running");
+  const starting = tasks.find(({ Status }) => Status.State === "starting");
+  const check = starting && (await probes.failedCheck(starting));
+  // A node of an earlier release ignores the label, so its port is checked here too.
+  const labelled = readyPortOf(spec.Labels);
+  const wanted = labelled ? [labelled] : (baseline.services.find(({ name }) => name === spec.Name)?.ports ?? []);
+  const examined = starting ? [starting] : hasHealthCheck(spec.TaskTemplate) ? [] : tasks.filter(isRunning);
+  const open = wanted.length === 0 ? [] : await Promise.all(examined.map(probes.ports));
+  return {
+    closedPort: wanted.find((port) => open.some((ports) => ports?.includes(port) === false)),
+    failedCheck: check && `status ${check.exitCode}: ${check.lines.at(-1)?.slice(0, 200) ?? "no output"}`,
+  };
+}

@@ -1,0 +1,110 @@
+// Decides from a service's condition, and how long it has had it, whether the rollout goes on waiting for it. Pure.
+import { type Condition, compareReasons, conditionOf, type Reason } from "../../problems/mod.ts";
+import { differences } from "../observe/differences.ts";
+import { isRegression } from "../releases/baseline.ts";
+import type { Observation, Progress, Rollout, Step } from "./model.ts";
+
+const defaultWatchMs = 15_000;
+const suspectCheckMs = 10_000;
+/** A service that the release has not broken for certain gets one more attempt than a crash loop has. */
+const maxCrashes = 3;
+/** How long a fault may last while all tasks run. None gets more than the timeout. */
+const gracePeriodsMs = new Map<Reason, number>([
+  ["route-starting", Number.POSITIVE_INFINITY],
+  // The route's service may be a proxy in front of one that is loading.
+  ["no-response", 120_000],
+  // An application may open other ports before that of its route, or give a port up.
+  ["unreachable", 30_000],
+  ["not-listening", 30_000],
+  ["unconfirmed", 30_000],
+  ["page-fails", 10_000],
+  ["requests-fail", 10_000],
+]);
+
+export function hasAllTasks({ reason }: Condition): boolean {
+  return compareReasons(reason, "starting") > 0;
+}
+
+export function progressOf(step: Step, rollout: Rollout, seen: Observation): Progress {
+  const { name, spec } = step;
+  const { nowMs } = seen;
+  const { baseline, maxWatchMs, timeoutMs } = rollout.plan;
+  const before = baseline.services.find((one) => one.name === name);
+  const last = rollout.progress.find((one) => one.name === name);
+  const { tasks = [], closedPort, failedCheck } = seen.services.get(name) ?? {};
+  const condition = conditionIn(step, rollout, seen);
+  const { reason, state, task, crashes, isRegression } = condition;
+
+  const isOtherStarting = rollout.progress.some(
+    (one) => one.name !== name && one.status === "waiting" && isStarting(one),
+  );
+  const failsCheckAgain =
+    before?.isCheckSuspect === true &&
+    rollout.phase.kind !== "undoing" &&
+    failedCheck !== undefined &&
+    closedPort === undefined;
+  const key = [reason, tasks[0]?.task.id, failsCheckAgain].join();
+  const sinceMs = last?.key === key && !(isRegression && isOtherStarting) ? last.sinceMs : nowMs;
+  const excusedCrash = isOtherStarting ? crashes[0]?.task.id : last?.excusedCrash;
+  const isNew = step.isChanged && differences(spec.TaskTemplate, before?.spec.TaskTemplate ?? {}).length > 0;
+  const needsWatch = isNew || before?.hasCrashed || crashes.length > 0 || !hasAllTasks(condition);
+  const watchMs = needsWatch
+    ? Math.min((spec.UpdateConfig?.Monitor ?? 0) / 1e6 || defaultWatchMs, maxWatchMs)
+    : (last?.watchMs ?? 0);
+  const common = { ...condition, name, key, sinceMs, watchMs, excusedCrash };
+  const late = { ...common, text: `not ready within the timeout: ${condition.text}` };
+
+  if (!hasAllTasks(condition)) {
+    const isCertain = (step.isChanged && before?.isWorking) || crashes.length >= maxCrashes;
+    const hasFailed = reason === "crash-loop" ? isCertain && crashes[0]?.task.id !== excusedCrash : state === "failing";
+    if (hasFailed || (!step.isChanged && lacksNode(condition) && !isNeeded(name, rollout)))
+      return { ...common, status: "failed" };
+    if (failsCheckAgain && nowMs - sinceMs >= suspectCheckMs)
+      return { ...common, status: "failed", text: "the new health check fails, as it did in the previous task" };
+    if (nowMs < rollout.deadlineMs) return { ...common, status: "waiting" };
+    return { ...late, status: ["starting", "running", undefined].includes(task?.task.state) ? "slow" : "failed" };
+  }
+  const isPublished =
+    reason === "not-listening" && spec.EndpointSpec?.Ports?.some((one) => one.TargetPort === closedPort);
+  const isFatal = isRegression || isPublished || reason === "unreachable" || reason === "route-starting";
+  const graceMs = isFatal || state !== "failing" ? (gracePeriodsMs.get(reason) ?? 0) : 0;
+  // A fault that comes and goes must not keep the command waiting for ever.
+  const isOverdue = nowMs >= rollout.deadlineMs + timeoutMs + maxWatchMs;
+  if (!isOverdue && nowMs - sinceMs < Math.min(isPublished ? timeoutMs : graceMs, timeoutMs))
+    return { ...common, status: "waiting" };
+  if (isFatal) return { ...common, status: isPublished ? "slow" : "unserved" };
+  if (task?.condition !== "running" || nowMs - sinceMs >= watchMs) return { ...common, status: "passed" };
+  return isOverdue ? { ...late, status: "slow" } : { ...common, status: "watched" };
+}
+
+/** Whether a change that has not begun cannot do without this service. */
+export function isNeeded(name: string, { phase }: Rollout): boolean {
+  return phase.kind === "applying" && phase.pending.some((step) => step.strictDependencies.includes(name));
+}
+
+function conditionIn(
+  { name, isWritten, isChanged }: Step,
+  { plan, phase }: Rollout,
+  seen: Observation,
+): Condition & Pick<Progress, "isRegression"> {
+  const [evidence, refusal] = [seen.services.get(name), seen.refusals.get(name)];
+  if (evidence === undefined || refusal !== undefined)
+    return { state: "failing", reason: "stopped", text: refusal ?? "it was removed", crashes: [], isRegression: false };
+  const own = seen.routes.filter(({ service }) => service === name);
+  const broken = own.filter((route) => isRegression(route, plan.baseline));
+  const routes = broken.length > 0 || phase.kind === "undoing" ? broken : own;
+  // An update that the manager has rolled back has failed, although the service runs.
+  const isRolledBack = isWritten && evidence.service.update.startsWith("rollback");
+  const update = isRolledBack ? "paused" : isWritten || isChanged ? evidence.service.update : "";
+  const condition = conditionOf({ ...evidence, service: { ...evidence.service, update }, routes }, seen.nowMs);
+  return { ...condition, isRegression: broken.length > 0 && hasAllTasks(condition) && condition.task !== undefined };
+}
+
+function isStarting({ reason }: Condition): boolean {
+  return reason === "starting" || reason === "blocked" || reason === "not-listening";
+}
+
+/** The scheduler's other reasons, such as the move of a volume, end by themselves. */
+function lacksNode({ task }: Condition): boolean {
+  return /^no suitable node|, which is (?:down|removed|paused)/.test(task?.task.error ?? "");
+}

@@ -1,0 +1,73 @@
+// The lines that a rollout prints while it runs.
+
+import type { FlowsReport } from "../../api/contract/mod.ts";
+import { EngineError } from "../../base/errors.ts";
+import { readyPortLabel } from "../../base/ready-port.ts";
+import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
+import { lastLogLines } from "../observe/task-log.ts";
+import { type FailedCheck, taskProbes } from "../observe/task-probes.ts";
+import { isScheduled } from "../stack/schedule.ts";
+import type { Observation, Progress, Rollout } from "./model.ts";
+import { describe } from "./verdict.ts";
+
+const maxLines = 10;
+
+/** @returns a function that reports what is new since its last call. */
+export function progressReporter(report: (line: string) => void) {
+  const texts = new Map<string, string>();
+  const noted = new Set<string>();
+  // Lines that differ only in numbers, such as the times in a check's output, count as the same.
+  const noteOnce = (line: string, key = line.replaceAll(/\b\d+/g, "")) => {
+    if (!noted.has(key)) report(line);
+    noted.add(key);
+  };
+  return ({ plan, phase, progress }: Rollout, seen: Observation) => {
+    for (const one of progress) {
+      const { name, status, watchMs, reason } = one;
+      const { closedPort, failedCheck } = seen.services.get(name) ?? {};
+      const step = plan.steps.find((each) => each.name === name);
+      const text = step && isScheduled(step.spec) ? "scheduled" : describe(one);
+      const isQuiet = !step?.isChanged && status === "passed" && !texts.has(name);
+      if (!isQuiet && texts.get(name) !== text) report(`${name}: ${text}`);
+      texts.set(name, text);
+      if (failedCheck) noteOnce(`${name}: its health check fails so far, with ${failedCheck}`);
+      if (reason === "not-listening" && phase.kind !== "undoing")
+        noteOnce(`${name}: to keep clients away, add a healthcheck or the label ${readyPortLabel}=${closedPort}`);
+      if (status === "watched" && phase.kind === "checking") noteOnce(`Watching the new tasks for ${watchMs / 1000} s`);
+    }
+  };
+}
+
+/** The lines that explain a failure: the task's log, its health check, and the connections that a policy has refused. */
+export async function describeFailure(api: DockerApi, { name, text, task: shown }: Progress, { state }: Observation) {
+  const task = state.tasks.find(({ ID }) => ID === shown?.task.id);
+  const heading = `${name} failed: ${text}`;
+  if (task?.NodeID === undefined || task.Status.State === "rejected") return [heading];
+  const details = await Promise.all([
+    lastLogLines(api, task).then(quote),
+    taskProbes(api, name).failedCheck(task).then(describeCheck),
+    refusedConnections(api, { name, since: task.CreatedAt }),
+  ]);
+  return [heading, ...details.flat()];
+}
+
+function describeCheck(check: FailedCheck | undefined): readonly string[] {
+  if (check === undefined) return [];
+  return [`  its health check has failed with status ${check.exitCode}`, ...quote(check.lines.slice(-maxLines))];
+}
+
+async function refusedConnections(
+  api: DockerApi,
+  query: { readonly name: string; readonly since: string },
+): Promise<readonly string[]> {
+  const report = await orRefusal(api.call<FlowsReport>("GET", `/weft/flows?refused=1&${new URLSearchParams(query)}`));
+  const refused = report instanceof EngineError ? [] : report.flows.filter(({ verdict }) => verdict === "refused");
+  return refused.slice(0, maxLines).map(({ from, to, port, protocol, side }) => {
+    const rule = `weft.allow.${side} of ${(side === "to" ? from : to).name}`;
+    return `  network policy has refused ${from.name} -> ${to.name} ${port === 0 ? "" : `${port}/`}${protocol}: see ${rule}`;
+  });
+}
+
+function quote(lines: readonly string[]): readonly string[] {
+  return lines.map((line) => `  | ${line}`);
+}

@@ -1,0 +1,195 @@
+// Generates a release from a seed, and compares the command's result and every status with what visitors get.
+import assert from "node:assert/strict";
+import { serviceJson } from "../../src/api/shapes/service.ts";
+import { taskJson } from "../../src/api/shapes/task.ts";
+import { seededRandom } from "../../src/base/random.ts";
+import { stackOf } from "../../src/deploy/testing.ts";
+import { findServiceProblems } from "../../src/doctor/swarm/workloads.ts";
+import { imageOf } from "../../src/manager/orchestrator/testing.ts";
+import { conditionOf } from "../../src/problems/mod.ts";
+import { evidenceIn } from "../../src/swarm/state/conditions.ts";
+import { releasesByStack } from "../../src/swarm/state/releases.ts";
+import { type DockerService, type DockerTask, serviceView, taskView } from "../../src/ui/docker.ts";
+import { findProblems } from "../../src/ui/page/problems.ts";
+import { applyMessage, emptyState, indexOf } from "../../src/ui/page/state.ts";
+import { TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
+import { type Program, ReleaseWorld } from "./release-world.ts";
+
+const never = Number.POSITIVE_INFINITY;
+const sound: Program = { listensAt: 2, crashesAt: never, frontPage: 200, otherPages: 200 };
+
+interface Change {
+  readonly name: string;
+  readonly program: Partial<Program>;
+  readonly isOfWorker?: true;
+  readonly host?: string;
+}
+
+const changes: readonly Change[] = [
+  { name: "works", program: {} },
+  { name: "starts slowly", program: { listensAt: 45 } },
+  { name: "crashes at once", program: { crashesAt: 1 } },
+  { name: "dies 10 s after it listens", program: { crashesAt: 12 } },
+  { name: "starts slowly and dies", program: { listensAt: 25, crashesAt: 35 } },
+  { name: "has a worker that crashes", program: { crashesAt: 8 }, isOfWorker: true },
+  { name: "crashes the unchanged worker", program: { breaksOthers: true } },
+  { name: "never listens", program: { listensAt: never } },
+  { name: "responds with 500", program: { frontPage: 500, otherPages: 500 } },
+  { name: "responds with 500 except on its front page", program: { otherPages: 500 } },
+  { name: "shows a maintenance page", program: { frontPage: 503, otherPages: 503 } },
+  { name: "loses its host name", program: {}, host: "" },
+  { name: "dies after three minutes", program: { crashesAt: 180 } },
+];
+const readinesses = ["none", "health check", "ready-port"] as const;
+const interruptions = ["none", "Ctrl-C and again", "Ctrl-C", "killed", "killed and again"] as const;
+
+/** The lengths of the lists and 2 have no common divisor, so any 390 seeds in a row have each combination. */
+function caseOf(seed: number) {
+  const pick = <T>(all: readonly T[]) => all[seed % all.length] ?? assert.fail();
+  const random = seededRandom(seed);
+  return {
+    change: pick(changes),
+    readiness: pick(readinesses),
+    interruption: pick(interruptions),
+    leaderChangesAt: pick([never, random.below(40)]),
+    replicas: 1 + 2 * random.below(2),
+    order: random.below(2) === 0 ? "start-first" : "stop-first",
+    atRequest: 20 + random.below(random.below(2) === 0 ? 40 : 150),
+    pauseSeconds: random.below(30),
+    visitors: 2 * random.below(3),
+    isBusy: random.below(4) === 0,
+  };
+}
+type Case = ReturnType<typeof caseOf>;
+
+function projectOf({ readiness, replicas, order }: Case, change?: Change) {
+  const image = (isWorker: boolean) =>
+    change !== undefined && isWorker === (change.isOfWorker ?? false) ? "new" : "old";
+  const check = readiness === "health check" && { healthcheck: { test: ["CMD", "listens"] } };
+  const labels = {
+    ...(change?.host !== "" && { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" }),
+    ...(readiness === "ready-port" && { "weft.ready-port": "80" }),
+  };
+  const web = { image: image(false), ...check, deploy: { replicas, labels, update_config: { order } } };
+  return stackOf({ services: { web, worker: { image: image(true), ...check } } });
+}
+
+/** @returns how the release has ended. */
+export async function checkRelease(seed: number): Promise<string> {
+  const given = caseOf(seed);
+  const world = await ReleaseWorld.open(
+    seed,
+    new Map([
+      ["old", sound],
+      ["new", { ...sound, ...given.change.program }],
+    ]),
+  );
+  try {
+    return await release(world, given);
+  } catch (cause) {
+    throw new Error(`SEED=${seed} ${JSON.stringify(given)}\n${world.lines.join("\n")}\n${cause}`, { cause });
+  }
+}
+
+async function release(world: ReleaseWorld, given: Case): Promise<string> {
+  const { change, interruption, atRequest } = given;
+  const program = { ...sound, ...change.program };
+  // Only the counts show errors beside the front page.
+  const needsCounts = program.frontPage !== program.otherPages;
+  world.visitors = needsCounts ? 2 : given.visitors;
+  assert.ok((await world.deploy(projectOf(given))).isRunning);
+  await world.pass(100);
+  world.isBusy = given.isBusy;
+  world.leaderChangeMs = world.swarm.clock.now() + given.leaderChangesAt * 1000;
+
+  const project = projectOf(given, change);
+  const isKilled = interruption.startsWith("killed");
+  let result = await world.deploy(project, interruption === "none" ? undefined : { atRequest, isKilled });
+  const isComplete = () => releasesByStack(world.swarm.objects.list("config")).get("shop")?.deployed?.number !== 1;
+  if (result.exit === undefined && !isComplete() && interruption.endsWith("again")) {
+    for (let left = given.pauseSeconds + (isKilled ? 60 : 0); left > 0; left--) await world.pass(1);
+    result = await world.deploy(project);
+  }
+  const atEnd = visit(world);
+  const isRecorded = isComplete();
+  const later = await watch(world, program.crashesAt === 180 ? 420 : 200);
+  const { doctor, dashboard, conditions, update } = statusesOf(world);
+
+  const keepsCrashing = later.hasCrashed;
+  if (keepsCrashing) {
+    assert.match(doctor, /release \d+ of shop was .*weft rollback -p shop --no-jobs 1/);
+    assert.ok(dashboard !== "" && conditions.includes("failing"), `${dashboard} ${conditions}`);
+  } else if (later.hasAllTasks) assert.deepEqual([doctor, dashboard, conditions], ["", "", ["ready", "ready"]]);
+  else assert.ok(conditions.includes("starting"), "a task that does not start is not called ready");
+
+  const isBroken =
+    program.crashesAt < 180 || program.listensAt === never || program.otherPages === 500 || program.breaksOthers;
+  if (result.exit === undefined) {
+    assert.ok(!(isBroken && isRecorded), "a broken release is not recorded as deployed");
+    if (program.crashesAt < never && !isRecorded) assert.deepEqual([later.visits, keepsCrashing], [["old 200"], false]);
+    return "abandoned";
+  }
+  assert.equal(isRecorded, result.exit === 0);
+  if (isBroken) {
+    assert.equal(result.exit, 1);
+    assert.match(result.text, /it was rolled back/);
+    assert.deepEqual(
+      [atEnd.replace(" without worker", ""), later.visits, keepsCrashing],
+      ["old 200", ["old 200"], false],
+    );
+    if (atEnd.endsWith("without worker")) assert.match(result.text, /shop_worker is down/);
+    assert.match(update, /rollback_completed/);
+    return "rolled back";
+  }
+  assert.equal(result.exit, 0);
+  assert.equal(result.isRunning, atEnd === "new 200");
+  if (!result.isRunning) assert.match(result.text, atEnd === "no route" ? /not served any more/ : /status 503/);
+  assert.doesNotMatch(result.text, /does not listen/);
+  assert.equal(keepsCrashing, program.crashesAt < never);
+  return keepsCrashing ? "failed later" : result.isRunning ? "running" : "deployed with a warning";
+}
+
+/** The response that a visitor gets now, such as `old 200`. */
+function visit(world: ReleaseWorld): string {
+  if (world.routes().length === 0) return "no route";
+  const pages = new Set(
+    world.serving("shop_web").map((task) => `${imageOf(task)} ${world.programOf(task).otherPages}`),
+  );
+  return `${[...pages].join() || "no response"}${world.swarm.running("shop_worker").length === 0 ? " without worker" : ""}`;
+}
+
+/** Lets the time pass, and then visits for another three minutes. */
+async function watch(world: ReleaseWorld, seconds: number) {
+  const tasks = () => world.swarm.objects.list("task");
+  for (let left = seconds; left > 0; left -= 4) await world.pass(4);
+  const known = new Set(tasks().map(({ id }) => id));
+  const visits = new Set<string>();
+  for (let left = 200; left > 0; left -= 10) {
+    await world.pass(10);
+    visits.add(visit(world));
+  }
+  const hasAllTasks = tasks().every(({ status }) => status?.state !== TaskState.STARTING);
+  return { visits: [...visits], hasAllTasks, hasCrashed: tasks().some(({ id }) => !known.has(id)) };
+}
+
+function statusesOf({ swarm: { objects } }: ReleaseWorld) {
+  const [services, tasks] = [objects.list("service"), objects.list("task")];
+  const { causes } = findServiceProblems(
+    { nodes: [], services, tasks, configs: objects.list("config") },
+    objects.nowMs,
+  );
+  const views = services.map((one) => serviceView(serviceJson(one) as unknown as DockerService));
+  const messages = [
+    { kind: "all", of: "services", items: views },
+    { kind: "all", of: "tasks", items: tasks.map((one) => taskView(taskJson(one) as unknown as DockerTask)) },
+    { kind: "ready" },
+  ] as const;
+  return {
+    doctor: causes.map(({ what, evidence, remedy }) => `${what} ${evidence} ${remedy}`).join(),
+    dashboard: findProblems(indexOf(messages.reduce(applyMessage, emptyState)), objects.nowMs)
+      .map(({ title }) => title)
+      .join(),
+    conditions: services.map((one) => conditionOf(evidenceIn(objects, one), objects.nowMs).state),
+    update: views.map(({ update }) => update).join(),
+  };
+}

@@ -1,0 +1,278 @@
+// `weft deploy` against the real orchestrator in virtual time. The programs, their nodes and the proxies are models.
+import assert from "node:assert/strict";
+import { PassThrough } from "node:stream";
+import { create } from "@bufbuild/protobuf";
+import { ConnectError } from "@connectrpc/connect";
+import { parseServiceSpec } from "../../src/api/parse/service.ts";
+import { serviceJson } from "../../src/api/shapes/service.ts";
+import { taskJson } from "../../src/api/shapes/task.ts";
+import { deployLockName } from "../../src/base/deploy-lock.ts";
+import { EngineError } from "../../src/base/errors.ts";
+import { silentLog } from "../../src/base/log.ts";
+import {
+  type DockerApi,
+  observeSwarm,
+  releaseContentOf,
+  rollOut,
+  ServiceFailure,
+  type Stack,
+} from "../../src/deploy/mod.ts";
+import { planChanges } from "../../src/deploy/plan/plan.ts";
+import { rollBackAbandoned } from "../../src/manager/control/abandoned-releases.ts";
+import { createConfig, updateData } from "../../src/manager/control/data-writes.ts";
+import { createService, removeService, updateService } from "../../src/manager/control/service-writes.ts";
+import { imageOf, ServiceWorld } from "../../src/manager/orchestrator/testing.ts";
+import { stateOf } from "../../src/swarm/state/tasks.ts";
+import { type Config, ConfigSchema, type Task } from "../../src/wire/gen/swarm_objects_pb.ts";
+import { ConfigSpecSchema } from "../../src/wire/gen/swarm_specs_pb.ts";
+import { TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
+
+/** The behaviour of an image. Times are seconds after its start. */
+export interface Program {
+  readonly listensAt: number;
+  readonly crashesAt: number;
+  readonly frontPage: number;
+  readonly otherPages: number;
+  /** Whether the other services crash while it runs. */
+  readonly breaksOthers?: boolean;
+}
+
+export interface Interruption {
+  /** The client ends before its request with this number. */
+  readonly atRequest: number;
+  /** A killed client leaves its lock. */
+  readonly isKilled: boolean;
+}
+
+const interrupted = new Error("interrupted");
+const lockName = deployLockName("shop");
+
+export class ReleaseWorld {
+  readonly swarm: ServiceWorld;
+  readonly lines: string[] = [];
+  /** Requests a second. */
+  visitors = 2;
+  /** Whether a proxy's node is too busy to report its counts every time. */
+  isBusy = false;
+  leaderChangeMs = Number.POSITIVE_INFINITY;
+  readonly #programs: ReadonlyMap<string, Program>;
+  readonly #startedMs = new Map<string, number>();
+  readonly #responses = { "2xx": 0, "5xx": 0 };
+  #leader: Disposable;
+  #election = Promise.resolve();
+
+  private constructor(swarm: ServiceWorld, programs: ReadonlyMap<string, Program>) {
+    this.swarm = swarm;
+    this.#programs = programs;
+    this.#leader = this.#lead();
+    swarm.fate = (task) => this.#fateOf(task);
+  }
+
+  /** @param programs by image. */
+  static async open(seed: number, programs: ReadonlyMap<string, Program>): Promise<ReleaseWorld> {
+    return new ReleaseWorld(await ServiceWorld.open({ nodes: 2, seed }), programs);
+  }
+
+  async pass(seconds: number): Promise<void> {
+    if (this.swarm.clock.now() >= this.leaderChangeMs) {
+      this.leaderChangeMs = Number.POSITIVE_INFINITY;
+      this.#leader[Symbol.dispose]();
+      this.#election = this.swarm.restartManager();
+      await this.#election;
+      this.#leader = this.#lead();
+    }
+    await this.swarm.run(seconds * 1000);
+    const works = this.serving("shop_web").some((task) => this.programOf(task).otherPages === 200);
+    this.#responses[works ? "2xx" : "5xx"] += this.visitors * seconds;
+  }
+
+  programOf(task: Task): Program {
+    return this.#programs.get(imageOf(task)) ?? assert.fail(imageOf(task));
+  }
+
+  /** The tasks that get requests, and listen. */
+  serving(service: string): readonly Task[] {
+    return this.swarm.running(service).filter((task) => this.#listens(task));
+  }
+
+  /** The route as the proxies report it. */
+  routes() {
+    const host = this.swarm.objects.get("service", "shop_web")?.spec?.annotations?.labels["com.docker.lb.hosts"];
+    const missing = this.swarm.running("shop_web").length === 0 ? "no-task" : "not-ready";
+    const faultCode = this.serving("shop_web").length > 0 ? "" : missing;
+    return host ? [{ route: `${host}/`, service: "shop_web", checkedBy: 2, fault: faultCode, faultCode } as const] : [];
+  }
+
+  /** Runs the command to its end, while time passes. */
+  async deploy(stack: Stack, interruption?: Interruption) {
+    const lock = create(ConfigSchema, { id: lockName, spec: { annotations: { name: lockName } } });
+    const renew = () =>
+      this.swarm.objects.write((draft) => draft.put("config", { ...(draft.get("config", lockName) ?? lock) }));
+    await renew();
+    let hasEnded = false;
+    const command = this.#rollOut(stack, interruption)
+      .then(
+        ({ isRunning, warnings }) => ({ exit: 0, isRunning, text: warnings.join("\n") }),
+        (error: unknown) => ({
+          exit: error instanceof ServiceFailure ? 1 : undefined,
+          isRunning: false,
+          text: String(error),
+          error,
+        }),
+      )
+      .finally(() => {
+        hasEnded = true;
+      });
+    for (let seconds = 0; !hasEnded; seconds++) {
+      assert.ok(seconds < 1000, "the command ends");
+      if (seconds % 5 === 0) await renew();
+      await this.pass(1);
+    }
+    const result = await command;
+    if ("error" in result && result.exit === undefined && result.error !== interrupted) throw result.error;
+    if (result.exit !== undefined || !interruption?.isKilled)
+      await this.swarm.objects.write((draft) => draft.delete("config", lockName));
+    this.lines.push(result.text);
+    return result;
+  }
+
+  async #rollOut(stack: Stack, interruption: Interruption | undefined) {
+    const ended = new AbortController();
+    let requests = 0;
+    const api: DockerApi = {
+      call: async <Response>(method: string, path: string, body?: object) => {
+        await this.#election;
+        if (++requests === interruption?.atRequest) ended.abort(interrupted);
+        ended.signal.throwIfAborted();
+        const url = new URL(path, "http://manager");
+        return (
+          method === "GET" ? this.#read(url) : await this.#write(url, body && JSON.parse(JSON.stringify(body)))
+        ) as Response;
+      },
+      bytes: async () => Buffer.alloc(0),
+      upload: () => assert.fail("no folders are sent"),
+      events: async () => {
+        const events = new PassThrough({ objectMode: true });
+        this.swarm.watch = (changes) => void (changes.some(({ kind }) => kind !== "config") && events.write(1));
+        return Object.assign(events, {
+          [Symbol.dispose]: () => {
+            this.swarm.watch = () => {};
+          },
+        });
+      },
+    };
+    const { clock } = this.swarm;
+    const swarm = await observeSwarm(api, stack.name);
+    const images = new Map(stack.services.map(({ name, image }) => [name, { reference: image.name, volumes: [] }]));
+    const deployment = { stack, swarm, images, shouldPrune: false, containers: new Map() };
+    const release = { content: releaseContentOf(stack, deployment), origin: { by: "", commit: "", note: "" } };
+    const report = (line: string) => void this.lines.push(`${clock.now() / 1000} ${line}`);
+    const settings = { api, clock, report, release, timeoutMs: 180_000, shouldRollBack: true };
+    return await rollOut({ ...deployment, ...settings, changes: planChanges(deployment, swarm) }, ended.signal);
+  }
+
+  #read({ pathname, searchParams }: URL): unknown {
+    const { objects, clock, random } = this.swarm;
+    const [, kind, id = ""] = pathname.split("/");
+    switch (kind === "weft" ? pathname : kind) {
+      case "info":
+        return { SystemTime: clock.wall().toISOString(), Swarm: {} };
+      case "services":
+        return id ? serviceJson(this.swarm.service(id)) : objects.list("service").map((one) => serviceJson(one));
+      case "tasks":
+        return objects.list("task").map(taskJson);
+      case "configs":
+        return id ? configJson(objects.get("config", id) ?? assert.fail(id)) : objects.list("config").map(configJson);
+      case "nodes":
+      case "networks":
+      case "secrets":
+      case "/weft/volumes":
+        return [];
+      case "/weft/http":
+        return { isEnabled: true, routes: this.routes() };
+      case "/weft/http/traffic": {
+        const routes = this.routes().map((route) => ({ ...route, responses: { ...this.#responses } }));
+        return { routes, missingNodes: this.isBusy && random.below(2) === 0 ? ["n2"] : [] };
+      }
+      case "/weft/deploy/pages": {
+        const status = Math.min(...this.serving("shop_web").map((task) => this.programOf(task).frontPage));
+        return {
+          pages: this.routes().flatMap(({ route, fault }) => (fault ? [] : { route, status })),
+          isComplete: true,
+        };
+      }
+      case "/weft/deploy/ports": {
+        const task = objects.get("task", searchParams.get("task") ?? "");
+        return { ports: task?.serviceId === "shop_web" && this.#listens(task) ? [80] : [] };
+      }
+      default:
+        throw new EngineError("not-found", pathname);
+    }
+  }
+
+  /** Ids are the names. A request without a body removes its object. */
+  async #write(
+    { pathname, searchParams }: URL,
+    body: { Name: string; Labels: Record<string, string>; Data?: string } | undefined,
+  ) {
+    const [, kind, target = ""] = pathname.split("/");
+    const common = {
+      id: body?.Name ?? target,
+      version: BigInt(searchParams.get("version") ?? 0),
+      now: this.swarm.clock.wall(),
+      local: () => undefined,
+    };
+    try {
+      await this.swarm.objects.write((draft) => {
+        if (body === undefined)
+          return kind === "configs" ? draft.delete("config", target) : removeService(draft, target);
+        if (kind === "services") {
+          const write = {
+            ...common,
+            spec: parseServiceSpec(body),
+            rollback: searchParams.has("rollback") ? "previous" : "",
+          } as const;
+          return target === "create" ? createService(draft, write) : updateService(draft, write);
+        }
+        const spec = create(ConfigSpecSchema, {
+          annotations: { name: body.Name, labels: body.Labels },
+          data: Buffer.from(body.Data ?? "", "base64"),
+        });
+        return target === "create"
+          ? createConfig(draft, common.id, spec)
+          : updateData(draft, { ...common, kind: "config", spec });
+      });
+    } catch (error) {
+      throw error instanceof ConnectError ? new EngineError("invalid", error.message) : error;
+    }
+    return { ID: common.id };
+  }
+
+  #lead(): Disposable {
+    return rollBackAbandoned({ objects: this.swarm.objects, clock: this.swarm.clock, log: silentLog });
+  }
+
+  #ageOf({ id }: Task): number {
+    return (this.swarm.clock.now() - (this.#startedMs.get(id) ?? Number.POSITIVE_INFINITY)) / 1000;
+  }
+
+  #listens(task: Task): boolean {
+    return stateOf(task) <= TaskState.RUNNING && this.#ageOf(task) >= this.programOf(task).listensAt;
+  }
+
+  #fateOf(task: Task): TaskState {
+    if (!this.#startedMs.has(task.id)) this.#startedMs.set(task.id, this.swarm.clock.now());
+    const isBroken =
+      task.serviceId !== "shop_web" && this.serving("shop_web").some((one) => this.programOf(one).breaksOthers);
+    if (this.#ageOf(task) >= (isBroken ? 1 : this.programOf(task).crashesAt)) return TaskState.FAILED;
+    const hasCheck =
+      task.spec?.runtime.case === "container" && (task.spec.runtime.value.healthcheck?.test.length ?? 0) > 0;
+    const waits = hasCheck || task.serviceAnnotations?.labels["weft.ready-port"] !== undefined;
+    return waits && !this.#listens(task) ? TaskState.STARTING : TaskState.RUNNING;
+  }
+}
+
+function configJson({ id, meta, spec }: Config) {
+  const Spec = { Name: id, Labels: spec?.annotations?.labels, Data: Buffer.from(spec?.data ?? []).toString("base64") };
+  return { ID: id, Version: { Index: Number(meta?.version?.index) }, Spec };
+}
