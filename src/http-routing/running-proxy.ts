@@ -12,6 +12,7 @@ import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContai
 import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState, withoutBlocked } from "../network/mod.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
+import { processSockets } from "./haproxy/process-sockets.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
@@ -53,7 +54,7 @@ interface ProxyContext {
 /** A stopping task waits no longer than this for its last requests, unless its service says so. */
 const divertMs = defaultOf("weft.http.drain");
 /** The only directory in a proxy's container that HAProxy can use after it has given up root's rights. */
-const callSocket = "/dev/shm/calls.sock";
+const socketDirectory = "/dev/shm/";
 /** The part of an endpoint's id that is in the names of its servers. */
 const nameLength = 16;
 
@@ -93,7 +94,7 @@ export class RunningProxy implements AsyncDisposable {
       settings,
       cookieKey: container.serviceId,
       innerSocket,
-      callSocket,
+      sockets: processSockets(socketDirectory),
       clock,
       totals,
       restart: () => process.kill(container.pid, "SIGHUP"),

@@ -4,7 +4,7 @@ import type { InsideDirectory } from "../../engine/mod.ts";
 
 const responseTimeoutMs = 10_000;
 /** A whole line must fit into HAProxy's buffer, which has at least 16 KB. */
-const maxLineBytes = 12_000;
+export const maxLineBytes = 12_000;
 
 /** Joins commands into few lines. Pure. */
 export function commandLines(commands: readonly string[]): readonly string[] {

@@ -2,7 +2,7 @@ import { isProtected } from "../middlewares.ts";
 import type { Backend } from "../table.ts";
 
 /** How the names of HAProxy's backends begin that have middlewares, and those of them that keep clients out. */
-export const chainPrefix = "chain-";
+const chainPrefix = "chain-";
 export const protectedPrefix = `${chainPrefix}protected-`;
 
 /** The backend for requests that match no route. */

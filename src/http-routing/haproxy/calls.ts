@@ -1,5 +1,6 @@
 import { isIP } from "node:net";
 import { allCookies, type Callee } from "../middlewares.ts";
+import { privateBind } from "./process-sockets.ts";
 import { word } from "./quote.ts";
 
 /**
@@ -19,7 +20,7 @@ const timeoutSeconds = 30;
  */
 export function callsFrontend(socket: string): string {
   return `frontend calls
-  bind unix@${socket} mode 600${process.getuid?.() === 0 ? " uid 65534" : ""}
+  bind ${privateBind(socket)}
   http-request set-var(txn.to) req.hdr(${backendHeader})
   http-request del-header ${backendHeader}
   use_backend %[var(txn.to)]`;

@@ -1,7 +1,7 @@
 import type { Backend, ConditionalRoute } from "../table.ts";
 import { connectionLogLines, requestLogLines } from "./access-log.ts";
 import { affinityLines, hasAffinity } from "./affinity.ts";
-import { chainPrefix, protectedPrefix, unroutedBackend } from "./backend-names.ts";
+import { protectedPrefix, unroutedBackend } from "./backend-names.ts";
 import { bufferLines } from "./buffers.ts";
 import { calleeLines, callsFrontend, resolversSection } from "./calls.ts";
 import { checkEventLines, checkEventsSection } from "./check-events.ts";
@@ -12,13 +12,23 @@ import { dropTrailers, forwardedRules, hasTlsRoutes, headerGuards, isHttps, trus
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
+import { type ProcessSockets, privateBind } from "./process-sockets.ts";
 import { repeatOnceLines, responseTimeout, retries, retryDefaults, safeMethodsRule } from "./retries.ts";
 import { firstCheckMs, type ProxyServer, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
 import { hasLoosePath, isPlainSpelling, otherReadingRule, spellingRules } from "./spellings.ts";
+import {
+  findSuccessorRule,
+  isForSuccessor,
+  isFromPredecessor,
+  predecessorConnectionRules,
+  successionRules,
+  successorBackend,
+  successorSection,
+} from "./successor.ts";
 import { firstDescriptor } from "./supervisor.ts";
 import { unavailable } from "./unavailable-page.ts";
-import { connectionIdLine, holdRules } from "./waiting.ts";
+import { connectionIdLine, frontendHoldRules } from "./waiting.ts";
 
 /** The names of the files in the proxy's directory. */
 export const files = {
@@ -61,8 +71,7 @@ export interface Layout {
   readonly cookieKey: string;
   /** The socket by which TLS connections come back to HAProxy if no task gets them as they are. */
   readonly innerSocket: string;
-  /** The path of the socket through which middlewares call other servers. */
-  readonly callSocket: string;
+  readonly sockets: ProcessSockets;
   /** The routes that no map can hold, each with the name of its backend. */
   readonly conditional: readonly (ConditionalRoute & { readonly slot: string })[];
   /** The number of backends without lines of their own. Any plain route can use one of them. */
@@ -131,9 +140,10 @@ export function configText(
     frontend(layout),
     connectionTable,
     checkEventsSection,
+    successorSection(layout.sockets),
     `backend ${unroutedBackend}\n  http-request return status 503 ${unavailable.none}`,
     ...slots.map((name) => section(name, repeatOnceLines)),
-    ...(hasCallees(layout) ? [callsFrontend(layout.callSocket)] : []),
+    ...(hasCallees(layout) ? [callsFrontend(layout.sockets.calls)] : []),
     ...([...layout.own.values()].some(({ callee }) => callee?.outside !== undefined) ? [resolversSection] : []),
     ...own.map(({ name, backend, lines }) =>
       section(name, ownLines(backend, lines, { ...layout, socket: ownSocket(layout, generation) })),
@@ -191,11 +201,11 @@ defaults
 /** Matches paths that may have another form, such as `//app`, `/x/../app` and `/%61pp`, and an authority's requests. */
 const isOdd = "{ path -m sub // /. %2d %2D %2e %2E %3 %4 %5 %6 %7 }";
 /**
- * These variables are set for few requests, so that all others cost no more than this look. `full` in the rules that
- * use them is for HAProxy 2.6, which would read `path-strip-dotdot if` as another rule. It would misread
+ * This variable is set for few requests, so that all others cost no more than this look. `full` in the rules that
+ * use it is for HAProxy 2.6, which would read `path-strip-dotdot if` as another rule. It would misread
  * `percent-decode-unreserved if` likewise, so that rule has no condition.
  */
-const [odd, idle] = ["{ var(txn.odd) -m found }", "{ var(txn.idle) -m found }"];
+const odd = "{ var(txn.odd) -m found }";
 
 /** The rule that stores in the variable which backend gets the TLS connections of a name as they are. */
 function findPassed(rule: string, variable: string, directory: string): string {
@@ -232,16 +242,16 @@ backend ${terminated}
 
 /**
  * The frontend for all requests. Most requests have a route to which nothing else applies, and a task is ready: they
- * pass after one lookup in a map. The rules after `allow` are for all others. A process that is about to stop finishes
- * its connections, and counts no servers. A request without a task gets its 503 from the backend, which counts it.
+ * pass after one lookup in a map. The rules after `allow` are for all others. A request without a task gets
+ * its 503 from the backend, which counts it.
  *
  * Paths are compared in one form. Otherwise `/x/../app` would reach another service than the one that owns `/app`. The
  * tasks get the paths as they were sent.
  */
 function frontend(layout: Layout): string {
-  const { directory, settings } = layout;
+  const { directory, settings, sockets } = layout;
   const { httpsPort, thumbprint } = settings;
-  const secure = passesTls(layout) ? `fd@${firstDescriptor + 2} accept-proxy` : `fd@${firstDescriptor + 1}`;
+  const secure = `fd@${firstDescriptor + (passesTls(layout) ? 2 : 1)},${privateBind(sockets.tls)}`;
   const otherNames =
     settings.defaultCertificate === "self-signed" ? `crt ${directory}/${files.defaultCertificate}` : "strict-sni";
   const toHttps = `http-request redirect code 308 location https://%[var(txn.host)]${portOf(httpsPort, 443)}%[pathq] if !${hasTlsRoutes}`;
@@ -251,17 +261,19 @@ function frontend(layout: Layout): string {
   const isUsual = hasProtected(layout) ? isPlainSpelling : `!${isOdd}`;
   const redirectsToHttps = `${toHttps} { var(txn.any) -m found } { var(txn.any),field(1,/),${secureMap} }`;
   return `frontend http
-  bind fd@${firstDescriptor}
+  bind fd@${firstDescriptor},${privateBind(sockets.plain)}
   bind ${secure} ssl ${otherNames} crt-list ${directory}/${files.certificates} alpn h2,http/1.1
   ${relayedClientRule}
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(layout.crowdLimits)}
+  ${predecessorConnectionRules.join("\n  ")}
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   ${safeMethodsRule}
   ${[...headerGuards, ...forwardedRules(settings)].join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
   http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } ${isUsual}
-  http-request allow if { var(txn.to),nbsrv gt 0 }
+  http-request allow if { var(txn.to),nbsrv gt 0 } !{ stopping } !${isFromPredecessor}
+  ${successionRules.join("\n  ")}
   http-request set-var(txn.odd) int(1) if ${isOdd}
   http-request set-var(txn.sent) pathq
   http-request normalize-uri percent-decode-unreserved
@@ -277,8 +289,9 @@ ${indented(schemeRules(layout))}${hasProtected(layout) ? indented([...spellingRu
   http-request redirect code 301 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 301 }
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
-${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  http-request set-var(txn.idle) int(1) unless { var(txn.to),nbsrv gt 0 } || { stopping } || { var(txn.to) -m beg ${chainPrefix} }
-  ${holdRules(`${idle} { var(txn.to) -m found }`).join("\n  ")}
+${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  ${frontendHoldRules(layout.own).join("\n  ")}
+  ${findSuccessorRule}
+  use_backend ${successorBackend} if ${isForSuccessor}
   use_backend %[var(txn.to)]
   default_backend ${unroutedBackend}`;
 }

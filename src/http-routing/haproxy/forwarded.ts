@@ -1,6 +1,7 @@
 import { aliasesOf } from "../header-names.ts";
 import { aclLines, word } from "./quote.ts";
 import type { ProxySettings } from "./settings.ts";
+import { isFromPredecessor } from "./successor.ts";
 
 /** Headers that tell tasks what only the proxies know of a client. Traefik has the same list. */
 export const forwardedHeaders = [
@@ -109,8 +110,8 @@ export function forwardedRules(settings: ProxySettings): readonly string[] {
     ...forwardedHeaders.map((name) => `http-request del-header ${name} unless ${isTrusted}`),
     ...clientAddressRules(trusted),
     // Many applications read only one line of this header.
-    `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for,1)], %[src]" if { ${others} eq 1 }`,
-    `http-request add-header x-forwarded-for %[src] if { ${others} gt 1 }`,
+    `http-request set-header x-forwarded-for "%[req.fhdr(x-forwarded-for,1)], %[src]" if { ${others} eq 1 } !${isFromPredecessor}`,
+    `http-request add-header x-forwarded-for %[src] if { ${others} gt 1 } !${isFromPredecessor}`,
     // The client used the other proxy's port, not ours.
     `http-request set-header x-forwarded-port 443 if ${isHttps} !${hasHeader("x-forwarded-port")}`,
     ...Object.entries(values).map(

@@ -4,14 +4,16 @@ import type { InsideDirectory } from "../../engine/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import { TrafficTotals } from "../route-traffic.ts";
 import type { Backend, RouteTable } from "../table.ts";
-import { type AdminSocket, commandLines, runCommand } from "./admin.ts";
+import { type AdminSocket, commandLines, maxLineBytes, runCommand } from "./admin.ts";
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
+import { type CertificateList, certificateList, certificatesText, planCertificates } from "./certificate-list.ts";
 import { CheckEvents } from "./check-events.ts";
 import { adminSocket, configText, files, hasProtected, passesTls, serverLine } from "./config.ts";
 import { type ConnectionLimits, connectionLimits } from "./connection-limits.ts";
 import { newDefaultCertificate } from "./default-certificate.ts";
 import { DrainingServers } from "./draining-servers.ts";
-import { certificatesText, type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
+import { type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
+import type { ProcessSockets } from "./process-sockets.ts";
 import { Processes } from "./processes.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
@@ -31,8 +33,7 @@ export interface HaproxyOptions {
   readonly cookieKey: string;
   /** The name of the socket that the first process holds beside the ports. */
   readonly innerSocket: string;
-  /** A path for a socket that HAProxy can reach without root's rights. */
-  readonly callSocket: string;
+  readonly sockets: ProcessSockets;
   /** Asks the container's first process to start HAProxy anew. */
   readonly restart: () => void;
   /** Called when HAProxy ended by itself. The container's first process starts it again with the same files. */
@@ -64,7 +65,7 @@ const registered = "New server registered";
 const maxAttempts = 5;
 
 /**
- * HAProxy in one container. Routes and tasks are changed while it runs. Everything else needs a new start with complete
+ * HAProxy in one container. Routes, tasks and certificates are changed while it runs. Everything else needs a new start with complete
  * files, while open connections go on.
  */
 export class Haproxy {
@@ -79,7 +80,7 @@ export class Haproxy {
   #slots: BackendSlots | undefined;
   #maps: Maps | undefined;
   /** The certificates that the running HAProxy has read, with their names. */
-  #certificates = "";
+  #certificates: CertificateList = { lines: [], lastNumber: 0 };
   #isLost = false;
   /** The running HAProxy's servers by backend and name, without those that get no new requests. */
   #servers = new Map<string, Map<string, ProxyServer>>();
@@ -106,7 +107,7 @@ export class Haproxy {
     const { slots, isThere } = assignSlots(served.table, this.#slots, isFree);
     this.#slots = undefined;
     this.#isLost = false;
-    if (isThere && certificateList(served) === this.#certificates) await this.#change(served, slots, signal);
+    if (isThere && (await this.#changeCertificates(served, signal))) await this.#change(served, slots, signal);
     else await this.#start(served, slots, signal);
     if (!this.#isLost) this.#slots = slots;
     this.checkEvents.served(this.#adminSocket());
@@ -162,7 +163,7 @@ export class Haproxy {
     // The running HAProxy may have been started by another weftd.
     this.#generation = Math.max(this.#generation + 1, clock.wall().getTime());
     this.#writeCertificates(served.certificates);
-    this.#folder.write(files.actions, scriptText(slots.own, this.#options.callSocket));
+    this.#folder.write(files.actions, scriptText(slots.own, this.#options.sockets));
     if ([...slots.own.values()].some(({ callee }) => callee?.outside?.isVerified === true)) {
       this.#folder.write(
         files.authorities,
@@ -186,7 +187,7 @@ export class Haproxy {
     this.#processes.watch(signal);
     await this.#untilAlone(signal);
     this.#maps = maps;
-    this.#certificates = certificateList(served);
+    this.#certificates = certificateList(this.#options.directory, served.certificates);
     this.#servers = servers;
     this.#draining.forget();
     this.#folder.write(files.ready, "");
@@ -242,10 +243,21 @@ export class Haproxy {
     return names.map((name) => readCertificate(name.slice(0, -".pem".length), this.#folder.read(name)));
   }
 
+  /** @returns false if it takes a new process, whose start also tells which certificate HAProxy refuses, and why. */
+  async #changeCertificates({ certificates }: Served, signal: AbortSignal): Promise<boolean> {
+    const { after, commands } = planCertificates(this.#certificates, { ...this.#options, certificates });
+    for (const { text, success } of commands) {
+      if (Buffer.byteLength(text) > maxLineBytes || !success.test(await this.#request(text, signal))) return false;
+    }
+    if (commands.length > 0) this.#writeCertificates(certificates);
+    this.#certificates = after;
+    return true;
+  }
+
   #writeCertificates(certificates: readonly ProxyCertificate[]): void {
     const { directory } = this.#options;
     for (const { id, pem } of certificates) this.#folder.write(`${id}.pem`, pem);
-    this.#folder.write(files.certificates, certificatesText(directory, certificates));
+    this.#folder.write(files.certificates, certificatesText(certificateList(directory, certificates)));
     const kept = new Set(certificates.map(({ id }) => `${id}.pem`));
     const old = this.#folder.names().filter((name) => name.endsWith(".pem") && !kept.has(name));
     for (const name of old) this.#folder.remove(name);
@@ -327,7 +339,11 @@ export class Haproxy {
       // A health check is repeated in any case.
       if (options.healthCheck !== undefined) return;
       if (attempt === maxAttempts) return await this.#command(`set server ${server} health up`, "", signal);
-      await this.#command(`set server ${server} state maint;del server ${server}`, "Server deleted", signal);
+      // A server that has passed its check after all may already have the requests that were held.
+      if (parseServerStates(await this.#request(serverStatesCommand, signal)).get(server) === "ready") return;
+      const answer = await this.#request(`set server ${server} state maint;del server ${server}`, signal);
+      if (!answer.includes("Server deleted"))
+        return await this.#command(`set server ${server} state ready`, "", signal);
     }
   }
 
@@ -368,8 +384,4 @@ async function isAnswering(at: AdminSocket, signal: AbortSignal): Promise<boolea
     signal.throwIfAborted();
     return false;
   }
-}
-
-function certificateList({ certificates }: Served): string {
-  return certificates.map(({ id, names }) => `${id} ${names.join()}`).join();
 }

@@ -85,20 +85,6 @@ export function mapText(map: ReadonlyMap<string, string>): string {
   return [...map].map(([key, value]) => `${key} ${value}\n`).join("");
 }
 
-/** HAProxy takes 64 KB in a line of this list, and names may have 253 characters. */
-const namesPerLine = 200;
-
-/** HAProxy's list of certificates, with the names that each is for. Pure. */
-export function certificatesText(directory: string, certificates: readonly ProxyCertificate[]): string {
-  const lines = certificates.flatMap(({ id, names }) => {
-    const parts = Array.from({ length: Math.ceil(names.length / namesPerLine) || 1 }, (_, index) =>
-      names.slice(index * namesPerLine, (index + 1) * namesPerLine),
-    );
-    return parts.map((part) => `${[`${directory}/${id}.pem`, ...part].join(" ")}\n`);
-  });
-  return lines.join("");
-}
-
 /** The commands that turn one map into the other in a running HAProxy. Pure. */
 export function mapCommands(
   file: MapFile,

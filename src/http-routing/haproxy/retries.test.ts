@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { Agent } from "node:http";
 import { describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../base/testing-eventually.ts";
 import type { EntryOptions } from "../model.ts";
 import { infoField } from "./statistics.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
@@ -33,7 +33,7 @@ describe("retries", { skip: hasNoHaproxy }, () => {
       assert.deepEqual(await outcome("/post", "POST", false), [502, 1]);
       await tasks[0]?.refuse();
       assert.deepEqual(await outcome("/beside-a-dead-task", "GET", false), [502, 2]);
-      while (!proxy.log().includes('"path":"/beside-a-dead-task","status":502')) await sleep(10);
+      await eventually("it is logged", () => proxy.log().includes('"path":"/beside-a-dead-task","status":502'));
       await haproxy.traffic.read(never);
       assert.equal(proxy.totals.list().find(({ service }) => service === name)?.responses["5xx"], 4);
     });
@@ -51,7 +51,7 @@ describe("retries", { skip: hasNoHaproxy }, () => {
       const agent = stack.adopt(new Agent({ keepAlive: true }), (one) => one.destroy());
       const get = (path: string) => httpRequest(proxy.port, name, path, "GET", agent);
       const held = Array.from({ length: 20 }, () => get("/held"));
-      while (task.heldCount() < held.length) await sleep(10);
+      await eventually("all requests have arrived", () => task.heldCount() === held.length);
       task.release();
       await Promise.all(held);
       for (const _ of held) assert.equal((await get("/idle-end")).status, 200);

@@ -5,6 +5,7 @@ import { type Backend, calleeKey } from "../table.ts";
 import { ownName } from "./backend-names.ts";
 import { callsForScript } from "./calls.ts";
 import { passwordsForScript } from "./passwords.ts";
+import type { ProcessSockets } from "./process-sockets.ts";
 import { luaValue } from "./quote.ts";
 import { waitMs } from "./waiting.ts";
 
@@ -18,7 +19,7 @@ let actions: string | undefined;
  * HAProxy's Lua script: the settings of the middlewares, and the actions that carry them out.
  * @param own the backends with lines of their own, by name.
  */
-export function scriptText(own: ReadonlyMap<string, Backend>, callSocket: string): string {
+export function scriptText(own: ReadonlyMap<string, Backend>, sockets: ProcessSockets): string {
   const chains = [...own].flatMap(([name, { chain }]) =>
     chain === undefined ? [] : [[name, chain.middlewares.map(forScript)]],
   );
@@ -28,7 +29,8 @@ export function scriptText(own: ReadonlyMap<string, Backend>, callSocket: string
   const settings = {
     waitMs,
     holdMs: Object.fromEntries(holds),
-    calls: callsForScript(callSocket),
+    successor: `unix@${sockets.plain}`,
+    calls: callsForScript(sockets.calls),
     chains: Object.fromEntries(chains),
   };
   actions ??= actionFiles.map((name) => `${loaded(name)}(settings)\n`).join("");

@@ -8,6 +8,7 @@
 import { type ChildProcess, spawn } from "node:child_process";
 import { readFileSync, renameSync, writeFileSync } from "node:fs";
 import { BoundSocket, type BoundSocketOptions } from "node:net";
+import { totalmem } from "node:os";
 import { createInterface } from "node:readline";
 import type { SupervisorOptions } from "./supervisor.ts";
 
@@ -53,6 +54,7 @@ class Supervisor {
     clearTimeout(this.#pendingStart);
     if (this.#isStopping) return;
     this.#started = this.#generation();
+    this.#limitMemory();
     const child = this.#spawn();
     if (child === undefined) {
       this.#startAfter(spawnRetryMs);
@@ -61,6 +63,17 @@ class Supervisor {
     this.#running = [...this.#running, child];
     child.on("exit", (code) => this.#onExit(child, code));
     this.#reportProcesses();
+  }
+
+  /** Ends the oldest of the replaced processes if they are too large together. The last one replaced always stays. */
+  #limitMemory(): void {
+    let freeBytes = totalmem() * this.#options.replacedMemoryShare;
+    for (const [age, child] of this.#running.slice(0, -1).reverse().entries()) {
+      freeBytes -= privateBytes(child);
+      if (freeBytes >= 0 || age === 0) continue;
+      logError("replaced HAProxy processes use too much memory; closing the connections of the oldest");
+      child.kill("SIGTERM");
+    }
   }
 
   #startAfter(delayMs: number): void {
@@ -141,6 +154,15 @@ class Supervisor {
     } catch (error) {
       logError(error);
     }
+  }
+}
+
+function privateBytes({ pid }: ChildProcess): number {
+  try {
+    return 1024 * Number(/^RssAnon:\s*(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0);
+  } catch {
+    // The process has just ended.
+    return 0;
   }
 }
 

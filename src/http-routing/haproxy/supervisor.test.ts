@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { eventually } from "../../base/testing-eventually.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
 
@@ -44,4 +45,24 @@ test("the death of a replaced HAProxy does not restart its successor", { skip: h
 test("a proxy that has no routes yet stops at once", { skip: hasNoHaproxy }, async () => {
   await using proxy = await startTestProxy();
   assert.equal(await proxy.stop(), 0);
+});
+
+test("the oldest replaced processes end when they use too much memory", { skip: hasNoHaproxy }, async () => {
+  await using task = await startTestTask("one", "127.0.0.2");
+  await using proxy = await startTestProxy({ replacedMemoryShare: 1e-9 });
+  const haproxy = proxy.open();
+  const responses = [];
+  while (responses.length < 5) {
+    haproxy.forget();
+    await haproxy.serve(servedBy({ "a.example": [task] }), never);
+    responses.push(
+      httpRequest(proxy.port, "a.example", "/held").then(
+        ({ status }) => status,
+        () => "closed",
+      ),
+    );
+    await eventually("the request has arrived", () => task.heldCount() === responses.length);
+  }
+  task.release();
+  assert.deepEqual(await Promise.all(responses), ["closed", "closed", 200, 200, 200]);
 });

@@ -24,6 +24,8 @@ export interface SupervisorOptions {
   readonly config: string;
   /** The sockets to hold. A name is an abstract Unix socket, which HAProxy calls `abns@NAME`. */
   readonly sockets: readonly ({ readonly host: string; readonly port: number } | { readonly name: string })[];
+  /** The share of the memory that replaced processes may keep for their open connections. */
+  readonly replacedMemoryShare: number;
   readonly firstDescriptor: number;
   readonly statusSuffixes: typeof statusSuffixes;
   readonly gracefulSignal: typeof gracefulSignal;
@@ -32,8 +34,14 @@ export interface SupervisorOptions {
 /** The arguments with which Node runs the supervisor, whose file is `program`. */
 export function supervisorArguments(
   program: string,
-  wanted: Pick<SupervisorOptions, "config" | "sockets">,
+  wanted: Pick<SupervisorOptions, "config" | "sockets"> & Partial<Pick<SupervisorOptions, "replacedMemoryShare">>,
 ): readonly string[] {
-  const options: SupervisorOptions = { ...wanted, firstDescriptor, statusSuffixes, gracefulSignal };
+  const options: SupervisorOptions = {
+    replacedMemoryShare: 0.1,
+    ...wanted,
+    firstDescriptor,
+    statusSuffixes,
+    gracefulSignal,
+  };
   return ["--disable-sigusr1", "--v8-pool-size=1", "--max-semi-space-size=1", program, JSON.stringify(options)];
 }

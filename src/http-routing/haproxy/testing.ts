@@ -14,6 +14,7 @@ import { TrafficTotals } from "../route-traffic.ts";
 import { files } from "./config.ts";
 import type { ConnectionLimits } from "./connection-limits.ts";
 import { Haproxy } from "./haproxy.ts";
+import { processSockets } from "./process-sockets.ts";
 import { bundledHaproxy, haproxyPath, haproxyProblem } from "./program.ts";
 import { defaultSettings, type ProxySettings } from "./settings.ts";
 import { gracefulSignal, statusSuffixes, supervisorArguments } from "./supervisor.ts";
@@ -37,17 +38,21 @@ export interface TestProxy extends AsyncDisposable {
   stop(): Promise<number | null>;
 }
 
-export async function startTestProxy(): Promise<TestProxy> {
+export async function startTestProxy(limits: { readonly replacedMemoryShare?: number } = {}): Promise<TestProxy> {
   const directory = await mkdtemp(join(tmpdir(), "weft-haproxy-"));
   const [port, securePort] = [await freePort(), await freePort()];
   const innerSocket = `weft-http-test-${port}`;
-  const callSocket = `${directory}.sock`;
+  const ownSockets = processSockets(`${directory}.`);
   const sockets = [...[port, securePort].map((one) => ({ host: "127.0.0.1", port: one })), { name: innerSocket }];
   const config = `${directory}/${files.config}`;
-  const child = spawn(process.execPath, supervisorArguments(programPath("haproxy-supervisor"), { config, sockets }), {
-    stdio: ["ignore", "pipe", "inherit"],
-    env: haproxyEnvironment,
-  });
+  const child = spawn(
+    process.execPath,
+    supervisorArguments(programPath("haproxy-supervisor"), { config, sockets, ...limits }),
+    {
+      stdio: ["ignore", "pipe", "inherit"],
+      env: haproxyEnvironment,
+    },
+  );
   let log = "";
   child.stdout.setEncoding("utf8").on("data", (text: string) => (log += text));
   const totals = new TrafficTotals();
@@ -70,7 +75,7 @@ export async function startTestProxy(): Promise<TestProxy> {
         directory,
         cookieKey: "key",
         innerSocket,
-        callSocket,
+        sockets: ownSockets,
         clock: systemClock,
         totals,
         settings: { ...defaultSettings, ...settings },
@@ -89,7 +94,7 @@ export async function startTestProxy(): Promise<TestProxy> {
       child.kill("SIGTERM");
       await ended;
       folder[Symbol.dispose]();
-      await rm(callSocket, { force: true });
+      for (const path of Object.values(ownSockets)) await rm(path, { force: true });
       await rm(directory, { recursive: true, force: true });
     },
   };

@@ -6,9 +6,11 @@ import { request } from "node:https";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { makeCertificate } from "../../base/testing-certificate.ts";
+import { eventually } from "../../base/testing-eventually.ts";
 import { readCertificate } from "../certificates.ts";
 import type { Entry, RoutedService } from "../model.ts";
 import { type Backend, routeTable } from "../table.ts";
+import { infoField } from "./statistics.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
 
@@ -173,3 +175,42 @@ test("addresses lead elsewhere with their path, while everything else is served"
   await haproxy.serve(servedBy({ "a.example": [task] }), never);
   assert.equal(await answer("a.example", "/x"), "200 web");
 });
+
+for (const defaultCertificate of ["none", "self-signed"] as const) {
+  test(`certificates come, go and change places in the running process: ${defaultCertificate}`, {
+    skip: hasNoHaproxy,
+  }, async () => {
+    await using task = await startTestTask("web", "127.0.0.2");
+    await using proxy = await startTestProxy();
+    const all = ["one", "two", "three"].map((id, endsMs) => {
+      const { pem } = makeCertificate({ names: [`DNS:${id}`] });
+      return { ...readCertificate(id, Buffer.from(pem)), names: ["all.example", `${id}.example`], endsMs };
+    });
+    const routes = servedBy({ "*.example": [task] });
+    const haproxy = proxy.open({ defaultCertificate });
+    const shownFor = (name: string) =>
+      askSecurely(proxy.securePort, `${name}.example`).then(
+        (text) => /^web (one|two|three) /.exec(text)?.[1],
+        () => undefined,
+      );
+    const check = async (ids: readonly string[]) => {
+      assert.equal(await shownFor("all"), ids.at(-1));
+      for (const { id } of all) assert.equal(await shownFor(id), ids.includes(id) ? id : undefined);
+    };
+    const serve = async (ids: readonly string[]) => {
+      await haproxy.serve({ ...routes, certificates: all.filter(({ id }) => ids.includes(id)) }, never);
+      await check(ids);
+      return infoField(await haproxy.info(never), "Pid");
+    };
+    for (const first of [[], ["one", "two"]]) {
+      haproxy.forget();
+      const pid = await serve(first);
+      for (const ids of [["one"], ["one", "three"], ["one", "two", "three"], ["two"], [], ["one", "three"]]) {
+        assert.equal(await serve(ids), pid, ids.join());
+      }
+    }
+    process.kill(await serve(["two"]), "SIGKILL");
+    await eventually("HAProxy has ended", () => proxy.lost() > 0);
+    await check(["two"]);
+  });
+}

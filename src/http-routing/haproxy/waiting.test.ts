@@ -4,11 +4,12 @@ import { once } from "node:events";
 import { connect as connectHttp2, constants } from "node:http2";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { describe, test } from "node:test";
-import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
 import { splice } from "../../base/splice.ts";
+import { eventually } from "../../base/testing-eventually.ts";
 import type { Entry } from "../model.ts";
 import { routeTable } from "../table.ts";
+import { infoField } from "./statistics.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
 
@@ -20,14 +21,26 @@ const brief: Entry = { ...held, hosts: ["brief.example"], options: { holdMs: 100
 const passed: Entry = { ...held, hosts: ["mail.example"], options: { passesTls: true } };
 const withMiddleware: Entry = { ...held, middlewares: [{ kind: "response-headers", headers: [["x-a", "b"]] }] };
 
-const cases = {
-  "without TLS": { entries: [held], isTls: false, isRelayed: false },
-  "with TLS and a middleware": { entries: [withMiddleware], isTls: true, isRelayed: false },
-  "through a relay, beside passed-through TLS": { entries: [held, passed], isTls: true, isRelayed: true },
-};
+const cases = [
+  { title: "without TLS", entries: [held], isTls: false, isRelayed: false, reloads: 0 },
+  {
+    title: "with a middleware and two new processes",
+    entries: [withMiddleware],
+    isTls: false,
+    isRelayed: false,
+    reloads: 2,
+  },
+  {
+    title: "through a relay, beside passed-through TLS",
+    entries: [held, passed],
+    isTls: true,
+    isRelayed: true,
+    reloads: 1,
+  },
+];
 
 describe("held requests run only if their clients still wait", { skip: hasNoHaproxy, concurrency: true }, () => {
-  for (const [title, { entries, isTls, isRelayed }] of Object.entries(cases)) {
+  for (const { title, entries, isTls, isRelayed, reloads } of cases) {
     test(title, async () => {
       await using stack = new AsyncDisposableStack();
       const proxy = stack.use(await startTestProxy());
@@ -37,7 +50,9 @@ describe("held requests run only if their clients still wait", { skip: hasNoHapr
       await haproxy.serve({ ...servedBy({}), table }, never);
 
       const proxyPort = isTls ? proxy.securePort : proxy.port;
-      const relay = createServer((client) => splice(client, connect(proxyPort, "127.0.0.1"))).listen(0, "127.0.0.1");
+      let relayedEnds = 0;
+      const connectOn = () => connect(proxyPort, "127.0.0.1").on("finish", () => (relayedEnds += 1));
+      const relay = createServer((client) => splice(client, connectOn())).listen(0, "127.0.0.1");
       stack.defer(() => void relay.close());
       await once(relay, "listening");
       const to = { host: "127.0.0.1", port: isRelayed ? (relay.address() as AddressInfo).port : proxyPort };
@@ -62,15 +77,31 @@ describe("held requests run only if their clients still wait", { skip: hasNoHapr
       };
       const responseOf = async (socket: Socket) => (await socket.toArray()).join("");
 
-      const leaving = [await post("/left"), await post("/left-1.0", "1.0"), (await postHttp2("/left-h2")).socket];
-      const [cancelled, waitingHttp2] = [await postHttp2("/cancelled"), await postHttp2("/waits-h2")];
-      const waiting = [
-        await post("/waits"),
-        (await open("http/1.1")).end(requestText("/half-closed")),
-        (await open("http/1.1")).end(requestText("/half-closed-1.0", "1.0")),
+      const leaving = [
+        await post("/left-first"),
+        await post("/left"),
+        await post("/left-1.0", "1.0"),
+        (await postHttp2("/left-h2")).socket,
       ];
+      const [cancelled, waitingHttp2] = [await postHttp2("/cancelled"), await postHttp2("/waits-h2")];
+      const halfClosed = [await open("http/1.1"), await open("http/1.1")] as const;
+      const waiting = [await post("/waits"), ...halfClosed];
+      // HAProxy must see the end together with the request, however slow this process is.
+      const pid = infoField(await haproxy.info(never), "Pid");
+      process.kill(pid, "SIGSTOP");
+      halfClosed[0].end(requestText("/half-closed"));
+      halfClosed[1].end(requestText("/half-closed-1.0", "1.0"));
+      const haveEnded = () => (isRelayed ? relayedEnds === 2 : halfClosed.every((one) => one.writableFinished));
+      await eventually("both ends are sent", haveEnded).finally(() => process.kill(pid, "SIGCONT"));
       const late = await post("/half-closed-late");
-      assert.equal((await httpRequest(proxy.port, "brief.example")).status, 503);
+      const untilHeld = async () => assert.equal((await httpRequest(proxy.port, "brief.example")).status, 503);
+      await untilHeld();
+      leaving.shift()?.destroy();
+      for (let count = 0; count < reloads; count++) {
+        haproxy.forget();
+        await haproxy.serve({ ...servedBy({}), table }, never);
+        await untilHeld();
+      }
       for (const socket of leaving) socket.destroy();
       cancelled.stream.close(constants.NGHTTP2_CANCEL);
       late.end();
@@ -80,7 +111,10 @@ describe("held requests run only if their clients still wait", { skip: hasNoHapr
       for (const socket of waiting) assert.match(await responseOf(socket), /^HTTP\/1\.[01] 200 /);
       assert.match(await responseOf(late), /^HTTP\/1\.1 200 /m);
       assert.equal((await responseHttp2)[0][":status"], 200);
-      while (proxy.log().match(/"method":"POST"/g)?.length !== 9) await sleep(10);
+      await eventually(
+        "all requests have ended",
+        () => new Set(proxy.log().match(/"method":"POST".*?"status"/g)).size === 10,
+      );
       assert.deepEqual(task.paths.toSorted(), [
         "/half-closed",
         "/half-closed-1.0",

@@ -1,4 +1,6 @@
 import { defaultOf } from "../../base/labels/read.ts";
+import type { Backend } from "../table.ts";
+import { aclLines } from "./quote.ts";
 import { unavailable } from "./unavailable-page.ts";
 
 /** How long a request waits for a task that accepts connections, unless its service has `weft.http.hold`. */
@@ -10,6 +12,21 @@ const probes = 5;
 
 /** The line by which the frontend for TLS names the client's connection to the next one, for lua/waiting.lua. */
 export const connectionIdLine = "unique-id-format %[fc_src]:%[fc_src_port]:%[fc_dst_port]";
+
+/**
+ * Requests wait before their middlewares have changed them, so that they can be passed to the next process. But a
+ * redirect needs no task, and a rate limit would refuse requests that are released together. Pure.
+ * @param own the backends with lines of their own, by name.
+ */
+export function frontendHoldRules(own: ReadonlyMap<string, Backend>): readonly string[] {
+  const holdsItself = ({ targets, chain }: Backend) =>
+    targets.length === 0 || chain?.middlewares.some(({ kind }) => kind === "redirect" || kind === "rate-limit");
+  const names = [...own].flatMap(([name, backend]) => (holdsItself(backend) ? name : []));
+  return [
+    ...aclLines("holds_itself", "var(txn.to) -m str", names),
+    ...holdRules("{ var(txn.to),nbsrv eq 0 } !{ stopping } !holds_itself"),
+  ];
+}
 
 /**
  * The rules that hold a request until a task is ready, and drop it if its client has left by then. A client that has left

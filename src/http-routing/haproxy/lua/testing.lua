@@ -70,7 +70,7 @@ function testing.transaction(fetches, converters)
     end
     return all
   end
-  local txn = { vars = { ["txn.to"] = "site" }, f = methods(fetches), c = methods(converters) }
+  local txn = { vars = { ["txn.to"] = "site" }, f = methods(fetches), sf = methods(fetches), c = methods(converters) }
   function txn:get_var(name) return self.vars[name] end
   function txn:set_var(name, value) self.vars[name] = value end
   function txn:reply(fields)

@@ -12,10 +12,10 @@ local function now_ms()
   return now.sec * 1000 + now.usec // 1000
 end
 
--- Returns whether a task is ready.
+-- Returns false if the time is over. A stopping process learns of no further task.
 local function await_task(txn, until_ms)
   local backend, pause = txn:get_var("txn.to"), 20
-  while txn.c:nbsrv(backend) == 0 do
+  while txn.c:nbsrv(backend) == 0 and txn.sf:stopping() ~= "1" do
     local left_ms = until_ms - now_ms()
     if left_ms <= 0 then return false end
     core.msleep(math.min(pause, left_ms))
@@ -24,8 +24,20 @@ local function await_task(txn, until_ms)
   return true
 end
 
+-- The client's socket and the time already waited, if an earlier process has passed the request on.
+local function inherited(txn)
+  return (txn:get_var("txn.from_predecessor") or ""):match("^(.+)/(%d+)$")
+end
+
+local function held_since_ms(txn)
+  local _, waited_ms = inherited(txn)
+  local since_ms = txn:get_var("txn.held_since") or now_ms() - tonumber(waited_ms or 0)
+  txn:set_var("txn.held_since", since_ms)
+  return since_ms
+end
+
 local function deadline_ms(txn)
-  return now_ms() + (settings.holdMs[txn:get_var("txn.to")] or settings.waitMs)
+  return held_since_ms(txn) + (settings.holdMs[txn:get_var("txn.to")] or settings.waitMs)
 end
 
 -- HAProxy does not read from a connection whose request is complete, so only the kernel knows that it was closed.
@@ -45,6 +57,8 @@ end
 
 -- The client's connection as the kernel's table spells it on a little-endian machine.
 local function socket_key(txn)
+  local key = inherited(txn)
+  if key then return key end
   local address = txn.f:fc_src()
   local id = address and ("%s:%d:%d"):format(address, txn.f:fc_src_port(), txn.f:fc_dst_port()) or txn.f:fc_pp_unique_id()
   local a, b, c, d, port, local_port = id:match("^(%d+)%.(%d+)%.(%d+)%.(%d+):(%d+):(%d+)$")
@@ -80,6 +94,15 @@ local function await_reset(txn)
   if socket_state(txn) then txn:set_var("txn.socket", "closed") end
 end
 
+local function find_successor(txn)
+  local socket = core.tcp()
+  if socket:connect(settings.successor) then
+    txn:set_var("txn.for_successor", ("%s/%d"):format(socket_key(txn), now_ms() - held_since_ms(txn)))
+  end
+  socket:close()
+end
+
+core.register_action("find_successor", { "http-req" }, find_successor, 0)
 core.register_action("hold_connection", { "tcp-req" }, function(txn) await_task(txn, deadline_ms(txn)) end, 0)
 core.register_action("hold_request", { "http-req" }, hold_request, 0)
 core.register_action("await_reset", { "http-req" }, await_reset, 0)

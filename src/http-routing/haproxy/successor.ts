@@ -1,0 +1,51 @@
+// A process that is being replaced cannot be told of new tasks, routes or passwords. So it passes the requests that still
+// arrive on its connections, and those that it was holding, to the newest process.
+import type { ProcessSockets } from "./process-sockets.ts";
+
+export const successorBackend = "successor";
+/** Has the client's connection, and how long the request has been held. lua/waiting.lua writes and reads the value. */
+const header = "x-weft-held";
+
+export const isForSuccessor = "{ var(txn.for_successor) -m found }";
+export const isFromPredecessor = "{ var(sess.from_predecessor) -m found }";
+
+/** Makes `isForSuccessor` true, unless the whole proxy is stopping. */
+export const findSuccessorRule = "http-request lua.find_successor if { stopping }";
+
+/** The frontend's last rules for connections. Those from the frontend for TLS have no address either, but have an id. */
+export const predecessorConnectionRules = [
+  "tcp-request connection expect-proxy layer4 unless { fc_src -m found }",
+  "tcp-request session set-var(sess.from_predecessor) bool(1) unless { fc_src -m found } || { fc_pp_unique_id -m found }",
+];
+
+/** The frontend's rules before it looks for a route. */
+export const successionRules = [
+  `http-request set-var(txn.from_predecessor) req.fhdr(${header}) if ${isFromPredecessor}`,
+  `http-request del-header ${header} if ${isFromPredecessor}`,
+  findSuccessorRule,
+  `http-request allow if ${isForSuccessor}`,
+];
+
+/** Rules depend on the client's versions of TLS and HTTP, so there is a server for each pair. The successor logs. Pure. */
+export function successorSection({ plain, tls }: ProcessSockets): string {
+  const secure = `unix@${tls} ssl verify none no-ssl-reuse sni ssl_fc_sni`;
+  const servers = [
+    `plain-1 unix@${plain}`,
+    `plain-2 unix@${plain} proto h2`,
+    ...["TLSv1.2", "TLSv1.3"].flatMap((version) => [
+      `${version}-1 ${secure} ssl-max-ver ${version}`,
+      `${version}-2 ${secure} ssl-max-ver ${version} alpn h2`,
+    ]),
+  ];
+  return [
+    `backend ${successorBackend}`,
+    "retry-on conn-failure",
+    "http-reuse never",
+    `http-request set-header ${header} %[var(txn.for_successor)]`,
+    "http-response set-log-level silent",
+    "use-server %[ssl_fc_protocol]-%[fc_http_major] if { ssl_fc }",
+    "use-server plain-%[fc_http_major] unless { ssl_fc }",
+    // With the weight 0, a retry cannot go to another pair's server.
+    ...servers.map((server) => `server ${server} send-proxy-v2 weight 0`),
+  ].join("\n  ");
+}
