@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
+import { createPrivateKey } from "node:crypto";
 import { type TestContext, test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { EngineError } from "../base/errors.ts";
+import { makeCertificate } from "../base/testing-certificate.ts";
+import { needsProgram } from "../base/testing-programs.ts";
 import { accountSecretName, parseAccountLabels, settingsOfProxy, thumbprintOf } from "../http-routing/mod.ts";
 import { isTrusted } from "../swarm/mod.ts";
 import { NodeSchema } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeRole, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
+import type { HttpStatus } from "./contract/mod.ts";
 import { type ApiFixture, openFixture } from "./fixture.ts";
 
 async function manager(): Promise<ApiFixture> {
@@ -284,3 +288,42 @@ test("a proxy is what runs as weft http enable made it, whatever labels say", as
   assert.equal((await api.request("POST", "/services/create", own)).status, 201);
   assert.equal(await isEnabled(), false);
 });
+
+test(
+  "the status names each certificate that cannot be used, until it is replaced",
+  needsProgram("openssl"),
+  async () => {
+    await using api = await manager();
+    await enable(api, {});
+    const { cert, key, pem } = makeCertificate({ names: ["DNS:a.example"] });
+    const encrypted = (type: "pkcs8" | "sec1") =>
+      createPrivateKey(key).export({ type, format: "pem", cipher: "aes-256-cbc", passphrase: "secret" });
+    const put = (Name: string, text: string) =>
+      api.request("POST", "/secrets/create", { Name, Labels: { "weft.http.cert": "" }, Data: btoa(text) });
+    const unusable = async () => {
+      const { unusableCertificates } = (await api.request("GET", "/weft/http")).json<HttpStatus>();
+      return unusableCertificates?.map(({ secrets, reason }) => `${secrets.join()}: ${reason}`);
+    };
+    const texts = { good: pem, cert, key, pkcs8: cert + encrypted("pkcs8"), sec1: cert + encrypted("sec1") };
+    for (const [name, text] of Object.entries(texts)) await put(name, text);
+    assert.deepEqual(await unusable(), [
+      "cert: it contains no private key (PEM, without a password)",
+      "key: it contains no certificate that matches the private key",
+      "pkcs8: its private key has a password",
+      "sec1: its private key has a password",
+    ]);
+
+    const network = await api.request("POST", "/networks/create", { Name: "front", Driver: "overlay" });
+    const labels = { hosts: "a.example", port: "80", ssl_cert: "cert", ssl_key: "key" };
+    await api.request("POST", "/services/create", {
+      Name: "web",
+      Labels: Object.fromEntries(Object.entries(labels).map(([name, value]) => [`com.docker.lb.${name}`, value])),
+      TaskTemplate: { ContainerSpec: { Image: "toolbox" }, Networks: [{ Target: network.json<{ Id: string }>().Id }] },
+    });
+    for (const name of ["pkcs8", "sec1"]) {
+      await api.request("DELETE", `/secrets/${name}`);
+      await put(name, pem);
+    }
+    assert.deepEqual(await unusable(), []);
+  },
+);

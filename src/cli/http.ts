@@ -321,7 +321,7 @@ function servedText(checkedBy: number | undefined, serviceFault: string | undefi
 
 /** The output of `weft http status`. Pure. */
 export function formatStatus(status: Status): string {
-  const { isEnabled, routes, nodes } = status;
+  const { isEnabled, routes, nodes, unusableCertificates = [] } = status;
   const hasProtected = routes.some(({ protection = "" }) => protection !== "");
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", ...(hasProtected ? ["PROTECTION"] : []), "STATUS"],
@@ -360,5 +360,8 @@ export function formatStatus(status: Status): string {
   const missing = nodes
     .filter(({ isServing }) => !isServing)
     .map(({ name, fault: problem }) => `${name}: no proxy runs, ${problem || "see docker service ps weft-http"}`);
-  return `${[...lines, ...missing].join("\n")}\n${formatPending(status)}`;
+  const unusable = unusableCertificates.map(
+    ({ secrets, reason }) => `The certificate in secret ${secrets.join(" and ")} cannot be used: ${reason}`,
+  );
+  return `${[...lines, ...missing, ...unusable].join("\n")}\n${formatPending(status)}`;
 }

@@ -96,7 +96,7 @@ export const causes = {
   WEFT631: "some closed HTTP routes could be served",
   WEFT632: "an HTTP route does not reach its tasks",
   WEFT633: "an HTTP route is not served because of its labels",
-  WEFT634: "a certificate has expired or cannot be ordered",
+  WEFT634: "a certificate has expired, is unusable, or cannot be ordered",
   WEFT635: "some data is not backed up",
   WEFT636: "a kept volume has lost its service",
   WEFT637: "a service waits for data that was not backed up",

@@ -16,9 +16,11 @@ export interface ProxyCertificate {
  * @throws {Error} that says what is missing or does not fit.
  */
 export function readCertificate(id: string, data: Uint8Array): ProxyCertificate {
-  const blocks = new TextDecoder().decode(data).match(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+-----END \1-----/g) ?? [];
-  const key = blocks.find((block) => /BEGIN ([A-Z]+ )?PRIVATE KEY/.test(block));
+  const text = new TextDecoder().decode(data);
+  const blocks = text.match(/-----BEGIN ([A-Z0-9 ]+)-----[^-]+-----END \1-----/g) ?? [];
+  const key = blocks.find((block) => /BEGIN (?!ENCRYPTED)([A-Z]+ )?PRIVATE KEY/.test(block));
   const chain = blocks.filter((block) => block.includes("BEGIN CERTIFICATE-"));
+  if (key === undefined && text.includes("ENCRYPTED")) throw new Error("its private key has a password");
   if (key === undefined) throw new Error("it contains no private key (PEM, without a password)");
   const privateKey = createPrivateKey(key);
   const own = chain.find((block) => new X509Certificate(block).checkPrivateKey(privateKey));

@@ -1,39 +1,72 @@
+import { messageOf } from "../base/errors.ts";
 import type { Secret } from "../wire/gen/swarm_objects_pb.ts";
-import { asServed, type ProxyCertificate } from "./certificates.ts";
+import { asServed, type ProxyCertificate, readCertificate } from "./certificates.ts";
 import { secretsOf } from "./labels/certificate.ts";
 import type { RoutedService } from "./model.ts";
 import { isCertificate } from "./node-messages.ts";
 import { parseCertificateLabels } from "./orders/account.ts";
-import { readStored } from "./orders/orders.ts";
 import { routeTable } from "./table.ts";
 
 /** A certificate without its key, as users may see it. */
 export type KnownCertificate = Omit<ProxyCertificate, "pem"> & { readonly isOrdered: boolean };
 
+export interface UnusableCertificate {
+  /** The names of one secret, or of one with the certificate and one with the key. */
+  readonly secrets: readonly string[];
+  readonly reason: string;
+}
+
+interface SecretReader {
+  secrets(): Promise<readonly Secret[]>;
+  secretData(id: string): Promise<{ reveal(): Uint8Array }>;
+}
+
 /** The certificates that a swarm's proxies serve. A secret never changes, so each is read once. */
 export class KnownCertificates {
-  #read: ReadonlyMap<string, readonly KnownCertificate[]> = new Map();
+  /** Each certificate by its id, or why it cannot be read. */
+  #read: ReadonlyMap<string, KnownCertificate | string> = new Map();
 
   /**
    * The certificates for all services, and those that single services name. Of several for one host, the first is
    * served. Only for managers.
+   * @param refusals why proxies do not serve some certificates, by their ids.
    */
   async refresh(
-    control: { secrets(): Promise<readonly Secret[]>; secretData(id: string): Promise<{ reveal(): Uint8Array }> },
+    control: SecretReader,
     services: readonly RoutedService[],
-  ): Promise<readonly KnownCertificate[]> {
+    refusals: ReadonlyMap<string, string> = new Map(),
+  ): Promise<{ readonly known: readonly KnownCertificate[]; readonly unusable: readonly UnusableCertificate[] }> {
     const { named } = routeTable(services);
-    const labelled = new Map((await control.secrets()).filter(isCertificate).map((secret) => [secret.id, secret]));
-    const read = [...new Set([...labelled.keys(), ...named.keys()])].map(async (id) => {
-      const known = this.#read.get(id);
-      if (known !== undefined) return [id, known] as const;
-      const parts = await Promise.all(secretsOf(id).map((part) => control.secretData(part)));
-      const data = Buffer.from(parts.map((part) => new TextDecoder().decode(part.reveal())).join("\n"));
-      const isOrdered = parseCertificateLabels(labelled.get(id)?.spec?.annotations?.labels)?.isOrdered === true;
-      const stored = readStored({ id, data, isOrdered });
-      return [id, stored.map(({ pem: _secret, ...rest }) => rest)] as const;
-    });
+    const secrets = new Map((await control.secrets()).map((secret) => [secret.id, secret]));
+    const labelled = [...secrets.values()].filter(isCertificate).map(({ id }) => id);
+    const read = [...new Set([...labelled, ...named.keys()])].map(
+      async (id) => [id, this.#read.get(id) ?? (await readKnown(control, { id, secret: secrets.get(id) }))] as const,
+    );
     this.#read = new Map(await Promise.all(read));
-    return asServed([...this.#read.values()].flat(), named);
+    // The two secrets of one certificate may have the label too, so that a service may use them.
+    const halves = new Set([...named.keys()].flatMap(secretsOf)).difference(named);
+    const nameOf = (id: string) => secrets.get(id)?.spec?.annotations?.name ?? id;
+    const known: KnownCertificate[] = [];
+    const unusable: UnusableCertificate[] = [];
+    for (const [id, found] of this.#read) {
+      const result = refusals.get(id) ?? found;
+      if (typeof result !== "string") known.push(result);
+      else if (!halves.has(id)) unusable.push({ secrets: secretsOf(id).map(nameOf), reason: result });
+    }
+    return { known: asServed(known, named), unusable };
+  }
+}
+
+async function readKnown(
+  control: SecretReader,
+  { id, secret }: { readonly id: string; readonly secret: Secret | undefined },
+): Promise<KnownCertificate | string> {
+  const parts = await Promise.all(secretsOf(id).map((part) => control.secretData(part)));
+  const data = Buffer.from(parts.map((part) => new TextDecoder().decode(part.reveal())).join("\n"));
+  try {
+    const { pem: _secret, ...certificate } = readCertificate(id, data);
+    return { ...certificate, isOrdered: parseCertificateLabels(secret?.spec?.annotations?.labels)?.isOrdered === true };
+  } catch (error) {
+    return messageOf(error);
   }
 }

@@ -16,6 +16,7 @@ export const proxyReportSchema = z.object({
   ),
   /** The services whose options HAProxy has refused. */
   refusals: z.array(z.object({ serviceId: z.string(), reason: reasonField })),
+  certificateRefusals: z.array(z.object({ id: z.string(), reason: reasonField })).optional(),
   /** The routes whose tasks respond with errors, or not at all. */
   failures: z.array(z.object({ serviceId: z.string(), routes: z.array(z.string()), reason: reasonField })).optional(),
 });

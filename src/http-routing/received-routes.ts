@@ -13,10 +13,11 @@ export class ReceivedRoutes {
   readonly #log: Log;
   readonly #services = new Map<string, RoutedService>();
   readonly #certificates = new Map<string, ProxyCertificate>();
-  /** HAProxy's reasons for refusing services (as they were sent) and certificates (by id). */
+  /** HAProxy's reasons for refusing services, as they were sent. */
   readonly #refused = new Map<string, string>();
   /** The reasons for the present versions of services, by their ids. */
   readonly #refusals = new Map<string, string>();
+  readonly #certificateRefusals = new Map<string, string>();
   #isComplete = false;
 
   constructor(log: Log) {
@@ -53,6 +54,11 @@ export class ReceivedRoutes {
     return this.#refusals;
   }
 
+  /** HAProxy's reasons, by the ids of the certificates. */
+  certificateRefusals(): ReadonlyMap<string, string> {
+    return this.#certificateRefusals;
+  }
+
   /** All certificates, those that are valid for longer first. Of two for one name, the first counts. */
   certificates(): readonly ProxyCertificate[] {
     return [...this.#certificates.values()].sort(byEnd);
@@ -72,7 +78,7 @@ export class ReceivedRoutes {
       this.changes.emit();
     }
     for (const [id, reason] of certificates) {
-      this.#refused.set(id, reason);
+      this.#certificateRefusals.set(id, reason);
       if (!this.#certificates.delete(id)) continue;
       this.#log.error("HAProxy rejected a certificate, so it is not used", { secret: id, reason });
       this.changes.emit();
@@ -104,7 +110,7 @@ export class ReceivedRoutes {
 
   #receiveCertificate(id: string, data: Uint8Array | undefined): void {
     this.#certificates.delete(id);
-    if (data === undefined || this.#refused.has(id)) return;
+    if (data === undefined || this.#certificateRefusals.has(id)) return;
     try {
       this.#certificates.set(id, readCertificate(id, data));
     } catch (error) {

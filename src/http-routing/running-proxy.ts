@@ -214,6 +214,7 @@ export class RunningProxy implements AsyncDisposable {
       cluster: this.#settings.cluster,
       targets: [...new Map(all.map((one) => [`${one.serviceId}:${one.port}`, one])).values()],
       refusals: [...routes.refusals()].map(([serviceId, reason]) => ({ serviceId, reason })),
+      certificateRefusals: [...routes.certificateRefusals()].map(([id, reason]) => ({ id, reason })),
       failures: this.#health.failures(),
     };
   }

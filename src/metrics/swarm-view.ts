@@ -123,7 +123,7 @@ export class SwarmSampler {
     // Traefik's labels are not read, because they name no certificates.
     const read = services.flatMap((service) => readService(service, facts, [])?.service ?? []);
     const ends = new Map<string, number>();
-    for (const { names, endsMs } of await this.#certificates.refresh(swarm.control(), read)) {
+    for (const { names, endsMs } of (await this.#certificates.refresh(swarm.control(), read)).known) {
       for (const host of names) if (!ends.has(host)) ends.set(host, endsMs);
     }
     return [...ends].map(([host, endsMs]) => ({ host, endsMs }));

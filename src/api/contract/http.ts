@@ -55,6 +55,12 @@ const httpStatus = namedObject("HttpStatus", {
   pending: z
     .array(z.object({ command: z.string(), ...effects }))
     .describe("The routes that an upgrade left unchanged, with the command to update them."),
+  unusableCertificates: z
+    .array(z.object({ secrets: z.array(z.string()), reason: z.string() }))
+    .optional()
+    .describe(
+      "The certificates that are not served, by the names of their secrets. Releases up to 0.5.0 do not send it.",
+    ),
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;
 

@@ -68,7 +68,7 @@ async function planOf(call: Call, modules: ApiModules) {
 }
 
 async function certificateNotes(control: ServiceRecords, hosts: readonly string[]): Promise<readonly string[]> {
-  const known = hosts.length === 0 ? [] : await new KnownCertificates().refresh(control, []);
+  const known = hosts.length === 0 ? [] : (await new KnownCertificates().refresh(control, [])).known;
   const lacking = hosts.filter((host) => !known.some((one) => covers(one, host)));
   if (lacking.length === 0) return [];
   return [
@@ -162,7 +162,7 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
   const serving = new Set(running.map(({ nodeId }) => nodeId));
   const objects = await readRoutingObjects(control, networks);
   const refusal = await routeRefusal({ swarm, networks });
-  const routes = await readRouteStatus({ swarm, objects, clock, refusal }, call.gone);
+  const { routes, unusableCertificates } = await readRouteStatus({ swarm, objects, clock, refusal }, call.gone);
   return {
     isEnabled: sets.length > 0,
     routes: routes.map((one) => ({
@@ -176,6 +176,7 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
       fault: problemOf(node, first),
     })),
     pending: pendingChanges(objects),
+    unusableCertificates,
   };
 }
 

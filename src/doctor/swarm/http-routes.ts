@@ -1,4 +1,4 @@
-import type { RouteReport } from "../../http-routing/mod.ts";
+import type { RouteReport, UnusableCertificate } from "../../http-routing/mod.ts";
 import { routeConditionOf } from "../../problems/mod.ts";
 import {
   isProxyService,
@@ -19,9 +19,10 @@ export const httpRoutesCheck: SwarmCheck = {
   examine: async ({ swarm, networks, clock }, signal) => {
     const objects = await readRoutingObjects(swarm.control(), networks);
     const hasProxies = objects.services.some(isProxyService);
-    const routes = hasProxies ? await readRouteStatus({ swarm, objects, clock }, signal) : [];
+    const { routes = [], unusableCertificates = [] } = hasProxies ? await readRouteStatus({ swarm, objects, clock }, signal) : {};
     const records = { services: objects.services, configs: await swarm.control().configs() };
-    return findRouteProblems(routes, pendingChanges(objects), recentReleases(records, clock.wall().getTime()));
+    const found = findRouteProblems(routes, pendingChanges(objects), recentReleases(records, clock.wall().getTime()));
+    return { ...found, causes: [...found.causes, ...unusableCertificates.flatMap(unusableCauses)] };
   },
 };
 
@@ -80,6 +81,16 @@ function certificateFaultOf({ route, certificate, hasCertificateFault }: RouteRe
     evidence: [`certificate: ${certificate}`],
     remedy: certificateRemedy(certificate),
   });
+}
+
+export function unusableCauses({ secrets, reason }: UnusableCertificate): SwarmResult["causes"] {
+  const found = cause("WEFT634", "warning", {
+    what: `the certificate in secret ${secrets.join(" and ")} cannot be used`,
+    evidence: [reason],
+    remedy:
+      "replace the secret with one that has the certificate and its key in PEM, without a password. An RSA key needs 2048 bits",
+  });
+  return about(`secret ${secrets.join()}`, found);
 }
 
 /** Cloudflare responds with 525 if it gets no certificate from the nodes, and with 526 if it does not trust it. */

@@ -38,7 +38,7 @@ export function readRefusal(
     const service = served.serviceOf(slot);
     const certificate = served.certificates.find((id) => reason.includes(`/${id}.pem`));
     if (service !== undefined) services.set(service, reason);
-    else if (certificate !== undefined) certificates.set(certificate, reason);
+    else if (certificate !== undefined) certificates.set(certificate, reason.replace(/^.*\.pem': /, ""));
   }
   return new Refusal(alerts[0]?.[2] ?? /^\[ALERT\][^:]*: (.+)/m.exec(output)?.[1] ?? output.trim().slice(-200), {
     services,

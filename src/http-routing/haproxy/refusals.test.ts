@@ -178,6 +178,7 @@ test("what HAProxy itself refuses is left out by name, and the rest goes on", { 
   });
   assert.equal((await httpRequest(proxy.port, "good.example")).task, "one");
   assert.match(String(reported), /^timed,.*timer overflow.*,weak,/);
+  assert.match(received.certificateRefusals().get("weak") ?? "", /key too small|unable to load/);
   // A service that is sent again unchanged is not tried again.
   report("timed", { outage: { failures: 1, withinMs: 2 ** 40 } });
   await serve();

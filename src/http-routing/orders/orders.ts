@@ -241,8 +241,8 @@ async function openNames(
   return { open, shut };
 }
 
-/** Reads a certificate from a secret; the list is empty if the secret has none with its key. Nodes log such secrets. */
-export function readStored({
+/** Reads a certificate from a secret; the list is empty if the secret has none with its key. The status names such secrets. */
+function readStored({
   data,
   ...stored
 }: StoredCertificate): readonly (ProxyCertificate & Omit<StoredCertificate, "data">)[] {

@@ -9,6 +9,7 @@ import {
   type RouteReport,
   readService,
   reportRoutes,
+  type UnusableCertificate,
 } from "../../http-routing/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { HttpCalls } from "../../wire/gen/node_http_pb.ts";
@@ -27,10 +28,15 @@ interface StatusSources {
   readonly refusal?: RouteRefusal;
 }
 
+interface RouteStatus {
+  readonly routes: readonly RouteReport[];
+  readonly unusableCertificates: readonly UnusableCertificate[];
+}
+
 /** Nodes that are slower than this, or run an earlier release, confirm nothing. */
 const callTimeoutMs = 2000;
 
-export async function readRouteStatus(sources: StatusSources, signal: AbortSignal): Promise<readonly RouteReport[]> {
+export async function readRouteStatus(sources: StatusSources, signal: AbortSignal): Promise<RouteStatus> {
   const { swarm, objects, clock, refusal } = sources;
   const { services } = objects;
   const up = (await swarm.nodes()).filter(({ status }) => status?.state === NodeStatus_State.READY);
@@ -45,17 +51,16 @@ export async function readRouteStatus(sources: StatusSources, signal: AbortSigna
   const proxies = services.filter(isProxyService).map(proxySettingsOf);
   const read = services.flatMap((service) => readService(service, facts, proxies)?.service ?? []);
   const [account] = await listRecords(swarm.control(), accountKind);
-  return reportRoutes(services, {
-    facts,
-    refusal,
-    isRunning: (id) => running.has(id),
-    seen: await observe({ ...sources, running, nodeNames }, signal),
-    certificates: {
-      known: await new KnownCertificates().refresh(swarm.control(), read),
-      failures: account?.failures,
-      nowMs: clock.wall().getTime(),
-    },
-  });
+  const seen = await observe({ ...sources, running, nodeNames }, signal);
+  const refusals = seen.reports.flatMap(({ node, certificateRefusals = [] }) =>
+    certificateRefusals.map(({ id, reason }) => [id, `HAProxy on ${node} refuses it: ${reason}`] as const),
+  );
+  const { known, unusable } = await new KnownCertificates().refresh(swarm.control(), read, new Map(refusals));
+  const certificates = { known, failures: account?.failures, nowMs: clock.wall().getTime() };
+  return {
+    routes: reportRoutes(services, { facts, refusal, isRunning: (id) => running.has(id), seen, certificates }),
+    unusableCertificates: unusable,
+  };
 }
 
 interface RunningTasks {

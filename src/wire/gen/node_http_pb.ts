@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_http.proto.
  */
 export const file_node_http: GenFile = /*@__PURE__*/
-  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFQcm9iZVBhZ2VzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSJuChJQcm9iZVBhZ2VzUmVzcG9uc2USMQoFcGFnZXMYASADKAsyIi53ZWZ0Lm5vZGUuUHJvYmVQYWdlc1Jlc3BvbnNlLlBhZ2UaJQoEUGFnZRINCgVyb3V0ZRgBIAEoCRIOCgZzdGF0dXMYAiABKA0iKAoRQXdhaXRUYXNrc1JlcXVlc3QSEwoLc2VydmljZV9pZHMYASADKAkizAIKC0h0dHBUcmFmZmljEiwKBnJvdXRlcxgBIAMoCzIcLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZRosCgdMYXRlbmN5EhAKCHRvdGFsX21zGAEgASgBEg8KB3NhbXBsZXMYAiABKA0a4AEKBVJvdXRlEg8KB3NlcnZpY2UYASABKAkSDQoFcm91dGUYAiABKAkSFAoMb3RoZXJfcm91dGVzGAMgAygJEj4KCXJlc3BvbnNlcxgEIAMoCzIrLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZS5SZXNwb25zZXNFbnRyeRIvCgdsYXRlbmN5GAUgASgLMh4ud2VmdC5ub2RlLkh0dHBUcmFmZmljLkxhdGVuY3kaMAoOUmVzcG9uc2VzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ASImChNBd2FpdFJlZnVzYWxSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkiJgoUQXdhaXRSZWZ1c2FsUmVzcG9uc2USDgoGcmVhc29uGAEgASgJIpkDCgxQcm94eVJlcG9ydHMSLgoHcHJveGllcxgBIAMoCzIdLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUHJveHkaOQoGVGFyZ2V0EhIKCnNlcnZpY2VfaWQYASABKAkSDAoEcG9ydBgCIAEoDRINCgVzdGF0ZRgDIAEoCRotCgdSZWZ1c2FsEhIKCnNlcnZpY2VfaWQYASABKAkSDgoGcmVhc29uGAIgASgJGj0KB0ZhaWx1cmUSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyb3V0ZXMYAiADKAkSDgoGcmVhc29uGAMgASgJGq8BCgVQcm94eRIPCgdjbHVzdGVyGAEgASgJEi8KB3RhcmdldHMYAiADKAsyHi53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlRhcmdldBIxCghyZWZ1c2FscxgDIAMoCzIfLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUmVmdXNhbBIxCghmYWlsdXJlcxgEIAMoCzIfLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuRmFpbHVyZTKMAwoJSHR0cENhbGxzEkYKDVJlcG9ydFByb3hpZXMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzIgSAtRgBElUKDEF3YWl0UmVmdXNhbBIeLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXF1ZXN0Gh8ud2VmdC5ub2RlLkF3YWl0UmVmdXNhbFJlc3BvbnNlIgSAtRgBEkgKCkF3YWl0VGFza3MSHC53ZWZ0Lm5vZGUuQXdhaXRUYXNrc1JlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESRQoNUmVwb3J0VHJhZmZpYxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5IdHRwVHJhZmZpYyIEgLUYARJPCgpQcm9iZVBhZ2VzEhwud2VmdC5ub2RlLlByb2JlUGFnZXNSZXF1ZXN0Gh0ud2VmdC5ub2RlLlByb2JlUGFnZXNSZXNwb25zZSIEgLUYAWIGcHJvdG8z", [file_callers, file_google_protobuf_empty]);
+  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFQcm9iZVBhZ2VzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSJuChJQcm9iZVBhZ2VzUmVzcG9uc2USMQoFcGFnZXMYASADKAsyIi53ZWZ0Lm5vZGUuUHJvYmVQYWdlc1Jlc3BvbnNlLlBhZ2UaJQoEUGFnZRINCgVyb3V0ZRgBIAEoCRIOCgZzdGF0dXMYAiABKA0iKAoRQXdhaXRUYXNrc1JlcXVlc3QSEwoLc2VydmljZV9pZHMYASADKAkizAIKC0h0dHBUcmFmZmljEiwKBnJvdXRlcxgBIAMoCzIcLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZRosCgdMYXRlbmN5EhAKCHRvdGFsX21zGAEgASgBEg8KB3NhbXBsZXMYAiABKA0a4AEKBVJvdXRlEg8KB3NlcnZpY2UYASABKAkSDQoFcm91dGUYAiABKAkSFAoMb3RoZXJfcm91dGVzGAMgAygJEj4KCXJlc3BvbnNlcxgEIAMoCzIrLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZS5SZXNwb25zZXNFbnRyeRIvCgdsYXRlbmN5GAUgASgLMh4ud2VmdC5ub2RlLkh0dHBUcmFmZmljLkxhdGVuY3kaMAoOUmVzcG9uc2VzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ASImChNBd2FpdFJlZnVzYWxSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkiJgoUQXdhaXRSZWZ1c2FsUmVzcG9uc2USDgoGcmVhc29uGAEgASgJIpUECgxQcm94eVJlcG9ydHMSLgoHcHJveGllcxgBIAMoCzIdLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUHJveHkaOQoGVGFyZ2V0EhIKCnNlcnZpY2VfaWQYASABKAkSDAoEcG9ydBgCIAEoDRINCgVzdGF0ZRgDIAEoCRotCgdSZWZ1c2FsEhIKCnNlcnZpY2VfaWQYASABKAkSDgoGcmVhc29uGAIgASgJGjAKEkNlcnRpZmljYXRlUmVmdXNhbBIKCgJpZBgBIAEoCRIOCgZyZWFzb24YAiABKAkaPQoHRmFpbHVyZRISCgpzZXJ2aWNlX2lkGAEgASgJEg4KBnJvdXRlcxgCIAMoCRIOCgZyZWFzb24YAyABKAka+QEKBVByb3h5Eg8KB2NsdXN0ZXIYASABKAkSLwoHdGFyZ2V0cxgCIAMoCzIeLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuVGFyZ2V0EjEKCHJlZnVzYWxzGAMgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5SZWZ1c2FsEjEKCGZhaWx1cmVzGAQgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5GYWlsdXJlEkgKFGNlcnRpZmljYXRlX3JlZnVzYWxzGAUgAygLMioud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5DZXJ0aWZpY2F0ZVJlZnVzYWwyjAMKCUh0dHBDYWxscxJGCg1SZXBvcnRQcm94aWVzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLlByb3h5UmVwb3J0cyIEgLUYARJVCgxBd2FpdFJlZnVzYWwSHi53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVxdWVzdBofLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXNwb25zZSIEgLUYARJICgpBd2FpdFRhc2tzEhwud2VmdC5ub2RlLkF3YWl0VGFza3NSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkUKDVJlcG9ydFRyYWZmaWMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMiBIC1GAESTwoKUHJvYmVQYWdlcxIcLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVxdWVzdBodLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVzcG9uc2UiBIC1GAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty]);
 
 /**
  * @generated from message weft.node.ProbePagesRequest
@@ -271,6 +271,28 @@ export const ProxyReports_RefusalSchema: GenMessage<ProxyReports_Refusal> = /*@_
   messageDesc(file_node_http, 6, 1);
 
 /**
+ * @generated from message weft.node.ProxyReports.CertificateRefusal
+ */
+export type ProxyReports_CertificateRefusal = Message<"weft.node.ProxyReports.CertificateRefusal"> & {
+  /**
+   * @generated from field: string id = 1;
+   */
+  id: string;
+
+  /**
+   * @generated from field: string reason = 2;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message weft.node.ProxyReports.CertificateRefusal.
+ * Use `create(ProxyReports_CertificateRefusalSchema)` to create a new message.
+ */
+export const ProxyReports_CertificateRefusalSchema: GenMessage<ProxyReports_CertificateRefusal> = /*@__PURE__*/
+  messageDesc(file_node_http, 6, 2);
+
+/**
  * @generated from message weft.node.ProxyReports.Failure
  */
 export type ProxyReports_Failure = Message<"weft.node.ProxyReports.Failure"> & {
@@ -295,7 +317,7 @@ export type ProxyReports_Failure = Message<"weft.node.ProxyReports.Failure"> & {
  * Use `create(ProxyReports_FailureSchema)` to create a new message.
  */
 export const ProxyReports_FailureSchema: GenMessage<ProxyReports_Failure> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 2);
+  messageDesc(file_node_http, 6, 3);
 
 /**
  * @generated from message weft.node.ProxyReports.Proxy
@@ -320,6 +342,11 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
    * @generated from field: repeated weft.node.ProxyReports.Failure failures = 4;
    */
   failures: ProxyReports_Failure[];
+
+  /**
+   * @generated from field: repeated weft.node.ProxyReports.CertificateRefusal certificate_refusals = 5;
+   */
+  certificateRefusals: ProxyReports_CertificateRefusal[];
 };
 
 /**
@@ -327,7 +354,7 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
  * Use `create(ProxyReports_ProxySchema)` to create a new message.
  */
 export const ProxyReports_ProxySchema: GenMessage<ProxyReports_Proxy> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 3);
+  messageDesc(file_node_http, 6, 4);
 
 /**
  * @generated from service weft.node.HttpCalls
