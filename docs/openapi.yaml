@@ -1242,6 +1242,22 @@ paths:
                       - type: string
                         format: ipv6
                         pattern: ^(([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,7}:|([0-9a-fA-F]{1,4}:){1,6}:[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,5}(:[0-9a-fA-F]{1,4}){1,2}|([0-9a-fA-F]{1,4}:){1,4}(:[0-9a-fA-F]{1,4}){1,3}|([0-9a-fA-F]{1,4}:){1,3}(:[0-9a-fA-F]{1,4}){1,4}|([0-9a-fA-F]{1,4}:){1,2}(:[0-9a-fA-F]{1,4}){1,5}|[0-9a-fA-F]{1,4}:((:[0-9a-fA-F]{1,4}){1,6})|:((:[0-9a-fA-F]{1,4}){1,7}|:))$
+                proxyProtocol:
+                  description: The IPv4 addresses and networks of load balancers that send the PROXY protocol.
+                  type: array
+                  items:
+                    anyOf:
+                      - type: string
+                        format: cidrv4
+                        pattern: ^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\/([0-9]|[1-2][0-9]|3[0-2])$
+                      - type: string
+                        format: ipv4
+                        pattern: ^(?:(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])$
+                maxHeaderKb:
+                  description: The size of the largest headers that pass; 32 by default.
+                  type: integer
+                  minimum: 16
+                  maximum: 256
                 wait:
                   description: Respond when all proxies run with the settings. If HAProxy refuses them, they are undone.
                   type: boolean
@@ -1420,6 +1436,22 @@ paths:
                       - type: string
                         format: ipv6
                         pattern: ^(([0-9a-fA-F]{1,4}:){7}[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,7}:|([0-9a-fA-F]{1,4}:){1,6}:[0-9a-fA-F]{1,4}|([0-9a-fA-F]{1,4}:){1,5}(:[0-9a-fA-F]{1,4}){1,2}|([0-9a-fA-F]{1,4}:){1,4}(:[0-9a-fA-F]{1,4}){1,3}|([0-9a-fA-F]{1,4}:){1,3}(:[0-9a-fA-F]{1,4}){1,4}|([0-9a-fA-F]{1,4}:){1,2}(:[0-9a-fA-F]{1,4}){1,5}|[0-9a-fA-F]{1,4}:((:[0-9a-fA-F]{1,4}){1,6})|:((:[0-9a-fA-F]{1,4}){1,7}|:))$
+                proxyProtocol:
+                  description: The IPv4 addresses and networks of load balancers that send the PROXY protocol.
+                  type: array
+                  items:
+                    anyOf:
+                      - type: string
+                        format: cidrv4
+                        pattern: ^((25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\/([0-9]|[1-2][0-9]|3[0-2])$
+                      - type: string
+                        format: ipv4
+                        pattern: ^(?:(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])\.){3}(?:25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9][0-9]|[0-9])$
+                maxHeaderKb:
+                  description: The size of the largest headers that pass; 32 by default.
+                  type: integer
+                  minimum: 16
+                  maximum: 256
       responses:
         "200":
           description: One JSON value
@@ -4104,6 +4136,21 @@ components:
               - notes
               - routes
           description: The routes that an upgrade left unchanged, with the command to update them.
+        unusableCertificates:
+          description: The certificates that are not served, by the names of their secrets. Releases up to 0.5.0 do not send it.
+          type: array
+          items:
+            type: object
+            properties:
+              secrets:
+                type: array
+                items:
+                  type: string
+              reason:
+                type: string
+            required:
+              - secrets
+              - reason
       required:
         - isEnabled
         - routes

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { HttpEnabled, HttpPreview, HttpStatus } from "../api/mod.ts";
 import { getOwn } from "../base/records.ts";
 import type { Command, ParsedArguments } from "./command.ts";
-import { isPort, listOf, networks, oneOf, partsOf, portNumber } from "./option-values.ts";
+import { isPort, listOf, networks, oneOf, partsOf, portNumber, wholeNumber } from "./option-values.ts";
 import { print, table } from "./output.ts";
 import { readSecret } from "./secret-file.ts";
 import { readTraefikFiles } from "./traefik-files.ts";
@@ -108,6 +108,19 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
         about: "trust X-Forwarded-For from proxies at these addresses; '' for none",
         takes: networks,
       },
+      "proxy-protocol": {
+        value: "CIDR,...",
+        about: "require the PROXY protocol from load balancers at these IPv4 addresses; '' for none",
+        takes: listOf(
+          (text) => networks.fits(text) && !text.includes(":"),
+          "comma-separated IPv4 addresses or networks",
+        ),
+      },
+      "max-header-kb": {
+        value: "N",
+        about: "the size of the largest request and response headers, from 16 to 256 (default 32)",
+        takes: wholeNumber,
+      },
       cluster: clusterOption,
       constraint: {
         value: "EXPR,...",
@@ -117,6 +130,14 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
     example: "weft http enable --email ops@example.com",
     run: async (given, signal) => {
       const body = await settingsOf(given);
+      if (["proxy-protocol", "max-header-kb"].some(given.has)) {
+        // A manager of release 0.5.0 would ignore these options. Its status lacks this field.
+        const { unusableCertificates } = await callWeft("GET /weft/http", { query: {} }, signal);
+        if (unusableCertificates === undefined)
+          throw new Error(
+            "this manager's release knows neither --proxy-protocol nor --max-header-kb: upgrade it first",
+          );
+      }
       // An older manager would ignore these options and open routes. It refuses the preview.
       if (["dry-run", "traefik-service", "traefik-file"].some(given.has)) {
         const preview = await callWeft("POST /weft/http/preview", { body }, signal);
@@ -168,6 +189,7 @@ export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "
   const authority = await authorityOf({ has, value });
   const [constraint, entryPoints] = [value("constraint"), value("entrypoint")];
   const [traefikService, traefikFiles] = [value("traefik-service"), value("traefik-file")];
+  const [proxyProtocol, maxHeaderKb] = [value("proxy-protocol"), value("max-header-kb")];
   return {
     cluster: value("cluster") ?? "",
     ...(constraint !== undefined && { constraints: partsOf(constraint) }),
@@ -181,6 +203,8 @@ export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "
     ...(traefikFiles !== undefined && { traefikFiles: await readTraefikFiles(partsOf(traefikFiles)) }),
     ...(entryPoints !== undefined && { entryPoints: Object.fromEntries(partsOf(entryPoints).map(entryPointOf)) }),
     ...(trust !== undefined && { trusted: partsOf(trust) }),
+    ...(proxyProtocol !== undefined && { proxyProtocol: partsOf(proxyProtocol) }),
+    ...(maxHeaderKb !== undefined && { maxHeaderKb: Number(maxHeaderKb) }),
   };
 }
 

@@ -13,6 +13,7 @@ import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState, withoutBlocked } from "../network/mod.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { processSockets } from "./haproxy/process-sockets.ts";
+import { hasBalancers } from "./haproxy/proxy-protocol.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
@@ -304,6 +305,7 @@ export class RunningProxy implements AsyncDisposable {
       // Routes have changed meanwhile, so another turn follows.
       if (this.#table !== table) return;
     }
+    const sources = hasBalancers(this.#settings) ? policy.clientSources(this.#container.id) : undefined;
     await this.#haproxy.serve(
       {
         table,
@@ -311,6 +313,7 @@ export class RunningProxy implements AsyncDisposable {
         certificates: routes.certificates(),
         hasAllCertificates: routes.isComplete,
         nameOf: ({ serviceId }) => routes.get(serviceId)?.name ?? "-",
+        ...(sources && { swarmAddresses: [...sources.hosts, ...sources.hidden] }),
       },
       signal,
     );

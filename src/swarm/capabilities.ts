@@ -39,6 +39,8 @@ const capabilities = [
   "host-access",
   /** Stops a run at its `weft.schedule.timeout` as the leader. */
   "schedule-timeouts",
+  /** Its HTTP proxies take the PROXY protocol from load balancers, and a size for headers. */
+  "proxy-protocol",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -81,6 +81,10 @@ export const httpSettingsBody = z.object({
   authority: authorityBody.nullable().optional().describe("The ACME server and account; null for no certificates."),
   defaultCertificate: fields.defaultCertificate.describe("The certificate for names that have no other."),
   trusted: fields.trusted.exactOptional(),
+  proxyProtocol: fields.proxyProtocol.describe(
+    "The IPv4 addresses and networks of load balancers that send the PROXY protocol.",
+  ),
+  maxHeaderKb: fields.maxHeaderKb.describe("The size of the largest headers that pass; 32 by default."),
 });
 
 export const httpWaitBody = z.object({

@@ -17,6 +17,7 @@ import {
   enableProxies,
   evidenceOf,
   findService,
+  hasCapability,
   isProxyService,
   isTrusted,
   pendingChanges,
@@ -56,6 +57,8 @@ async function planOf(call: Call, modules: ApiModules) {
   const about = "settings of the HTTP proxies";
   const { cluster } = decodeBody(httpClusterBody, body, about);
   const { authority, constraints, ...given } = decodeBody(httpSettingsBody, body, about);
+  if (given.maxHeaderKb !== undefined || (given.proxyProtocol ?? []).length > 0)
+    refuseEarlierNodes(await modules.swarm.nodes());
   const plan = planProxies(await readRoutingObjects(modules.swarm.control(), modules.networks), { ...given, cluster });
   const notes = [...plan.notes, ...(await certificateNotes(modules.swarm.control(), plan.httpsOnly))];
   return {
@@ -65,6 +68,15 @@ async function planOf(call: Call, modules: ApiModules) {
     authority,
     constraints: constraints ?? plan.before?.spec?.task?.placement?.constraints ?? [],
   };
+}
+
+function refuseEarlierNodes(nodes: readonly Node[]): void {
+  const earlier = nodes.filter((node) => isAble(node) && isUp(node) && !hasCapability(node, "proxy-protocol"));
+  if (earlier.length === 0) return;
+  throw new EngineError(
+    "conflict",
+    `cannot set the PROXY protocol or the size of headers: proxies on ${earlier.map(hostnameOf).join(", ")} would ignore it. Upgrade Weft there first`,
+  );
 }
 
 async function certificateNotes(control: ServiceRecords, hosts: readonly string[]): Promise<readonly string[]> {

@@ -2,18 +2,21 @@
 // into that reserve. Larger buffers cost every route time and memory, so they grow only when a route needs it.
 import { calleeOf, type Header, type Middleware } from "../middlewares.ts";
 import { callBufferBytes } from "./calls.ts";
+import { defaultHeaderKb, type ProxySettings } from "./settings.ts";
 
-/** HAProxy's defaults. The frontend's own headers fit into this reserve. */
-const [defaultBufferBytes, defaultReserveBytes] = [16 * 1024, 1024];
-/** The space for the tokens or cookies of a sign-in. */
-const signInBytes = 24 * 1024;
+/** HAProxy's default. The frontend's own headers fit into it. */
+const defaultReserveBytes = 1024;
+/** The space beside the largest headers, for the first line and for HAProxy's index of them. */
+const slackBytes = 3 * 1024;
 /** The space for a copy of the path. Common servers refuse longer request lines. */
 const pathBytes = 8 * 1024;
 /** HAProxy needs this for each header besides its text. */
 const overheadBytes = 16;
+/** Further sign-ins of one route get no space of their own, so that labels cannot make all buffers huge. */
+const maxSignIns = 4;
 export const maxAddedBytes = 128 * 1024;
 
-/** The most that the middlewares add to a request or a response. */
+/** The most that the middlewares add to a request or a response, apart from the headers of sign-ins. */
 export function addedBytes(middlewares: readonly Middleware[]): number {
   return middlewares.reduce((sum, one) => sum + addedBy(one), 0);
 }
@@ -25,8 +28,6 @@ function addedBy(middleware: Middleware): number {
       return bytesOf(middleware.headers);
     case "cors":
       return bytesOf([...middleware.preflight, ...middleware.response]);
-    case "forward-auth":
-      return signInBytes;
     case "add-prefix":
       return middleware.prefix.length;
     case "replace-path":
@@ -41,15 +42,21 @@ function bytesOf(headers: readonly Header[]): number {
 }
 
 /** The lines of the global section for routes with these middlewares. Pure. */
-export function bufferLines(chains: readonly (readonly Middleware[])[]): readonly string[] {
+export function bufferLines(
+  chains: readonly (readonly Middleware[])[],
+  { maxHeaderKb = defaultHeaderKb }: ProxySettings,
+): readonly string[] {
+  const headerBytes = maxHeaderKb * 1024;
+  const withSignIns = (chain: readonly Middleware[]) =>
+    addedBytes(chain) + headerBytes * Math.min(chain.filter(({ kind }) => kind === "forward-auth").length, maxSignIns);
   const most = (all: typeof chains) =>
-    Math.ceil(all.reduce((max, one) => Math.max(max, addedBytes(one)), 0) / 1024) * 1024;
+    Math.ceil(all.reduce((max, one) => Math.max(max, withSignIns(one)), 0) / 1024) * 1024;
   const reserve = defaultReserveBytes + most(chains);
   // A page that Lua passes on may use the reserve, but still gets the route's own headers.
   const forPages = chains.flat().some((one) => calleeOf(one) !== undefined)
     ? callBufferBytes + most(chains.map((chain) => chain.filter(({ kind }) => kind !== "forward-auth")))
     : 0;
   // HAProxy reserves at most half of a buffer.
-  const size = Math.max(defaultBufferBytes + most(chains), forPages, 2 * reserve);
+  const size = Math.max(headerBytes + slackBytes + reserve, forPages, 2 * reserve);
   return [`tune.bufsize ${size}`, `tune.maxrewrite ${reserve}`];
 }

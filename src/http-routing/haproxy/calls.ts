@@ -7,7 +7,7 @@ import { word } from "./quote.ts";
  * The size of HAProxy's buffers where middlewares call other servers. A page that Lua passes on must fit into one, with
  * its headers.
  */
-export const callBufferBytes = 72 * 1024;
+export const callBufferBytes = 80 * 1024;
 const maxPageBytes = 60 * 1024;
 const backendHeader = "x-weft-call";
 /** A large session is split into several cookies. */

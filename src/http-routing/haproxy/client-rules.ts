@@ -1,12 +1,9 @@
 import { formatCidr, type IpFamily, tryParseCidr, tryParseIp } from "../../base/ip.ts";
-import { type ClientSources, privateRanges, relaySources, specialRanges } from "../../network/mod.ts";
+import { type ClientSources, privateRanges, specialRanges } from "../../network/mod.ts";
 import type { Backend } from "../table.ts";
 import { clientSample } from "./forwarded.ts";
 import { aclLines } from "./quote.ts";
 import type { ProxySettings } from "./settings.ts";
-
-/** The rule of a frontend by which `src` becomes the address of a relayed IPv6 client. */
-export const relayedClientRule = `tcp-request connection expect-proxy layer4 if { src ${formatCidr(relaySources)} }`;
 
 /**
  * The lines of a backend that refuse clients which its services do not allow. Each family has its own, because HAProxy

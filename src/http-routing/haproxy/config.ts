@@ -5,7 +5,7 @@ import { protectedPrefix, unroutedBackend } from "./backend-names.ts";
 import { bufferLines } from "./buffers.ts";
 import { calleeLines, callsFrontend, resolversSection } from "./calls.ts";
 import { checkEventLines, checkEventsSection } from "./check-events.ts";
-import { clientRules, relayedClientRule } from "./client-rules.ts";
+import { clientRules } from "./client-rules.ts";
 import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
 import { dropTrailers, forwardedRules, hasTlsRoutes, headerGuards, isHttps, trustedAcl } from "./forwarded.ts";
@@ -13,6 +13,7 @@ import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
 import { type ProcessSockets, privateBind } from "./process-sockets.ts";
+import { proxyProtocolRules } from "./proxy-protocol.ts";
 import { repeatOnceLines, responseTimeout, retries, retryDefaults, safeMethodsRule } from "./retries.ts";
 import { firstCheckMs, type ProxyServer, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
@@ -21,7 +22,7 @@ import {
   findSuccessorRule,
   isForSuccessor,
   isFromPredecessor,
-  predecessorConnectionRules,
+  predecessorRules,
   successionRules,
   successorBackend,
   successorSection,
@@ -54,6 +55,8 @@ export const files = {
   ranks: "ranks.map",
   /** Host names with a protected route. */
   guarded: "guarded.map",
+  /** The addresses of nodes, containers and the mesh. */
+  swarm: "swarm.map",
   /** The certificates against which servers outside the swarm are checked. */
   authorities: "authorities.crt",
   actions: "actions.lua",
@@ -177,7 +180,10 @@ function head(layout: Layout, generation: string): string {
   expose-experimental-directives
   lua-load-per-thread ${directory}/${files.actions}
   max-spread-checks ${firstCheckMs}
-  ${bufferLines([...own.values()].map(({ chain }) => chain?.middlewares ?? [])).join("\n  ")}
+  ${bufferLines(
+    [...own.values()].map(({ chain }) => chain?.middlewares ?? []),
+    layout.settings,
+  ).join("\n  ")}
   fd-hard-limit 100000
   uid 65534
   gid 65534
@@ -225,7 +231,7 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   return `frontend tls
   mode tcp
   bind fd@${firstDescriptor + 1}
-  ${relayedClientRule}
+  ${proxyProtocolRules(settings, `${directory}/${files.swarm}`).join("\n  ")}
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(connectionLimits)}
   ${connectionLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
@@ -263,10 +269,11 @@ function frontend(layout: Layout): string {
   return `frontend http
   bind fd@${firstDescriptor},${privateBind(sockets.plain)}
   bind ${secure} ssl ${otherNames} crt-list ${directory}/${files.certificates} alpn h2,http/1.1
-  ${relayedClientRule}
+  ${proxyProtocolRules(settings, `${directory}/${files.swarm}`).join("\n  ")}
   ${trustedAcl(settings).join("\n  ")}
+  ${predecessorRules.connection}
   ${connectionLimitRules(layout.crowdLimits)}
-  ${predecessorConnectionRules.join("\n  ")}
+  ${predecessorRules.session}
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   ${safeMethodsRule}
   ${[...headerGuards, ...forwardedRules(settings)].join("\n  ")}

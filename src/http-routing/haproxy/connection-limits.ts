@@ -1,4 +1,5 @@
 import { isTrusted } from "./forwarded.ts";
+import { isFromBalancer } from "./proxy-protocol.ts";
 
 export interface ConnectionLimits {
   /** With more connections to a port than this, those of each address are counted. */
@@ -19,9 +20,13 @@ export const connectionTable = `backend clients
 
 /**
  * A frontend's rules against too many connections from one address. They are closed at once. Proxies that the
- * administrator trusts may have any number, because they bring many clients. Pure.
+ * administrator trusts may have any number, because they bring many clients. A load balancer's clients are counted
+ * when its header has named them. Pure.
  */
 export function connectionLimitRules({ crowd, fromOneAddress }: ConnectionLimits): string {
-  return `tcp-request connection track-sc0 src table clients if { fe_conn gt ${crowd} } !${isTrusted}
-  tcp-request connection reject if { sc0_conn_cur gt ${fromOneAddress} }`;
+  const rules = (stage: string, condition: string) => [
+    `tcp-request ${stage} track-sc0 src table clients if { fe_conn gt ${crowd} } !${isTrusted} ${condition}`,
+    `tcp-request ${stage} reject if ${condition} { sc0_conn_cur gt ${fromOneAddress} }`,
+  ];
+  return [...rules("connection", `!${isFromBalancer}`), ...rules("session", isFromBalancer)].join("\n  ");
 }

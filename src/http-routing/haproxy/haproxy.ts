@@ -15,6 +15,7 @@ import { DrainingServers } from "./draining-servers.ts";
 import { type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
 import type { ProcessSockets } from "./process-sockets.ts";
 import { Processes } from "./processes.ts";
+import { hasBalancers } from "./proxy-protocol.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
 import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands, serversOf } from "./server.ts";
@@ -56,6 +57,8 @@ export interface Served {
   readonly hasAllCertificates: boolean;
   /** The name of a backend in HAProxy's log. */
   readonly nameOf: (backend: Backend) => string;
+  /** The addresses and ranges of nodes, containers and the mesh, which never count as load balancers. */
+  readonly swarmAddresses?: readonly string[];
 }
 
 const startMs = 60_000;
@@ -351,6 +354,7 @@ export class Haproxy {
     const before = this.#maps;
     const isUsed: Partial<Record<MapFile, boolean>> = {
       automatic: this.#options.settings.thumbprint !== undefined,
+      swarm: hasBalancers(this.#options.settings),
       passed: passesTls(slots),
       guarded: hasProtected(slots),
       ranks: slots.conditional.length > 0,

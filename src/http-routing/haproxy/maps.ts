@@ -8,6 +8,7 @@ import { files, terminated } from "./config.ts";
 export type Maps = Readonly<Record<MapFile, ReadonlyMap<string, string>>>;
 
 export const mapFiles = [
+  "swarm",
   "names",
   "automatic",
   "secure",
@@ -24,7 +25,15 @@ export type MapFile = (typeof mapFiles)[number];
 
 /** The maps for all routes, names and certificates. Pure. */
 export function mapsOf(
-  { table, nameOf }: { readonly table: RouteTable; readonly nameOf: (backend: Backend) => string },
+  {
+    table,
+    nameOf,
+    swarmAddresses = [],
+  }: {
+    readonly table: RouteTable;
+    readonly nameOf: (backend: Backend) => string;
+    readonly swarmAddresses?: readonly string[];
+  },
   certificates: readonly ProxyCertificate[],
   slots: BackendSlots,
 ): Maps {
@@ -55,6 +64,8 @@ export function mapsOf(
     quickSecure: quick(routes, redirected("https:"), outranked(table, "https")),
     names: new Map([...table.backends.values()].map((backend) => [slotOf(backend), nameOf(backend)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
+    // HAProxy would find IPv4 addresses in some IPv6 ranges.
+    swarm: new Map(swarmAddresses.filter((one) => !one.includes(":")).map((one) => [one, "1"])),
     redirects: table.redirects,
     secure,
     passed,

@@ -12,6 +12,10 @@ export interface ProxySettings {
   readonly log: "errors" | "all";
   /** Subnets of other proxies in front of these, whose X-Forwarded-For is believed. */
   readonly trusted: readonly string[];
+  /** IPv4 subnets of load balancers whose connections begin with a header of the PROXY protocol. */
+  readonly proxyProtocol?: readonly string[];
+  /** The size up to which the headers of a request or response pass; undefined: `defaultHeaderKb`. */
+  readonly maxHeaderKb?: number;
   /** The thumbprint of the account at the certificate authority, if names get certificates automatically. */
   readonly thumbprint?: string;
   /** With `self-signed`, HTTPS also works for names and addresses without a certificate. */
@@ -43,6 +47,8 @@ export const defaultSettings: ProxySettings = {
   entryPoints: {},
 };
 
+export const defaultHeaderKb = 32;
+
 const port = z.number().int().min(1).max(65535);
 
 /** The values that each setting may have. Some are written to HAProxy's configuration as they are. */
@@ -52,6 +58,9 @@ export const settingsFields = {
   httpsPort: port,
   log: z.enum(["errors", "all"]),
   trusted: z.array(z.union([z.cidrv4(), z.ipv4(), z.cidrv6(), z.ipv6()])),
+  // The relay for IPv6 clients sends a header of its own, and HAProxy reads only one.
+  proxyProtocol: z.array(z.union([z.cidrv4(), z.ipv4()])).exactOptional(),
+  maxHeaderKb: z.number().int().min(16).max(256).exactOptional(),
   defaultCertificate: z.enum(["none", "self-signed"]).exactOptional(),
   readsTraefik: z.boolean(),
   entryPoints: z.record(

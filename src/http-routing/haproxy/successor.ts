@@ -12,11 +12,12 @@ export const isFromPredecessor = "{ var(sess.from_predecessor) -m found }";
 /** Makes `isForSuccessor` true, unless the whole proxy is stopping. */
 export const findSuccessorRule = "http-request lua.find_successor if { stopping }";
 
-/** The frontend's last rules for connections. Those from the frontend for TLS have no address either, but have an id. */
-export const predecessorConnectionRules = [
-  "tcp-request connection expect-proxy layer4 unless { fc_src -m found }",
-  "tcp-request session set-var(sess.from_predecessor) bool(1) unless { fc_src -m found } || { fc_pp_unique_id -m found }",
-];
+/** Connections without an address come from a predecessor or from the frontend for TLS. Only the latter have an id. */
+export const predecessorRules = {
+  connection: "tcp-request connection expect-proxy layer4 unless { fc_src -m found }",
+  session:
+    "tcp-request session set-var(sess.from_predecessor) bool(1) unless { fc_src -m found } || { fc_pp_unique_id -m found }",
+};
 
 /** The frontend's rules before it looks for a route. */
 export const successionRules = [

@@ -67,7 +67,15 @@ test("the only proxy serves while its options change", {
     );
     await lab.ok(1, "service", "rm", "blog");
 
-    await weft(lab, 1, "http", "enable", "--http", "8081");
+    await weft(lab, 1, "http", "enable", "--proxy-protocol", "0.0.0.0/0");
+    await eventually("a balancer must send the header", async () => (await ask()) === "000");
+    assert.equal(await requestFrom(lab, `http://${address}/`, "shop.example", "--haproxy-protocol"), "shop 200");
+    for (const network of ["host", "bridge"]) {
+      const wget = ["wget", "-qO-", "--header", "Host: shop.example", `http://${address}/`];
+      assert.equal(await lab.ok(1, "run", "--rm", "--network", network, "toolbox", ...wget), "shop");
+    }
+
+    await weft(lab, 1, "http", "enable", "--http", "8081", "--proxy-protocol", "");
     await eventually("the new port is served", async () => (await ask(8081)).endsWith(" 200"));
 
     // The supervisor can start with so few descriptors, but HAProxy cannot.

@@ -65,7 +65,7 @@ test("middlewares in HAProxy", { skip: hasNoHaproxy }, async (t) => {
         ? parseSeen(headers["x-seen"]).headers["authorization"]?.[0]?.length
         : "refused";
     };
-    for (let bytes = 1000; bytes <= 20_000; bytes += 1000) assert.equal(await upload(bytes), bytes);
+    for (let bytes = 2048; bytes <= 32_768; bytes += 2048) assert.equal(await upload(bytes), bytes);
     const headers = { cookie: "session=token", "x-token-bytes": "44000", "x-filler": "f".repeat(40_000) };
     assert.equal(await outcome({ url: "https://secure.example/", headers }), "500 -");
     session.close();
