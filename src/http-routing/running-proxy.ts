@@ -131,7 +131,7 @@ export class RunningProxy implements AsyncDisposable {
       apply: (networkId, signal) => this.#settleNetwork(networkId, signal),
       onRefused: (network, error) => {
         log.warn("the HTTP proxy cannot join a network, trying again", { network, error: messageOf(error) });
-        this.#reconcile();
+        this.routesChanged();
       },
       keysPerTurn: 1,
     });
@@ -326,7 +326,8 @@ export class RunningProxy implements AsyncDisposable {
     if (this.#table === undefined) return;
     const { containers, networks } = this.#options;
     const { id } = this.#container;
-    const isWanted = networksOf(this.#table).has(networkId);
+    const wanted = networksOf(this.#table);
+    const isWanted = wanted.has(networkId);
     const joined = this.#joined.get(networkId);
     if (!isWanted && joined !== undefined) {
       joined.followed[Symbol.dispose]();
@@ -352,8 +353,9 @@ export class RunningProxy implements AsyncDisposable {
       here.isComplete = true;
       this.#reconcile();
     });
-    // The network's containers count as `host` in the rules for clients.
-    this.routesChanged();
+    // The network's containers count as `host` in the rules for clients. A new proxy reads them once, at the end.
+    const isTried = (one: string) => this.#joined.has(one) || this.#joining.refused.has(one);
+    if (this.#served !== undefined || [...wanted].every(isTried)) this.routesChanged();
   }
 
   /**

@@ -1,5 +1,5 @@
 import { shortId } from "../../base/ids.ts";
-import { type Cidr, containsCidr, familyOf, type IpAddress } from "../../base/ip.ts";
+import { type Cidr, familyOf, type IpAddress, spanOf } from "../../base/ip.ts";
 import { balancingOf, usualBalancing } from "../balancing.ts";
 import type { NameTable } from "../dns/dns.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
@@ -72,8 +72,12 @@ function nearOf(attached: readonly Attached[], onIngress: Endpoint): readonly Ci
   const subnets = attached
     .flatMap(({ network }) => network.pools.map(({ subnet }) => subnet))
     .filter(({ address }) => familyOf(address) === 4 || onIngress.ipv6 !== undefined)
-    .sort((a, b) => a.prefix - b.prefix);
-  return subnets.filter((one, i) => !subnets.slice(0, i).some((wider) => containsCidr(wider, one)));
+    .sort((a, b) => a.prefix - b.prefix)
+    .map((subnet) => ({ subnet, ...spanOf(subnet) }));
+  return subnets.flatMap(({ subnet, family, first }, index) => {
+    const widest = subnets.findIndex((one) => one.family === family && one.first <= first && first <= one.last);
+    return widest === index ? subnet : [];
+  });
 }
 
 function containerRecord(endpoint: Endpoint, address: IpAddress): RemoteName | undefined {

@@ -247,11 +247,10 @@ export class Worker {
   }
 
   async #removeUnused(signal: AbortSignal): Promise<void> {
-    for (const id of [...this.#installed.keys()]) {
-      if (this.#isUsed(id)) continue;
+    for (const id of new Set(this.#installed.keys()).difference(this.#usedNetworks())) {
       await this.#installing.run(id, async () => {
         // A task may need the network again.
-        if (this.#isUsed(id)) return;
+        if (this.#usedNetworks().has(id)) return;
         try {
           await this.#options.networks().removeSwarmNetwork(id, signal);
           crashPoint("swarm.remove-network");
@@ -265,9 +264,11 @@ export class Worker {
     }
   }
 
-  #isUsed(networkId: string): boolean {
-    const isOn = (task: Task) => task.networks.some(({ network }) => network?.id === networkId);
-    return [...this.#tasks.values()].some(isOn) || this.#options.serviceNetworks().includes(networkId);
+  #usedNetworks(): ReadonlySet<string> {
+    const attached = [...this.#tasks.values()].flatMap((task) =>
+      task.networks.flatMap(({ network }) => network?.id ?? []),
+    );
+    return new Set([...attached, ...this.#options.serviceNetworks()]);
   }
 
   /** Ends an attachment. `reason` is the error for whoever waits for it. */
