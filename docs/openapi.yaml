@@ -4136,6 +4136,22 @@ components:
               - notes
               - routes
           description: The routes that an upgrade left unchanged, with the command to update them.
+        closedByLocks:
+          description: The locked routes that answer 503 until they are protected again. Releases up to 0.5.0 do not send it.
+          type: array
+          items:
+            type: object
+            properties:
+              route:
+                type: string
+              service:
+                type: string
+              lock:
+                type: string
+            required:
+              - route
+              - service
+              - lock
         unusableCertificates:
           description: The certificates that are not served, by the names of their secrets. Releases up to 0.5.0 do not send it.
           type: array

@@ -1,6 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { resolve } from "node:path";
 import type { HttpEnabled, HttpPreview, HttpStatus } from "../api/mod.ts";
+import { shell } from "../base/foreign-text.ts";
 import { getOwn } from "../base/records.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber, wholeNumber } from "./option-values.ts";
@@ -345,7 +346,7 @@ function servedText(checkedBy: number | undefined, serviceFault: string | undefi
 
 /** The output of `weft http status`. Pure. */
 export function formatStatus(status: Status): string {
-  const { isEnabled, routes, nodes, unusableCertificates = [] } = status;
+  const { isEnabled, routes, nodes, unusableCertificates = [], closedByLocks = [] } = status;
   const hasProtected = routes.some(({ protection = "" }) => protection !== "");
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", ...(hasProtected ? ["PROTECTION"] : []), "STATUS"],
@@ -387,5 +388,9 @@ export function formatStatus(status: Status): string {
   const unusable = unusableCertificates.map(
     ({ secrets, reason }) => `The certificate in secret ${secrets.join(" and ")} cannot be used: ${reason}`,
   );
-  return `${[...lines, ...missing, ...unusable].join("\n")}\n${formatPending(status)}`;
+  const closed = closedByLocks.map(
+    ({ route, service, lock }) =>
+      `${route} answers 503 until ${service} serves it again. To give it up, run: ${shell`weft policy unlock ${lock}`}`,
+  );
+  return `${[...lines, ...missing, ...unusable, ...closed].join("\n")}\n${formatPending(status)}`;
 }

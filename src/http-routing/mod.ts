@@ -19,8 +19,10 @@ export { type OrdersOptions, type OrdersSwarm, runOrders } from "./orders/orders
 export { readRenewalWindows } from "./orders/renewal-info.ts";
 export { type AccessChange, type Owner, ownerOf, type RoutingState, readAccess } from "./protection/access.ts";
 export { preloadAccess, readAllAccess } from "./protection/access-cache.ts";
+export { closedRoutes } from "./protection/closed-routes.ts";
 export { ignoredRouters, misspeltSignIns } from "./protection/ineffective-labels.ts";
 export {
+  isRestricted,
   isSuspended,
   lockedRouteSchema,
   lockedServiceOf,

@@ -1,6 +1,9 @@
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
+import type { RoutedService } from "./model.ts";
 import { certificatesOf, encodeCertificate, encodeService, isCertificate } from "./node-messages.ts";
+import { asServices, closedRoutes } from "./protection/closed-routes.ts";
+import type { RouteLock } from "./protection/locked-routes.ts";
 import { settingsOfProxy } from "./proxy-service.ts";
 import { isRouted, namesSecrets, readService, type SwarmFacts } from "./service.ts";
 import { namesConsumed, namesProvided } from "./service-links.ts";
@@ -13,6 +16,8 @@ export interface SwarmObjects {
   readonly secret: (id: string) => Secret | undefined;
   readonly secrets: () => readonly Secret[];
   readonly networkOf: SwarmFacts["networkOf"];
+  /** By the names of their stacks. */
+  readonly routeLocks?: () => ReadonlyMap<string, RouteLock>;
 }
 
 /** A change of one of the swarm's objects. */
@@ -25,9 +30,9 @@ export type SwarmObjectChange =
     }
   | { readonly kind: "secret" | "config" | "network" | "task" | "node" | "cluster"; readonly id: string };
 
-/** A service or secret that has changed, so that proxies may have to be updated. */
+/** A service, secret or lock that has changed, so that proxies may have to be updated. */
 export interface Touched {
-  readonly kind: "service" | "secret";
+  readonly kind: "service" | "secret" | "lock";
   readonly id: string;
   /** Names by which the routes of other services may have changed as well. */
   readonly provided?: readonly string[];
@@ -53,6 +58,8 @@ export class RoutePublisher {
   readonly #consumers = new Map<string, readonly string[]>();
   /** Who wants each certificate served: services that name it, or the certificate's own label. */
   readonly #wanting = new Map<string, Set<string>>();
+  /** The ids under which the routes that locks close were sent. */
+  #closed: ReadonlySet<string> = new Set();
   /** The settings of the node's proxies when the node was last updated. */
   #settings = "";
 
@@ -69,13 +76,21 @@ export class RoutePublisher {
       this.#consumers.clear();
       return [...certificates, ...[...this.#services.keys()].flatMap((id) => this.#withdrawService(id))];
     }
+    const changed = [...touched];
+    if (!isOther && changed.length === 0) return [];
     const looked = isOther
       ? { secrets: swarm.secrets().map(idOf), services: swarm.services().map(idOf) }
-      : this.#touched(touched);
+      : this.#touched(changed);
     const facts = swarmFacts(swarm.networkOf, swarm.secrets, swarm.services);
+    const closed = asServices(closedRoutes(swarm.routeLocks?.() ?? new Map(), { services: swarm.services(), facts }));
+    const formerlyClosed = this.#closed;
+    this.#closed = new Set(closed.map(idOf));
+    // A node may apply these one by one, so routes are closed first and opened last.
     return [
+      ...closed.flatMap((one) => this.#sendService(one)),
       ...looked.secrets.flatMap((id) => this.#secretChange(swarm, id)),
       ...looked.services.flatMap((id) => this.#serviceChange(id, { swarm, facts, proxies: own })),
+      ...[...formerlyClosed.difference(this.#closed)].flatMap((id) => this.#withdrawService(id)),
     ];
   }
 
@@ -103,11 +118,14 @@ export class RoutePublisher {
     else this.#consumers.delete(id);
     const isEmpty = read === undefined || (read.entries.length === 0 && (read.redirects ?? read.closed) === undefined);
     const certificates = this.#want(swarm, `service ${id}`, isEmpty ? [] : certificatesOf(read));
-    if (isEmpty) return [...certificates, ...this.#withdrawService(id)];
-    const text = JSON.stringify(read);
-    if (this.#services.get(id) === text) return certificates;
-    this.#services.set(id, text);
-    return [...certificates, { kind: "service", id, data: encodeService(read) }];
+    return [...certificates, ...(isEmpty ? this.#withdrawService(id) : this.#sendService(read))];
+  }
+
+  #sendService(service: RoutedService): readonly RouteChange[] {
+    const text = JSON.stringify(service);
+    if (this.#services.get(service.id) === text) return [];
+    this.#services.set(service.id, text);
+    return [{ kind: "service", id: service.id, data: encodeService(service) }];
   }
 
   #secretChange(swarm: SwarmObjects, id: string): readonly RouteChange[] {

@@ -41,6 +41,8 @@ const capabilities = [
   "schedule-timeouts",
   /** Its HTTP proxies take the PROXY protocol from load balancers, and a size for headers. */
   "proxy-protocol",
+  /** As a manager, it has the proxies close the locked routes of absent services. */
+  "closed-routes",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -55,6 +55,10 @@ const httpStatus = namedObject("HttpStatus", {
   pending: z
     .array(z.object({ command: z.string(), ...effects }))
     .describe("The routes that an upgrade left unchanged, with the command to update them."),
+  closedByLocks: z
+    .array(z.object({ route: z.string(), service: z.string(), lock: z.string() }))
+    .optional()
+    .describe("The locked routes that answer 503 until they are protected again. Releases up to 0.5.0 do not send it."),
   unusableCertificates: z
     .array(z.object({ secrets: z.array(z.string()), reason: z.string() }))
     .optional()

@@ -11,6 +11,7 @@ import {
   lockNameOf,
   misspeltSignIns,
   ownerOf,
+  type RouteLock,
   readAccess,
 } from "../../http-routing/mod.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
@@ -34,6 +35,10 @@ import { routeRefusal } from "./route-policy.ts";
 async function readSwarm({ swarm, networks }: ApiModules): Promise<EditedSwarm> {
   const { services, secrets, networkOf } = await readRoutingObjects(swarm.control(), networks);
   return { services: () => services, secrets: () => secrets, networkOf };
+}
+
+export async function readLocks({ swarm }: Pick<ApiModules, "swarm">): Promise<ReadonlyMap<string, RouteLock>> {
+  return new Map((await swarm.control().resources(policyLockKind)).map(({ name, value }) => [name, value]));
 }
 
 /** The warnings for a change that has been made. */
@@ -61,12 +66,13 @@ export async function previewOpenings(call: Call, modules: ApiModules) {
     const before = stored.get(name);
     return { before, after: { ...(before ?? create(ServiceSchema, { id: `new ${name}`, meta })), spec } };
   });
-  const locks = new Map((await modules.swarm.control().resources(policyLockKind)).map((one) => [one.name, one.value]));
+  const locks = await readLocks(modules);
   const planned: EditedSwarm = {
     ...swarm,
     networkOf: (id) => swarm.networkOf(id) ?? { name: id, driver: "overlay" },
     secrets: () => [...written.flatMap(({ after }) => plannedSecretsOf(after)), ...swarm.secrets()],
     locks,
+    closesRoutes: (lock) => locks.has(lock),
   };
   const edits = [...written, ...removed.map((name) => ({ before: stored.get(name), after: undefined }))];
   const { openings } = routeImpact(planned, edits);

@@ -1,6 +1,7 @@
 import { EngineError, hasCode } from "../../base/errors.ts";
 import {
   ableLabel,
+  closedRoutes,
   covers,
   isRouted,
   KnownCertificates,
@@ -40,7 +41,7 @@ import { decodeBody } from "../parse/go-json.ts";
 import { serviceStatus } from "../shapes/service.ts";
 import { jsonRoute } from "./contract-route.ts";
 import { routeRefusal } from "./route-policy.ts";
-import { previewOpenings } from "./route-protection.ts";
+import { previewOpenings, readLocks } from "./route-protection.ts";
 
 /** Weft's own API for `weft http`: the proxies are a service too, and its spec keeps their settings. */
 export const weftHttpRoutes: readonly Route[] = [
@@ -175,6 +176,7 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
   const objects = await readRoutingObjects(control, networks);
   const refusal = await routeRefusal({ swarm, networks });
   const { routes, unusableCertificates } = await readRouteStatus({ swarm, objects, clock, refusal }, call.gone);
+  const closed = closedRoutes(await readLocks({ swarm }), { services: objects.services, facts: routingFacts(objects) });
   return {
     isEnabled: sets.length > 0,
     routes: routes.map((one) => ({
@@ -189,6 +191,9 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
     })),
     pending: pendingChanges(objects),
     unusableCertificates,
+    closedByLocks: closed.flatMap(({ lock, service, match }) =>
+      match.hosts.map((host) => ({ route: `${host}${match.path}`, service, lock })),
+    ),
   };
 }
 

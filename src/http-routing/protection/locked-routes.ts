@@ -38,6 +38,11 @@ export interface RouteLock {
   readonly history: readonly LockedRoute[];
 }
 
+/** Whether a guard or `weft.allow.clients` keeps clients out. */
+export function isRestricted({ guards, entry }: Pick<LockedRoute, "guards" | "entry">): boolean {
+  return guards.length > 0 || entry.clients !== undefined;
+}
+
 export function lockNameOf({ stack, name }: { readonly name: string; readonly stack?: string | undefined }): string {
   return stack || name;
 }
@@ -115,14 +120,16 @@ export function withGivenUpRoutes(
   if (allKeys.isSubsetOf(matchKeys(servedRoutes(next)))) return history;
   const guarded = routes.filter((one) => one.guards.length > 0);
   const guardedKeys = matchKeys(guarded);
+  const restrictedKeys = matchKeys(routes.filter(isRestricted));
   const replaced = history.filter((route) => !matchKeys([route]).isDisjointFrom(allKeys));
   const predecessors = new Set([old.owner.name, ...replaced.map(({ service }) => service)]);
   const isBelowGuard = ({ entry: { path } }: LockedRoute, host: string) =>
     guarded.some(({ entry }) => entry.hosts.includes(host) && coversPath(entry, path));
-  const isOutdated = (route: LockedRoute, host: string) =>
-    route.guards.length > 0
-      ? guardedKeys.has(matchKey(route, host))
-      : allKeys.has(matchKey(route, host)) || (predecessors.has(route.service) && isBelowGuard(route, host));
+  const isOutdated = (route: LockedRoute, host: string) => {
+    const key = matchKey(route, host);
+    if (isRestricted(route)) return (route.guards.length > 0 ? guardedKeys : restrictedKeys).has(key);
+    return allKeys.has(key) || (predecessors.has(route.service) && isBelowGuard(route, host));
+  };
   const kept = history.flatMap((route) => {
     const hosts = route.entry.hosts.filter((host) => !isOutdated(route, host));
     return hosts.length === 0 ? [] : { ...route, entry: { ...route.entry, hosts } };
@@ -137,17 +144,29 @@ export function isBack({ host, from }: Rerouting, present: readonly RouteAccess[
     .some((one) => matchKey(one, host) === matchKey(from.route, host));
 }
 
+/** Whether `to` is the same route with other protection, rather than one around it or below it. */
+function isReplacement({ from, to }: Rerouting): boolean {
+  const { path, conditions = [] } = from.route.entry;
+  return path === to.route.entry.path && conditions.every(({ subject }) => subject === "client");
+}
+
+/** Whether `to` only surrounds the route, as a site does `/admin`. Under a lock, closed-routes.ts keeps it from these requests. */
+export function isSurrounding(rerouting: Rerouting): boolean {
+  const { from, to } = rerouting;
+  return from.route.isServed && from.width === 0 && from.rank > to.rank && !isReplacement(rerouting);
+}
+
 /**
- * Services are created in any order, so a route may come before the protected one beside it, such as a site around
- * `/admin`, if another service of the stack had it. A lock does not know what other stacks had, so it only keeps them
+ * Services are created in any order, so a route may come before the protected one that it outranks, such as `/oauth2`
+ * below a site, if another service of the stack had it. A lock does not know what other stacks had, so it only keeps them
  * from replacing the protected route with an open one.
  */
-export function mayComeFirst(history: readonly LockedRoute[], { host, from, to }: Rerouting): boolean {
-  const { path, conditions = [] } = from.route.entry;
-  const isForeign = lockNameOf(to.route.owner) !== from.route.owner.stack;
-  if (isForeign && to.route.guards.length > 0) return true;
-  if (path === to.route.entry.path && conditions.every(({ subject }) => subject === "client")) return false;
-  if (isForeign) return from.rank > to.rank || to.route.entry.path.length > path.length;
+export function mayComeFirst(history: readonly LockedRoute[], rerouting: Rerouting): boolean {
+  const { host, from, to } = rerouting;
+  if (lockNameOf(to.route.owner) !== from.route.owner.stack) {
+    return to.route.guards.length > 0 || to.route.entry.path.length > from.route.entry.path.length;
+  }
+  if (isReplacement(rerouting)) return false;
   return history.some(
     (one) =>
       one.service !== from.route.owner.name &&

@@ -5,6 +5,7 @@ import { coversPath, isSameStack, type Owner, type RouteAccess, type ServiceAcce
 import { type Guard, lostGuards } from "./guards.ts";
 import {
   isBack,
+  isSurrounding,
   isSuspended,
   lockNameOf,
   matchKey,
@@ -36,6 +37,8 @@ interface StateChange {
   readonly after: ReadonlyMap<string, ServiceAccess>;
   /** By the names of their stacks. */
   readonly locks?: ReadonlyMap<string, RouteLock> | undefined;
+  /** Whether the protected routes of this stack answer 503 when their service is removed. */
+  readonly closesRoutes?: ((lock: string) => boolean) | undefined;
 }
 
 /** The routes of all services before and after a change. */
@@ -50,8 +53,14 @@ interface ServiceChange extends Indexes {
 }
 
 /** Pure. */
-export function findOpenings({ before, after, locks = new Map() }: StateChange): readonly Opening[] {
-  const ofRequests = reroutingsOf(before, after).flatMap((one) => (isSignInPage(one, after) ? [] : checkRequests(one)));
+export function findOpenings({ before, after, locks = new Map(), closesRoutes }: StateChange): readonly Opening[] {
+  const getsClosed = (one: Rerouting) => {
+    const { owner } = one.from.route;
+    return !after.has(owner.name) && isSurrounding(one) && closesRoutes?.(lockNameOf(owner)) === true;
+  };
+  const ofRequests = reroutingsOf(before, after).flatMap((one) =>
+    isSignInPage(one, after) || getsClosed(one) ? [] : checkRequests(one),
+  );
   const indexes = { formerlyOn: lazyByHost(before), routesOn: lazyByHost(after) };
   const ofServices = [...after].flatMap(([name, next]) => {
     const change = { old: before.get(name), next, ...indexes };
@@ -74,7 +83,7 @@ function lazyByHost(all: ReadonlyMap<string, ServiceAccess>): ReturnType<typeof 
 }
 
 /** Finds who gets the requests of stored routes. They must be for one set of proxies. */
-function successors(
+export function successors(
   stored: readonly RouteAccess[],
   routesOn: Indexes["routesOn"],
   hosts = hostsOf({ routes: stored }),
@@ -93,6 +102,7 @@ function checkLock(stack: string, { history }: RouteLock, { formerlyOn, routesOn
     one.to.width === 0 &&
     weakening(one.from.route, one.to.route) !== undefined &&
     !isBack(one, formerlyOn(one.host)) &&
+    !isSurrounding(one) &&
     !mayComeFirst(affected, one);
   const keyOf = ({ host, from, to }: Rerouting) => `${from.route.key} ${to.rank} ${matchKey(to.route, host)}`;
   return [...Map.groupBy(affected, (one) => `${one.service} ${one.cluster}`).values()].flatMap((routes) => {
@@ -149,7 +159,7 @@ function openingOf({ host, from, to }: Rerouting, effect: string | undefined): r
 }
 
 /** How a route of a service protects less than one that it had. */
-function weakening(old: RouteAccess, next: RouteAccess): string | undefined {
+export function weakening(old: RouteAccess, next: RouteAccess): string | undefined {
   if (!old.isServed || !next.isServed) return undefined;
   const lost = lostGuards(old.guards, next.guards);
   if (lost.length > 0) return loses(lost);

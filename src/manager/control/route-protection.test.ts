@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { beforeEach, test } from "node:test";
 import { clone, create } from "@bufbuild/protobuf";
+import { silentLog } from "../../base/log.ts";
 import { seededRandom } from "../../base/random.ts";
 import {
   defaultSettings,
@@ -8,14 +9,17 @@ import {
   describeRouteOpening,
   findOpenings,
   proxyService,
+  ReceivedRoutes,
+  RoutePublisher,
   readAllAccess,
-  readService,
   routeTable,
   withRules,
 } from "../../http-routing/mod.ts";
+import { locksIn } from "../../swarm/resources/policy-lock.ts";
 import { routeImpact, routingObjectsIn, routingState, servicesAt } from "../../swarm/state/route-openings.ts";
 import { swarmChangeOf } from "../../swarm/state/swarm-changes.ts";
-import { NetworkSchema, type Service, ServiceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NetworkSchema, NodeSchema, type Service, ServiceSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
 import { objects, openServices, services, specOf, versionOf } from "./testing-services.ts";
 
 type Labels = Readonly<Record<string, string>>;
@@ -78,7 +82,12 @@ function uncachedOpenings(before: Service | undefined, after: Service | undefine
       all.map((one) => clone(ServiceSchema, one)),
     );
   };
-  return findOpenings({ before: readAllAccess(stateAt("before")), after: readAllAccess(stateAt("after")) });
+  const { closesRoutes } = routingObjectsIn(objects);
+  return findOpenings({
+    before: readAllAccess(stateAt("before")),
+    after: readAllAccess(stateAt("after")),
+    closesRoutes,
+  });
 }
 
 const requests = ["a.example", "b.example"].flatMap((host) =>
@@ -87,9 +96,11 @@ const requests = ["a.example", "b.example"].flatMap((host) =>
 
 /** Looks up each request in the table that a proxy would get, as HAProxy does. */
 function visit() {
-  const { services: all, facts } = routingState(routingObjectsIn(objects));
-  const read = all.flatMap((one) => readService(one, facts, [proxies])?.service ?? []);
-  const table = routeTable(read, ({ cluster }) => cluster === undefined);
+  const swarm = { ...routingObjectsIn(objects), routeLocks: () => locksIn(objects) };
+  const task = create(TaskSchema, { spec: proxyService(proxies).task ?? assert.fail() });
+  const received = new ReceivedRoutes(silentLog);
+  for (const { kind, id, data } of new RoutePublisher().changes(swarm, [task], [])) received.receive(kind, id, data);
+  const table = routeTable(received.services(), ({ cluster }) => cluster === undefined);
   const nameOf = (id = "") => objects.get("service", id)?.spec?.annotations?.name ?? "";
   return requests.map(({ host, path, method }) => {
     const keys = [...table.plainRoutes.keys()].filter((one) => `${host}${path}/`.startsWith(one));
@@ -111,6 +122,11 @@ function visit() {
     });
     return { request: `${method} ${host}${path}`, reached: targets.map(({ serviceId }) => nameOf(serviceId)), checks };
   });
+}
+
+/** The services that get `/` and `/admin`. */
+function siteAndAdmin(): readonly string[] {
+  return visit().flatMap(({ request, reached }) => (/^GET a.example\/(admin)?$/.test(request) ? reached.join() : []));
 }
 
 const closedSite = { ...site, ...password };
@@ -231,7 +247,6 @@ const openApi = { ...traefik, ...router("Host(`a.example`) && PathPrefix(`/api`)
 const renames: readonly (readonly [what: string, older: Labels, newer: Labels])[] = [
   ["password", site, closedSite],
   ["address rule", site, { ...site, "weft.http.rule": "ClientIP(`10.0.0.0/8`)" }],
-  ["protected path", openSite, withAdmin("a")],
   ["password for all paths", openApi, traefik],
 ];
 
@@ -266,6 +281,7 @@ for (const name of ["prod_web", "test_web"]) {
     await lock();
     for (const one of [name, "prod_admin"]) await change(one, "remove");
     await change(name, site);
+    assert.deepEqual(siteAndAdmin(), [name, ""]);
     await assert.rejects(change(name, { ...site, "weft.http.priority": "100" }), /admin of prod_admin loses/);
     await change("prod_admin", { ...admin, ...password });
     assert.deepEqual(visit()[2]?.checks, ["passwords"]);
@@ -496,10 +512,69 @@ test("generated changes open no route without a warning, and none of a locked st
   assert.ok(openedCount > 50, `only ${openedCount} requests were opened`);
 });
 
-test("a protected service of a locked stack cannot be removed while an open one would get its requests", async () => {
+for (const guard of [password, { "weft.allow.clients": "192.0.2.0/24" }]) {
+  test(`a locked path with ${Object.keys(guard)} is closed while its service is absent`, async () => {
+    await change("prod_web", site);
+    await change("prod_admin", { ...admin, ...guard });
+    await lock();
+    assert.equal(await change("prod_admin", "remove"), "");
+    assert.deepEqual(siteAndAdmin(), ["prod_web", ""]);
+    await change("prod_web", "remove");
+    await change("test_web", site);
+    assert.deepEqual(siteAndAdmin(), ["test_web", ""]);
+    await change("test_web", closedSite);
+    assert.deepEqual(siteAndAdmin(), ["test_web", "test_web"]);
+    await change("test_web", site);
+    await change("prod_renamed", { ...admin, ...guard });
+    assert.deepEqual(siteAndAdmin(), ["test_web", "prod_renamed"]);
+    await change("prod_renamed", "remove");
+    assert.deepEqual(siteAndAdmin(), ["test_web", ""]);
+    await services.removeResource("policy-lock", "prod");
+    assert.deepEqual(siteAndAdmin(), ["test_web", "test_web"]);
+  });
+}
+
+test("an open service does not inherit a locked path with weft.allow.clients, however often it is created", async () => {
+  await change("prod_admin", { ...admin, "weft.allow.clients": "private" });
+  await lock();
+  await change("prod_admin", "remove");
+  for (const to of [admin, "remove", admin] as const) {
+    await change("prod_open", to);
+    assert.deepEqual(siteAndAdmin(), ["", ""]);
+  }
+});
+
+test("a renamed service of a locked stack that returns without its protected path does not get it", async () => {
+  await change("prod_web", withAdmin("a"));
+  await lock();
+  await change("prod_web", "remove");
+  await change("prod_new", openSite);
+  assert.deepEqual(siteAndAdmin(), ["prod_new", ""]);
+  await change("prod_new", withAdmin("a"));
+  assert.deepEqual(siteAndAdmin(), ["prod_new", "prod_new"]);
+});
+
+test("a path below a locked site may return first only with the guards that it had", async () => {
+  const listed = {
+    ...router("Host(`a.example`) && PathPrefix(`/admin`)", "list", "admin"),
+    "traefik.http.middlewares.list.ipallowlist.sourcerange": "10.0.0.0/8",
+  };
+  await change("prod_web", closedSite);
+  await change("prod_admin", listed);
+  await lock();
+  for (const name of ["prod_web", "prod_admin"]) await change(name, "remove");
+  const open = router("Host(`a.example`) && PathPrefix(`/admin`)", "", "admin");
+  await assert.rejects(change("prod_new", open), /admin of prod_web loses its password/);
+  await change("prod_new", listed);
+});
+
+test("a locked path cannot be removed while a manager of an earlier release would leave it to the site", async () => {
   await change("prod_web", site);
   await change("prod_admin", { ...admin, ...password });
   await lock();
+  await objects.write((draft) =>
+    draft.put("node", create(NodeSchema, { id: "old", role: NodeRole.MANAGER, description: {} })),
+  );
   await assert.rejects(change("prod_admin", "remove"), /prod is locked/);
   for (const name of ["prod_web", "prod_admin"]) await change(name, "remove");
 });

@@ -2,6 +2,7 @@ import { create } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import { type Touched, touchedBy } from "../../http-routing/mod.ts";
+import { policyLockKind } from "../../swarm/resources/policy.ts";
 import type { ClaimsView, ObjectChange } from "../../swarm/state/objects.ts";
 import {
   type AssignmentChange,
@@ -55,6 +56,8 @@ export class AssignmentStreams {
     if (change.kind === "volume" || change.kind === "move") return;
     const touched = change.kind === "resource" ? undefined : touchedBy(change);
     if (touched !== undefined) this.#markTouched(touched);
+    if (change.kind === "resource" && (change.before ?? change.after)?.spec?.kind === policyLockKind.name)
+      this.#markTouched({ kind: "lock", id: change.id });
     const shared = sharedAssignment(this.#objects, change);
     if (shared !== undefined) this.#markShared(change.id, shared);
     for (const [id, settings] of dependentAssignments(this.#objects, change)) this.#markShared(id, settings);

@@ -1,5 +1,6 @@
 import { create, equals } from "@bufbuild/protobuf";
 import { isProxyTask, type RouteChange, RoutePublisher, type Touched } from "../../http-routing/mod.ts";
+import { locksIn } from "../../swarm/resources/policy-lock.ts";
 import { isForManagersOnly } from "../../swarm/state/managers-only.ts";
 import type { ClaimsView, View } from "../../swarm/state/objects.ts";
 import { routingObjectsIn } from "../../swarm/state/route-openings.ts";
@@ -78,7 +79,8 @@ export class WorkerAssignments {
       if (isUsed && !wasUsed) added.push(...provide(view, key));
       else if (wasUsed && !isUsed) removed.push(withdraw(key));
     }
-    const routes = this.#routes.changes(routingObjectsIn(view), this.#proxies.values(), touched).map(routeChange);
+    const swarm = { ...routingObjectsIn(view), routeLocks: () => locksIn(view) };
+    const routes = this.#routes.changes(swarm, this.#proxies.values(), touched).map(routeChange);
     return [...added, ...tasks, ...removed, ...routes];
   }
 

@@ -4,6 +4,7 @@ import { shell } from "../../base/foreign-text.ts";
 import { valueFor } from "../../base/groups.ts";
 import {
   describeRouteOpening,
+  isRestricted,
   isSuspended,
   lockedServiceOf,
   lockNameOf,
@@ -29,6 +30,16 @@ export function lockOf(view: Pick<View, "get">, owner: Pick<Identity, "name" | "
   return (
     stored && valueFor(decoded, stored, () => readResource(view, policyLockKind, name) ?? { removed: [], history: [] })
   );
+}
+
+/** By the names of their stacks. */
+export function locksIn(view: Pick<View, "get" | "list">): ReadonlyMap<string, PolicyLock> {
+  const locks = new Map<string, PolicyLock>();
+  for (const { kind, name } of view.list("resource").map(encodedResourceOf)) {
+    const lock = kind === policyLockKind.name ? lockOf(view, { name, stack: "" }) : undefined;
+    if (lock !== undefined) locks.set(name, lock);
+  }
+  return locks;
 }
 
 /**
@@ -59,11 +70,7 @@ interface RouteVerdict extends Omit<RouteImpact, "openings"> {
 
 /** The lock that counts is that of the stack which has the route, whichever service changes. */
 export function routeVerdict(view: Pick<View, "get" | "list">, edit: ServiceEdit): RouteVerdict {
-  const locks = new Map<string, PolicyLock>();
-  for (const { kind, name } of view.list("resource").map(encodedResourceOf)) {
-    const lock = kind === policyLockKind.name ? lockOf(view, { name, stack: "" }) : undefined;
-    if (lock !== undefined) locks.set(name, lock);
-  }
+  const locks = locksIn(view);
   const { openings, ...writes } = routeImpact({ ...routingObjectsIn(view), locks }, [edit]);
   const opening = openings.find(({ owner }) => locks.has(lockNameOf(owner)));
   if (opening === undefined) return { violation: undefined, ...writes };
@@ -99,7 +106,7 @@ export function writeLock(draft: Draft, name: string, { removed, history }: Poli
   const newest = new Map(removed.map((one) => [one.name, one]));
   const last = removed.filter((one) => newest.get(one.name) === one).slice(-maxRemoved);
   const whole = lastThatFit(last.filter(({ routers }) => routers !== undefined));
-  const routes = lastThatFit(history.toSorted((a, b) => Math.sign(a.guards.length) - Math.sign(b.guards.length)));
+  const routes = lastThatFit(history.toSorted((a, b) => Number(isRestricted(a)) - Number(isRestricted(b))));
   const next: PolicyLock = {
     removed: last.map((one) => (whole.has(one) ? one : { name: one.name, closed: one.closed })),
     history: history.filter((one) => routes.has(one)),

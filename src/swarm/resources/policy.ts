@@ -2,6 +2,7 @@ import * as z from "zod";
 import { lockedRouteSchema, lockedServiceSchema } from "../../http-routing/mod.ts";
 import { sides } from "../../network/mod.ts";
 import { textMap } from "../../wire/json/fields.ts";
+import { lockKindName } from "../state/route-openings.ts";
 import type { ResourceKind } from "./kind.ts";
 
 const lockSchema = z.object({
@@ -17,7 +18,7 @@ const lockSchema = z.object({
 export type PolicyLock = z.infer<typeof lockSchema>;
 
 /** Named after a stack, or a service that is in none. It is no label, because a deploy replaces all labels. */
-export const policyLockKind: ResourceKind<PolicyLock> = { name: "policy-lock", noun: "lock", schema: lockSchema };
+export const policyLockKind: ResourceKind<PolicyLock> = { name: lockKindName, noun: "lock", schema: lockSchema };
 
 const networkRulesSchema = z.object({ labels: textMap });
 

@@ -15,6 +15,7 @@ import {
   withBoundAliases,
 } from "../../http-routing/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
+import { earlierManagerOf } from "../capabilities.ts";
 import { isForManagersOnly } from "./managers-only.ts";
 import { driverOf } from "./network-facts.ts";
 import type { View } from "./objects.ts";
@@ -28,10 +29,16 @@ export interface ServiceEdit {
 /** A swarm in which the edits may or may not have been made. */
 export type EditedSwarm = Pick<SwarmObjects, "services" | "secrets" | "networkOf"> & {
   readonly locks?: ReadonlyMap<string, RouteLock>;
+  readonly closesRoutes?: (lock: string) => boolean;
 };
 
-export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects {
+export const lockKindName = "policy-lock";
+
+export function routingObjectsIn(view: Pick<View, "get" | "list">): SwarmObjects & EditedSwarm {
   return {
+    closesRoutes: (lock) =>
+      view.list("resource").some(({ spec }) => spec?.kind === lockKindName && spec.annotations?.name === lock) &&
+      earlierManagerOf(view.list("node"), "closed-routes") === undefined,
     service: (id) => view.get("service", id),
     services: () => view.list("service"),
     // A route's label can name any secret, whose data then goes to the proxies.
@@ -102,7 +109,7 @@ export function routeImpact(swarm: EditedSwarm, edits: readonly ServiceEdit[]): 
   const access = { before: readAllAccess(before), after: readAllAccess(routingState(swarm, next)) };
   const pairs = Array.from(access.before, ([name, old]) => ({ old, next: access.after.get(name) }));
   return {
-    openings: findOpenings({ ...access, locks: swarm.locks }),
+    openings: findOpenings({ ...access, locks: swarm.locks, closesRoutes: swarm.closesRoutes }),
     changes: pairs.filter((one) => one.old !== one.next),
     callers: next.filter(({ id }) => aliases.has(id)),
   };

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { openProject } from "../../../support/deploy.ts";
-import { requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
+import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
 import { eventually, withLab } from "../../../support/lab.ts";
 import { hashes } from "../haproxy/hashes.ts";
 
@@ -52,5 +52,13 @@ test("a password is not lost in silence", { skip: process.getuid?.() === 0 ? fal
     await answers("401");
     await lab.ok(1, "service", "rm", "shop_web");
     assert.match((await project.tryDeploy()).output, refusal);
+
+    await createService(lab, "rest", ["--network", "shop_default", ...labels("hosts=*.example", "port=80")]);
+    const ask = (host: string) => requestFrom(lab, `http://${lab.host(1).address}/`, host, "-i");
+    await eventually("the wildcard is served", async () => (await ask("other.example")).endsWith("rest 200"));
+    assert.match(await ask("shop.example"), /x-weft-route: closed .* 503$/);
+    assert.match(await weft(lab, 1, "http", "status"), /shop.example\/ answers 503 .* weft policy unlock shop$/m);
+    await weft(lab, 1, "policy", "unlock", "shop");
+    await answers("rest 200");
   });
 });
