@@ -4,6 +4,7 @@ import type { InsideDirectory } from "../../engine/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import { TrafficTotals } from "../route-traffic.ts";
 import type { Backend, RouteTable } from "../table.ts";
+import { addCheckedServer } from "./add-server.ts";
 import { type AdminSocket, commandLines, maxLineBytes, runCommand } from "./admin.ts";
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
 import { type CertificateList, certificateList, certificatesText, planCertificates } from "./certificate-list.ts";
@@ -18,7 +19,7 @@ import { Processes } from "./processes.ts";
 import { hasBalancers } from "./proxy-protocol.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
-import { beginsDown, firstCheckMs, type ProxyServer, readyCommands, serverCommands, serversOf } from "./server.ts";
+import { beginsDown, type ProxyServer, readyCommands, serverCommands, serversOf } from "./server.ts";
 import { parseServerStates, type ServerState, serverStatesCommand } from "./server-states.ts";
 import type { ProxySettings } from "./settings.ts";
 import { infoField } from "./statistics.ts";
@@ -64,8 +65,6 @@ export interface Served {
 const startMs = 60_000;
 const pollMs = 10;
 const registered = "New server registered";
-/** How often to add a new server before it gets requests without a check, because the machine is too busy. */
-const maxAttempts = 5;
 
 /**
  * HAProxy in one container. Routes, tasks and certificates are changed while it runs. Everything else needs a new start with complete
@@ -327,27 +326,13 @@ export class Haproxy {
     }
   }
 
-  async #addServer(slot: string, { options }: Backend, task: ProxyServer, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#options;
-    const server = `${slot}/${task.name}`;
-    for (let attempt = 1; ; attempt++) {
-      const began = clock.now();
-      await this.#command(
-        serverCommands(task, { slot, options, majorVersion: this.#majorVersion }).join(";"),
-        registered,
-        signal,
-      );
-      // If this took longer, HAProxy may have missed the moment for its first check of the server.
-      if (!beginsDown(options) || clock.now() - began < firstCheckMs) return;
-      // A health check is repeated in any case.
-      if (options.healthCheck !== undefined) return;
-      if (attempt === maxAttempts) return await this.#command(`set server ${server} health up`, "", signal);
-      // A server that has passed its check after all may already have the requests that were held.
-      if (parseServerStates(await this.#request(serverStatesCommand, signal)).get(server) === "ready") return;
-      const answer = await this.#request(`set server ${server} state maint;del server ${server}`, signal);
-      if (!answer.includes("Server deleted"))
-        return await this.#command(`set server ${server} state ready`, "", signal);
-    }
+  #addServer(slot: string, { options }: Backend, task: ProxyServer, signal: AbortSignal): Promise<void> {
+    const commands = serverCommands(task, { slot, options, majorVersion: this.#majorVersion });
+    const add = () => this.#command(commands.join(";"), registered, signal);
+    // A health check is repeated soon in any case.
+    if (!beginsDown(options) || options.healthCheck !== undefined) return add();
+    const admin = { clock: this.#options.clock, request: (command: string) => this.#request(command, signal) };
+    return addCheckedServer(admin, { slot, name: task.name, add }, signal);
   }
 
   async #changeMaps(after: Maps, slots: BackendSlots, signal: AbortSignal): Promise<void> {

@@ -36,8 +36,8 @@ export function beginsDown({ outage, isByVirtualIp, healthCheck }: EntryOptions)
 }
 
 /**
- * The commands that add a server to a running HAProxy. They have to be sent together: HAProxy would first check a
- * server that is not enabled yet a day later, and it takes a server that leaves maintenance for a working one. Pure.
+ * The commands that add a server to a running HAProxy. Checks begin last: a server that passed one before it is marked
+ * as down would get the next a day later. Pure.
  */
 export function serverCommands(
   task: ProxyServer,
@@ -55,8 +55,8 @@ export function serverCommands(
     `add server ${server} ${task.address}:${task.port}${serverDefaults(majorVersion)}${serverOptions(task, options)}`,
     // This comes before the server is enabled, otherwise the server gets no cookie.
     ...(hasCookie ? [`enable dynamic-cookie backend ${slot}`] : []),
-    ...(isDown || outage !== undefined ? [`enable health ${server}`] : []),
     ...readyCommands(server, { isDown }),
+    ...(isDown || outage !== undefined ? [`enable health ${server}`] : []),
   ];
 }
 

@@ -12,10 +12,15 @@ local function now_ms()
   return now.sec * 1000 + now.usec // 1000
 end
 
--- Returns false if the time is over. A stopping process learns of no further task.
+-- A stopping process learns of no further task.
+local function must_wait(txn)
+  return txn.c:nbsrv(txn:get_var("txn.to")) == 0 and txn.sf:stopping() ~= "1"
+end
+
+-- Returns false if the time is over.
 local function await_task(txn, until_ms)
-  local backend, pause = txn:get_var("txn.to"), 20
-  while txn.c:nbsrv(backend) == 0 and txn.sf:stopping() ~= "1" do
+  local pause = 20
+  while must_wait(txn) do
     local left_ms = until_ms - now_ms()
     if left_ms <= 0 then return false end
     core.msleep(math.min(pause, left_ms))
@@ -82,8 +87,11 @@ local function hold_request(txn)
   local until_ms = deadline_ms(txn)
   if await_task(txn, math.min(until_ms, now_ms() + half_close_ms)) then return end
   local expected = socket_state(txn) == close_wait and close_wait or established
-  if not await_task(txn, until_ms) then return end
-  local state = socket_state(txn)
+  local state
+  repeat
+    if not await_task(txn, until_ms) then return end
+    state = socket_state(txn)
+  until not must_wait(txn)
   if state ~= expected then txn:set_var("txn.socket", state and "closed" or "reset") end
 end
 
