@@ -10,12 +10,12 @@ import { Scope } from "../base/scope.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
 import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
-import { type FollowedServices, plainEndpoint, type ServiceState, withoutBlocked } from "../network/mod.ts";
+import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
+import { nameLength, networksOf, tasksOf } from "./backend-tasks.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { processSockets } from "./haproxy/process-sockets.ts";
 import { hasBalancers } from "./haproxy/proxy-protocol.ts";
 import { Refusal } from "./haproxy/refusal.ts";
-import type { ProxyServer } from "./haproxy/server.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { TrafficReader } from "./haproxy/traffic-reader.ts";
 import { readingIntervalMs } from "./health/machine.ts";
@@ -26,7 +26,7 @@ import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts"
 import type { ReceivedRoutes } from "./received-routes.ts";
 import { type Reaches, ReplacementCheck, reachesThrough } from "./replacement.ts";
 import type { TrafficTotals } from "./route-traffic.ts";
-import { type Backend, type RouteTable, routeTable } from "./table.ts";
+import { type RouteTable, routeTable } from "./table.ts";
 
 /** The container of a running proxy. */
 export interface ProxyContainer extends RunningContainer {
@@ -56,8 +56,6 @@ interface ProxyContext {
 const divertMs = defaultOf("weft.http.drain");
 /** The only directory in a proxy's container that HAProxy can use after it has given up root's rights. */
 const socketDirectory = "/dev/shm/";
-/** The part of an endpoint's id that is in the names of its servers. */
-const nameLength = 16;
 
 /**
  * One proxy: joins the networks of the services that have routes, and gives HAProxy the tasks. The manager decides
@@ -377,29 +375,6 @@ export class RunningProxy implements AsyncDisposable {
     await Promise.race([answered, timeout]);
     over.abort(new Error("decided"));
   }
-}
-
-function networksOf({ backends }: RouteTable): ReadonlySet<string> {
-  return new Set([...backends.values()].flatMap(({ targets }) => targets.map(({ network }) => network)));
-}
-
-function tasksOf({ targets, options }: Backend, joined: ReadonlyMap<string, Joined>): readonly ProxyServer[] {
-  return targets.flatMap((target): readonly ProxyServer[] => {
-    const { port } = target;
-    const service = joined.get(target.network)?.services.get(target.serviceId);
-    const living = withoutBlocked((service?.backends ?? []).filter(({ isDraining }) => !isDraining));
-    const serverOf = (id: string, address: string): ProxyServer => {
-      // HAProxy sends these tasks the server's name in place of the host name that the client requested.
-      return { name: options.hidesHost === true ? `${address}:${port}` : `${id}-${port}`, address, port };
-    };
-    if (options.isByVirtualIp === true && service?.virtualIp !== undefined) {
-      return living.length === 0 ? [] : [serverOf(`vip-${target.serviceId}`, service.virtualIp)];
-    }
-    return living.map(({ endpointId, address, isLocal, isPreferred }) => {
-      const isNear = options.affinity === "inherit" ? isPreferred : isLocal;
-      return { ...serverOf(endpointId.slice(0, nameLength), address), ...(isNear && { isNear }) };
-    });
-  });
 }
 
 export interface HttpProxyOptions {

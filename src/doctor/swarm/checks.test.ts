@@ -71,7 +71,11 @@ const planted: readonly (readonly [code: CauseCode, result: SwarmResult, what: R
   ["WEFT621", volume({ state: "waiting" }), /db waits .* on node host2/],
   ["WEFT622", volume({ move }), /still on the drained node host2/],
   ["WEFT629", volume({ supersededCopies: [{ node: "host3", name: "data.old-1" }] }), /old-1 on host3 is a superseded/],
-  ["WEFT634", { seen: "", causes: unusableCauses({ secrets: ["shop-cert"], reason: "" }) }, /secret shop-cert cannot be used/],
+  [
+    "WEFT634",
+    { seen: "", causes: unusableCauses({ secrets: ["shop-cert"], reason: "" }) },
+    /secret shop-cert cannot be used/,
+  ],
   ["WEFT630", pendingRoute("closes"), /without Traefik's settings/],
   ["WEFT631", pendingRoute("opens"), /could be served/],
   ["WEFT632", route({ faultCode: "unreachable" }), /is not served/],

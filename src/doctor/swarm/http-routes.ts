@@ -19,7 +19,9 @@ export const httpRoutesCheck: SwarmCheck = {
   examine: async ({ swarm, networks, clock }, signal) => {
     const objects = await readRoutingObjects(swarm.control(), networks);
     const hasProxies = objects.services.some(isProxyService);
-    const { routes = [], unusableCertificates = [] } = hasProxies ? await readRouteStatus({ swarm, objects, clock }, signal) : {};
+    const { routes = [], unusableCertificates = [] } = hasProxies
+      ? await readRouteStatus({ swarm, objects, clock }, signal)
+      : {};
     const records = { services: objects.services, configs: await swarm.control().configs() };
     const found = findRouteProblems(routes, pendingChanges(objects), recentReleases(records, clock.wall().getTime()));
     return { ...found, causes: [...found.causes, ...unusableCertificates.flatMap(unusableCauses)] };

@@ -418,7 +418,7 @@ function ownLines(
   if (healthCheck !== undefined) lines.push(...healthCheckLines(healthCheck));
   if (hasAffinity(options)) lines.push(...affinityLines(retries));
   if (stripped !== "/") lines.push(...strippingLines(stripped));
-  // `serverOf` (running-proxy.ts) names these servers by their addresses.
+  // `serverOf` (backend-tasks.ts) names these servers by their addresses.
   if (hidesHost === true) lines.push("http-send-name-header host");
   if (outage !== undefined && healthCheck === undefined && passesTls !== true) lines.push(ignoreHttpErrorsRule(socket));
   switch (sticky?.kind) {

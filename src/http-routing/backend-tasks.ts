@@ -1,0 +1,33 @@
+// Finds the tasks of a proxy's backends among the services of the networks that it has joined.
+import { type ServiceState, withoutBlocked } from "../network/mod.ts";
+import type { ProxyServer } from "./haproxy/server.ts";
+import type { Backend, RouteTable } from "./table.ts";
+
+/** By the ids of networks, and then of services. */
+type JoinedNetworks = ReadonlyMap<string, { readonly services: ReadonlyMap<string, ServiceState> }>;
+
+/** The part of an endpoint's id that is in the names of its servers. */
+export const nameLength = 16;
+
+export function networksOf({ backends }: RouteTable): ReadonlySet<string> {
+  return new Set([...backends.values()].flatMap(({ targets }) => targets.map(({ network }) => network)));
+}
+
+export function tasksOf({ targets, options }: Backend, joined: JoinedNetworks): readonly ProxyServer[] {
+  return targets.flatMap((target): readonly ProxyServer[] => {
+    const { port } = target;
+    const service = joined.get(target.network)?.services.get(target.serviceId);
+    const living = withoutBlocked((service?.backends ?? []).filter(({ isDraining }) => !isDraining));
+    const serverOf = (id: string, address: string): ProxyServer => {
+      // HAProxy sends these tasks the server's name in place of the host name that the client requested.
+      return { name: options.hidesHost === true ? `${address}:${port}` : `${id}-${port}`, address, port };
+    };
+    if (options.isByVirtualIp === true && service?.virtualIp !== undefined) {
+      return living.length === 0 ? [] : [serverOf(`vip-${target.serviceId}`, service.virtualIp)];
+    }
+    return living.map(({ endpointId, address, isLocal, isPreferred }) => {
+      const isNear = options.affinity === "inherit" ? isPreferred : isLocal;
+      return { ...serverOf(endpointId.slice(0, nameLength), address), ...(isNear && { isNear }) };
+    });
+  });
+}
