@@ -49,7 +49,6 @@ export const slowUnitFiles: readonly string[] = [
 export const heavyFiles: readonly string[] = [
   "integration/cluster-store/consul-and-etcd",
   "integration/deploy/shop-months",
-  "integration/deploy/shop-releases",
   "integration/engine/builds/against-dockerd",
   "integration/manager/quorum/five-managers",
   "integration/policy/random-stacks",

@@ -2,16 +2,16 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { test } from "node:test";
-import { namespacePath } from "../../../src/lab/model.ts";
-import { type Checkout, checkOut, loadBaseImages } from "../../shop/checkout.ts";
-import { openClient } from "../../shop/client.ts";
-import { addCrash, addWrongCheck } from "../../shop/mistakes.ts";
-import { formatCounts, runScenario } from "../../shop/scenario.ts";
-import type { Shop } from "../../shop/shop.ts";
-import { Visitor } from "../../shop/visitor.ts";
-import { openPlugins } from "../../support/buildx.ts";
-import { withDockerd } from "../../support/dockerd.ts";
-import { command, eventually, succeeds } from "../../support/lab.ts";
+import { namespacePath } from "../../src/lab/model.ts";
+import { type Checkout, checkOut, loadBaseImages } from "../../test/shop/checkout.ts";
+import { openClient } from "../../test/shop/client.ts";
+import { addCrash, addWrongCheck } from "../../test/shop/mistakes.ts";
+import { formatCounts, runScenario } from "../../test/shop/scenario.ts";
+import type { Shop } from "../../test/shop/shop.ts";
+import { Visitor } from "../../test/shop/visitor.ts";
+import { openPlugins } from "../../test/support/buildx.ts";
+import { withDockerd } from "../../test/support/dockerd.ts";
+import { command, eventually, succeeds } from "../../test/support/lab.ts";
 
 process.env["SHOP_RATE"] ??= "50";
 
