@@ -121,8 +121,7 @@ export const inBrowser: readonly string[] = [
 export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   conformance: ["api", "node", "manager", "swarm", "engine", "network", "gossip", "kernel", "store", "daemon", "lab"],
   installed: ["host"],
-  "installed/first-install": ["daemon", "engine/builds", "engine/runtime-spec"],
-  "installed/first-steps": ["deploy", "cli"],
+  "installed/first-steps": ["deploy", "cli", "daemon", "engine/builds", "engine/runtime-spec"],
   "installed/database": ["manager/volumes", "swarm/volumes"],
   "installed/deploy": ["deploy", "node/images", "node/volumes", "manager/volumes/moves", "api/routes/remote-tasks"],
   "installed/docker-host": ["daemon", "cli"],

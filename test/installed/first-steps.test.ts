@@ -1,10 +1,11 @@
 // Follows docs/install.md and docs/first-steps.md on two fresh hosts. Only the address and the token are replaced.
+// Between the two pages, the first host runs, builds and composes without a swarm.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { appArchive } from "../support/app-image.ts";
 import { BootedHosts } from "../support/booted-host.ts";
 import { codeBlocksOf, installCommands, mirrorOn, publish, startMirror, useMirror } from "./manual.ts";
-import { copyPackages, currentFolder } from "./weft-package.ts";
+import { copyPackages, currentFolder, importToolbox } from "./weft-package.ts";
 
 const nginxSettings =
   "daemon off; user root; pid /tmp/pid; events {} http { access_log off; server { root /usr/share/nginx/html; } }";
@@ -29,13 +30,38 @@ test("a new user follows Install and First steps", async (t) => {
       copyPackages(host, await currentFolder("deb"));
       await host.prefetch("install ./dist/*.deb");
       useMirror(host, mirrorOn(first));
-      await host.ok(installs);
+      assert.match(await host.ok(installs), /^Use it with: {2}docker ps$.*( is healthy: |\[WEFT\d+\])/ms);
+      assert.match(await host.ok("weft version"), /^weft [\d.]+ \(commit [0-9a-f]{8,}\)$/);
     }
     await startMirror(first);
     await first.ok(`docker import ${first.copyIn(await appArchive())} base`);
     for (const [name, lines] of Object.entries(images)) await publish(first, name, `FROM base\n${lines}`);
     await first.ok("docker rmi base");
     for (const host of [first, second]) assert.equal(await host.ok(runsHello), "Hello from Docker!");
+  });
+
+  await t.test("containers run with crun", async () => {
+    await importToolbox(first);
+    const id = await first.ok("docker run -d toolbox");
+    assert.equal(await first.ok("docker info -f '{{.CgroupDriver}} {{.DefaultRuntime}}'"), "systemd crun");
+    // Only crun names its state so.
+    await first.ok(`test -e /run/containerd/runc/moby/${id}*/status; docker rm -f ${id}`);
+  });
+
+  await t.test("docker build runs commands, with buildx and without", async () => {
+    first.write("/root/app/Dockerfile", 'FROM toolbox\nARG BY\nRUN echo "built $BY" >/var/www/index.html\n');
+    for (const buildkit of [0, 1]) {
+      await first.ok(`DOCKER_BUILDKIT=${buildkit} docker build --build-arg BY=${buildkit} -t app app`);
+      assert.equal(await first.ok("docker run --rm app cat /var/www/index.html"), `built ${buildkit}`);
+    }
+  });
+
+  await t.test("docker compose builds and starts a project", async () => {
+    const web = { build: ".", command: "httpd -f -h /var/www", init: true, ports: ["8080:80"] };
+    first.write("/root/app/compose.yaml", JSON.stringify({ services: { web } }));
+    await first.ok("cd app; docker compose up --build -d");
+    await first.until(`docker run --rm toolbox curl -s http://${first.address}:8080/`, "built");
+    await first.ok("cd app; docker compose down");
   });
 
   await t.test("creates a swarm", async () => {
