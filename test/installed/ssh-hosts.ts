@@ -20,8 +20,8 @@ export async function bootServer(
   group: BootedHosts,
   { name, suite, packages = "" }: { readonly name: string; readonly suite: Suite; readonly packages?: string },
 ): Promise<BootedHost> {
-  const host = await group.boot(name, suite);
-  await host.apt(`install --no-install-recommends openssh-server iproute2 ${packages}`);
+  const host = await group.boot(name, suite, "openssh-server iproute2");
+  if (packages !== "") await host.apt(`install --no-install-recommends ${packages}`);
   const file = host.copyIn(await currentPackage());
   await host.prefetch(`install ${file}`);
   await host.ok(`rm ${file}`);
@@ -30,8 +30,7 @@ export async function bootServer(
 
 /** Boots a host with Node, Compose and the packages in /root/dist. It knows the servers by name, and may log in as root. */
 export async function bootLaptop(group: BootedHosts, servers: readonly BootedHost[]): Promise<BootedHost> {
-  const laptop = await group.boot("laptop", "trixie");
-  await laptop.apt("install --no-install-recommends openssh-client docker-cli docker-compose docker-buildx curl");
+  const laptop = await group.boot("laptop", "trixie", "openssh-client docker-cli docker-compose docker-buildx curl");
   copyFileSync(process.execPath, laptop.path("/usr/local/bin/node"));
   copyPackages(laptop, await currentFolder("deb"));
   buildClient(laptop.path("/root/dist"));

@@ -1,5 +1,7 @@
 // Debian hosts as they are after their installation, booted with systemd in namespaces of their own
 // (tools/hosts/booted-host). The hosts of one group share a network that has no route to anywhere else.
+
+import { hash } from "node:crypto";
 import { copyFileSync, existsSync, linkSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { home } from "../../src/base/installation.ts";
@@ -14,7 +16,7 @@ const cache = `${home}/.weft/tools/booted`;
 const aptArchives = "var/cache/apt/archives";
 const timeoutMs = 900_000;
 
-/** A group of hosts. Disposing it shuts them down and deletes them. */
+/** A group of hosts. Disposing it ends and deletes them. */
 export class BootedHosts implements AsyncDisposable {
   readonly #directory: string;
   readonly #turn: AsyncDisposable;
@@ -32,9 +34,30 @@ export class BootedHosts implements AsyncDisposable {
     return group;
   }
 
-  /** Boots a new host. Hosts get their addresses in the order of the calls, which must not overlap. */
-  async boot(name: string, suite: Suite): Promise<BootedHost> {
-    const said = await succeeds(`booting ${name}`, () => this.#tool("up", name, suite));
+  /**
+   * Boots a new host. Hosts get their addresses in the order of the calls, which must not overlap.
+   *
+   * @param packages Debian packages that it has, without those that they recommend. Only the first host installs them.
+   * Later ones, also in later runs, are copies of its archive. Each list takes half a gigabyte, so tests should share them.
+   */
+  async boot(name: string, suite: Suite, packages = ""): Promise<BootedHost> {
+    if (packages === "") return await this.#up(name, { suite, base: suite });
+    const base = `${suite}-${hash("sha256", packages).slice(0, 12)}`;
+    {
+      await using _ = await takeLock(`booted-${base}`);
+      if (!existsSync(`${cache}/${base}.tar`)) {
+        const host = await this.#up(name, { suite, base: suite });
+        await host.apt(`install --no-install-recommends ${packages}`);
+        await succeeds(`saving ${name}`, () => this.#tool("save", name, base));
+        // The first run must test the same kind of host as later ones.
+        await host.destroy();
+      }
+    }
+    return await this.#up(name, { suite, base });
+  }
+
+  async #up(name: string, { suite, base }: { readonly suite: Suite; readonly base: string }): Promise<BootedHost> {
+    const said = await succeeds(`booting ${name}`, () => this.#tool("up", name, base));
     const address = /[\d.]+$/.exec(said)?.[0] ?? "";
     const tool: Tool = (verb, ...words) => this.#tool(verb, name, ...words);
     return new BootedHost({ suite, address, root: join(this.#directory, name, "root"), tool });
@@ -64,7 +87,7 @@ export class BootedHosts implements AsyncDisposable {
   }
 
   async #removeAll(): Promise<void> {
-    for (const name of this.#names()) await succeeds(`removing ${name}`, () => this.#tool("down", name));
+    await Promise.all(this.#names().map((name) => succeeds(`removing ${name}`, () => this.#tool("destroy", name))));
     rmSync(this.#directory, { recursive: true, force: true });
   }
 
