@@ -37,7 +37,11 @@ export class HttpProxy implements AsyncDisposable {
       for (const proxy of this.#running.values()) proxy.routesChanged();
     };
     this.#stack.use(routes.changes.listen(onChange));
-    this.#stack.use(options.policy.watchHostAddresses(onChange));
+    this.#stack.use(
+      options.policy.watchHostAddresses(() => {
+        for (const proxy of this.#running.values()) proxy.hostAddressesChanged();
+      }),
+    );
     this.#reconcile();
   }
 

@@ -1,5 +1,6 @@
 import { existsSync } from "node:fs";
 import type { Socket } from "node:net";
+import { isDeepStrictEqual } from "node:util";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
@@ -9,7 +10,7 @@ import { KeyedLoop } from "../base/reconcile.ts";
 import { Scope } from "../base/scope.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
-import type { HostPolicy, NodeNetworks } from "../network/mod.ts";
+import type { ClientSources, HostPolicy, NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
 import { nameLength, networksOf, tasksOf } from "./backend-tasks.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
@@ -76,6 +77,8 @@ export class RunningProxy implements AsyncDisposable {
   readonly #replacement = new ReplacementCheck();
   readonly #closed = new AbortController();
   #table: RouteTable | undefined;
+  /** Undefined while no route or setting has needed them. */
+  #sources: ClientSources | undefined;
   /** The table that HAProxy has; undefined until it serves. */
   #served: RouteTable | undefined;
   #refusal: string | undefined;
@@ -129,7 +132,7 @@ export class RunningProxy implements AsyncDisposable {
       apply: (networkId, signal) => this.#settleNetwork(networkId, signal),
       onRefused: (network, error) => {
         log.warn("the HTTP proxy cannot join a network, trying again", { network, error: messageOf(error) });
-        this.routesChanged();
+        this.#reconcile();
       },
       keysPerTurn: 1,
     });
@@ -187,7 +190,19 @@ export class RunningProxy implements AsyncDisposable {
   /** Called when a manager has sent this node a change. */
   routesChanged(): void {
     this.#table = undefined;
+    this.#sources = undefined;
     this.#reconcile();
+  }
+
+  /** Also called whenever any proxy joins a network, which seldom changes the addresses that rules depend on. */
+  hostAddressesChanged(): void {
+    if (this.#sources === undefined) return;
+    if (!isDeepStrictEqual(this.#sources, this.#options.policy.clientSources(this.#container.id))) this.routesChanged();
+  }
+
+  #clientSources(): ClientSources {
+    this.#sources ??= this.#options.policy.clientSources(this.#container.id);
+    return this.#sources;
   }
 
   /** Undefined while the proxy gets no requests yet. */
@@ -287,12 +302,12 @@ export class RunningProxy implements AsyncDisposable {
   }
 
   async #serve(signal: AbortSignal): Promise<void> {
-    const { routes, policy } = this.#options;
+    const { routes } = this.#options;
     const { cluster, readsTraefik } = this.#settings;
     this.#table ??= routeTable(
       routes.services(),
       (service) => (service.cluster ?? "") === cluster && (readsTraefik || service.isTraefik !== true),
-      () => policy.clientSources(this.#container.id),
+      () => this.#clientSources(),
     );
     const table = this.#table;
     const wanted = networksOf(table);
@@ -303,7 +318,7 @@ export class RunningProxy implements AsyncDisposable {
       // Routes have changed meanwhile, so another turn follows.
       if (this.#table !== table) return;
     }
-    const sources = hasBalancers(this.#settings) ? policy.clientSources(this.#container.id) : undefined;
+    const sources = hasBalancers(this.#settings) ? this.#clientSources() : undefined;
     await this.#haproxy.serve(
       {
         table,
@@ -324,8 +339,7 @@ export class RunningProxy implements AsyncDisposable {
     if (this.#table === undefined) return;
     const { containers, networks } = this.#options;
     const { id } = this.#container;
-    const wanted = networksOf(this.#table);
-    const isWanted = wanted.has(networkId);
+    const isWanted = networksOf(this.#table).has(networkId);
     const joined = this.#joined.get(networkId);
     if (!isWanted && joined !== undefined) {
       joined.followed[Symbol.dispose]();
@@ -351,9 +365,9 @@ export class RunningProxy implements AsyncDisposable {
       here.isComplete = true;
       this.#reconcile();
     });
-    // The network's containers count as `host` in the rules for clients. A new proxy reads them once, at the end.
-    const isTried = (one: string) => this.#joined.has(one) || this.#joining.refused.has(one);
-    if (this.#served !== undefined || [...wanted].every(isTried)) this.routesChanged();
+    // The network's containers count as `host` in the rules for clients.
+    this.hostAddressesChanged();
+    this.#reconcile();
   }
 
   /**

@@ -118,6 +118,7 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
         assert.equal(await ask(2, "tls.example.com"), "308");
         assert.match(await weft(lab, 1, "http", "status"), /^tls\.example\.com\/ +rest +3\/3 +own, 8 days +served$/m);
         assert.match(await readFile(lab.host(1).logFile, "utf8"), /HAProxy rejected a certificate/);
+        assert.match(await weft(lab, 1, "http", "status"), /secret weak cannot be used: HAProxy on \w+ refuses it/);
       } finally {
         await rm(directory, { recursive: true });
       }
