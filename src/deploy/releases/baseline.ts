@@ -31,9 +31,9 @@ export function continueBaseline(now: Baseline, earlier: Baseline, continued: re
   return {
     services: [
       ...earlier.services.filter(isContinued),
-      ...others.map((one) => ({ ...one, isWorking: hasWorked(one.name) })),
+      ...others.map((one) => ({ ...one, isWorking: one.isWorking || hasWorked(one.name) })),
     ],
-    routes: earlier.routes,
+    routes: continued.length > 0 ? earlier.routes : now.routes,
     handovers: [...earlier.handovers.filter(({ from }) => continued.includes(from)), ...now.handovers],
   };
 }

@@ -57,7 +57,9 @@ export async function planSteps(start: Start) {
   const continued = (last?.progress?.begun ?? []).filter((name) =>
     isContinued(findService(swarm, name), stepOf(name)?.spec, start),
   );
-  const baseline = last?.baseline && continued.length > 0 ? continueBaseline(now, last.baseline, continued) : now;
+  // Even after its rollback, an earlier attempt may have left an unchanged service restarting.
+  const earlier = last?.progress && (start.isRepeated || continued.length > 0) ? last.baseline : undefined;
+  const baseline = earlier ? continueBaseline(now, earlier, continued) : now;
   const steps = planned.map((step) => (continued.includes(step.name) ? { ...step, isChanged: true } : step));
   return {
     steps,
