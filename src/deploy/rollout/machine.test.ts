@@ -133,6 +133,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
     [/\) restore db,restore web, /, { web: { tasks: "failed" }, db: {} }, {}, ["web"]],
     [/\(taken\) , .*no service was changed$/, { web: { refusal: "taken" } }],
     [/\(it was removed\) restore web/, { web: { tasks: {} } }],
+    [/ 15 \(the new health check fails/, { web: { ...wrongCheck, tasks: { 0: "starting id=a", 5: "starting" } } }],
     [/ 10 \(the new health check fails/, { web: wrongCheck }],
     [/ 200 \(not ready/, { web: { ...wrongCheck, closedPort: 80 } }],
     [/ 200 \(not ready/, { web: { ...wrongCheck, was: {} } }],
@@ -167,7 +168,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   ],
   "other faults are named, but fail nothing": [
     [/ 15 deployed \| ok \| web: .* 502$/, { web: { route: { status: 502 }, was: { status: 502 } } }],
-    [/ 15 deployed \| ok \| web: .* 503$/, { web: { route: { status: 503 } }, db: {} }],
+    [/ 15 deployed \| ok \| web: [^|]* 503$/, { web: { route: { status: 503 } }, db: {} }],
     [/ 30 deployed \| ok \| web: .*no proxy has confirmed/, { web: { route: { checkedBy: 0 } } }],
     [/ 30 deployed \| ok \| web: it does not listen on port 9$/, { web: { closedPort: 9, spec: published } }],
     [/ok \| web: web\/ is not served any more$/, { web: { route: { route: "other/" } }, db: {} }],
