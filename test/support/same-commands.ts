@@ -40,28 +40,37 @@ export async function differences(
   tolerated: readonly Tolerated[],
 ): Promise<readonly string[]> {
   const [theirs, ours] = await Promise.all([runAll(scripts, sockets.theirs), runAll(scripts, sockets.ours)]);
+  return compareOutcomes({ theirs, ours }, tolerated);
+}
+
+export function compareOutcomes(
+  { theirs, ours }: Readonly<Record<"theirs" | "ours", readonly Outcome[]>>,
+  tolerated: readonly Tolerated[],
+): readonly string[] {
   return theirs.flatMap(({ line, said }, index) => {
-    const mine = ours[index]?.said ?? [];
-    const isUnexplained = (text: string) =>
-      !tolerated.some((entry) => (entry.at?.test(line) ?? true) && entry.line.test(text));
+    const expected = withoutTolerated({ line, said }, tolerated);
+    const actual = withoutTolerated({ line, said: ours[index]?.said ?? [] }, tolerated);
     const unexplained = [
-      ...linesOnlyIn(said, mine)
-        .filter(isUnexplained)
-        .map((text) => `  - ${text}`),
-      ...linesOnlyIn(mine, said)
-        .filter(isUnexplained)
-        .map((text) => `  + ${text}`),
+      ...linesOnlyIn(expected, actual).map((text) => `  - ${text}`),
+      ...linesOnlyIn(actual, expected).map((text) => `  + ${text}`),
     ].sort((a, b) => a.slice(4).localeCompare(b.slice(4)));
     return unexplained.length === 0 ? [] : [`$ ${line}`, ...unexplained];
   });
 }
 
-interface Outcome {
+/** The lines of a result that must be the same on both engines. */
+export function withoutTolerated({ line, said }: Outcome, tolerated: readonly Tolerated[]): readonly string[] {
+  const entries = tolerated.filter(({ at }) => at?.test(line) ?? true);
+  return said.filter((text) => !entries.some((entry) => entry.line.test(text)));
+}
+
+/** A command or step, and the lines of its result. */
+export interface Outcome {
   readonly line: string;
   readonly said: readonly string[];
 }
 
-async function runAll(scripts: readonly (Script | ApiStep)[], socket: string): Promise<readonly Outcome[]> {
+export async function runAll(scripts: readonly (Script | ApiStep)[], socket: string): Promise<readonly Outcome[]> {
   const outcomes: Outcome[] = [];
   const directory = await mkdtemp(join(tmpdir(), "weft-same-"));
   try {

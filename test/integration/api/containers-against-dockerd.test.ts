@@ -4,15 +4,14 @@
 // problem.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { withDockerd } from "../../support/dockerd.ts";
-import { command, withLab } from "../../support/lab.ts";
-import { differences } from "../../support/same-commands.ts";
-import { script as containers } from "./differential/containers.ts";
+import { command } from "../../support/lab.ts";
+import { script as containers, machine } from "./differential/containers.ts";
 import { script as files } from "./differential/files.ts";
 import { flagsOfHost, networkFlags, runFlags, serviceFlags, volumeFlags } from "./differential/flags.ts";
 import { script as images } from "./differential/images.ts";
 import { script as networks } from "./differential/networks.ts";
 import { script as ports } from "./differential/ports.ts";
+import { caseOf, compareWithDockerd } from "./differential/reference.ts";
 import { script as starts } from "./differential/starts.ts";
 import { logTags } from "./differential/templates.ts";
 import { tolerated } from "./differential/tolerated.ts";
@@ -34,14 +33,6 @@ test("no flag of the docker command is left out", async () => {
 });
 
 test("commands are answered by weftd as by dockerd 28", { timeout: 1_800_000 }, async (t) => {
-  await withDockerd({ name: "wcpdk28", version: "28" }, async (dockerd) => {
-    await withLab("wcpdiff", 1, async (lab) => {
-      const sockets = { theirs: dockerd.socket, ours: lab.host(1).socket };
-      for (const script of [...flagsOfHost, starts, logTags, ports, networks, files, volumes, containers, images]) {
-        await t.test(script.name, async () => {
-          assert.deepEqual(await differences([script], sockets, tolerated), [], "dockerd's lines (-), and ours (+)");
-        });
-      }
-    });
-  });
+  const scripts = [machine, ...flagsOfHost, starts, logTags, ports, networks, files, volumes, containers, images];
+  await compareWithDockerd(t, { subject: "containers", cases: scripts.map(caseOf), tolerated });
 });

@@ -344,8 +344,7 @@ export const script: Script = {
     docker events --filter type=nonsense --since 1 --until 2
     docker system df --format '{{.Type}} {{.TotalCount}} {{.Active}}'
     docker system df -v --format json | sed 's/"Size":"[^"]*"/"Size":""/g; s/"VirtualSize":"[^"]*"//g'
-    docker info --format '{{json .}}'
-    docker version --format '{{json .Server}}'
+    docker info --format '{{.Containers}} {{.ContainersRunning}} {{.ContainersPaused}} {{.ContainersStopped}} {{.Images}} {{.NEventsListener}} {{.Plugins.Network}} {{.Plugins.Volume}}'
     docker info nonsense
     docker inspect nosuch
     docker inspect --type nonsense x
@@ -355,4 +354,12 @@ export const script: Script = {
     docker inspect --size --type image toolbox --format '{{.Id}}' | cut -c1-7
     docker system prune -f --filter nonsense=x
   `,
+};
+
+/** Its answers differ on each machine. It runs first, so that dockerd need not repeat other scripts to give them. */
+export const machine: Script = {
+  name: "the engine and its machine",
+  lines: `
+    docker info --format '{{json .}}'
+    docker version --format '{{json .Server}}'`,
 };

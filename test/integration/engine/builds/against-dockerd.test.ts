@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openPlugins } from "../../../support/buildx.ts";
-import { withDockerd } from "../../../support/dockerd.ts";
+import { dockerdOnDemand, isDockerdAlwaysAsked } from "../../../support/dockerd-reference.ts";
 import { withLab } from "../../../support/lab.ts";
 import { openAnswers } from "./differential/answers.ts";
 import { type BuildCase, type Builder, readCases } from "./differential/cases.ts";
@@ -19,11 +19,13 @@ const cases = readCases(
   ...["features", "copying", "variables", "commands", "failures", "checks"],
   ...["node", "python", "jvm", "go", "rust", "web", "servers"],
 );
-const isAllAsked = process.env["WEFT_ASK_DOCKERD"] === "1";
 
 test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async (t) => {
   await using plugins = await openPlugins();
-  await using dockerd = dockerdOnDemand();
+  await using dockerd = dockerdOnDemand("wb669dk", async ({ socket, namespace }) => {
+    await importImages(socket);
+    return await serveFiles(namespace);
+  });
   const answers = await openAnswers(cases);
   const answerOf = async (one: BuildCase, builder: Builder, socket: string, whose: "dockerd" | "weftd") => {
     const place = { socket, configuration: plugins.path, isDockerd: whose === "dockerd" };
@@ -46,7 +48,7 @@ test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async
           const ask = async () => await answerOf(one, builder, await dockerd.socket(), "dockerd");
           const [ours, asked] = await Promise.all([
             answerOf(one, builder, socket, "weftd"),
-            isAllAsked ? ask() : undefined,
+            isDockerdAlwaysAsked ? ask() : undefined,
           ]);
           if (asked === undefined && answers.has(ours)) return;
           if (asked === undefined) t.diagnostic("this result is not in answers.txt, so dockerd is asked");
@@ -58,33 +60,10 @@ test("images are built by weftd as by dockerd 28", { timeout: 3_600_000 }, async
       }
     }
   });
-  if (isAllAsked) await answers.save();
+  if (isDockerdAlwaysAsked) await answers.save();
 });
 
 /** The cases whose images a case starts from. */
 function basesOf({ files }: BuildCase): readonly BuildCase[] {
   return cases.filter(({ name }) => files.get("Dockerfile")?.includes(`FROM b:${name}\n`));
-}
-
-/** A dockerd with the images and the served files, which starts when its socket is first needed. */
-function dockerdOnDemand(): AsyncDisposable & { socket(): Promise<string> } {
-  const ready = Promise.withResolvers<string>();
-  const closed = Promise.withResolvers<void>();
-  let running: Promise<void> | undefined;
-  return {
-    socket() {
-      running ??= withDockerd({ name: "wb669dk", version: "28" }, async ({ socket, namespace }) => {
-        await importImages(socket);
-        await using _ = await serveFiles(namespace);
-        ready.resolve(socket);
-        await closed.promise;
-      });
-      running.catch(ready.reject);
-      return ready.promise;
-    },
-    async [Symbol.asyncDispose]() {
-      closed.resolve();
-      await running;
-    },
-  };
 }

@@ -3,14 +3,12 @@
 // all lines of the result that count.
 import { createHash } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
-import { fileURLToPath } from "node:url";
-import { command, succeeds } from "../../../../support/lab.ts";
+import { referenceVersion } from "../../../../support/dockerd-reference.ts";
 import type { BuildCase, Builder } from "./cases.ts";
 import { imagesRecipe } from "./images.ts";
 import { servedRecipe } from "./served.ts";
 
 const file = new URL("answers.txt", import.meta.url);
-const dockerd = fileURLToPath(new URL("../../../../../.weft/tools/docker-28/usr/sbin/dockerd", import.meta.url));
 const head =
   "# What dockerd answered. `WEFT_ASK_DOCKERD=1 ./weft test builds/against-dockerd` writes this file; see answers.ts.";
 
@@ -31,7 +29,7 @@ export interface Answers {
 
 /** @param cases all that there are. The answers about others are dropped. */
 export async function openAnswers(cases: readonly BuildCase[]): Promise<Answers> {
-  const version = await succeeds("dockerd --version", () => command([dockerd, "--version"]));
+  const version = await referenceVersion();
   const stored = (await readFile(file, "utf8")).split("\n");
   const digests = new Map(stored.map((line) => [line.replace(/ \S+$/, ""), line.replace(/.* /, "")]));
   const digestOf = ({ one, builder, lines }: Response) => {
