@@ -50,7 +50,7 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
     await says("served");
     assert.equal(await visit(), "shop 200");
 
-    assert.match((await deploy("http")).output, /at these routes; it was rolled back:\s+.*com.docker.lb.port/);
+    assert.match((await deploy("http")).output, /nothing was changed:\s+.*com.docker.lb.port/);
     await says("served");
     assert.equal(await visit(), "shop 200");
     await addLabel("com.docker.lb.port=http");
