@@ -139,6 +139,8 @@ export function routeConditionOf(facts: RouteFacts): Condition | undefined {
   // The counts alone do not tell errors from a maintenance page.
   if (failed >= minFailedRequests && failed >= 9 * good)
     return about(status === 0 ? "unconfirmed" : "requests-fail", "nearly all requests fail");
+  if (failed >= minFailedRequests && 9 * failed > good) return about("unconfirmed", "over 10 % of its requests fail");
+  if (faultCode === "failing" && good === 0) return about("unconfirmed", "no request has succeeded since it failed");
   return checkedBy === 0 ? about("unconfirmed", "no proxy has confirmed that it works") : undefined;
 }
 

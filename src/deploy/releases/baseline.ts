@@ -5,6 +5,8 @@ import type { ServiceSpec } from "../stack/model.ts";
 
 export type Route = RouteFacts & { readonly service: string };
 
+const minGoodRequests = 5;
+
 export interface ServiceBaseline {
   readonly name: string;
   /** The spec to go back to. */
@@ -12,6 +14,8 @@ export interface ServiceBaseline {
   readonly isOneShot: boolean;
   readonly isWorking: boolean;
   readonly hasCrashed: boolean;
+  /** Whether a task of that spec has ended by itself with status 0. */
+  readonly hasExited: boolean;
   readonly ports: readonly number[];
   /** Whether only the health check changes, and the old task fails the new one. */
   readonly isCheckSuspect: boolean;
@@ -46,7 +50,12 @@ export function isRegression(route: Route, { routes }: Baseline): boolean {
   const earlier = routes.filter((one) =>
     reason === "invalid-route" ? one.service === route.service : one.route === route.route,
   );
-  const isKnown = route.fault !== "" && earlier.some(({ fault }) => fault === route.fault);
-  if (isKnown || compareReasons(reason, "requests-fail") > 0) return false;
+  // The baseline's counts go back to weftd's start, so only the proxies know whether requests failed just before.
+  const isKnown = earlier.some(({ fault, faultCode }) =>
+    reason === "requests-fail" ? faultCode === "failing" : fault !== "" && fault === route.fault,
+  );
+  // An API needs no front page, and a page may need the user's name from a sign-in.
+  const servesVisitors = route.fault === "" && route.requests?.failed === 0 && route.requests.good >= minGoodRequests;
+  if (isKnown || servesVisitors || compareReasons(reason, "requests-fail") > 0) return false;
   return earlier.some((one) => one.fault === "" && compareReasons(reason, reasonOf(one)) < 0);
 }

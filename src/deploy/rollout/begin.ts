@@ -103,6 +103,9 @@ async function baselineOf(service: Service, step: Step | undefined, start: Start
     isOneShot: isOneShot(swarm, name),
     isWorking: shown?.condition === "running" && compareReasons(reason, "route-starting") > 0,
     hasCrashed: crashes.length > 0,
+    hasExited: tasksOf(swarm, name).some(
+      ({ Spec, Status }) => Status.State === "complete" && hasSameTasks(Spec, service.Spec.TaskTemplate),
+    ),
     ports: ((task && (await probes.ports(task))) ?? []).filter((port) => port < firstEphemeralPort),
     isCheckSuspect: Boolean(
       isOnlyCheck && (await probes.tryCheck(task, next.TaskTemplate.ContainerSpec.Healthcheck?.Test ?? [])),

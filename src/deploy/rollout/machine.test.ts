@@ -15,6 +15,9 @@ interface Given extends Partial<Omit<Step, "spec">> {
   readonly tasks?: string | Readonly<Record<number, string>>;
   readonly restored?: string;
   readonly route?: Partial<Route>;
+  /** The second from which the route is as usual. */
+  readonly routeUntil?: number;
+  readonly replicas?: number;
   readonly update?: string;
   readonly closedPort?: number;
   readonly failedCheck?: string;
@@ -32,7 +35,14 @@ function specOf(Name: string, { data, spec }: Given, version: string): ServiceSp
 function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPlan> = {}, continued: string[] = []) {
   const all = Object.entries(services);
   const routeOf = (service: string) => ({ service, route: `${service}/`, fault: "" });
-  const usual = { isWorking: true, isOneShot: false, hasCrashed: false, ports: [], isCheckSuspect: false };
+  const usual = {
+    isWorking: true,
+    isOneShot: false,
+    hasCrashed: false,
+    hasExited: false,
+    ports: [],
+    isCheckSuspect: false,
+  };
   const before = all.flatMap(([name, one]) =>
     one.was === "absent" ? [] : { ...usual, ...routeOf(name), name, spec: specOf(name, one, "old"), ...one.was },
   );
@@ -53,7 +63,8 @@ function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPla
     const now = all.flatMap(([name, given]) => {
       const undo = undos?.find((one) => one.name === name)?.kind;
       const one: Given = undo === "restore" ? { tasks: given.restored ?? "running" } : given;
-      const { tasks = "running", update = "" } = one;
+      const { tasks = "running", update = "", replicas = 1, routeUntil = Number.POSITIVE_INFINITY } = one;
+      const route = nowMs < routeUntil * 1000 ? one.route : {};
       const history =
         typeof tasks === "string" ? tasks : Object.entries(tasks).findLast(([at]) => +at * 1000 <= nowMs)?.[1];
       const specs = {
@@ -61,7 +72,15 @@ function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPla
         PreviousSpec: specOf(name, given, "old"),
       };
       if (undo === "remove" || history === undefined) return [];
-      return { ...one, ...specs, ...evidenceFrom(history, { update }), name, ID: name, Version: { Index: 1 } };
+      return {
+        ...one,
+        ...specs,
+        ...evidenceFrom(history, { update, replicas }),
+        route,
+        name,
+        ID: name,
+        Version: { Index: 1 },
+      };
     });
     const seen = {
       nowMs,
@@ -101,6 +120,21 @@ const published = {
 const wrongCheck = { tasks: "starting", failedCheck: "404", was: { isCheckSuspect: true } };
 const churn = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [at * 10, `running id=${at}`]));
 const twoThenThree = { tasks: { 0: crashes(2), 40: crashes(3) } };
+const loading = { route: fault("not-ready"), routeUntil: 40 };
+/** The first replica's loop is over at second 35, and the second one's last attempt ends after second 20. */
+const firstLoop = crashes(3, "running at=20");
+const secondLoop = "failed slot=2 at=15, failed slot=2 at=18, failed slot=2 at=23 life=5, running slot=2 at=25";
+const twoLoops = { replicas: 2, tasks: { 0: "starting", 5: firstLoop, 25: `${firstLoop}, ${secondLoop}` } };
+
+/** A worker whose tasks end after so many seconds. */
+function exitsEvery(seconds: number, state = "complete"): Given {
+  const ends = Array.from({ length: 9 }, (_, index) => `${state} at=${(index + 1) * seconds}`);
+  const histories = ends.map((_, count) => [
+    count * seconds,
+    [...ends.slice(0, count), `running at=${count * seconds}`].join(),
+  ]);
+  return { route: { service: "other" }, tasks: Object.fromEntries(histories) };
+}
 
 const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<typeof run>])[]>> = {
   "new tasks are watched, and only those": [
@@ -123,8 +157,17 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   "a change that fails is rolled back": [
     [/ 0 \(failed\) restore web, 0 failed \| .* at web; it was rolled back$/, { web: { tasks: crashes(2) } }],
     [/ 40 \(failed\) remove web, .*it was rolled back$/, { web: { ...twoThenThree, was: "absent" } }],
-    [/ 40 \(failed\) restore web/, { db: slow, web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(3) } } }],
-    [/ 40 \(failed\)/, { db: { closedPort: 80 }, web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(3) } } }],
+    [
+      / 40 \(failed\) restore web/,
+      { db: slow, web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(2, "failed at=40, ready at=40") } } },
+    ],
+    [
+      / 40 \(failed\)/,
+      {
+        db: { closedPort: 80 },
+        web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(2, "failed at=40, ready at=40") } },
+      },
+    ],
     [/ 5 \(failed\)/, { db: { tasks: crashes(1) }, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
     [/ 5 \(failed\)/, { db: { ...same, ...noNode }, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
     [/ 200 \(not ready within/, { db: noNode, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
@@ -154,9 +197,31 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
       { db: { data: "same image" }, web: { ...same, ...twoThenThree } },
     ],
   ],
+  "a service may fail while one that it needs is starting": [
+    [/^0 db, \d+ deployed \| ok$/, { db: slow, worker: { ...same, ...twoLoops } }],
+    [
+      / deployed \| ok$/,
+      { api: loading, worker: { ...same, tasks: { 0: "running", 5: crashes(3), 42: crashes(3, "running") } } },
+    ],
+    [/ deployed \| ok$/, { api: loading, web: { ...errors, routeUntil: 42 } }],
+    [/ 5 \(failed\)/, { api: { ...loading, was: "absent" }, db: { tasks: { 0: "running", 5: crashes(2) } } }],
+    [/ 200 \(.* restore web/, { api: { route: loading.route }, web: { route: loading.route } }],
+  ],
+  "a worker may exit with 0 after its work, unless an update makes it do so": [
+    [/ 15 deployed \| ok/, { worker: { ...exitsEvery(8), was: "absent" } }],
+    [/ 35 deployed \| ok/, { web: slow, worker: { ...exitsEvery(5), was: { hasExited: true } } }],
+    [/ 35 deployed \| ok/, { web: slow, worker: { ...exitsEvery(8), ...same, was: { hasExited: true } } }],
+    [/restore worker/, { worker: exitsEvery(8) }],
+    [/remove worker/, { web: slow, worker: { ...exitsEvery(4), was: "absent" } }],
+    [/remove worker/, { worker: { ...exitsEvery(8, "failed"), was: "absent" } }],
+    [/remove web/, { web: { ...exitsEvery(8), route: {}, was: "absent" } }],
+  ],
   "a route fails the release if it has become worse": [
     [/ 10 .* routes; it was rolled back: web\/ \(web\): its front page has status 500$/, { web: errors }],
     [/ 10 .* restore web/, { web: { route: { status: 200, requests: { good: 0, failed: 9 } } } }],
+    [/ 10 .* restore web/, { web: { route: { status: 500, requests: { good: 9, failed: 1 } } } }],
+    [/ 10 .* restore web/, { web: { route: { status: 500, requests: { good: 4, failed: 0 } } } }],
+    [/ 10 .* restore web/, { web: { ...errors, was: { faultCode: "failing" } } }],
     [/ 120 .* restore api/, { api: {}, web: { ...same, route: { status: 502 } } }],
     [/ 40 .* restore web/, { db: { closedPort: 80 }, web: errors }],
     [/ 30 .* restore web/, { web: dead }],
@@ -169,6 +234,12 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   "other faults are named, but fail nothing": [
     [/ 15 deployed \| ok \| web: .* 502$/, { web: { route: { status: 502 }, was: { status: 502 } } }],
     [/ 15 deployed \| ok \| web: [^|]* 503$/, { web: { route: { status: 503 } }, db: {} }],
+    [/ 15 deployed \| ok \| web: .* 503$/, { web: { route: { status: 503 } }, db: {} }],
+    [/ 15 deployed \| ok \| web: .* 501$/, { web: { route: { status: 501, requests: { good: 5, failed: 0 } } } }],
+    [
+      / 15 deployed \| ok \| web: .* requests fail$/,
+      { web: { route: { status: 404, requests: { good: 0, failed: 9 } }, was: { faultCode: "failing" } } },
+    ],
     [/ 30 deployed \| ok \| web: .*no proxy has confirmed/, { web: { route: { checkedBy: 0 } } }],
     [/ 30 deployed \| ok \| web: it does not listen on port 9$/, { web: { closedPort: 9, spec: published } }],
     [/ok \| web: web\/ is not served any more$/, { web: { route: { route: "other/" } }, db: {} }],

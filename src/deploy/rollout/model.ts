@@ -48,8 +48,8 @@ export interface Progress extends Condition {
   readonly key: string;
   readonly sinceMs: number;
   readonly watchMs: number;
-  /** Its last crash while another service was starting, which it may need although the file does not say so. */
-  readonly excusedCrash: string | undefined;
+  /** When another service was last starting. Tasks created until then may crash because they need it. */
+  readonly excusedUntilMs: number;
   readonly isRegression: boolean;
 }
 

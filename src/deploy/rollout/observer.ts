@@ -1,7 +1,6 @@
 // Observes a stack again and again during a rollout, and sums up what its visitors have missed.
 import type { Clock } from "../../base/clock.ts";
 import { readyPortOf } from "../../base/ready-port.ts";
-import { routeConditionOf } from "../../problems/mod.ts";
 import type { DockerApi, Service } from "../observe/docker-api.ts";
 import { evidenceOf, isRunning } from "../observe/evidence.ts";
 import { observeStack, type StackState, tasksOf } from "../observe/observe.ts";
@@ -26,8 +25,8 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
   const offsetMs = Date.parse(SystemTime) - clock.now();
   const refusals = new Map<string, string>();
   const downMs = new Map<string, number>();
-  /** The reading from which each route's requests are judged: the last at which something else was wrong. */
-  const windows = new Map<string, Traffic>();
+  /** The reading from which each route's requests are judged: the last with a start, a fault or a change of its front page. */
+  const windows = new Map<string, { readonly traffic: Traffic; readonly status: number | undefined }>();
   let traffic: Traffic;
 
   async function readRoutes({ services }: StackState, rollout: Rollout | undefined): Promise<readonly Route[]> {
@@ -35,12 +34,13 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
     const found = await observeRoutes(api, { stack, services: services.map(({ Spec }) => Spec.Name), awaited });
     traffic = found.traffic;
     const isStarting = rollout?.progress.some(({ status, state }) => status === "waiting" && state === "starting");
-    return found.routes.map((route) => {
+    return found.routes.map((route: Route) => {
       if (rollout === undefined) return { ...route, requests: requestsBetween(route, [], traffic) };
       const key = [route.service, route.route, rollout.phase.kind === "undoing"].join();
-      const requests = requestsBetween(route, windows.get(key), traffic);
-      if (traffic && (routeConditionOf(route) || isStarting || !requests)) windows.set(key, traffic);
-      return { ...route, requests: requestsBetween(route, windows.get(key), traffic) };
+      const requests = requestsBetween(route, windows.get(key)?.traffic, traffic);
+      const isSteady = route.fault === "" && route.status === windows.get(key)?.status && !isStarting;
+      if (traffic && !(isSteady && requests)) windows.set(key, { traffic, status: route.status });
+      return { ...route, requests: requestsBetween(route, windows.get(key)?.traffic, traffic) };
     });
   }
 

@@ -6,6 +6,8 @@ import type { Observation, Progress, Rollout, Step } from "./model.ts";
 
 const defaultWatchMs = 15_000;
 const suspectCheckMs = 10_000;
+/** A server that puts itself into the background exits sooner. */
+const minWorkMs = 5000;
 /** A service that the release has not broken for certain gets one more attempt than a crash loop has. */
 const maxCrashes = 3;
 /** How long a fault may last while all tasks run. None gets more than the timeout. */
@@ -44,19 +46,23 @@ export function progressOf(step: Step, rollout: Rollout, seen: Observation): Pro
     failedCheck !== undefined &&
     closedPort === undefined;
   const key = [reason, tasks[0]?.task.id, failsCheckAgain].join();
-  const sinceMs = last?.key === key && !(isRegression && isOtherStarting) ? last.sinceMs : nowMs;
-  const excusedCrash = isOtherStarting ? crashes[0]?.task.id : last?.excusedCrash;
+  const mayNeedOther = isRegression && isOtherStarting && !isStarting(condition);
+  const sinceMs = last?.key === key && !mayNeedOther ? last.sinceMs : nowMs;
+  const excusedUntilMs = isOtherStarting ? nowMs : (last?.excusedUntilMs ?? Number.NEGATIVE_INFINITY);
   const isNew = step.isChanged && differences(spec.TaskTemplate, before?.spec.TaskTemplate ?? {}).length > 0;
   const needsWatch = isNew || before?.hasCrashed || crashes.length > 0 || !hasAllTasks(condition);
   const watchMs = needsWatch
     ? Math.min((spec.UpdateConfig?.Monitor ?? 0) / 1e6 || defaultWatchMs, maxWatchMs)
     : (last?.watchMs ?? 0);
-  const common = { ...condition, name, key, sinceMs, watchMs, excusedCrash };
+  const common = { ...condition, name, key, sinceMs, watchMs, excusedUntilMs };
   const late = { ...common, text: `not ready within the timeout: ${condition.text}` };
 
+  if (last && before?.hasExited !== false && exitsOnPurpose(last, seen) && reason !== "paused")
+    return { ...common, status: "passed" };
   if (!hasAllTasks(condition)) {
     const isCertain = (step.isChanged && before?.isWorking) || crashes.length >= maxCrashes;
-    const hasFailed = reason === "crash-loop" ? isCertain && crashes[0]?.task.id !== excusedCrash : state === "failing";
+    const isExcused = crashes.every((one) => one.task.createdMs <= excusedUntilMs);
+    const hasFailed = reason === "crash-loop" ? isCertain && !isExcused : state === "failing";
     if (hasFailed || (!step.isChanged && lacksNode(condition) && !isNeeded(name, rollout)))
       return { ...common, status: "failed" };
     if (failsCheckAgain && nowMs - sinceMs >= suspectCheckMs)
@@ -100,7 +106,19 @@ function conditionIn(
   return { ...condition, isRegression: broken.length > 0 && hasAllTasks(condition) && condition.task !== undefined };
 }
 
-function isStarting({ reason }: Condition): boolean {
+/** Whether it is a worker that does its work, exits with 0 and is restarted. It may never run for a whole watch. */
+function exitsOnPurpose({ name, status, sinceMs }: Progress, { services, routes }: Observation): boolean {
+  const { service, tasks = [], ignored } = services.get(name) ?? {};
+  const own = tasks.filter(({ task }) => task.revision === service?.revision && !ignored?.has(task.id));
+  const exit = own.find(({ task }) => task.state === "complete")?.task;
+  if (exit === undefined || own.some(({ condition }) => condition === "failed")) return false;
+  const hasWorked = status === "passed" || (status === "watched" && exit.sinceMs - sinceMs >= minWorkMs);
+  return hasWorked && !routes.some((route) => route.service === name);
+}
+
+function isStarting({ reason, isRegression }: Pick<Progress, "reason" | "isRegression">): boolean {
+  // A new route may never be served, and must not delay the report of a crash until the timeout.
+  if (reason === "route-starting") return isRegression;
   return reason === "starting" || reason === "blocked" || reason === "not-listening";
 }
 

@@ -46,7 +46,9 @@ test("errors and hangs are found, but no broken page", { skip: hasNoHaproxy }, a
   respond = (_request, reply) => void reply.writeHead(500).end();
   await visit("/cart");
   assert.equal(await verdict(), "most requests fail, and GET / gets status 500");
-  respond = works;
+  respond = ({ headers }, reply) => void reply.writeHead(headers["x-forwarded-proto"] === "https" ? 500 : 301).end();
+  assert.match((await verdict()) ?? "", /status 500/, "a redirect to HTTPS hides no failure");
+  respond = ({ headers }, reply) => void reply.writeHead(headers["x-forwarded-for"] ? 200 : 500).end();
   assert.equal(await verdict(), undefined, "it recovers without visitors");
 
   respond = ({ headers }) => {

@@ -81,7 +81,15 @@ async function requestAt(
   // HAProxy does not check a task's certificate either.
   const createConnection = () => (isTls ? connect({ socket, rejectUnauthorized: false }) : socket);
   try {
-    const headers = { host: url.host, "user-agent": "weft-health" };
+    // Applications rely on these headers. Many would only redirect to HTTPS, however broken their pages are.
+    const client = socket.localAddress ?? "";
+    const forwarded = {
+      "x-forwarded-proto": "https",
+      "x-forwarded-host": url.host,
+      "x-forwarded-for": client,
+      "x-real-ip": client,
+    };
+    const headers = { host: url.host, "user-agent": "weft-health", accept: "*/*", ...forwarded };
     const response = await fetchStream({ url, headers, createConnection }, until);
     response.destroy();
     return { status: response.statusCode ?? 0, text: `status ${response.statusCode}` };
