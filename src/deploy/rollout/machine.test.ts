@@ -108,6 +108,7 @@ function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPla
 const same = { isWritten: false, isChanged: false };
 const broken = { ...same, was: { isWorking: false } };
 const crashes = (count: number, last = "ready") => `${"failed, ".repeat(count)}${last}`;
+const lateExits = (count: number) => `${"complete life=15, ".repeat(count)}ready`;
 const slow = { tasks: { 0: "starting", 20: "running" } };
 const fault = (faultCode: string) => ({ fault: faultCode, faultCode });
 const dead = { route: fault("unreachable") };
@@ -212,6 +213,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
     [/ 35 deployed \| ok/, { web: slow, worker: { ...exitsEvery(5), was: { hasExited: true } } }],
     [/ 35 deployed \| ok/, { web: slow, worker: { ...exitsEvery(8), ...same, was: { hasExited: true } } }],
     [/restore worker/, { worker: exitsEvery(8) }],
+    [/ 40 \(its tasks keep exiting.* restore web/, { web: { tasks: { 0: lateExits(2), 40: lateExits(3) } } }],
     [/remove worker/, { web: slow, worker: { ...exitsEvery(4), was: "absent" } }],
     [/remove worker/, { worker: { ...exitsEvery(8, "failed"), was: "absent" } }],
     [/remove web/, { web: { ...exitsEvery(8), route: {}, was: "absent" } }],
@@ -234,7 +236,6 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   "other faults are named, but fail nothing": [
     [/ 15 deployed \| ok \| web: .* 502$/, { web: { route: { status: 502 }, was: { status: 502 } } }],
     [/ 15 deployed \| ok \| web: [^|]* 503$/, { web: { route: { status: 503 } }, db: {} }],
-    [/ 15 deployed \| ok \| web: .* 503$/, { web: { route: { status: 503 } }, db: {} }],
     [/ 15 deployed \| ok \| web: .* 501$/, { web: { route: { status: 501, requests: { good: 5, failed: 0 } } } }],
     [
       / 15 deployed \| ok \| web: .* requests fail$/,

@@ -65,6 +65,12 @@ export function progressOf(step: Step, rollout: Rollout, seen: Observation): Pro
     const hasFailed = reason === "crash-loop" ? isCertain && !isExcused : state === "failing";
     if (hasFailed || (!step.isChanged && lacksNode(condition) && !isNeeded(name, rollout)))
       return { ...common, status: "failed" };
+    // Only an early exit is a crash, but later ones would restart the watch until the timeout.
+    const exits = currentTasks(name, seen).filter(
+      (one) => one.name === task?.name && one.task.state === "complete" && one.task.createdMs > excusedUntilMs,
+    );
+    if (exits.length >= maxCrashes)
+      return { ...common, status: "failed", task: exits[0], text: "its tasks keep exiting with status 0" };
     if (failsCheckAgain && nowMs - sinceMs >= suspectCheckMs)
       return { ...common, status: "failed", text: "the new health check fails, as it did in the previous task" };
     if (nowMs < rollout.deadlineMs) return { ...common, status: "waiting" };
@@ -107,13 +113,18 @@ function conditionIn(
 }
 
 /** Whether it is a worker that does its work, exits with 0 and is restarted. It may never run for a whole watch. */
-function exitsOnPurpose({ name, status, sinceMs }: Progress, { services, routes }: Observation): boolean {
-  const { service, tasks = [], ignored } = services.get(name) ?? {};
-  const own = tasks.filter(({ task }) => task.revision === service?.revision && !ignored?.has(task.id));
+function exitsOnPurpose({ name, status, sinceMs }: Progress, seen: Observation): boolean {
+  const own = currentTasks(name, seen);
   const exit = own.find(({ task }) => task.state === "complete")?.task;
   if (exit === undefined || own.some(({ condition }) => condition === "failed")) return false;
   const hasWorked = status === "passed" || (status === "watched" && exit.sinceMs - sinceMs >= minWorkMs);
-  return hasWorked && !routes.some((route) => route.service === name);
+  return hasWorked && !seen.routes.some((route) => route.service === name);
+}
+
+/** The tasks of the current spec that had not ended before the command. */
+function currentTasks(name: string, { services }: Observation) {
+  const { service, tasks = [], ignored } = services.get(name) ?? {};
+  return tasks.filter(({ task }) => task.revision === service?.revision && !ignored?.has(task.id));
 }
 
 function isStarting({ reason, isRegression }: Pick<Progress, "reason" | "isRegression">): boolean {
