@@ -5,7 +5,10 @@ import { addressesForDns, describeInterfaces } from "./observe.ts";
 
 /** Each argument has the addresses on one node's interfaces. */
 function published(...nodes: readonly string[]): string {
-  return addressesForDns(nodes.map((text, i) => describeInterfaces(`n${i}`, text.split(" ").map(parseIp)))).join(" ");
+  return addressesForDns(
+    nodes.map((text, i) => describeInterfaces(`n${i}`, text.split(" ").map(parseIp))),
+    { expectsIpv4: true },
+  ).join(" ");
 }
 
 test("a site is not taken off IPv4 because its nodes are behind NAT", () => {

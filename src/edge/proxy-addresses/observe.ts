@@ -88,10 +88,14 @@ export function describeInterfaces(node: string, all: readonly IpAddress[]): Pro
  * The addresses that replace the records in DNS. Pure.
  * @throws {EngineError} `conflict` if that would delete all A records only because an address is unknown.
  */
-export function addressesForDns(nodes: readonly ProxyNode[]): readonly IpAddress[] {
+export function addressesForDns(
+  nodes: readonly ProxyNode[],
+  { expectsIpv4 }: { readonly expectsIpv4: boolean },
+): readonly IpAddress[] {
   const addresses = [...new Set(nodes.flatMap((node) => node.addresses))].sort((a, b) => a.localeCompare(b));
   const unknown = nodes.find(({ problem }) => problem !== "");
-  if (unknown === undefined || addresses.some(isIpv4)) return addresses;
+  const isEnough = expectsIpv4 ? addresses.some(isIpv4) : addresses.length > 0;
+  if (unknown === undefined || isEnough) return addresses;
   const missing = addresses.length === 0 ? "address" : "IPv4 address";
   throw new EngineError(
     "conflict",

@@ -9,7 +9,7 @@ import { NodeRole, NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { hostnameOf } from "../hostname.ts";
 import { runProgram } from "../operator-program.ts";
 import { addressesForDns, type ProxyNode, ProxyNodes } from "./observe.ts";
-import { publishChanges } from "./publish.ts";
+import { isIpv6, publishChanges } from "./publish.ts";
 
 interface ProxyAddressesDeps {
   readonly swarm: Pick<Swarm, "control" | "nodes" | "nodeClient" | "resources">;
@@ -29,24 +29,27 @@ export class ProxyAddresses {
   }
 
   async status(signal: AbortSignal): Promise<{ readonly program: string; readonly nodes: readonly ProxyNode[] }> {
-    return { program: await this.#program(), nodes: await this.#nodes.list(signal) };
+    return { program: (await this.#stored()).program, nodes: await this.#nodes.list(signal) };
   }
 
   /** Stores the program once it has succeeded here. An empty one removes it. */
   async setProgram(program: string, signal: AbortSignal): Promise<void> {
     const control = this.#deps.swarm.control();
     if (program === "") {
-      if ((await this.#program()) !== "") await control.removeResource(addressProgramKind.name, proxyServiceName(""));
+      if ((await this.#stored()).program !== "")
+        await control.removeResource(addressProgramKind.name, proxyServiceName(""));
       return;
     }
     if (!addressProgramKind.schema.safeParse({ program }).success) {
       throw new EngineError("invalid", `cannot use the program ${JSON.stringify(program)}: expected an absolute path`);
     }
     await this.#checkManagers(program, signal);
-    const addresses = await this.#addresses(signal);
+    const stored = await this.#stored();
+    // Nothing is known about the records of a new program.
+    const addresses = await this.#addresses({ expectsIpv4: stored.program !== program || stored.hasIpv4 }, signal);
     if (addresses.length === 0) throw new EngineError("conflict", "no HTTP proxy runs: see weft http status");
     await this.#publish(program, addresses, signal);
-    await control.putResource(addressProgramKind.name, proxyServiceName(""), JSON.stringify({ program }));
+    await this.#store(program, addresses);
   }
 
   /** The leader's job. A former leader may have been interrupted, so each one publishes at its start. */
@@ -58,9 +61,12 @@ export class ProxyAddresses {
         if (kinds.has(addressProgramKind.name)) changed.abort();
       });
       const until = AbortSignal.any([signal, changed.signal]);
-      const program = await this.#program();
-      const observe = () => this.#addresses(until);
-      const publish = (addresses: readonly string[]) => this.#publish(program, addresses, until);
+      const { program, hasIpv4 } = await this.#stored();
+      const observe = () => this.#addresses({ expectsIpv4: hasIpv4 }, until);
+      const publish = async (addresses: readonly string[]) => {
+        await this.#publish(program, addresses, until);
+        if (hasIpv4 !== includesIpv4(addresses) && !until.aborted) await this.#store(program, addresses);
+      };
       try {
         await (program === "" ? aborted(until) : publishChanges({ observe, publish, clock }, until));
       } catch (error) {
@@ -69,13 +75,18 @@ export class ProxyAddresses {
     }
   }
 
-  async #program(): Promise<string> {
+  async #stored(): Promise<{ readonly program: string; readonly hasIpv4: boolean }> {
     const [stored] = await this.#deps.swarm.control().resources(addressProgramKind);
-    return stored?.value.program ?? "";
+    return { program: stored?.value.program ?? "", hasIpv4: stored?.value.hasIpv4 ?? false };
   }
 
-  async #addresses(signal: AbortSignal): Promise<readonly string[]> {
-    return addressesForDns(await this.#nodes.list(signal));
+  async #store(program: string, addresses: readonly string[]): Promise<void> {
+    const payload = JSON.stringify({ program, hasIpv4: includesIpv4(addresses) });
+    await this.#deps.swarm.control().putResource(addressProgramKind.name, proxyServiceName(""), payload);
+  }
+
+  async #addresses(site: { readonly expectsIpv4: boolean }, signal: AbortSignal): Promise<readonly string[]> {
+    return addressesForDns(await this.#nodes.list(signal), site);
   }
 
   async #publish(program: string, addresses: readonly string[], signal: AbortSignal): Promise<void> {
@@ -97,4 +108,8 @@ export class ProxyAddresses {
       }
     }
   }
+}
+
+function includesIpv4(addresses: readonly string[]): boolean {
+  return !addresses.every(isIpv6);
 }

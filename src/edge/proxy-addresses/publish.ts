@@ -42,6 +42,6 @@ export async function publishChanges({ observe, publish, clock }: PublishOptions
   }
 }
 
-function isIpv6(address: string): boolean {
+export function isIpv6(address: string): boolean {
   return address.includes(":");
 }
