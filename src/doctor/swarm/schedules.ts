@@ -40,7 +40,7 @@ function problemOf({ id, spec, jobStatus }: Service, { tasks, nodes }: JobObject
   const endRun = joinRemedies([
     inspect,
     ...stopAdvice({ tasks, nodes }),
-    advise`to limit this run and later ones: ${limit}`,
+    advise`to limit this run and later ones, add this label, also to the job's Compose file: ${limit}`,
   ]);
   const missed = (evidence: string, remedy: Remedy) =>
     cause("WEFT616", "warning", { what: `job ${name} does not keep its schedule`, evidence: [evidence], remedy });

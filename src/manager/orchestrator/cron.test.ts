@@ -56,6 +56,8 @@ test("the day or the weekday must match, and both if one begins with a star", ()
     ["0 3 1-7 * */7", 12],
     ["0 3 1-7 * sun", 124],
     ["0 3 */31 * 0", 3],
+    // These days never coincide, but release 0.5.0 has accepted them.
+    ["0 3 30 2 */7", 4],
     ["0 3 * * 7", 52],
     [" @monthly ", 12],
   ] as const) {

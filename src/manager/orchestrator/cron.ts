@@ -16,12 +16,15 @@ export function nextDueMs({ expression, timezone }: Schedule, afterMs: number): 
   const [minute, hour, day, month, weekday] = parsed.pattern.trim().split(/\s+/);
   // Summer time neither skips nor repeats a fixed time. For croner a range with a step is not one, but a list is.
   const time = [minute, hour].some(isWildcard) ? [minute, hour] : [parsed.minute, parsed.hour].map(listOf);
-  const due = new Cron([...time, day, month, weekday].join(" "), {
-    timezone,
-    mode: "5-part",
-    fixedTimeRule: "no-wildcard",
-    domAndDow: [day, weekday].some(isWildcard),
-  }).nextRun(new Date(afterMs));
+  const next = (days: "both" | "either") =>
+    new Cron([...time, day, month, weekday].join(" "), {
+      timezone,
+      mode: "5-part",
+      fixedTimeRule: "no-wildcard",
+      domAndDow: days === "both",
+    }).nextRun(new Date(afterMs));
+  // Release 0.5.0 has stored schedules whose day and weekday never coincide. They keep their times.
+  const due = ([day, weekday].some(isWildcard) ? next("both") : null) ?? next("either");
   if (due === null) throw new RangeError("it is never due");
   return due.getTime();
 }

@@ -76,7 +76,7 @@ export function scheduleWarnings(before: Service | undefined, { spec }: Service)
   }
   const isQueued = before?.jobStatus?.weftSchedule?.isRunning === true && isForcedUpdate(before.spec, spec);
   const limit = shell`docker service update --detach --label-add weft.schedule.timeout=DURATION ${spec?.annotations?.name ?? ""}`;
-  const queued = `the job runs again when its current run has ended. If that hangs, stop it with a time limit: ${limit}`;
+  const queued = `the job runs again when its current run has ended. If that hangs, set a time limit that is long enough for the new run: ${limit}`;
   return [...timeZoneWarnings(schedule.timezone), ...(isQueued ? [queued] : [])];
 }
 

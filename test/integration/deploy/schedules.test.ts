@@ -47,7 +47,8 @@ test("a scheduled job runs the current release, and no deploy starts it", async 
     const force = () => project.run("docker", "service", "update", "--detach", "--force", "shop_report");
     await force();
     await until("running");
-    const [, advice = ""] = /current run has ended.*: docker (.*)/.exec((await force()).output) ?? [];
+    const [, advice = ""] =
+      /current run has ended.* long enough for the new run: docker (.*)/.exec((await force()).output) ?? [];
     await lab.ok(1, ...advice.replace("DURATION", "1s").split(" "));
     await until("timed_out");
 
