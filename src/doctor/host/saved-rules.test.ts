@@ -18,7 +18,7 @@ test("rules are reported unless they are loaded both now and at boot", () => {
     [2, [disabled], /^warning .* lost at the next reboot.* run: systemctl enable nftables.service$/],
     [0, [disabled], /^error .* not all loaded.* run: systemctl enable nftables.service; nft -f \/rules$/],
     [1, [saved], /^warning .* not all loaded.* run: nft -f \/rules$/],
-    [2, [{ ...saved, error: "syntax error" }], /cannot be loaded/],
+    [2, [{ ...saved, error: "syntax error" }], /cannot be loaded, so the next start of nftables.service fails/],
   ] as const) {
     const texts = compareRules(loaded, files).map(({ severity, what, remedy }) => `${severity} ${what}: ${remedy}`);
     assert.match(texts.join(), expected);

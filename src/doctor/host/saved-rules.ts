@@ -7,6 +7,7 @@ import { readOutput } from "./program-output.ts";
 import type { HostReadings, RuleFile } from "./readings.ts";
 
 const chain = `${userChain.family} ${userChain.table} ${userChain.chain}`;
+const weftdUnit = "weftd.service";
 const saveRules = "save and load them as in docs/networks.md#write-your-own-rules";
 
 export const savedRulesCheck: HostCheck = {
@@ -28,8 +29,9 @@ export function compareRules(loaded: number, files: readonly RuleFile[]): readon
   const evidence = [`the chain has ${loaded} rules`, ...relevant.map(describe)];
   const broken = relevant.find(({ error }) => error !== undefined);
   if (broken !== undefined) {
-    const remedy = advise`correct the file, until this succeeds: ${run`nft -c -f ${broken.path}`}`;
-    return [cause("WEFT336", "warning", { what: `your saved rules for ${chain} cannot be loaded`, evidence, remedy })];
+    const remedy = advise`remove the file from the settings of ${broken.unit}, or correct it until this succeeds: ${run`nft -c -f ${broken.path}`}`;
+    const what = `your saved rules for ${chain} cannot be loaded, so the next start of ${broken.unit} fails`;
+    return [cause("WEFT336", "warning", { what, evidence, remedy })];
   }
   const enable = relevant.filter(({ isEnabled }) => !isEnabled).map(({ unit }) => run`systemctl enable ${unit}`);
   const load = relevant.filter(({ rules }) => rules > loaded).map(({ path }) => run`nft -f ${path}`);
@@ -62,8 +64,7 @@ export async function readRuleFiles(signal: AbortSignal): Promise<HostReadings["
     const units = await readOutput(["systemctl", "show", "--all", properties, "nftables.service", "*.service"], signal);
     if (units.failure !== undefined) throw new Error(units.failure);
     const files: RuleFile[] = [];
-    for (const loader of parseLoaders(units.stdout))
-      files.push({ ...loader, ...(await countRules(loader.path, signal)) });
+    for (const loader of parseLoaders(units.stdout)) files.push({ ...loader, ...(await countRules(loader, signal)) });
     return files.filter(({ rules, error }) => rules > 0 || error !== undefined);
   } catch (error) {
     return { untested: `cannot tell which rules systemd loads: ${messageOf(error)}` };
@@ -75,7 +76,7 @@ export function parseLoaders(listing: string): readonly Pick<RuleFile, "path" | 
   const units = new Map(listing.split("\n\n").map((text) => [/^Id=(.*)/m.exec(text)?.[1] ?? "", text]));
   return [...units].flatMap(([unit, text]) => {
     // No port is published before weftd starts, whatever starts it.
-    const isEnabled = unit === "weftd.service" || /^UnitFileState=(enabled|static)$/m.test(text);
+    const isEnabled = unit === weftdUnit || /^UnitFileState=(enabled|static)$/m.test(text);
     return [...text.matchAll(/argv\[\]=(?:\S*\/)?nft (?:-f|--file) (\/\S+) ;/g)].map(([, path = ""]) => ({
       path,
       unit,
@@ -85,10 +86,14 @@ export function parseLoaders(listing: string): readonly Pick<RuleFile, "path" | 
 }
 
 /** nft follows the file's includes without changing anything, and prints the chain's name above each rule. */
-async function countRules(path: string, signal: AbortSignal): Promise<Pick<RuleFile, "rules" | "error">> {
+async function countRules(
+  { path, unit }: Pick<RuleFile, "path" | "unit">,
+  signal: AbortSignal,
+): Promise<Pick<RuleFile, "rules" | "error">> {
   const mentions = await readOutput(["grep", "-E", `^[^#]*(include|${userChain.table})`, "--", path], signal);
-  if (mentions.stdout === "") return { rules: 0, error: undefined };
+  const isForWeft = unit === weftdUnit || mentions.stdout.includes(userChain.table);
+  if (!isForWeft && mentions.stdout === "") return { rules: 0, error: undefined };
   const { stdout, failure } = await readOutput(["nft", "--check", "--debug=netlink", "--file", path], signal);
   const rules = stdout.split("\n").filter((line) => line.trimEnd() === chain).length;
-  return { rules, error: rules > 0 || mentions.stdout.includes(userChain.table) ? failure : undefined };
+  return { rules, error: rules > 0 || isForWeft ? failure : undefined };
 }
