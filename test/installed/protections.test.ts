@@ -23,9 +23,11 @@ const fromTask = (service: string, url: string) =>
   `docker exec $(docker ps -qf name=${service}) ${curl} ${url} || true`;
 const serveOn = (port: number) => `mkdir -p /www; touch /www/index.html; exec httpd -f -h /www -p ${port}`;
 const server = `--stop-signal KILL toolbox sh -c '${serveOn(80)}'`;
+const serviceRunning = (script: string) => ({ image: "toolbox", command: ["sh", "-c", script], stop_signal: "KILL" });
+const stackDeploy = "docker stack deploy --resolve-image never";
 const userTable = codeBlockWith("docs/networks.md", "table inet user-weft");
 
-/** Requests with their statuses. The allowed ones come first, so that a server that is down does not pass for protected. */
+/** Requests with their statuses, or other scripts with their output. The allowed ones come first, so that a server that is down does not pass for protected. */
 type Requests = readonly (readonly [script: string, status: string])[];
 
 const restricted = (port: number): Requests => [
@@ -67,7 +69,10 @@ test("the manual's protections", async (t) => {
     "the API over TCP": await requireCertificates(host),
     "your own rules": await writeOwnRules(host),
     "network policy": await deployPolicy(host),
+    "an audited and locked stack": await lockDownStack(host),
     "basic authentication": await requirePassword(host),
+    "forward authentication": await requireSignIn(host),
+    "the source guard": await guardSources(host),
   });
 
   await t.test("your own rules satisfy the doctor, and let containers call the same port elsewhere", async () => {
@@ -78,9 +83,18 @@ test("the manual's protections", async (t) => {
     await check(host, [[fromTask("web", "-k https://198.51.100.2:8080"), "200"]]);
   });
 
+  await t.test("the doctor reports a deleted file of rules, without which weftd does not start", async () => {
+    await host.ok("rm /etc/user-weft.nft; nft flush table inet user-weft");
+    assert.match((await findingOn(host, "WEFT336"))?.evidence.join() ?? "", /user-weft.nft.*No such file/);
+  });
+
   await host.ok(`rm /etc/systemd/system/weftd.service.d/rules.conf; systemctl daemon-reload; nft delete table inet user-weft
-    docker stack rm shop; docker service rm admin`);
-  await checkWithReboot(t, host, { "the host's input rules": await obeyUfw(host) });
+    docker stack rm shop blog team; docker service rm admin pair`);
+  // The second recipe restarts weftd, which locks it.
+  await checkWithReboot(t, host, {
+    autolock: await enableAutolock(host),
+    "the host's input rules": await obeyUfw(host),
+  });
 });
 
 async function writeOwnRules(host: BootedHost): Promise<Requests> {
@@ -97,14 +111,9 @@ async function obeyUfw(host: BootedHost): Promise<Requests> {
 async function deployPolicy(host: BootedHost): Promise<Requests> {
   const recipe = parse(codeBlockWith("docs/network-policy.md", "weft.allow.clients"));
   for (const [name, port] of Object.entries({ db: 5432, api: 8080, admin: 9000 })) {
-    Object.assign(recipe.services[name], {
-      image: "toolbox",
-      command: ["sh", "-c", serveOn(port)],
-      stop_signal: "KILL",
-    });
+    Object.assign(recipe.services[name], serviceRunning(serveOn(port)));
   }
-  host.write("/root/shop.yml", stringify(recipe));
-  await host.ok("docker stack deploy --resolve-image never -c shop.yml shop");
+  await deployStack(host, "shop", recipe);
   return [
     ...restricted(9000),
     [fromTask("shop_api", "db:5432"), "200"],
@@ -125,6 +134,67 @@ async function requirePassword(host: BootedHost): Promise<Requests> {
     [request("-u ann:wrong"), "401"],
     [request(""), "401"],
   ];
+}
+
+/** A server that asks for a password stands in for oauth2-proxy, which haproxy/sign-in-example runs. */
+async function requireSignIn(host: BootedHost): Promise<Requests> {
+  const recipe = parse(codeBlockWith("docs/http-routing.md", "OAUTH2_PROXY"));
+  Object.assign(recipe.services.wiki, serviceRunning(serveOn(80)));
+  Object.assign(recipe.services.auth, serviceRunning(`echo /:ann:secret >/users; ${serveOn(4180)} -c /users`));
+  await deployStack(host, "team", recipe);
+  const request = (words: string) => fromOutside(`-H 'Host: wiki.example.com' ${words} ${allowed}`);
+  return [
+    [request("-u ann:secret"), "200"],
+    [request(""), "401"],
+    [request("-H 'X-Auth-Request-Email: ann@example.com'"), "401"],
+  ];
+}
+
+async function lockDownStack(host: BootedHost): Promise<Requests> {
+  const recipe = codeBlockWith("docs/network-policy.md", "weft policy lock").replaceAll("shop", "blog");
+  const [audit, ...later] = recipe.split("\n");
+  await deployStack(host, "blog", { services: { app: serviceRunning(serveOn(80)), db: serviceRunning(serveOn(80)) } });
+  const usual = fromTask("blog_app", "db");
+  await host.ok(`cp blog.yml open.yml; ${audit}`);
+  await host.until(`${usual}; weft policy suggest blog`, /^200.*db:80/s);
+  await host.ok(`${later.join("\n")}\n${stackDeploy} -c blog.yml blog`);
+  return [
+    [usual, "200"],
+    [`${stackDeploy} -c open.yml blog 2>&1 | grep -om1 'weft policy unlock blog'`, "weft policy unlock blog"],
+    [fromTask("blog_db", "app"), "000"],
+  ];
+}
+
+async function guardSources(host: BootedHost): Promise<Requests> {
+  await host.ok(`${codeBlockWith("docs/security.md", "weft.source-guard").replace("NAME", "guarded")}
+    docker network create -d overlay plain
+    docker service create -d --no-resolve-image --name pair --replicas 2 --network guarded --network plain ${server}`);
+  // The host adds the address, because a container with NET_ADMIN is exempt.
+  const request = (network: string, options: string) => `set -- $(docker ps -qf name=pair)
+    to=$(docker inspect -f '{{.NetworkSettings.Networks.${network}.IPAddress}}' $2); other=\${to%.*}.200
+    nsenter -n -t $(docker inspect -f '{{.State.Pid}}' $1) ip address replace $other/32 dev lo
+    docker exec $1 ${curl} ${options} $to || true`;
+  return [
+    [request("guarded", ""), "200"],
+    [request("plain", "--interface $other"), "200"],
+    [request("guarded", "--interface $other"), "000"],
+  ];
+}
+
+/** The results are those of a weftd that has just started. */
+async function enableAutolock(host: BootedHost): Promise<Requests> {
+  const printed = await host.ok(codeBlockWith("docs/security.md", "--autolock=true"));
+  const stateAfter = (key: string) =>
+    `echo ${key} | docker swarm unlock >&2 || true; docker info -f '{{.Swarm.LocalNodeState}}'`;
+  return [
+    [stateAfter(`SWMKEY-1-${"A".repeat(43)}`), "locked"],
+    [stateAfter(/SWMKEY\S+/.exec(printed)?.[0] ?? assert.fail(printed)), "active"],
+  ];
+}
+
+async function deployStack(host: BootedHost, name: string, file: object): Promise<void> {
+  host.write(`/root/${name}.yml`, stringify(file));
+  await host.ok(`${stackDeploy} -c ${name}.yml ${name}`);
 }
 
 async function requireCertificates(host: BootedHost): Promise<Requests> {
