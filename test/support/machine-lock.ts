@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const retryMs = 50;
+const retryMs = 150;
 
 /** Waits until one of these locks is free, and takes it. */
 export async function takeLock(...names: readonly string[]): Promise<AsyncDisposable & { readonly name: string }> {

@@ -157,12 +157,18 @@ function filesFor(home: string, word: string): readonly string[] {
   }
 }
 
+/** `matchesGlob` compiles its pattern for each call. */
+const knownParts = new Map<string, PartName>();
+
 /**
  * The part that a file belongs to. Helpers that are tests too are in none of the `folders`; they run with the
  * integration tests.
  */
 function partOf(file: string): PartName {
-  return partNames.findLast((name) => folders[name].some((pattern) => matchesGlob(file, pattern))) ?? "integration";
+  const matches = (name: PartName) => folders[name].some((pattern) => matchesGlob(file, pattern));
+  const part = knownParts.get(file) ?? partNames.findLast(matches) ?? "integration";
+  knownParts.set(file, part);
+  return part;
 }
 
 /**

@@ -6,11 +6,21 @@ import { test } from "node:test";
 import { parseResult } from "./model.ts";
 import { groupByProcess } from "./processes.ts";
 
-test("the files of a module share a process, always in the same order", () => {
-  const files = ["src/network/dns/b.test.ts", "src/base/a.test.ts", "src/network/a.test.ts", "tools/a.test.ts"];
+test("the files of a large module, or of all small ones, share a process, always in the same order", () => {
+  const files = [
+    "src/network/dns/b.test.ts",
+    "src/base/a.test.ts",
+    "src/network/a.test.ts",
+    "tools/a.test.ts",
+    "src/ui/a.test.ts",
+  ];
   assert.deepEqual(
     groupByProcess(files, () => 'spawn(process.execPath, { env: { A: process.env["A"] } })'),
-    [["src/network/a.test.ts", "src/network/dns/b.test.ts"], ["src/base/a.test.ts"], ["tools/a.test.ts"]],
+    [
+      ["src/network/a.test.ts", "src/network/dns/b.test.ts"],
+      ["src/base/a.test.ts", "src/ui/a.test.ts"],
+      ["tools/a.test.ts"],
+    ],
   );
 });
 

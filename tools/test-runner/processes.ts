@@ -4,11 +4,12 @@
 /** A test that measures its process, or changes it, would be wrong beside others or disturb them. */
 const usesProcess = /\bprocess\.(memoryUsage|chdir|on)\(|\bprocess\.env\[[^\]]+\] =|\/testing-connections\.ts"/;
 
-/**
- * Groups the files by module, such as src/network. The groups are in the order of their first files. Inside a group
- * the order is always the same, so that a failure can be repeated.
- */
+/** Each of these has enough tests for a process. The others share one in src, and one in tools and test. */
+const largeModules = /^src\/(api|engine|http-routing|manager|network|node)\//;
+
+/** The groups are in the order of their first files. Inside one the order is fixed, so that a failure can be repeated. */
 export function groupByProcess(files: readonly string[], read: (file: string) => string): readonly string[][] {
-  const groupOf = (file: string) => (usesProcess.test(read(file)) ? file : file.split("/", 2).join("/"));
+  const groupOf = (file: string) =>
+    usesProcess.test(read(file)) ? file : (largeModules.exec(file)?.[0] ?? (file.startsWith("src/") ? "src" : "tools"));
   return [...Map.groupBy(files, groupOf).values()].map((group) => group.toSorted());
 }
