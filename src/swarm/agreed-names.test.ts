@@ -30,6 +30,8 @@ test("what hosts of other releases look for keeps its name", () => {
     "schedules",
     "host-access",
     "schedule-timeouts",
+    "proxy-protocol",
+    "closed-routes",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

@@ -29,6 +29,8 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "schedules",
     "host-access",
     "schedule-timeouts",
+    "proxy-protocol",
+    "closed-routes",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -90,7 +90,7 @@ export interface OperatorProgram {
   readonly path: string;
   /** The option that has named it. */
   readonly option: string;
-  /** What other users can change on its path. */
+  /** The entries of its path that other users can change. */
   readonly writable: readonly PathEntry[];
 }
 
