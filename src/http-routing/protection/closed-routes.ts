@@ -42,9 +42,12 @@ export function closedRoutes(locks: ReadonlyMap<string, RouteLock>, state: Routi
 
 function fallsOpen({ host, from, to }: Rerouting): boolean {
   if (from.width > 0 || to.rank > from.rank) return false;
-  const [old, next] = [withClientList(from.route), withClientList(to.route)];
+  const isSameRoute = matchKey(from.route, host) === matchKey(to.route, host);
+  // A list may be edited. But that of another service's site, such as `internet`, does not protect this path.
+  const keepsList = isSameRoute || isSameService(from, to);
+  const [old, next] = [withClientList(from.route), keepsList ? withClientList(to.route) : to.route];
   // The lock has checked each step by which a service has replaced its own guards.
-  if (isSameService(from, to) && next.guards.length > 0 && matchKey(old, host) === matchKey(next, host)) return false;
+  if (isSameService(from, to) && next.guards.length > 0 && isSameRoute) return false;
   return weakening(old, next) !== undefined;
 }
 

@@ -534,6 +534,26 @@ for (const guard of [password, { "weft.allow.clients": "192.0.2.0/24" }]) {
   });
 }
 
+const officeOnly = {
+  "weft.allow.clients": { ...admin, "weft.allow.clients": "192.0.2.0/24" },
+  ipallowlist: {
+    ...router("Host(`a.example`) && PathPrefix(`/admin`)", "list"),
+    "traefik.http.middlewares.list.ipallowlist.sourcerange": "192.0.2.0/24",
+  },
+};
+
+for (const [kind, labels] of Object.entries(officeOnly)) {
+  test(`a locked path with ${kind} does not fall to a site that allows the internet`, async () => {
+    await change("prod_web", { ...site, "weft.allow.clients": "internet" });
+    await change("prod_admin", labels);
+    await lock();
+    await change("prod_admin", "remove");
+    assert.deepEqual(siteAndAdmin(), ["prod_web", ""]);
+    await change("prod_renamed", labels);
+    assert.deepEqual(siteAndAdmin(), ["prod_web", "prod_renamed"]);
+  });
+}
+
 test("an open service does not inherit a locked path with weft.allow.clients, however often it is created", async () => {
   await change("prod_admin", { ...admin, "weft.allow.clients": "private" });
   await lock();
