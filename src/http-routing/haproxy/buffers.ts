@@ -15,6 +15,8 @@ const overheadBytes = 16;
 /** Further sign-ins of one route get no space of their own, so that labels cannot make all buffers huge. */
 const maxSignIns = 4;
 export const maxAddedBytes = 128 * 1024;
+/** Each thread's cache of free memory. The default holds so few buffers of this size that most requests allocate new ones. */
+const cacheLines = [".if version_atleast(3.0)", `tune.memory.hot-size ${4 * 1024 * 1024}`, ".endif"];
 
 /** The most that the middlewares add to a request or a response, apart from the headers of sign-ins. */
 export function addedBytes(middlewares: readonly Middleware[]): number {
@@ -58,5 +60,5 @@ export function bufferLines(
     : 0;
   // HAProxy reserves at most half of a buffer.
   const size = Math.max(headerBytes + slackBytes + reserve, forPages, 2 * reserve);
-  return [`tune.bufsize ${size}`, `tune.maxrewrite ${reserve}`];
+  return [`tune.bufsize ${size}`, `tune.maxrewrite ${reserve}`, ...cacheLines];
 }
