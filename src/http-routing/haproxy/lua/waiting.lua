@@ -83,7 +83,8 @@ local function socket_state(txn)
   end
 end
 
-local function hold_request(txn)
+-- Returns "closed" or "reset" if the client may have left while the request waited.
+local function hold(txn)
   local until_ms = deadline_ms(txn)
   if await_task(txn, math.min(until_ms, now_ms() + half_close_ms)) then return end
   local expected = socket_state(txn) == close_wait and close_wait or established
@@ -92,10 +93,15 @@ local function hold_request(txn)
     if not await_task(txn, until_ms) then return end
     state = socket_state(txn)
   until not must_wait(txn)
-  if state ~= expected then txn:set_var("txn.socket", state and "closed" or "reset") end
+  if state ~= expected then return state and "closed" or "reset" end
 end
 
--- HAProxy ends this action early if it notices the reset itself.
+-- HAProxy ends these two actions early if it notices a reset itself.
+local function hold_request(txn)
+  txn:set_var("txn.socket", "reset")
+  txn:set_var("txn.socket", hold(txn) or "open")
+end
+
 local function await_reset(txn)
   txn:set_var("txn.socket", "reset")
   core.msleep(round_trip_ms)
