@@ -2,6 +2,7 @@ import { isIP } from "node:net";
 import { allCookies, type Callee } from "../middlewares.ts";
 import { privateBind } from "./process-sockets.ts";
 import { word } from "./quote.ts";
+import { configuredPool } from "./retries.ts";
 
 /**
  * The size of HAProxy's buffers where middlewares call other servers. A page that Lua passes on must fit into one, with
@@ -42,6 +43,7 @@ export function calleeLines({ outside, protocol }: Callee, authorities: string):
   const { host, port, isVerified } = outside;
   const isName = isIP(host) === 0;
   const words = [
+    configuredPool.options,
     isName && "resolvers system resolve-prefer ipv4 init-addr none",
     protocol === "h2c" && "proto h2",
     protocol === "https" &&

@@ -14,7 +14,14 @@ import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
 import { type ProcessSockets, privateBind } from "./process-sockets.ts";
 import { proxyProtocolRules } from "./proxy-protocol.ts";
-import { repeatOnceLines, responseTimeout, retries, retryDefaults, safeMethodsRule } from "./retries.ts";
+import {
+  configuredPool,
+  repeatOnceLines,
+  responseTimeout,
+  retries,
+  retryDefaults,
+  safeMethodsRule,
+} from "./retries.ts";
 import { firstCheckMs, type ProxyServer, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
 import { hasLoosePath, isPlainSpelling, otherReadingRule, spellingRules } from "./spellings.ts";
@@ -157,7 +164,7 @@ export function configText(
 }
 
 export function serverLine(server: ProxyServer, { options }: Backend): string {
-  return `server ${server.name} ${server.address}:${server.port}${serverOptions(server, options)}`;
+  return `server ${server.name} ${server.address}:${server.port} ${configuredPool.options}${serverOptions(server, options)}`;
 }
 
 /**
@@ -184,6 +191,7 @@ function head(layout: Layout, generation: string): string {
     [...own.values()].map(({ chain }) => chain?.middlewares ?? []),
     layout.settings,
   ).join("\n  ")}
+  ${configuredPool.globalLines.join("\n  ")}
   fd-hard-limit 100000
   uid 65534
   gid 65534

@@ -23,20 +23,28 @@ export const repeatOnceLines = [
   `tcp-response content set-var(${delivery}) rand`,
 ];
 
-/** The server option that gives a repeated request a new connection, because other idle ones may be ending too. */
-const newConnection = { option: `pool-conn-name var(${delivery})`, sinceMajor: 3 };
-
 /** The lines of the defaults section. */
-export const retryDefaults = [
-  "option redispatch 1",
-  `retries ${retries}`,
-  "retry-on conn-failure empty-response",
-  `.if version_atleast(${newConnection.sinceMajor}.0)`,
-  `default-server ${newConnection.option}`,
-  ".endif",
-];
+export const retryDefaults = ["option redispatch 1", `retries ${retries}`, "retry-on conn-failure empty-response"];
 
-/** The options in `default-server`, which HAProxy does not apply to servers that are added at run time. */
-export function serverDefaults(majorVersion: number): string {
-  return majorVersion >= newConnection.sinceMajor ? ` ${newConnection.option}` : "";
+/**
+ * A server's options for idle connections. Without them, one that was added at run time would open a connection for each
+ * request. From HAProxy 3 on, a repeated request gets a new connection, because other idle ones may be ending too.
+ */
+export function poolOptions(majorVersion: number): string {
+  return `pool-max-conn -1 pool-purge-delay 5s${majorVersion >= 3 ? ` pool-conn-name var(${delivery})` : ""}`;
 }
+
+/**
+ * The same for the configuration, which is written before the version is known. HAProxy 3.0 ignores `pool-conn-name` in
+ * `default-server`.
+ */
+export const configuredPool = {
+  globalLines: [
+    ".if version_atleast(3.0)",
+    `setenv POOL_OPTIONS "${poolOptions(3)}"`,
+    ".else",
+    `setenv POOL_OPTIONS "${poolOptions(2)}"`,
+    ".endif",
+  ],
+  options: `"\${POOL_OPTIONS[*]}"`,
+};

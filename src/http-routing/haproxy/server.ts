@@ -2,7 +2,7 @@ import type { EntryOptions } from "../model.ts";
 import { hasAffinity, nearOptions } from "./affinity.ts";
 import { healthCheckOptions } from "./health-check.ts";
 import { outageOptions } from "./outage.ts";
-import { serverDefaults } from "./retries.ts";
+import { poolOptions } from "./retries.ts";
 
 /** One task as HAProxy knows it. */
 export interface ProxyServer {
@@ -25,8 +25,6 @@ export function serversOf(tasks: readonly ProxyServer[], options: EntryOptions):
  * connections in a row it is down.
  */
 const watch = "check inter 1d fastinter 200ms downinter 200ms fall 1 rise 1 observe layer4 error-limit 2";
-/** Without these words, a server that was added at run time would open a new connection for each request. */
-const reuse = "pool-max-conn -1 pool-purge-delay 5s";
 /** How long after its start HAProxy asks a server for the first time. */
 export const firstCheckMs = 200;
 
@@ -52,7 +50,7 @@ export function serverCommands(
   const hasCookie = sticky?.kind === "cookie" || sticky?.kind === "application-cookie";
   const isDown = beginsDown(options);
   return [
-    `add server ${server} ${task.address}:${task.port}${serverDefaults(majorVersion)}${serverOptions(task, options)}`,
+    `add server ${server} ${task.address}:${task.port} ${poolOptions(majorVersion)}${serverOptions(task, options)}`,
     // This comes before the server is enabled, otherwise the server gets no cookie.
     ...(hasCookie ? [`enable dynamic-cookie backend ${slot}`] : []),
     ...readyCommands(server, { isDown }),
@@ -69,7 +67,7 @@ export function readyCommands(server: string, { isDown }: { readonly isDown: boo
 /** The words after a server's address, in the configuration and in `add server`. Pure. */
 export function serverOptions({ address, isNear }: ProxyServer, options: EntryOptions): string {
   const { sticky, protocol, healthCheck } = options;
-  const words = [reuse];
+  const words: string[] = [];
   if (protocol === "h2c") words.push("proto h2");
   if (protocol === "https") words.push("ssl verify none");
   if (healthCheck !== undefined) words.push(...healthCheckOptions(healthCheck, protocol));
