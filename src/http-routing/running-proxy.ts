@@ -23,7 +23,7 @@ import { readingIntervalMs } from "./health/machine.ts";
 import { HealthMonitor } from "./health/monitor.ts";
 import { probePages, type WatchedRoute } from "./health/probe.ts";
 import { isReached, type ProxyReport, targetStates } from "./proxy-report.ts";
-import { directory, innerSocket, settingsOfContainer } from "./proxy-service.ts";
+import { directory, innerSocket, ports, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
 import { type Reaches, ReplacementCheck, reachesThrough } from "./replacement.ts";
 import type { TrafficTotals } from "./route-traffic.ts";
@@ -96,7 +96,7 @@ export class RunningProxy implements AsyncDisposable {
       settings,
       cookieKey: container.serviceId,
       innerSocket,
-      sockets: processSockets(socketDirectory),
+      sockets: processSockets(socketDirectory, ports.http),
       clock,
       totals,
       restart: () => process.kill(container.pid, "SIGHUP"),

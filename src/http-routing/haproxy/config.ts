@@ -275,11 +275,11 @@ function frontend(layout: Layout): string {
   const isUsual = hasProtected(layout) ? isPlainSpelling : `!${isOdd}`;
   const redirectsToHttps = `${toHttps} { var(txn.any) -m found } { var(txn.any),field(1,/),${secureMap} }`;
   return `frontend http
-  bind fd@${firstDescriptor},${privateBind(sockets.plain)}
+  bind fd@${firstDescriptor}
   bind ${secure} ssl ${otherNames} crt-list ${directory}/${files.certificates} alpn h2,http/1.1
   ${proxyProtocolRules(settings, `${directory}/${files.swarm}`).join("\n  ")}
   ${trustedAcl(settings).join("\n  ")}
-  ${predecessorRules.connection}
+  ${predecessorRules.connection.join("\n  ")}
   ${connectionLimitRules(layout.crowdLimits)}
   ${predecessorRules.session}
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}

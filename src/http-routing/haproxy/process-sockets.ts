@@ -1,9 +1,14 @@
-/** The paths of the sockets by which HAProxy's processes reach the newest one, which takes them over when it starts. */
-export type ProcessSockets = Readonly<Record<"calls" | "plain" | "tls", string>>;
+/** The sockets by which HAProxy's processes reach the newest one, which binds the paths anew when it starts. */
+export interface ProcessSockets {
+  readonly calls: string;
+  readonly tls: string;
+  /** The port for HTTP, which the supervisor holds. */
+  readonly plainPort: number;
+}
 
 /** @param prefix begins a path that HAProxy can use without root's rights. */
-export function processSockets(prefix: string): ProcessSockets {
-  return { calls: `${prefix}calls.sock`, plain: `${prefix}plain.sock`, tls: `${prefix}tls.sock` };
+export function processSockets(prefix: string, plainPort: number): ProcessSockets {
+  return { calls: `${prefix}calls.sock`, tls: `${prefix}tls.sock`, plainPort };
 }
 
 /** The last address of a `bind` line, with the options that let only HAProxy connect to it. */

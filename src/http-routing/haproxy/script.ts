@@ -29,7 +29,7 @@ export function scriptText(own: ReadonlyMap<string, Backend>, sockets: ProcessSo
   const settings = {
     waitMs,
     holdMs: Object.fromEntries(holds),
-    successor: `unix@${sockets.plain}`,
+    successor: `unix@${sockets.tls}`,
     calls: callsForScript(sockets.calls),
     chains: Object.fromEntries(chains),
   };

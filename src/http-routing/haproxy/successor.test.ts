@@ -1,6 +1,7 @@
 // Requests on idle connections to a real HAProxy that has been replaced.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { Agent, get, type IncomingMessage } from "node:http";
 import { Agent as TlsAgent } from "node:https";
 import { text } from "node:stream/consumers";
@@ -8,6 +9,7 @@ import { test } from "node:test";
 import { eventually } from "../../base/testing-eventually.ts";
 import type { Entry } from "../model.ts";
 import { routeTable } from "../table.ts";
+import { infoField } from "./statistics.ts";
 import { hasNoHaproxy, startTestProxy } from "./testing.ts";
 import { httpRequest, servedBy, startTestTask } from "./testing-tasks.ts";
 
@@ -64,6 +66,44 @@ test("an idle connection gets the same response as a new one, from new tasks and
   for (const agent of agents) agent.destroy();
   await proxy.stop();
   assert.equal(proxy.log().trim().split("\n").length, 3 * agents.length, proxy.log());
+});
+
+test("requests are answered although the successor is replaced before it accepts them", {
+  skip: hasNoHaproxy,
+}, async () => {
+  await using stack = new AsyncDisposableStack();
+  const proxy = stack.use(await startTestProxy());
+  const served = servedBy({ [host]: [stack.use(await startTestTask("one", "127.0.0.2"))] });
+  const restart = async () => {
+    const haproxy = proxy.open({ defaultCertificate: "self-signed" });
+    await haproxy.serve(served, never);
+    return infoField(await haproxy.info(never), "Pid");
+  };
+  const agents = [new Agent({ keepAlive: true }), new TlsAgent({ keepAlive: true, rejectUnauthorized: false })];
+  for (const agent of agents) stack.defer(() => agent.destroy());
+  const count = 30;
+  const ask = async (agent: Agent) => {
+    const to = agent instanceof TlsAgent ? { protocol: "https:", port: proxy.securePort } : { port: proxy.port };
+    const outgoing = get({ ...to, host: "127.0.0.1", method: "POST", agent, headers: { host } });
+    const [response] = (await once(outgoing, "response")) as [IncomingMessage];
+    await text(response);
+    return response.statusCode;
+  };
+  const askAll = () => Promise.all(agents.flatMap((agent) => Array.from({ length: count }, () => ask(agent))));
+  await restart();
+  await askAll();
+
+  const successor = await restart();
+  process.kill(successor, "SIGSTOP");
+  const statuses = askAll();
+  // Each request leaves a probe in the queue, and each with TLS also its connection.
+  const isQueued = () => readFileSync("/proc/net/unix", "utf8").split(`${proxy.directory}.`).length > 3 * count;
+  const queued = eventually("the requests are passed on", isQueued);
+  const replaced = queued.then(restart);
+  const hasSignal = () => /^ShdPnd:\s*0*[^0\s]/m.test(readFileSync(`/proc/${successor}/status`, "utf8"));
+  await eventually("it is asked to stop", hasSignal).finally(() => process.kill(successor, "SIGCONT"));
+  await replaced;
+  assert.deepEqual(new Set(await statuses), new Set([200]));
 });
 
 test("a process without a successor answers on its idle connections itself", { skip: hasNoHaproxy }, async () => {

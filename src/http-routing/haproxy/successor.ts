@@ -12,11 +12,14 @@ export const isFromPredecessor = "{ var(sess.from_predecessor) -m found }";
 /** Makes `isForSuccessor` true, unless the whole proxy is stopping. */
 export const findSuccessorRule = "http-request lua.find_successor if { stopping }";
 
+/** The source of a predecessor's connections without TLS. Only the proxy's own container can send from it. */
+const predecessorAddress = "127.255.0.1";
+const isInternal = `{ fc_src ${predecessorAddress} } || !{ fc_src -m found }`;
+
 /** Connections without an address come from a predecessor or from the frontend for TLS. Only the latter have an id. */
 export const predecessorRules = {
-  connection: "tcp-request connection expect-proxy layer4 unless { fc_src -m found }",
-  session:
-    "tcp-request session set-var(sess.from_predecessor) bool(1) unless { fc_src -m found } || { fc_pp_unique_id -m found }",
+  connection: ["expect-proxy layer4", "accept"].map((action) => `tcp-request connection ${action} if ${isInternal}`),
+  session: `tcp-request session set-var(sess.from_predecessor) bool(1) if ${isInternal} !{ fc_pp_unique_id -m found }`,
 };
 
 /** The frontend's rules before it looks for a route. */
@@ -28,11 +31,14 @@ export const successionRules = [
 ];
 
 /** Rules depend on the client's versions of TLS and HTTP, so there is a server for each pair. The successor logs. Pure. */
-export function successorSection({ plain, tls }: ProcessSockets): string {
+export function successorSection({ plainPort, tls }: ProcessSockets): string {
+  // A successor that is replaced in turn resets the connections in its own socket's queue. Only with TLS has no request
+  // been sent by then, so that it can be tried again. The queue of the port is shared by all processes.
+  const plain = `127.0.0.1:${plainPort} source ${predecessorAddress}`;
   const secure = `unix@${tls} ssl verify none no-ssl-reuse sni ssl_fc_sni`;
   const servers = [
-    `plain-1 unix@${plain}`,
-    `plain-2 unix@${plain} proto h2`,
+    `plain-1 ${plain}`,
+    `plain-2 ${plain} proto h2`,
     ...["TLSv1.2", "TLSv1.3"].flatMap((version) => [
       `${version}-1 ${secure} ssl-max-ver ${version}`,
       `${version}-2 ${secure} ssl-max-ver ${version} alpn h2`,
@@ -41,12 +47,15 @@ export function successorSection({ plain, tls }: ProcessSockets): string {
   return [
     `backend ${successorBackend}`,
     "retry-on conn-failure",
+    "no option redispatch",
+    // All held requests make their TLS handshakes at once.
+    "timeout connect 30s",
     "http-reuse never",
     `http-request set-header ${header} %[var(txn.for_successor)]`,
     "http-response set-log-level silent",
     "use-server %[ssl_fc_protocol]-%[fc_http_major] if { ssl_fc }",
     "use-server plain-%[fc_http_major] unless { ssl_fc }",
-    // With the weight 0, a retry cannot go to another pair's server.
+    // With the weight 0, no request can go to another pair's server.
     ...servers.map((server) => `server ${server} send-proxy-v2 weight 0`),
   ].join("\n  ");
 }

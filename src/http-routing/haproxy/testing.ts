@@ -42,7 +42,7 @@ export async function startTestProxy(limits: { readonly replacedMemoryShare?: nu
   const directory = await mkdtemp(join(tmpdir(), "weft-haproxy-"));
   const [port, securePort] = [await freePort(), await freePort()];
   const innerSocket = `weft-http-test-${port}`;
-  const ownSockets = processSockets(`${directory}.`);
+  const ownSockets = processSockets(`${directory}.`, port);
   const sockets = [...[port, securePort].map((one) => ({ host: "127.0.0.1", port: one })), { name: innerSocket }];
   const config = `${directory}/${files.config}`;
   const child = spawn(
@@ -94,7 +94,7 @@ export async function startTestProxy(limits: { readonly replacedMemoryShare?: nu
       child.kill("SIGTERM");
       await ended;
       folder[Symbol.dispose]();
-      for (const path of Object.values(ownSockets)) await rm(path, { force: true });
+      for (const path of [ownSockets.calls, ownSockets.tls]) await rm(path, { force: true });
       await rm(directory, { recursive: true, force: true });
     },
   };
