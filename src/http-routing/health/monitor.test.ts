@@ -51,6 +51,21 @@ test("errors and hangs are found, but no broken page", { skip: hasNoHaproxy }, a
   respond = ({ headers }, reply) => void reply.writeHead(headers["x-forwarded-for"] ? 200 : 500).end();
   assert.equal(await verdict(), undefined, "it recovers without visitors");
 
+  for (const [location, expected] of [
+    ["/login", "most requests fail, and GET /login gets status 500"],
+    ["https://a.example/login?next=/", "most requests fail, and GET /login gets status 500"],
+    ["https://b.example/login", undefined],
+    ["/", undefined],
+    ["/session", undefined],
+  ]) {
+    respond = ({ url, headers }, reply) => {
+      if (url === "/") reply.writeHead(302, { location, "set-cookie": "id=1; Path=/" }).end();
+      else reply.writeHead(url === "/session" && headers.cookie === "id=1" ? 200 : 500).end();
+    };
+    await visit("/cart");
+    assert.equal(await verdict(), expected, location);
+  }
+
   respond = ({ headers }) => {
     if (headers["user-agent"] !== "weft-health") return;
     timeout.abort();

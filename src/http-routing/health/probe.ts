@@ -1,6 +1,7 @@
 // Requests a route's front page from its tasks. It bypasses HAProxy, whose sign-ins and redirects would respond instead.
 
 import { once } from "node:events";
+import type { IncomingHttpHeaders } from "node:http";
 import type { Socket } from "node:net";
 import { connect } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
@@ -24,6 +25,8 @@ export interface ProbeDeps {
 
 const timeoutMs = 8000;
 const maxTasks = 4;
+const maxRedirects = 3;
+const maxShownPath = 100;
 
 /** The front page fails if it does so at every task that accepts a connection. */
 export async function probeRoute(deps: ProbeDeps, route: WatchedRoute, signal: AbortSignal): Promise<ProbeResult> {
@@ -45,35 +48,65 @@ export async function probePages(deps: ProbeDeps, watched: readonly WatchedRoute
 interface PageResponse {
   readonly status: number;
   readonly text: string;
+  readonly headers?: IncomingHttpHeaders;
 }
 
 /** The best response of the tasks. */
 async function requestFrontPage(
   deps: ProbeDeps,
-  { backend, routes, tasks }: WatchedRoute,
+  route: WatchedRoute,
   signal: AbortSignal,
 ): Promise<PageResponse | undefined> {
+  const { backend, routes, tasks } = route;
   const { protocol, passesTls } = backend.options;
   const url = URL.parse(`http://${routes.find((name) => !name.startsWith("*")) ?? ""}`);
   if (url === null || protocol === "h2c" || passesTls) return undefined;
-  if (backend.stripped !== "/") url.pathname = "/";
-  const requests = tasks
-    .slice(0, maxTasks)
-    .map((task) => requestAt(deps, { task, url, isTls: protocol === "https" }, signal));
+  const requests = tasks.slice(0, maxTasks).map((task) => followRedirects(deps, { route, task, url }, signal));
   const responses = (await Promise.allSettled(requests)).flatMap((one) =>
     one.status === "fulfilled" ? [one.value] : [],
   );
-  const [best] = responses.sort((a, b) => a.status - b.status);
-  return best && { ...best, text: `GET ${url.pathname} gets ${best.text}` };
+  return responses.sort((a, b) => a.status - b.status)[0];
+}
+
+/** A front page may only lead to another, such as `/login`. All requests go to the same task, and stay within its routes. */
+async function followRedirects(
+  deps: ProbeDeps,
+  { route, task, url: first }: { readonly route: WatchedRoute; readonly task: ProxyServer; readonly url: URL },
+  signal: AbortSignal,
+): Promise<PageResponse> {
+  const { stripped, options } = route.backend;
+  const common = { task, isTls: options.protocol === "https", timeout: deps.clock.timeout(timeoutMs) };
+  const cookies: string[] = [];
+  for (let page = first, redirects = 0; ; redirects++) {
+    const url = new URL(`http://${page.host}${page.pathname}${page.search}`);
+    if (stripped !== "/") url.pathname = page.pathname.slice(first.pathname.length);
+    const { status, text, headers = {} } = await requestAt(deps, { ...common, url, cookies }, signal);
+    const next = status >= 300 && status < 400 && headers.location ? URL.parse(headers.location, page.href) : null;
+    if (next === null || redirects === maxRedirects || !route.routes.some((name) => isWithin(next, name)))
+      return { status, text: `GET ${url.pathname.slice(0, maxShownPath)} gets ${text}` };
+    cookies.push(...(headers["set-cookie"] ?? []).map((cookie) => cookie.replace(/;.*/, "")));
+    page = next;
+  }
+}
+
+function isWithin({ host, pathname }: URL, route: string): boolean {
+  return `${host}${pathname}/`.startsWith(route.endsWith("/") ? route : `${route}/`);
+}
+
+interface PageRequest {
+  readonly task: ProxyServer;
+  readonly url: URL;
+  readonly isTls: boolean;
+  readonly cookies: readonly string[];
+  readonly timeout: AbortSignal;
 }
 
 /** Rejects if the task accepts no connection, which HAProxy notices itself. */
 async function requestAt(
-  { openSocket, clock }: ProbeDeps,
-  { task, url, isTls }: { readonly task: ProxyServer; readonly url: URL; readonly isTls: boolean },
+  { openSocket }: ProbeDeps,
+  { task, url, isTls, cookies, timeout }: PageRequest,
   signal: AbortSignal,
 ): Promise<PageResponse> {
-  const timeout = clock.timeout(timeoutMs);
   const until = AbortSignal.any([signal, timeout]);
   using stack = new DisposableStack();
   const socket = stack.adopt(openSocket(), (one) => one.destroy()).on("error", () => {});
@@ -89,10 +122,11 @@ async function requestAt(
       "x-forwarded-for": client,
       "x-real-ip": client,
     };
-    const headers = { host: url.host, "user-agent": "weft-health", accept: "*/*", ...forwarded };
+    const session = cookies.length > 0 && { cookie: cookies.join("; ") };
+    const headers = { host: url.host, "user-agent": "weft-health", accept: "*/*", ...forwarded, ...session };
     const response = await fetchStream({ url, headers, createConnection }, until);
     response.destroy();
-    return { status: response.statusCode ?? 0, text: `status ${response.statusCode}` };
+    return { status: response.statusCode ?? 0, text: `status ${response.statusCode}`, headers: response.headers };
   } catch (error) {
     if (timeout.aborted) return { status: 504, text: `no response within ${timeoutMs / 1000} s` };
     // A task with TLS may refuse this client, but not HAProxy.
