@@ -13,13 +13,21 @@ export const releaseLabels = {
   progress: "weft.release.progress",
 } as const;
 
+/** A service's id, and its version before the update. */
+const updateSchema = z.object({
+  id: z.string(),
+  version: z.int(),
+  /** Whether its earlier tasks listened on a port, and none exited with 0. */
+  isServer: z.boolean().default(false),
+});
+
 const progressSchema = z.object({
   /** False while the rollout is under way or interrupted. */
   hasFailed: z.boolean(),
-  /** The services whose changes have begun, in that order. */
+  /** The services whose changes have begun and were not undone, in that order. */
   begun: z.array(z.string()).readonly(),
-  /** The updates that the leader rolls back if they fail without a client: a service's id, and its version before. */
-  updates: z.array(z.object({ id: z.string(), version: z.int() })).readonly(),
+  /** The updates that the leader rolls back if they fail without a client. */
+  updates: z.array(updateSchema).readonly(),
 });
 export type ReleaseProgress = z.infer<typeof progressSchema>;
 

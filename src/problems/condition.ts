@@ -52,6 +52,8 @@ export interface Evidence {
 
 /** A crash loop is so many crashes of one slot and spec within so many minutes. */
 export const crashLoop = { crashes: 2, minutes: 10 } as const;
+/** For so long, a service that does not say when it is ready may be loading, and others may fail for lack of it. */
+export const maxLoadingMs = 120_000;
 const shortRunMs = 15_000;
 const minFailedRequests = 5;
 
@@ -136,12 +138,16 @@ export function routeConditionOf(facts: RouteFacts): Condition | undefined {
   if (status === 503) return about("maintenance", "its front page has status 503");
   if (status === 502 || status === 504) return about("no-response", `its front page has status ${status}`);
   if (status >= 500) return about("page-fails", `its front page has status ${status}`);
-  // The counts alone do not tell errors from a maintenance page.
-  if (failed >= minFailedRequests && failed >= 9 * good)
-    return about(status === 0 ? "unconfirmed" : "requests-fail", "nearly all requests fail");
-  if (failed >= minFailedRequests && 9 * failed > good) return about("unconfirmed", "over 10 % of its requests fail");
+  // HAProxy counts all 5xx statuses together.
+  if (failed >= minFailedRequests && 9 * failed > good)
+    return about("unconfirmed", "over 10 % of its requests get a 5xx status; could not tell errors from maintenance");
   if (faultCode === "failing" && good === 0) return about("unconfirmed", "no request has succeeded since it failed");
   return checkedBy === 0 ? about("unconfirmed", "no proxy has confirmed that it works") : undefined;
+}
+
+/** Whether the task may have ended for lack of a service that was starting until then. It is created before its restart delay. */
+export function isExcused({ task }: PlacedTask, untilMs: number): boolean {
+  return task.createdMs <= untilMs && task.sinceMs <= untilMs + 2 * shortRunMs;
 }
 
 /** A server that puts itself into the background exits with 0, and is restarted for ever without a failure. */

@@ -94,7 +94,7 @@ export async function checkRelease(seed: number): Promise<string> {
 async function release(world: ReleaseWorld, given: Case): Promise<string> {
   const { change, interruption, atRequest } = given;
   const program = { ...sound, ...change.program };
-  // Only the counts show errors beside the front page.
+  // Only the counts show errors beside the front page, and those of a maintenance page would be the same.
   const needsCounts = program.frontPage !== program.otherPages;
   world.visitors = needsCounts ? 2 : given.visitors;
   assert.ok((await world.deploy(projectOf(given))).isRunning);
@@ -123,7 +123,7 @@ async function release(world: ReleaseWorld, given: Case): Promise<string> {
   else assert.ok(conditions.includes("starting"), "a task that does not start is not called ready");
 
   const isBroken =
-    program.crashesAt < 180 || program.listensAt === never || program.otherPages === 500 || program.breaksOthers;
+    program.crashesAt < 180 || program.listensAt === never || program.frontPage === 500 || program.breaksOthers;
   if (result.exit === undefined) {
     assert.ok(!(isBroken && isRecorded), "a broken release is not recorded as deployed");
     if (program.crashesAt < never && !isRecorded) assert.deepEqual([later.visits, keepsCrashing], [["old 200"], false]);
@@ -143,7 +143,8 @@ async function release(world: ReleaseWorld, given: Case): Promise<string> {
   }
   assert.equal(result.exit, 0);
   assert.equal(result.isRunning, atEnd === "new 200");
-  if (!result.isRunning) assert.match(result.text, atEnd === "no route" ? /not served any more/ : /status 503/);
+  const warning = atEnd === "no route" ? /not served any more/ : needsCounts ? /could not tell/ : /status 503/;
+  if (!result.isRunning) assert.match(result.text, warning);
   assert.doesNotMatch(result.text, /does not listen/);
   assert.equal(keepsCrashing, program.crashesAt < never);
   return keepsCrashing ? "failed later" : result.isRunning ? "running" : "deployed with a warning";

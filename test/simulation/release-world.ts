@@ -35,6 +35,10 @@ export interface Program {
   readonly otherPages: number;
   /** Whether the other services crash while it runs. */
   readonly breaksOthers?: boolean;
+  /** When it crashes, if `web` does not serve. */
+  readonly needsWebAt?: number;
+  /** When it exits with 0. */
+  readonly exitsAt?: number;
 }
 
 export interface Interruption {
@@ -265,6 +269,9 @@ export class ReleaseWorld {
     const isBroken =
       task.serviceId !== "shop_web" && this.serving("shop_web").some((one) => this.programOf(one).breaksOthers);
     if (this.#ageOf(task) >= (isBroken ? 1 : this.programOf(task).crashesAt)) return TaskState.FAILED;
+    const { needsWebAt, exitsAt } = this.programOf(task);
+    if (needsWebAt && this.#ageOf(task) >= needsWebAt && this.serving("shop_web").length === 0) return TaskState.FAILED;
+    if (exitsAt && this.#ageOf(task) >= exitsAt) return TaskState.COMPLETE;
     const hasCheck =
       task.spec?.runtime.case === "container" && (task.spec.runtime.value.healthcheck?.test.length ?? 0) > 0;
     const waits = hasCheck || task.serviceAnnotations?.labels["weft.ready-port"] !== undefined;

@@ -2,8 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { stackOf } from "../../src/deploy/testing.ts";
+import { recentReleases } from "../../src/doctor/swarm/recent-releases.ts";
 import { checkRelease } from "./release-cases.ts";
-import { ReleaseWorld } from "./release-world.ts";
+import { type Program, ReleaseWorld } from "./release-world.ts";
+
+const sound: Program = { listensAt: 2, crashesAt: Number.POSITIVE_INFINITY, frontPage: 200, otherPages: 200 };
 
 test("each kind of release ends as its visitors would expect, without an interruption and with one", async () => {
   // Each fifth seed has no interruption.
@@ -15,16 +18,71 @@ test("the leader rolls back a crashing release after Ctrl-C, and after its clien
 });
 
 test("an API that serves all its clients is not rolled back for its front page", async () => {
-  const api = (frontPage: number) => ({
-    listensAt: 2,
-    crashesAt: Number.POSITIVE_INFINITY,
-    frontPage,
-    otherPages: 200,
-  });
+  const api = (frontPage: number) => ({ ...sound, frontPage });
   const world = await ReleaseWorld.open(1, new Map(Object.entries({ old: api(404), new: api(501) })));
   const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
   const deploy = (image: string) => world.deploy(stackOf({ services: { web: { image, deploy: { labels } } } }));
   await deploy("old");
   const { exit, isRunning, text } = await deploy("new");
   assert.deepEqual([exit, isRunning], [0, false], text);
+});
+
+type Pair<T> = Readonly<Partial<Record<"web" | "worker", T>>>;
+
+/** Updates `web` and `worker` to these programs. @returns the services that are rolled back five minutes later. */
+async function update(programs: Pair<Partial<Program>>, settings: Pair<object>, atRequest?: number) {
+  const images = { old: sound, web: { ...sound, ...programs.web }, worker: { ...sound, ...programs.worker } };
+  const world = await ReleaseWorld.open(1, new Map(Object.entries(images)));
+  const project = (web: string, worker: string) =>
+    stackOf({ services: { web: { image: web, ...settings.web }, worker: { image: worker, ...settings.worker } } });
+  await world.deploy(project("old", "old"));
+  const { exit } = await world.deploy(project("web", "worker"), atRequest ? { atRequest, isKilled: false } : undefined);
+  assert.equal(exit === undefined, atRequest !== undefined);
+  for (let seconds = 0; seconds < 300; seconds++) await world.pass(1);
+  const { objects } = world.swarm;
+  const [services, configs] = [objects.list("service"), objects.list("config")];
+  const old = services.filter(
+    ({ spec }) => spec?.task?.runtime.case === "container" && spec.task.runtime.value.image === "old",
+  );
+  return {
+    rolledBack: old.map(({ id }) => id).join(),
+    withRelease: recentReleases({ services, configs }, objects.nowMs),
+  };
+}
+
+const stopsFirst = { deploy: { update_config: { order: "stop-first" } } };
+
+for (const [who, atRequest] of [
+  ["command", undefined],
+  ["leader", 45],
+] as const) {
+  test(`the ${who} keeps a worker that crashes while its server loads for 100 seconds`, async () => {
+    for (const web of [stopsFirst, { ...stopsFirst, healthcheck: { test: ["CMD", "listens"] } }]) {
+      const { rolledBack } = await update({ web: { listensAt: 100 }, worker: { needsWebAt: 8 } }, { web }, atRequest);
+      assert.equal(rolledBack, "");
+    }
+  });
+}
+
+test("a service is updated once its dependency listens, because a crash would pause its update", async () => {
+  const programs = { web: { listensAt: 20 }, worker: { needsWebAt: 1 } };
+  const worker = { depends_on: { web: { condition: "service_started" } } };
+  assert.equal((await update(programs, { web: stopsFirst, worker })).rolledBack, "");
+});
+
+test("the leader keeps a worker that exits with 0, and no restarting service excuses another", async () => {
+  const web = { crashesAt: 12 };
+  assert.equal((await update({ web, worker: { exitsAt: 7 } }, {}, 45)).rolledBack, "shop_web");
+  assert.equal((await update({ web, worker: { exitsAt: 30 } }, {}, 45)).rolledBack, "shop_web");
+  assert.equal((await update({ web: { exitsAt: 7 } }, {}, 45)).rolledBack, "shop_web");
+  assert.equal((await update({ web, worker: web }, {}, 45)).rolledBack, "shop_web,shop_worker");
+});
+
+test("the doctor names a failed release for the services that it has left in place", async () => {
+  const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
+  const web = { deploy: { labels }, volumes: [{ type: "bind", source: "/srv/data", target: "/data" }] };
+  const { rolledBack, withRelease } = await update({ web: { frontPage: 500, otherPages: 500 } }, { web });
+  assert.equal(rolledBack, "shop_worker");
+  const evidenceFor = (name: string) => withRelease(name, { what: "", evidence: [], remedy: "" }).evidence;
+  assert.deepEqual(["shop_web", "shop_worker"].map(evidenceFor), [["release 2 of shop failed 5 min ago"], []]);
 });

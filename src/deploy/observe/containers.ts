@@ -3,6 +3,7 @@ import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { cleanPath, isJob } from "../stack/model.ts";
 import { type DockerApi, orRefusal, type Service, type Task } from "./docker-api.ts";
+import { isRunning } from "./evidence.ts";
 import type { StackState } from "./observe.ts";
 
 export interface TaskContainer {
@@ -67,6 +68,5 @@ function lastTasksOf({ ID }: Service, tasks: readonly Task[]): readonly Task[] {
     .filter(({ ServiceID, DesiredState }) => ServiceID === ID && DesiredState !== "remove")
     .filter(({ Status }) => Status.ContainerStatus?.ContainerID && !["preparing", "ready"].includes(Status.State))
     .sort((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt));
-  const isRunning = ({ DesiredState, Status }: Task) => DesiredState === "running" && Status.State === "running";
   return [...Map.groupBy(started, slotOf).values()].flatMap((slot) => slot.find(isRunning) ?? slot.slice(-1));
 }

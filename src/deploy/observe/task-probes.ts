@@ -9,15 +9,6 @@ export interface FailedCheck {
   readonly lines: readonly string[];
 }
 
-export interface TaskProbes {
-  /** The TCP ports on which others can reach it. */
-  ports(task: Task): Promise<readonly number[] | undefined>;
-  /** Its last health check, if that has failed. */
-  failedCheck(task: Task): Promise<FailedCheck | undefined>;
-  /** Runs the `Test` of a health check once, and returns its exit status. */
-  tryCheck(task: Task, test: readonly string[]): Promise<number | undefined>;
-}
-
 interface Inspected {
   readonly State: {
     readonly Health?: { readonly Log?: readonly { readonly ExitCode: number; readonly Output: string }[] };
@@ -29,15 +20,17 @@ const checkTimeoutMs = 10_000;
 const checkPollMs = 100;
 
 /** @param service its name in the swarm. */
-export function taskProbes(api: DockerApi, service: string): TaskProbes {
+export function taskProbes(api: DockerApi, service: string) {
   const pathOf = (task: Task) => `/containers/${service}.${slotOf(task)}.${task.ID}`;
   const inspect = (task: Task) => unlessRefused(api.call<Inspected>("GET", `${pathOf(task)}/json`));
   return {
-    async ports({ ID }) {
+    /** The TCP ports on which others can reach it. */
+    async ports({ ID }: Task) {
       const response = api.call<ResponseOf<"GET /weft/deploy/ports">>("GET", `/weft/deploy/ports?task=${ID}`);
       return (await unlessRefused(response))?.ports;
     },
-    async failedCheck(task) {
+    /** Its last health check, if that has failed. */
+    async failedCheck(task: Task): Promise<FailedCheck | undefined> {
       const log = (await inspect(task))?.State.Health?.Log ?? [];
       if (log.at(-1)?.ExitCode === 0) return undefined;
       // The very last check may have been killed with the container.
@@ -45,7 +38,8 @@ export function taskProbes(api: DockerApi, service: string): TaskProbes {
       if (last === undefined || last.ExitCode === 0) return undefined;
       return { exitCode: last.ExitCode, lines: last.Output.split(/\r?\n/).filter((line) => line !== "") };
     },
-    tryCheck: (task, test) => unlessRefused(runCheck(api, { path: pathOf(task), test })),
+    /** Runs the `Test` of a health check once, and returns its exit status. */
+    tryCheck: (task: Task, test: readonly string[]) => unlessRefused(runCheck(api, { path: pathOf(task), test })),
   };
 }
 

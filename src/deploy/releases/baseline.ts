@@ -50,12 +50,10 @@ export function isRegression(route: Route, { routes }: Baseline): boolean {
   const earlier = routes.filter((one) =>
     reason === "invalid-route" ? one.service === route.service : one.route === route.route,
   );
-  // The baseline's counts go back to weftd's start, so only the proxies know whether requests failed just before.
-  const isKnown = earlier.some(({ fault, faultCode }) =>
-    reason === "requests-fail" ? faultCode === "failing" : fault !== "" && fault === route.fault,
-  );
+  // A front page that could not be requested before may always have failed.
+  const mayBeOld = earlier.some(({ fault, status }) => fault === route.fault && (fault !== "" || status === undefined));
   // An API needs no front page, and a page may need the user's name from a sign-in.
   const servesVisitors = route.fault === "" && route.requests?.failed === 0 && route.requests.good >= minGoodRequests;
-  if (isKnown || servesVisitors || compareReasons(reason, "requests-fail") > 0) return false;
+  if (mayBeOld || servesVisitors || compareReasons(reason, "page-fails") > 0) return false;
   return earlier.some((one) => one.fault === "" && compareReasons(reason, reasonOf(one)) < 0);
 }

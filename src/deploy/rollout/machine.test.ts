@@ -20,6 +20,7 @@ interface Given extends Partial<Omit<Step, "spec">> {
   readonly replicas?: number;
   readonly update?: string;
   readonly closedPort?: number;
+  readonly hasNoPort?: boolean;
   readonly failedCheck?: string;
   readonly refusal?: string;
   readonly data?: "same image" | "new image";
@@ -34,7 +35,7 @@ function specOf(Name: string, { data, spec }: Given, version: string): ServiceSp
 /** @returns the actions with their seconds, and the verdict. The service `orphan` hands something over to `heir`. */
 function run(services: Readonly<Record<string, Given>>, more: Partial<RolloutPlan> = {}, continued: string[] = []) {
   const all = Object.entries(services);
-  const routeOf = (service: string) => ({ service, route: `${service}/`, fault: "" });
+  const routeOf = (service: string) => ({ service, route: `${service}/`, fault: "", status: 200 });
   const usual = {
     isWorking: true,
     isOneShot: false,
@@ -118,9 +119,11 @@ const needsDb = { dependencies: ["db"], strictDependencies: ["db"] };
 const published = {
   EndpointSpec: { Ports: [80, 81].map((TargetPort) => ({ TargetPort, Protocol: "", PublishMode: "" })) },
 };
+const checked = { TaskTemplate: { ContainerSpec: { Healthcheck: { Test: ["CMD", "true"] } } } };
 const wrongCheck = { tasks: "starting", failedCheck: "404", was: { isCheckSuspect: true } };
 const churn = Object.fromEntries(Array.from({ length: 50 }, (_, at) => [at * 10, `running id=${at}`]));
 const twoThenThree = { tasks: { 0: crashes(2), 40: crashes(3) } };
+const afterLongDelay = crashes(2, "failed at=60 life=45, ready at=60");
 const loading = { route: fault("not-ready"), routeUntil: 40 };
 /** The first replica's loop is over at second 35, and the second one's last attempt ends after second 20. */
 const firstLoop = crashes(3, "running at=20");
@@ -140,7 +143,8 @@ function exitsEvery(seconds: number, state = "complete"): Given {
 const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<typeof run>])[]>> = {
   "new tasks are watched, and only those": [
     [/^0 web, 15 deployed \| ok$/, { web: {} }],
-    [/^0 web, 2 deployed/, { web: { spec: { UpdateConfig: { Monitor: 2e9 } } } }],
+    [/^0 web, 15 deployed/, { web: { spec: { UpdateConfig: { Monitor: 2e9 } } } }],
+    [/^0 web, 2 deployed/, { web: { spec: { UpdateConfig: { Monitor: 2e9 }, ...checked }, was: "absent" } }],
     [/^0 web, 60 deployed/, { web: { spec: { UpdateConfig: { Monitor: 600e9 } } } }],
     [/^0 web, 15 deployed \| ok$/, { web: {} }, { timeoutMs: 1000 }],
     [/^0 web, 0 deployed/, { web: { spec: { TaskTemplate: { ContainerSpec: {} } } } }],
@@ -152,7 +156,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   ],
   "changes follow their dependencies, and orphans go last": [
     [/^0 db, 0 api, 20 web, 35 deployed/, { web: { dependencies: ["db"] }, db: slow, api: {} }],
-    [/^0 db, 0 web, 30 deployed/, { web: needsDb, db: { closedPort: 80 } }],
+    [/^0 db, 30 web, 45 deployed/, { web: needsDb, db: { closedPort: 80 } }],
     [/^0 web, 0 orphan, 0 heir, 15 other, 15 deployed/, { web: {}, heir: {} }, { orphans: ["other", "orphan"] }],
   ],
   "a change that fails is rolled back": [
@@ -169,6 +173,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
         web: { tasks: { 0: "starting", 5: crashes(2), 40: crashes(2, "failed at=40, ready at=40") } },
       },
     ],
+    [/ 60 \(failed\)/, { db: slow, web: { tasks: { 0: "starting", 5: crashes(2), 60: afterLongDelay } } }],
     [/ 5 \(failed\)/, { db: { tasks: crashes(1) }, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
     [/ 5 \(failed\)/, { db: { ...same, ...noNode }, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
     [/ 200 \(not ready within/, { db: noNode, web: { tasks: { 0: "starting", 5: crashes(2) } } }],
@@ -200,6 +205,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   ],
   "a service may fail while one that it needs is starting": [
     [/^0 db, \d+ deployed \| ok$/, { db: slow, worker: { ...same, ...twoLoops } }],
+    [/^0 db, \d+ deployed \| ok$/, { db: slow, worker: { ...same, ...twoLoops } }, { timeoutMs: 30_000 }],
     [
       / deployed \| ok$/,
       { api: loading, worker: { ...same, tasks: { 0: "running", 5: crashes(3), 42: crashes(3, "running") } } },
@@ -220,12 +226,12 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
   ],
   "a route fails the release if it has become worse": [
     [/ 10 .* routes; it was rolled back: web\/ \(web\): its front page has status 500$/, { web: errors }],
-    [/ 10 .* restore web/, { web: { route: { status: 200, requests: { good: 0, failed: 9 } } } }],
     [/ 10 .* restore web/, { web: { route: { status: 500, requests: { good: 9, failed: 1 } } } }],
     [/ 10 .* restore web/, { web: { route: { status: 500, requests: { good: 4, failed: 0 } } } }],
     [/ 10 .* restore web/, { web: { ...errors, was: { faultCode: "failing" } } }],
     [/ 120 .* restore api/, { api: {}, web: { ...same, route: { status: 502 } } }],
     [/ 40 .* restore web/, { db: { closedPort: 80 }, web: errors }],
+    [/ 129 .* restore web/, { db: { closedPort: 80, hasNoPort: true }, web: errors }],
     [/ 30 .* restore web/, { web: dead }],
     [/ 200 .* restore web/, { web: { route: fault("not-ready") } }],
     [/ 0 .* restore web/, { web: { route: { ...fault("invalid-labels"), route: "label" } } }],
@@ -237,10 +243,8 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
     [/ 15 deployed \| ok \| web: .* 502$/, { web: { route: { status: 502 }, was: { status: 502 } } }],
     [/ 15 deployed \| ok \| web: [^|]* 503$/, { web: { route: { status: 503 } }, db: {} }],
     [/ 15 deployed \| ok \| web: .* 501$/, { web: { route: { status: 501, requests: { good: 5, failed: 0 } } } }],
-    [
-      / 15 deployed \| ok \| web: .* requests fail$/,
-      { web: { route: { status: 404, requests: { good: 0, failed: 9 } }, was: { faultCode: "failing" } } },
-    ],
+    [/ 15 deployed \| ok \| web: .* 500$/, { web: { ...errors, was: { status: undefined } } }],
+    [/ 30 deployed \| ok \| web: .* could not tell/, { web: { route: { requests: { good: 0, failed: 9 } } } }],
     [/ 30 deployed \| ok \| web: .*no proxy has confirmed/, { web: { route: { checkedBy: 0 } } }],
     [/ 30 deployed \| ok \| web: it does not listen on port 9$/, { web: { closedPort: 9, spec: published } }],
     [/ok \| web: web\/ is not served any more$/, { web: { route: { route: "other/" } }, db: {} }],

@@ -50,9 +50,10 @@ export function advance(previous: Rollout, seen: Observation): Transition {
       { kind, changes },
     ];
   };
+  const waiting = progress.filter(({ status }) => status === "waiting");
   if (phase.kind === "applying") {
-    const starting = [...pending, ...progress.filter((one) => one.status === "waiting" && !hasAllTasks(one))];
-    if (starting.length === 0) return change("apply", { kind: "checking" }, []);
+    if (pending.length === 0 && waiting.every(hasAllTasks)) return change("apply", { kind: "checking" }, []);
+    const starting = [...pending, ...waiting];
     const due = pending.filter(({ dependencies }) => !starting.some(({ name }) => dependencies.includes(name)));
     const givers = (name: string) =>
       orphans.filter((one) => plan.baseline.handovers.some(({ from, to }) => from === one && to === name));
@@ -60,7 +61,7 @@ export function advance(previous: Rollout, seen: Observation): Transition {
     if (due.length > 0)
       return change("apply", { ...phase, pending: pending.filter((one) => !due.includes(one)) }, names);
   }
-  if (progress.some(({ status }) => status === "waiting")) return [rollout, { kind: "wait", delayMs: examineMs }];
+  if (waiting.length > 0) return [rollout, { kind: "wait", delayMs: examineMs }];
   const endsMs = progress.flatMap(({ status, sinceMs, watchMs }) => (status === "watched" ? sinceMs + watchMs : []));
   if (endsMs.length > 0) return [rollout, { kind: "wait", delayMs: Math.max(...endsMs) - seen.nowMs }];
   return phase.kind === "checking" ? change("finish", { kind: "finishing" }, orphans) : [rollout, { kind: "end" }];

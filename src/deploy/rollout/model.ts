@@ -33,7 +33,10 @@ export interface Observation {
   /** By the manager's clock. */
   readonly nowMs: number;
   readonly state: StackState;
-  readonly services: ReadonlyMap<string, Evidence & { readonly failedCheck?: string | undefined }>;
+  readonly services: ReadonlyMap<
+    string,
+    Evidence & { readonly failedCheck?: string | undefined; readonly hasNoPort?: boolean }
+  >;
   readonly routes: readonly Route[];
   /** Why the manager has refused a change, by service. */
   readonly refusals: ReadonlyMap<string, string>;

@@ -33,9 +33,9 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
     const awaited = rollout?.progress.flatMap(({ name, reason }) => (reason === "route-starting" ? name : [])) ?? [];
     const found = await observeRoutes(api, { stack, services: services.map(({ Spec }) => Spec.Name), awaited });
     traffic = found.traffic;
-    const isStarting = rollout?.progress.some(({ status, state }) => status === "waiting" && state === "starting");
+    if (rollout === undefined) return found.routes;
+    const isStarting = rollout.progress.some(({ status, state }) => status === "waiting" && state === "starting");
     return found.routes.map((route: Route) => {
-      if (rollout === undefined) return { ...route, requests: requestsBetween(route, [], traffic) };
       const key = [route.service, route.route, rollout.phase.kind === "undoing"].join();
       const requests = requestsBetween(route, windows.get(key)?.traffic, traffic);
       const isSteady = route.fault === "" && route.status === windows.get(key)?.status && !isStarting;
@@ -107,6 +107,7 @@ async function probe(
   const open = wanted.length === 0 ? [] : await Promise.all(examined.map(probes.ports));
   return {
     closedPort: wanted.find((port) => open.some((ports) => ports?.includes(port) === false)),
+    hasNoPort: open.some((ports) => ports?.length === 0),
     failedCheck: check && `status ${check.exitCode}: ${check.lines.at(-1)?.slice(0, 200) ?? "no output"}`,
   };
 }

@@ -1,7 +1,15 @@
 // Decides from a service's condition, and how long it has had it, whether the rollout goes on waiting for it. Pure.
-import { type Condition, compareReasons, conditionOf, type Reason } from "../../problems/mod.ts";
+import {
+  type Condition,
+  compareReasons,
+  conditionOf,
+  isExcused,
+  maxLoadingMs,
+  type Reason,
+} from "../../problems/mod.ts";
 import { differences } from "../observe/differences.ts";
 import { isRegression } from "../releases/baseline.ts";
+import { hasHealthCheck } from "../stack/model.ts";
 import type { Observation, Progress, Rollout, Step } from "./model.ts";
 
 const defaultWatchMs = 15_000;
@@ -14,13 +22,12 @@ const maxCrashes = 3;
 const gracePeriodsMs = new Map<Reason, number>([
   ["route-starting", Number.POSITIVE_INFINITY],
   // The route's service may be a proxy in front of one that is loading.
-  ["no-response", 120_000],
+  ["no-response", maxLoadingMs],
   // An application may open other ports before that of its route, or give a port up.
   ["unreachable", 30_000],
   ["not-listening", 30_000],
   ["unconfirmed", 30_000],
   ["page-fails", 10_000],
-  ["requests-fail", 10_000],
 ]);
 
 export function hasAllTasks({ reason }: Condition): boolean {
@@ -37,23 +44,22 @@ export function progressOf(step: Step, rollout: Rollout, seen: Observation): Pro
   const condition = conditionIn(step, rollout, seen);
   const { reason, state, task, crashes, isRegression } = condition;
 
-  const isOtherStarting = rollout.progress.some(
-    (one) => one.name !== name && one.status === "waiting" && isStarting(one),
-  );
+  const isOtherStarting = rollout.progress.some((one) => one.name !== name && isStarting(one, seen));
   const failsCheckAgain =
     before?.isCheckSuspect === true &&
     rollout.phase.kind !== "undoing" &&
     failedCheck !== undefined &&
     closedPort === undefined;
   const key = [reason, tasks[0]?.task.id, failsCheckAgain].join();
-  const mayNeedOther = isRegression && isOtherStarting && !isStarting(condition);
+  const mayNeedOther = isRegression && isOtherStarting && state !== "starting";
   const sinceMs = last?.key === key && !mayNeedOther ? last.sinceMs : nowMs;
   const excusedUntilMs = isOtherStarting ? nowMs : (last?.excusedUntilMs ?? Number.NEGATIVE_INFINITY);
   const isNew = step.isChanged && differences(spec.TaskTemplate, before?.spec.TaskTemplate ?? {}).length > 0;
   const needsWatch = isNew || before?.hasCrashed || crashes.length > 0 || !hasAllTasks(condition);
-  const watchMs = needsWatch
-    ? Math.min((spec.UpdateConfig?.Monitor ?? 0) / 1e6 || defaultWatchMs, maxWatchMs)
-    : (last?.watchMs ?? 0);
+  const monitorMs = (spec.UpdateConfig?.Monitor ?? 0) / 1e6 || defaultWatchMs;
+  // Without a health check, the watch must also cover the time in which the program loads.
+  const wantedMs = hasHealthCheck(spec.TaskTemplate) ? monitorMs : Math.max(monitorMs, defaultWatchMs);
+  const watchMs = needsWatch ? Math.min(wantedMs, maxWatchMs) : (last?.watchMs ?? 0);
   const common = { ...condition, name, key, sinceMs, watchMs, excusedUntilMs };
   const late = { ...common, text: `not ready within the timeout: ${condition.text}` };
 
@@ -61,19 +67,21 @@ export function progressOf(step: Step, rollout: Rollout, seen: Observation): Pro
     return { ...common, status: "passed" };
   if (!hasAllTasks(condition)) {
     const isCertain = (step.isChanged && before?.isWorking) || crashes.length >= maxCrashes;
-    const isExcused = crashes.every((one) => one.task.createdMs <= excusedUntilMs);
-    const hasFailed = reason === "crash-loop" ? isCertain && !isExcused : state === "failing";
+    const isOwnFault = crashes.some((one) => !isExcused(one, excusedUntilMs));
+    const hasFailed = reason === "crash-loop" ? isCertain && isOwnFault : state === "failing";
     if (hasFailed || (!step.isChanged && lacksNode(condition) && !isNeeded(name, rollout)))
       return { ...common, status: "failed" };
     // Only an early exit is a crash, but later ones would restart the watch until the timeout.
     const exits = currentTasks(name, seen).filter(
-      (one) => one.name === task?.name && one.task.state === "complete" && one.task.createdMs > excusedUntilMs,
+      (one) => one.name === task?.name && one.task.state === "complete" && !isExcused(one, excusedUntilMs),
     );
     if (exits.length >= maxCrashes)
       return { ...common, status: "failed", task: exits[0], text: "its tasks keep exiting with status 0" };
     if (failsCheckAgain && nowMs - sinceMs >= suspectCheckMs)
       return { ...common, status: "failed", text: "the new health check fails, as it did in the previous task" };
-    if (nowMs < rollout.deadlineMs) return { ...common, status: "waiting" };
+    // After excused crashes it needs time for its restart delay, and to show that the loop is over.
+    const mayRecover = reason === "crash-loop" && nowMs < excusedUntilMs + timeoutMs;
+    if (nowMs < rollout.deadlineMs || mayRecover) return { ...common, status: "waiting" };
     return { ...late, status: ["starting", "running", undefined].includes(task?.task.state) ? "slow" : "failed" };
   }
   const isPublished =
@@ -127,7 +135,8 @@ function currentTasks(name: string, { services }: Observation) {
   return tasks.filter(({ task }) => task.revision === service?.revision && !ignored?.has(task.id));
 }
 
-function isStarting({ reason, isRegression }: Pick<Progress, "reason" | "isRegression">): boolean {
+function isStarting({ name, reason, status, sinceMs, isRegression }: Progress, seen: Observation): boolean {
+  if (status !== "waiting") return seen.services.get(name)?.hasNoPort === true && seen.nowMs - sinceMs < maxLoadingMs;
   // A new route may never be served, and must not delay the report of a crash until the timeout.
   if (reason === "route-starting") return isRegression;
   return reason === "starting" || reason === "blocked" || reason === "not-listening";

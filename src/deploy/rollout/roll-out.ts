@@ -133,8 +133,9 @@ async function apply(run: Run, { change, seen }: { change: Applied; seen: Observ
   const spec = withOverwrite(constraints ? withConstraints(after, constraints) : after, project.overwritingImages);
   const observed = baseline.handovers.length === 0 && !needsPrevious ? seen.state : undefined;
   const beforeWrite = async (service: Service | undefined) => {
+    const isServer = baseline.services.some((one) => one.name === name && one.ports.length > 0 && !one.hasExited);
     if (service && canGoBack && run.shouldRollBack)
-      progress.updates.push({ id: service.ID, version: service.Version.Index });
+      progress.updates.push({ id: service.ID, version: service.Version.Index, isServer });
     await run.store?.(progress);
   };
   const refusal =
@@ -179,11 +180,13 @@ async function conclude(run: Run, rollout: Rollout, seen: Observation) {
   const problems = isDeployed ? rollout.progress.filter(({ status }) => status !== "passed") : [];
   for (const one of problems) for (const line of await describeFailure(api, one, seen)) run.report(line);
   if (isDeployed) await run.confirm?.();
-  await run.store?.(isDeployed ? "deployed" : { ...run.progress, hasFailed: true, updates: [] });
+  const { undos = [], failure = problems[0] } = rollout.phase.kind === "undoing" ? rollout.phase : {};
+  const undone = undos.flatMap(({ kind, name }) => (kind === "leave" || seen.refusals.has(name) ? [] : name));
+  const begun = run.progress.begun.filter((name) => !undone.includes(name));
+  await run.store?.(isDeployed ? "deployed" : { begun, hasFailed: true, updates: [] });
   if (run.release || rollout.applied.length > 0) await removeUnusedFiles(api, stack);
   const warnings = [...(isDeployed ? [] : observer.describeDowntime()), ...observer.describeRequests(), ...remarks];
   if (error === undefined) return { isRunning: remarks.length === 0, warnings };
   const folders = !isDeployed && run.shouldRollBack ? await describeChangedFolders(api, rollout.applied, stack) : "";
-  const failure = rollout.phase.kind === "undoing" ? rollout.phase.failure : problems[0];
   throw new ServiceFailure(failure?.name ?? "", [`${error}${folders}`, ...warnings.map(visible)].join("\n  "));
 }

@@ -26,7 +26,7 @@ test("a route that fails soon after a release names it, with the command that go
   assert.equal(findingAfter(0, deployed, {}), `errors,release 2 of shop was begun 1 min ago ${back}`);
 });
 
-test("a release is not named if it is old, the first, or known to have failed", () => {
+test("a release is not named if it is old, the first, or was rolled back", () => {
   const failed = { "weft.release.progress": JSON.stringify({ hasFailed: true, begun: [], updates: [] }) };
   for (const text of [
     findingAfter(61, deployed, deployed),

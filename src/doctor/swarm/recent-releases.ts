@@ -28,10 +28,14 @@ export function recentReleases(
     const [newest, ...earlier] = (byStack.get(stack) ?? []).flatMap(releaseOf).sort((a, b) => b.number - a.number);
     const target = earlier.find(({ isDeployed }) => isDeployed);
     if (stack === undefined || newest === undefined || target === undefined) return failure;
-    if (newest.hasFailed || nowMs - newest.changedMs > recentMs) return failure;
+    const { hasFailed, begun } = newest.progress ?? {};
+    if ((hasFailed && !begun?.includes(service)) || nowMs - newest.changedMs > recentMs) return failure;
     const minutes = Math.max(1, Math.round((nowMs - newest.changedMs) / 60_000));
-    const event = `release ${newest.number} of ${stack} was ${newest.isDeployed ? "deployed" : "begun"} ${minutes} min ago`;
-    const back = advise`to go back, run: ${run`weft rollback -p ${stack} --no-jobs ${String(target.number)}`}`;
+    const outcome = hasFailed ? "failed" : newest.isDeployed ? "was deployed" : "was begun";
+    const event = `release ${newest.number} of ${stack} ${outcome} ${minutes} min ago`;
+    // The deployment may have left the service in place for this reason.
+    const caution = hasFailed ? ", unless it has upgraded its files" : "";
+    const back = advise`to go back${caution}, run: ${run`weft rollback -p ${stack} --no-jobs ${String(target.number)}`}`;
     return { ...failure, evidence: [...failure.evidence, event], remedy: joinRemedies([failure.remedy, back]) };
   };
 }
@@ -40,6 +44,5 @@ function releaseOf({ spec, meta }: Config) {
   const labels = spec?.annotations?.labels ?? {};
   const release = parseReleaseLabels(labels);
   if (release === undefined || meta?.updatedAt === undefined) return [];
-  const hasFailed = parseReleaseProgress(labels)?.hasFailed === true;
-  return { ...release, hasFailed, changedMs: timestampMs(meta.updatedAt) };
+  return { ...release, progress: parseReleaseProgress(labels), changedMs: timestampMs(meta.updatedAt) };
 }
