@@ -28,19 +28,22 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
   /** The reading from which each route's requests are judged: the last with a start, a fault or a change of its front page. */
   const windows = new Map<string, { readonly traffic: Traffic; readonly status: number | undefined }>();
   let traffic: Traffic;
+  /** A missing reading must not make the results of earlier ones disappear. */
+  let lastCounted: Traffic;
 
   async function readRoutes({ services }: StackState, rollout: Rollout | undefined): Promise<readonly Route[]> {
     const awaited = rollout?.progress.flatMap(({ name, reason }) => (reason === "route-starting" ? name : [])) ?? [];
     const found = await observeRoutes(api, { stack, services: services.map(({ Spec }) => Spec.Name), awaited });
     traffic = found.traffic;
+    lastCounted = traffic ?? lastCounted;
     if (rollout === undefined) return found.routes;
     const isStarting = rollout.progress.some(({ status, state }) => status === "waiting" && state === "starting");
     return found.routes.map((route: Route) => {
       const key = [route.service, route.route, rollout.phase.kind === "undoing"].join();
-      const requests = requestsBetween(route, windows.get(key)?.traffic, traffic);
+      const requests = () => requestsBetween(route, windows.get(key)?.traffic, lastCounted);
       const isSteady = route.fault === "" && route.status === windows.get(key)?.status && !isStarting;
-      if (traffic && !(isSteady && requests)) windows.set(key, { traffic, status: route.status });
-      return { ...route, requests: requestsBetween(route, windows.get(key)?.traffic, traffic) };
+      if (!(isSteady && requests())) windows.set(key, { traffic, status: route.status });
+      return { ...route, requests: requests() };
     });
   }
 
