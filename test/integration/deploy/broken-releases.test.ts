@@ -28,7 +28,7 @@ function services({ NAME = "good", STATUS = 200, web = forever, worker = forever
 }
 
 test("a broken release is never a success", { timeout: 1_800_000 }, async (t) => {
-  await withLab("wbroken", 1, async (lab) => {
+  await withLab("wbadrel", 1, async (lab) => {
     await formSwarm(lab);
     await weftOk(lab, "http", "enable");
     await using project = await openProject(lab, "site");
