@@ -54,6 +54,8 @@ export function isRegression(route: Route, { routes }: Baseline): boolean {
   const mayBeOld = earlier.some(({ fault, status }) => fault === route.fault && (fault !== "" || status === undefined));
   // An API needs no front page, and a page may need the user's name from a sign-in.
   const servesVisitors = route.fault === "" && route.requests?.failed === 0 && route.requests.good >= minGoodRequests;
-  if (mayBeOld || servesVisitors || compareReasons(reason, "page-fails") > 0) return false;
+  // The counts miss a page that hangs, because its visitors give up before they get a status.
+  const hangs = route.status === 504;
+  if (mayBeOld || (servesVisitors && !hangs) || compareReasons(reason, "page-fails") > 0) return false;
   return earlier.some((one) => one.fault === "" && compareReasons(reason, reasonOf(one)) < 0);
 }

@@ -232,6 +232,7 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
     [/ 120 .* restore api/, { api: {}, web: { ...same, route: { status: 502 } } }],
     [/ 40 .* restore web/, { db: { closedPort: 80 }, web: errors }],
     [/ 129 .* restore web/, { db: { closedPort: 80, hasNoPort: true }, web: errors }],
+    [/ 120 .* restore web/, { web: { route: { status: 504, requests: { good: 9, failed: 0 } } } }],
     [/ 30 .* restore web/, { web: dead }],
     [/ 200 .* restore web/, { web: { route: fault("not-ready") } }],
     [/ 0 .* restore web/, { web: { route: { ...fault("invalid-labels"), route: "label" } } }],
@@ -248,6 +249,10 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
     [/ 30 deployed \| ok \| web: .*no proxy has confirmed/, { web: { route: { checkedBy: 0 } } }],
     [/ 30 deployed \| ok \| web: it does not listen on port 9$/, { web: { closedPort: 9, spec: published } }],
     [/ok \| web: web\/ is not served any more$/, { web: { route: { route: "other/" } }, db: {} }],
+    [/ok \| web: web\/: its front page has status 404, and had 200$/, { web: { route: { status: 404 } } }],
+    [/ok \| web: .* 400, and had 302$/, { web: { route: { status: 400 }, was: { status: 302 } } }],
+    [/ok$/, { web: { route: { status: 404 }, was: { status: 400 } } }],
+    [/ok$/, { web: { route: { status: 404 }, was: { status: undefined } } }],
     [/ok$/, { web: { route: { route: "other/" }, was: dead.route } }],
   ],
   "a service that is left impaired is named with a command that leads to a spec that has worked": [

@@ -3,6 +3,7 @@ import { shell, visible } from "../../base/foreign-text.ts";
 import { type Condition, conditionOf } from "../../problems/mod.ts";
 import { differences } from "../observe/differences.ts";
 import { findService } from "../observe/observe.ts";
+import type { Route } from "../releases/baseline.ts";
 import { holdsUnsharedData, isJob } from "../stack/model.ts";
 import type { Observation, Progress, Rollout } from "./model.ts";
 import { mayHaveUpgradedData, type Undo } from "./rollback.ts";
@@ -40,11 +41,8 @@ export function verdictOf(rollout: Rollout, seen: Observation): Verdict {
   }
   const owners = plan.baseline.services.map(({ name }) => name);
   const lost = plan.baseline.routes
-    .filter(
-      ({ service, route, fault }) =>
-        owners.includes(service) && fault === "" && !seen.routes.some((one) => one.route === route),
-    )
-    .map(({ service, route }) => `${service}: ${route} is not served any more`);
+    .filter(({ service, fault }) => owners.includes(service) && fault === "")
+    .flatMap((before) => describeLoss(before, seen) ?? []);
   const others = impaired.filter(({ name }) => !problems.some((one) => one.name === name));
   const remarks = [...others.map((one) => `${one.name}: ${describe(one)}`), ...lost];
   const failed = problems.flatMap(({ name, status }) => (status === "unserved" ? [] : name));
@@ -61,6 +59,15 @@ export function verdictOf(rollout: Rollout, seen: Observation): Verdict {
 
 export function describe({ reason, text }: Condition): string {
   return reason === "crash-loop" ? `it has failed repeatedly: ${text}` : text;
+}
+
+/** A route or a front page may have been taken away on purpose, so its loss fails nothing. */
+function describeLoss({ service, route, status: before }: Route, { routes }: Observation): string | undefined {
+  const now = routes.find((one) => one.route === route);
+  if (now === undefined) return `${service}: ${route} is not served any more`;
+  const { status = 0 } = now;
+  const isRefused = before !== undefined && before < 400 && status >= 400 && status < 500;
+  return isRefused ? `${now.service}: ${route}: its front page has status ${status}, and had ${before}` : undefined;
 }
 
 function listRoutes(services: readonly Progress[]): string {
