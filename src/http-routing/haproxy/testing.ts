@@ -19,7 +19,8 @@ import { bundledHaproxy, haproxyPath, haproxyProblem } from "./program.ts";
 import { defaultSettings, type ProxySettings } from "./settings.ts";
 import { gracefulSignal, statusSuffixes, supervisorArguments } from "./supervisor.ts";
 
-export const hasNoHaproxy = haproxyProblem() === undefined ? false : "needs haproxy";
+/** HAProxy changes to the user nobody, which only root may. */
+export const hasNoHaproxy = process.getuid?.() === 0 ? haproxyProblem() !== undefined && "needs haproxy" : "needs root";
 /** The environment in which `haproxy` is the one that proxies run. */
 export const haproxyEnvironment = { ...process.env, PATH: haproxyPath(bundledHaproxy()) };
 
