@@ -18,7 +18,7 @@ const routes: readonly Entry[] = [
   { ...open, path: "/limited", middlewares: [{ kind: "rate-limit", requests: 1, withinMs: 3_600_000, depth: 0 }] },
 ];
 const passed: Entry = { ...open, hosts: ["mail.example"], options: { passesTls: true } };
-const [balancer, node, stranger] = ["127.0.1.1", "127.0.1.2", "127.0.2.1"];
+const [balancer, node, unlisted] = ["127.0.1.1", "127.0.1.2", "127.0.2.1"];
 
 const version1 = (client: string) => `PROXY TCP4 ${client} 192.0.2.1 40000 80\r\n`;
 /** The signature, the command PROXY, TCP over IPv4, the length, and 192.0.2.7:40000 to 192.0.2.1:80. */
@@ -53,7 +53,7 @@ for (const [title, isTls, entries] of [
     assert.equal(await ask(balancer, "PROXY TCP6 2001:db8::7 2001:db8::1 40000 80\r\n"), "2001:db8::7");
     assert.equal(await ask(balancer, healthCheck), balancer);
     assert.equal(await ask(balancer, ""), "refused");
-    for (const other of [node, stranger]) {
+    for (const other of [node, unlisted]) {
       assert.deepEqual([await ask(other, version1("192.0.2.7")), await ask(other, "")], ["refused", other]);
     }
     assert.equal(await ask(balancer, version1("192.0.2.7"), "/listed"), "192.0.2.7");

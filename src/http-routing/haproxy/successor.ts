@@ -1,4 +1,4 @@
-// A process that is being replaced cannot be told of new tasks, routes or passwords. So it passes the requests that still
+// A process that is being replaced does not receive new tasks, routes or passwords. So it passes the requests that still
 // arrive on its connections, and those that it was holding, to the newest process.
 import type { ProcessSockets } from "./process-sockets.ts";
 
