@@ -194,8 +194,22 @@ export const projectSchema = section({
   configs: entries,
 });
 
+const defaultsYears = [2027] as const;
+export type DefaultsYear = (typeof defaultsYears)[number];
+
+const defaultsYear = z.preprocess(
+  (value) => defaultsYears.find((year) => String(year) === value) ?? value,
+  z.literal(defaultsYears, {
+    error: ({ input }) =>
+      `this client has no defaults for ${JSON.stringify(input)}: use ${defaultsYears.join(" or ")}, or upgrade it`,
+  }),
+);
+
 /** Weft's own keys at the top of a file. */
-export const extensionsSchema = z.object({ "x-weft-volumes": z.literal("together").optional() });
+export const extensionsSchema = z.object({
+  "x-weft-volumes": z.literal("together").optional(),
+  "x-weft-defaults": defaultsYear.optional(),
+});
 
 export type ComposeService = z.output<typeof serviceSchema>;
 export type ComposeJob = z.output<typeof jobSchema>;
@@ -212,6 +226,7 @@ export interface Project {
   readonly jobNames: ReadonlySet<string>;
   readonly networks: ReadonlyMap<string, ComposeNetwork>;
   readonly volumes: ReadonlyMap<string, ComposeVolume>;
+  readonly defaultsYear: DefaultsYear | undefined;
   readonly keepsVolumesTogether: boolean;
   readonly secrets: ReadonlyMap<string, ComposeFile>;
   readonly configs: ReadonlyMap<string, ComposeFile>;

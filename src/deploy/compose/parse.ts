@@ -47,6 +47,7 @@ export function parseProject({ resolved, unresolved }: ComposeOutput, toRun?: st
     jobNames: new Set(jobs.services.keys()),
     networks: parseAll("network", networkSchema, project.networks),
     volumes: parseAll("volume", volumeSchema, project.volumes),
+    defaultsYear: extensions?.["x-weft-defaults"],
     keepsVolumesTogether: extensions?.["x-weft-volumes"] === "together",
     secrets: parseAll("secret", fileSchema, project.secrets),
     configs: parseAll("config", fileSchema, project.configs),

@@ -1,7 +1,9 @@
+import { requestsRoute } from "../../base/labels/mistakes.ts";
 import { isFeatureLabel, readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
+import { defaultLabelsOf } from "./defaults.ts";
 import { translateFiles } from "./files.ts";
 import { hostAccessKeysOf, isHostAccessLabel, translateHostAccess } from "./host-access.ts";
 import {
@@ -21,10 +23,6 @@ import { isScheduled } from "./schedule.ts";
 import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
 import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
-/** With compose, `docker exec` and `docker logs` work for every container of the project. */
-const defaultLabels = { "weft.remote-commands": "true" };
-/** With compose, a name exists before its container is healthy. Jobs go without: a new label would run deployed ones again. */
-const serverLabels = { "weft.resolve": "always" };
 /** Every node has these files, and a task does not care whose it gets. */
 const commonPaths = new Set(["/etc/localtime", "/etc/timezone"]);
 
@@ -114,11 +112,20 @@ function translateService(
   };
   // A server may get volumes from its image later. A job does not, and a new label would run it again.
   const isGrouped = project.keepsVolumesTogether && (!isJob({ Mode }) || "weft.volumes" in volumes.labels);
+  const defaults = defaultLabelsOf({
+    project,
+    service,
+    labels: { ...volumes.labels, ...labels },
+    isJob: isJob({ Mode }),
+    isAwaited,
+    isRouted: !isJob({ Mode }) && requestsRoute(labels) && getOwn(labels, "traefik.enable") !== "false",
+    stopsFirst: updates !== false && updates.UpdateConfig.Order === "stop-first",
+  });
   const spec = {
     Name: serviceName,
     Labels: {
-      ...defaultLabels,
-      ...(!isJob({ Mode }) && serverLabels),
+      ...defaults.common,
+      ...defaults.ofYear,
       ...volumes.labels,
       ...(isGrouped && { "weft.volumes.group": project.name }),
       ...labels,
