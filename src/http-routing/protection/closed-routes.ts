@@ -2,7 +2,7 @@
 import { isForPlain, type Match, type RoutedService } from "../model.ts";
 import type { RouteAccess, RoutingState } from "./access.ts";
 import { readAllAccess } from "./access-cache.ts";
-import { isRestricted, matchKey, type RouteLock, restoredRoutes } from "./locked-routes.ts";
+import { isRestricted, isSurrounding, matchKey, type RouteLock, restoredRoutes } from "./locked-routes.ts";
 import { successors, weakening } from "./openings.ts";
 import { byHost, isSameService, type Rerouting } from "./rerouting.ts";
 
@@ -40,10 +40,12 @@ export function closedRoutes(locks: ReadonlyMap<string, RouteLock>, state: Routi
   });
 }
 
-function fallsOpen({ host, from, to }: Rerouting): boolean {
+function fallsOpen(rerouting: Rerouting): boolean {
+  const { host, from, to } = rerouting;
   if (from.width > 0 || to.rank > from.rank) return false;
+  // The password or address list of another service's site may admit other people than that of this path.
+  if (!isSameService(from, to) && isSurrounding(rerouting)) return to.route.isServed;
   const isSameRoute = matchKey(from.route, host) === matchKey(to.route, host);
-  // A list may be edited. But that of another service's site, such as `internet`, does not protect this path.
   const keepsList = isSameRoute || isSameService(from, to);
   const [old, next] = [withClientList(from.route), keepsList ? withClientList(to.route) : to.route];
   // The lock has checked each step by which a service has replaced its own guards.

@@ -523,7 +523,7 @@ for (const guard of [password, { "weft.allow.clients": "192.0.2.0/24" }]) {
     await change("test_web", site);
     assert.deepEqual(siteAndAdmin(), ["test_web", ""]);
     await change("test_web", closedSite);
-    assert.deepEqual(siteAndAdmin(), ["test_web", "test_web"]);
+    assert.deepEqual(siteAndAdmin(), ["test_web", ""], "other people may know the site's password");
     await change("test_web", site);
     await change("prod_renamed", { ...admin, ...guard });
     assert.deepEqual(siteAndAdmin(), ["test_web", "prod_renamed"]);
