@@ -74,6 +74,12 @@ test("a service is updated once its dependency listens, because a crash would pa
   assert.equal((await update(programs, { web: stopsFirst, worker })).rolledBack, "");
 });
 
+test("a database is updated first, although no service says that it depends on it", async () => {
+  const programs = { web: { listensAt: 20 }, worker: { needsWebAt: 1 } };
+  const web = { volumes: [{ type: "bind", source: "/srv/data", target: "/data" }] };
+  assert.equal((await update(programs, { web })).rolledBack, "");
+});
+
 test("the leader keeps a worker that exits with 0, and no restarting service excuses another", async () => {
   const web = { crashesAt: 12 };
   assert.equal((await update({ web, worker: { exitsAt: 7 } }, {}, 45)).rolledBack, "shop_web");

@@ -11,7 +11,7 @@ import { rollbackSpec } from "../plan/image-volumes.ts";
 import { type Change, type Deployment, specFor } from "../plan/plan.ts";
 import { continueBaseline, type ServiceBaseline } from "../releases/baseline.ts";
 import type { Release } from "../releases/releases.ts";
-import { hasHealthCheck, isJob, type ServiceSpec, swarmName } from "../stack/model.ts";
+import { hasHealthCheck, holdsUnsharedData, isJob, type ServiceSpec, swarmName } from "../stack/model.ts";
 import type { Observation, Step } from "./model.ts";
 
 export interface PlannedDeployment extends Deployment {
@@ -60,13 +60,28 @@ export async function planSteps(start: Start) {
   // Even after its rollback, an earlier attempt may have left an unchanged service restarting.
   const earlier = last?.progress && (start.isRepeated || continued.length > 0) ? last.baseline : undefined;
   const baseline = earlier ? continueBaseline(now, earlier, continued) : now;
-  const steps = planned.map((step) => (continued.includes(step.name) ? { ...step, isChanged: true } : step));
+  const databases = stack.services.flatMap(({ image, spec: { Name } }) => {
+    const isRouted = seen.routes.some(({ service }) => service === Name);
+    return image.source !== "build" && !isRouted && mayBeDatabase(stepOf(Name)) ? Name : [];
+  });
+  const steps = planned.map((step) => {
+    // A task that exits for lack of its database would pause the update, so databases go first even without `depends_on`.
+    const first = findService(swarm, step.name) === undefined || databases.includes(step.name) ? [] : databases;
+    const isChanged = step.isChanged || continued.includes(step.name);
+    return { ...step, isChanged, dependencies: [...step.dependencies, ...first] };
+  });
   return {
     steps,
     baseline,
     continued,
     orphans: changes.flatMap(({ action, name }) => (action === "remove" ? name : [])),
   };
+}
+
+function mayBeDatabase(step: Step | undefined): boolean {
+  return (
+    step?.isChanged === true && step.dependencies.length === 0 && !isJob(step.spec) && holdsUnsharedData(step.spec)
+  );
 }
 
 /** Whether this release answers for a change that the last one has begun. */

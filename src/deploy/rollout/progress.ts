@@ -5,10 +5,11 @@ import {
   conditionOf,
   isExcused,
   maxLoadingMs,
+  type PlacedTask,
   type Reason,
 } from "../../problems/mod.ts";
 import { differences } from "../observe/differences.ts";
-import { isRegression } from "../releases/baseline.ts";
+import { isRegression, type ServiceBaseline } from "../releases/baseline.ts";
 import { hasHealthCheck } from "../stack/model.ts";
 import type { Observation, Progress, Rollout, Step } from "./model.ts";
 
@@ -34,67 +35,96 @@ export function hasAllTasks({ reason }: Condition): boolean {
   return compareReasons(reason, "starting") > 0;
 }
 
-export function progressOf(step: Step, rollout: Rollout, seen: Observation): Progress {
-  const { name, spec } = step;
-  const { nowMs } = seen;
-  const { baseline, maxWatchMs, timeoutMs } = rollout.plan;
-  const before = baseline.services.find((one) => one.name === name);
-  const last = rollout.progress.find((one) => one.name === name);
-  const { tasks = [], closedPort, failedCheck } = seen.services.get(name) ?? {};
-  const condition = conditionIn(step, rollout, seen);
-  const { reason, state, task, crashes, isRegression } = condition;
+/** A service at one observation. */
+interface Subject {
+  readonly step: Step;
+  readonly rollout: Rollout;
+  readonly seen: Observation;
+  readonly before: ServiceBaseline | undefined;
+  /** Its progress at the previous observation. */
+  readonly last: Progress | undefined;
+}
 
+type TimedCondition = Omit<Progress, "status">;
+type Decision = Pick<Progress, "status"> & Partial<Condition>;
+
+export function progressOf(step: Step, rollout: Rollout, seen: Observation): Progress {
+  const isOwn = ({ name }: { readonly name: string }) => name === step.name;
+  const before = rollout.plan.baseline.services.find(isOwn);
+  const subject = { step, rollout, seen, before, last: rollout.progress.find(isOwn) };
+  const now = timedConditionOf(subject);
+  if (now.reason !== "paused" && exitsOnPurpose(subject)) return { ...now, status: "passed" };
+  return { ...now, ...(hasAllTasks(now) ? judgeServing(now, subject) : judgeTasks(now, subject)) };
+}
+
+function timedConditionOf(subject: Subject): TimedCondition {
+  const { step, rollout, seen, last } = subject;
+  const { name } = step;
+  const condition = conditionIn(step, rollout, seen);
   const isOtherStarting = rollout.progress.some((one) => one.name !== name && isStarting(one, seen));
-  const failsCheckAgain =
-    before?.isCheckSuspect === true &&
-    rollout.phase.kind !== "undoing" &&
-    failedCheck !== undefined &&
-    closedPort === undefined;
-  const key = [reason, tasks[0]?.task.id, failsCheckAgain].join();
-  const mayNeedOther = isRegression && isOtherStarting && state !== "starting";
-  const sinceMs = last?.key === key && !mayNeedOther ? last.sinceMs : nowMs;
-  const excusedUntilMs = isOtherStarting ? nowMs : (last?.excusedUntilMs ?? Number.NEGATIVE_INFINITY);
-  const isNew = step.isChanged && differences(spec.TaskTemplate, before?.spec.TaskTemplate ?? {}).length > 0;
-  const needsWatch = isNew || before?.hasCrashed || crashes.length > 0 || !hasAllTasks(condition);
+  const key = [condition.reason, seen.services.get(name)?.tasks[0]?.task.id, failsCheckAgain(subject)].join();
+  const mayNeedOther = condition.isRegression && isOtherStarting && condition.state !== "starting";
+  const sinceMs = last?.key === key && !mayNeedOther ? last.sinceMs : seen.nowMs;
+  const excusedUntilMs = isOtherStarting ? seen.nowMs : (last?.excusedUntilMs ?? Number.NEGATIVE_INFINITY);
+  return { ...condition, name, key, sinceMs, excusedUntilMs, watchMs: watchMsOf(condition, subject) };
+}
+
+function watchMsOf(condition: Condition, { step: { spec, isChanged }, rollout, before, last }: Subject): number {
+  const isNew = isChanged && differences(spec.TaskTemplate, before?.spec.TaskTemplate ?? {}).length > 0;
+  if (!isNew && !before?.hasCrashed && condition.crashes.length === 0 && hasAllTasks(condition))
+    return last?.watchMs ?? 0;
   const monitorMs = (spec.UpdateConfig?.Monitor ?? 0) / 1e6 || defaultWatchMs;
   // Without a health check, the watch must also cover the time in which the program loads.
-  const wantedMs = hasHealthCheck(spec.TaskTemplate) ? monitorMs : Math.max(monitorMs, defaultWatchMs);
-  const watchMs = needsWatch ? Math.min(wantedMs, maxWatchMs) : (last?.watchMs ?? 0);
-  const common = { ...condition, name, key, sinceMs, watchMs, excusedUntilMs };
-  const late = { ...common, text: `not ready within the timeout: ${condition.text}` };
+  return Math.min(Math.max(monitorMs, hasHealthCheck(spec.TaskTemplate) ? 0 : defaultWatchMs), rollout.plan.maxWatchMs);
+}
 
-  if (last && before?.hasExited !== false && exitsOnPurpose(last, seen) && reason !== "paused")
-    return { ...common, status: "passed" };
-  if (!hasAllTasks(condition)) {
-    const isCertain = (step.isChanged && before?.isWorking) || crashes.length >= maxCrashes;
-    const isOwnFault = crashes.some((one) => !isExcused(one, excusedUntilMs));
-    const hasFailed = reason === "crash-loop" ? isCertain && isOwnFault : state === "failing";
-    if (hasFailed || (!step.isChanged && lacksNode(condition) && !isNeeded(name, rollout)))
-      return { ...common, status: "failed" };
-    // Only an early exit is a crash, but later ones would restart the watch until the timeout.
-    const exits = currentTasks(name, seen).filter(
-      (one) => one.name === task?.name && one.task.state === "complete" && !isExcused(one, excusedUntilMs),
-    );
-    if (exits.length >= maxCrashes)
-      return { ...common, status: "failed", task: exits[0], text: "its tasks keep exiting with status 0" };
-    if (failsCheckAgain && nowMs - sinceMs >= suspectCheckMs)
-      return { ...common, status: "failed", text: "the new health check fails, as it did in the previous task" };
-    // After excused crashes it needs time for its restart delay, and to show that the loop is over.
-    const mayRecover = reason === "crash-loop" && nowMs < excusedUntilMs + timeoutMs;
-    if (nowMs < rollout.deadlineMs || mayRecover) return { ...common, status: "waiting" };
-    return { ...late, status: ["starting", "running", undefined].includes(task?.task.state) ? "slow" : "failed" };
-  }
-  const isPublished =
-    reason === "not-listening" && spec.EndpointSpec?.Ports?.some((one) => one.TargetPort === closedPort);
-  const isFatal = isRegression || isPublished || reason === "unreachable" || reason === "route-starting";
-  const graceMs = isFatal || state !== "failing" ? (gracePeriodsMs.get(reason) ?? 0) : 0;
+/** Decides for a service that lacks tasks. */
+function judgeTasks(now: TimedCondition, subject: Subject): Decision {
+  const { name, reason, task, crashes, excusedUntilMs } = now;
+  const { step, rollout, seen, before } = subject;
+  const isOwnFault = (one: PlacedTask) => !isExcused(one, excusedUntilMs);
+  const isCertain = (step.isChanged && before?.isWorking) || crashes.length >= maxCrashes;
+  const hasFailed = reason === "crash-loop" ? isCertain && crashes.some(isOwnFault) : now.state === "failing";
+  if (hasFailed || (!step.isChanged && lacksNode(now) && !isNeeded(name, rollout))) return { status: "failed" };
+  // Only an early exit is a crash, but later ones would restart the watch until the timeout.
+  const exits = currentTasks(name, seen).filter((one) => one.name === task?.name && one.task.state === "complete");
+  if (exits.filter(isOwnFault).length >= maxCrashes)
+    return { status: "failed", task: exits[0], text: "its tasks keep exiting with status 0" };
+  if (failsCheckAgain(subject) && seen.nowMs - now.sinceMs >= suspectCheckMs)
+    return { status: "failed", text: "the new health check fails, as it did in the previous task" };
+  // After excused crashes it needs time for its restart delay, and to show that the loop is over.
+  const mayRecover = reason === "crash-loop" && seen.nowMs < excusedUntilMs + rollout.plan.timeoutMs;
+  return seen.nowMs < rollout.deadlineMs || mayRecover ? { status: "waiting" } : timedOut(now);
+}
+
+/** Decides for a service whose tasks all run. */
+function judgeServing(now: TimedCondition, { step, rollout, seen }: Subject): Decision {
+  const { reason } = now;
+  const { timeoutMs, maxWatchMs } = rollout.plan;
+  const elapsedMs = seen.nowMs - now.sinceMs;
+  const { closedPort } = seen.services.get(step.name) ?? {};
   // A fault that comes and goes must not keep the command waiting for ever.
-  const isOverdue = nowMs >= rollout.deadlineMs + timeoutMs + maxWatchMs;
-  if (!isOverdue && nowMs - sinceMs < Math.min(isPublished ? timeoutMs : graceMs, timeoutMs))
-    return { ...common, status: "waiting" };
-  if (isFatal) return { ...common, status: isPublished ? "slow" : "unserved" };
-  if (task?.condition !== "running" || nowMs - sinceMs >= watchMs) return { ...common, status: "passed" };
-  return isOverdue ? { ...late, status: "slow" } : { ...common, status: "watched" };
+  const isOverdue = seen.nowMs >= rollout.deadlineMs + timeoutMs + maxWatchMs;
+  const isWithin = (graceMs = 0) => !isOverdue && elapsedMs < Math.min(graceMs, timeoutMs);
+  if (reason === "not-listening" && step.spec.EndpointSpec?.Ports?.some((one) => one.TargetPort === closedPort))
+    return { status: isWithin(timeoutMs) ? "waiting" : "slow" };
+  const mayEnd = isWithin(gracePeriodsMs.get(reason));
+  if (now.isRegression || reason === "unreachable" || reason === "route-starting")
+    return { status: mayEnd ? "waiting" : "unserved" };
+  if (mayEnd && now.state !== "failing") return { status: "waiting" };
+  if (now.task?.condition !== "running" || elapsedMs >= now.watchMs) return { status: "passed" };
+  return isOverdue ? timedOut(now) : { status: "watched" };
+}
+
+function timedOut({ task, text }: Condition): Decision {
+  const status = ["starting", "running", undefined].includes(task?.task.state) ? "slow" : "failed";
+  return { status, text: `not ready within the timeout: ${text}` };
+}
+
+/** Whether a new task listens, and fails a health check that the previous task has failed too. */
+function failsCheckAgain({ step, rollout, seen, before }: Subject): boolean {
+  const { closedPort, failedCheck } = seen.services.get(step.name) ?? {};
+  return Boolean(before?.isCheckSuspect && rollout.phase.kind !== "undoing" && failedCheck && !closedPort);
 }
 
 /** Whether a change that has not begun cannot do without this service. */
@@ -121,7 +151,9 @@ function conditionIn(
 }
 
 /** Whether it is a worker that does its work, exits with 0 and is restarted. It may never run for a whole watch. */
-function exitsOnPurpose({ name, status, sinceMs }: Progress, seen: Observation): boolean {
+function exitsOnPurpose({ last, before, seen }: Subject): boolean {
+  if (last === undefined || before?.hasExited === false) return false;
+  const { name, status, sinceMs } = last;
   const own = currentTasks(name, seen);
   const exit = own.find(({ task }) => task.state === "complete")?.task;
   if (exit === undefined || own.some(({ condition }) => condition === "failed")) return false;
