@@ -4205,6 +4205,17 @@ components:
         fault:
           type: string
           description: Why the route is not served; empty if it is.
+        lastMinute:
+          description: Its requests, if it had any. A failed one got a 5xx status or no response. Those with 4xx are left out.
+          type: object
+          properties:
+            good:
+              type: number
+            failed:
+              type: number
+          required:
+            - good
+            - failed
         serviceFault:
           description: Set if the service fails, even while a task serves the route.
           type: string

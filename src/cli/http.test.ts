@@ -32,6 +32,12 @@ host2: no proxy runs, the node is down
   assert.match(off, /weft http enable\n$/);
 });
 
+test("weft http status names a served route of whose requests over a tenth fail", () => {
+  const shown = (good: number) => formatStatus({ ...status, routes: [{ ...route, lastMinute: { good, failed: 5 } }] });
+  assert.match(shown(44), /^a\.example\/: 5 of 49 requests have failed in the last minute\. .* logs .* shop$/m);
+  assert.doesNotMatch(shown(45), /failed/);
+});
+
 test("weft http enable names what will not work yet", () => {
   const response = { httpPort: 80, withTraefik: [], unable: [] };
   assert.equal(formatEnabled(response).split("\n").length, 2);

@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import type { HttpEnabled, HttpPreview, HttpStatus } from "../api/mod.ts";
 import { shell } from "../base/foreign-text.ts";
 import { getOwn } from "../base/records.ts";
+import { failsOften } from "../problems/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
 import { isPort, listOf, networks, oneOf, partsOf, portNumber, wholeNumber } from "./option-values.ts";
 import { print, table } from "./output.ts";
@@ -392,5 +393,10 @@ export function formatStatus(status: Status): string {
     ({ route, service, lock }) =>
       `${route} answers 503 until ${service} serves it again. To give it up, run: ${shell`weft policy unlock ${lock}`}`,
   );
-  return `${[...lines, ...missing, ...unusable, ...closed].join("\n")}\n${formatPending(status)}`;
+  const errors = routes.flatMap(({ route, service, fault, lastMinute }) =>
+    fault === "" && lastMinute !== undefined && failsOften(lastMinute)
+      ? `${route}: ${lastMinute.failed} of ${lastMinute.good + lastMinute.failed} requests have failed in the last minute. See why with: ${shell`docker service logs --tail 50 ${service}`}`
+      : [],
+  );
+  return `${[...lines, ...errors, ...missing, ...unusable, ...closed].join("\n")}\n${formatPending(status)}`;
 }

@@ -19,6 +19,7 @@ export const proxyReportSchema = z.object({
   certificateRefusals: z.array(z.object({ id: z.string(), reason: reasonField })).optional(),
   /** The routes whose tasks respond with errors, or not at all. */
   failures: z.array(z.object({ serviceId: z.string(), routes: z.array(z.string()), reason: reasonField })).optional(),
+  requests: z.array(z.object({ routes: z.array(z.string()), good: z.number(), failed: z.number() })).optional(),
 });
 export type ProxyReport = z.infer<typeof proxyReportSchema>;
 export type NodeProxyReport = ProxyReport & { readonly node: string };
@@ -67,6 +68,15 @@ export function responseFault(
     .flatMap(({ failures = [] }) => failures)
     .find((one) => one.serviceId === serviceId && one.routes.includes(route));
   return failure && { code: "failing", reason: failure.reason };
+}
+
+/** Adds up the last minute's requests to a route at one set of proxies. Undefined if it had none. Pure. */
+export function recentRequests({ route, cluster }: Record<"route" | "cluster", string>, { reports }: Observations) {
+  const counts = reports
+    .flatMap((report) => (report.cluster === cluster && report.requests) || [])
+    .filter(({ routes }) => routes.includes(route));
+  const sum = (kind: "good" | "failed") => counts.reduce((total, one) => total + one[kind], 0);
+  return counts.length === 0 ? undefined : { good: sum("good"), failed: sum("failed") };
 }
 
 /** Whether waiting for the service's tasks would change nothing at this proxy. Pure. */

@@ -15,7 +15,14 @@ import {
 } from "./model.ts";
 import { type Failure, retryTime } from "./orders/schedule.ts";
 import { describeProtection, readAccess, type ServiceAccess } from "./protection/access.ts";
-import { type Observations, observedFault, type RouteFault, responseFault, shadowedFault } from "./proxy-report.ts";
+import {
+  type Observations,
+  observedFault,
+  type RouteFault,
+  recentRequests,
+  responseFault,
+  shadowedFault,
+} from "./proxy-report.ts";
 import { type ReadService, readService, type SwarmFacts } from "./service.ts";
 import { type RouteTable, routeTable } from "./table.ts";
 
@@ -39,6 +46,7 @@ export interface RouteReport {
   /** Why the route is not served; empty if it is. */
   readonly fault: string;
   readonly faultCode: FaultCode | "";
+  readonly lastMinute?: { readonly good: number; readonly failed: number };
 }
 
 /** The certificates and failed orders that the report needs. */
@@ -149,6 +157,7 @@ function validRoutes(
   ];
   return [...new Map(named.map(({ host, path }) => [`${host}${path}`, host]))].map(([route, host]) => {
     const fault = faultOf(route, host);
+    const lastMinute = recentRequests({ route, cluster }, seen);
     const needsTls = entriesAt(route, host).some((entry) => !isForPlain(entry) || entry.options.passesTls === true);
     const isHttps = needsTls || certificates.known.some((one) => covers(one, host));
     return {
@@ -162,6 +171,7 @@ function validRoutes(
       leadsTo: leading.get(route) ?? "",
       fault: fault?.reason ?? "",
       faultCode: fault?.code ?? "",
+      ...(lastMinute && { lastMinute }),
     };
   });
 }

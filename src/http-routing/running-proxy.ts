@@ -230,6 +230,7 @@ export class RunningProxy implements AsyncDisposable {
       refusals: [...routes.refusals()].map(([serviceId, reason]) => ({ serviceId, reason })),
       certificateRefusals: [...routes.certificateRefusals()].map(([id, reason]) => ({ id, reason })),
       failures: this.#health.failures(),
+      requests: this.#health.recentRequests(),
     };
   }
 

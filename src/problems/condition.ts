@@ -132,17 +132,23 @@ const routeReasons = new Map<string | undefined, Reason>([
 
 /** Undefined if the route says nothing against its service. */
 export function routeConditionOf(facts: RouteFacts): Condition | undefined {
-  const { route, fault, faultCode, checkedBy, status = 0, requests: { good, failed } = { good: 0, failed: 0 } } = facts;
+  const { route, fault, faultCode, checkedBy, status = 0, requests = { good: 0, failed: 0 } } = facts;
   const about = (reason: Reason | undefined, text: string) => reason && found(reason, `${route}: ${text}`);
   if (fault !== "") return about(routeReasons.get(faultCode), fault);
   if (status === 503) return about("maintenance", "its front page has status 503");
   if (status === 502 || status === 504) return about("no-response", `its front page has status ${status}`);
   if (status >= 500) return about("page-fails", `its front page has status ${status}`);
   // HAProxy counts all 5xx statuses together.
-  if (failed >= minFailedRequests && 9 * failed > good)
+  if (failsOften(requests))
     return about("unconfirmed", "over 10 % of its requests get a 5xx status; could not tell errors from maintenance");
-  if (faultCode === "failing" && good === 0) return about("unconfirmed", "no request has succeeded since it failed");
+  if (faultCode === "failing" && requests.good === 0)
+    return about("unconfirmed", "no request has succeeded since it failed");
   return checkedBy === 0 ? about("unconfirmed", "no proxy has confirmed that it works") : undefined;
+}
+
+/** Whether over a tenth of the requests have failed. */
+export function failsOften({ good, failed }: NonNullable<RouteFacts["requests"]>): boolean {
+  return failed >= minFailedRequests && 9 * failed > good;
 }
 
 /** Whether the task may have ended for lack of a service that was starting until then. It is created before its restart delay. */

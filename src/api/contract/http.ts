@@ -25,6 +25,12 @@ const routeReport = namedObject("RouteReport", {
     .describe("Such as `password` or `sign-in by auth`; empty for none. Releases up to 0.3.0 do not send it."),
   leadsTo: z.string().describe("The address to which requests are redirected; empty if they are served."),
   fault: z.string().describe("Why the route is not served; empty if it is."),
+  lastMinute: z
+    .object({ good: z.number(), failed: z.number() })
+    .optional()
+    .describe(
+      "Its requests, if it had any. A failed one got a 5xx status or no response. Those with 4xx are left out.",
+    ),
   serviceFault: z.string().optional().describe("Set if the service fails, even while a task serves the route."),
   faultCode: z
     .string()

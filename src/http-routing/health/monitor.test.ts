@@ -41,7 +41,12 @@ test("errors and hangs are found, but no broken page", { skip: hasNoHaproxy }, a
   };
 
   await visit("/broken");
-  assert.equal(await verdict(), undefined);
+  for (let seconds = 20; seconds <= 60; seconds += 20) {
+    assert.equal(await verdict(), undefined);
+    assert.deepEqual(monitor.recentRequests(), [{ routes: ["a.example/"], good: 0, failed: 5 }]);
+  }
+  await verdict();
+  assert.deepEqual(monitor.recentRequests(), []);
 
   respond = (_request, reply) => void reply.writeHead(500).end();
   await visit("/cart");

@@ -17,12 +17,21 @@ interface MonitorOptions extends ProbeDeps {
 
 /** Limits the sockets of one round. The other routes follow in the next ones. */
 const maxProbes = 32;
+const readingsPerMinute = 60_000 / readingIntervalMs;
+
+interface Watched {
+  readonly route: WatchedRoute;
+  /** The readings of the last minute. */
+  readonly recent: readonly Outcomes[];
+  health: RouteHealth;
+  probedAt: number;
+}
 
 /** Watches the responses of one proxy's routes. */
 export class HealthMonitor {
   readonly #options: MonitorOptions;
   /** By the keys of the backends. */
-  #watched = new Map<string, { readonly route: WatchedRoute; health: RouteHealth; probedAt: number }>();
+  #watched = new Map<string, Watched>();
 
   constructor(options: MonitorOptions) {
     this.#options = options;
@@ -34,8 +43,13 @@ export class HealthMonitor {
 
   async check(signal: AbortSignal): Promise<void> {
     const all = (await this.#options.read(signal)).map((route) => {
-      const { health = unknownHealth, probedAt = 0 } = this.#watched.get(route.backend.key) ?? {};
-      return { route, health: afterReading(health, route.outcomes), probedAt };
+      const { health = unknownHealth, probedAt = 0, recent = [] } = this.#watched.get(route.backend.key) ?? {};
+      return {
+        route,
+        health: afterReading(health, route.outcomes),
+        probedAt,
+        recent: [...recent, route.outcomes].slice(-readingsPerMinute),
+      };
     });
     this.#watched = new Map(all.map((one) => [one.route.backend.key, one]));
     const suspects = all.filter(({ health }) => needsProbe(health)).sort((a, b) => a.probedAt - b.probedAt);
@@ -45,6 +59,15 @@ export class HealthMonitor {
         one.health = afterProbe(one.health, await probeRoute(this.#options, one.route, signal));
       }),
     );
+  }
+
+  /** The requests of the last minute, for the routes that had any. */
+  recentRequests(): { routes: string[]; good: number; failed: number }[] {
+    return [...this.#watched.values()].flatMap(({ route: { routes }, recent }) => {
+      const good = recent.reduce((sum, one) => sum + one.good, 0);
+      const failed = recent.reduce((sum, one) => sum + one.errors, 0);
+      return good + failed === 0 ? [] : { routes: [...routes], good, failed };
+    });
   }
 
   failures(): { serviceId: string; routes: string[]; reason: string }[] {
