@@ -18,16 +18,39 @@ export function tasksOf({ targets, options }: Backend, joined: JoinedNetworks): 
     const { port } = target;
     const service = joined.get(target.network)?.services.get(target.serviceId);
     const living = withoutBlocked((service?.backends ?? []).filter(({ isDraining }) => !isDraining));
-    const serverOf = (id: string, address: string): ProxyServer => {
-      // HAProxy sends these tasks the server's name in place of the host name that the client requested.
-      return { name: options.hidesHost === true ? `${address}:${port}` : `${id}-${port}`, address, port };
-    };
     if (options.isByVirtualIp === true && service?.virtualIp !== undefined) {
-      return living.length === 0 ? [] : [serverOf(`vip-${target.serviceId}`, service.virtualIp)];
+      return living.length === 0
+        ? []
+        : [serverOf(`vip-${target.serviceId}`, { address: service.virtualIp, port, options })];
     }
     return living.map(({ endpointId, address, isLocal, isPreferred }) => {
       const isNear = options.affinity === "inherit" ? isPreferred : isLocal;
-      return { ...serverOf(endpointId.slice(0, nameLength), address), ...(isNear && { isNear }) };
+      return { ...serverOf(endpointId.slice(0, nameLength), { address, port, options }), ...(isNear && { isNear }) };
     });
   });
+}
+
+/** The tasks of the previous release that still run after a blue-green switch. `tasksOf` has none of them. */
+export function standbyTasksOf(backend: Backend, joined: JoinedNetworks): readonly ProxyServer[] {
+  return tasksWhere(backend, joined, ({ idleAs, isBlocked }) => idleAs === "standby" && !isBlocked);
+}
+
+export function tasksWhere(
+  { targets, options }: Backend,
+  joined: JoinedNetworks,
+  isChosen: (task: ServiceState["backends"][number]) => boolean,
+): readonly ProxyServer[] {
+  return targets.flatMap(({ network, serviceId, port }) =>
+    (joined.get(network)?.services.get(serviceId)?.backends ?? [])
+      .filter(isChosen)
+      .map(({ endpointId, address }) => serverOf(endpointId.slice(0, nameLength), { address, port, options })),
+  );
+}
+
+function serverOf(
+  id: string,
+  { address, port, options }: Pick<ProxyServer, "address" | "port"> & Pick<Backend, "options">,
+): ProxyServer {
+  // HAProxy sends these tasks the server's name in place of the host name that the client requested.
+  return { name: options.hidesHost === true ? `${address}:${port}` : `${id}-${port}`, address, port };
 }

@@ -8,6 +8,13 @@ import type { ServiceWorkload } from "./policy/identity.ts";
 export type TaskSettings = Balancing &
   Pick<TaskEndpoint, "nodeAffinity" | "affinityLabel" | "egress" | "directIpv6" | "drainMs">;
 
+/** The two releases of a service with `weft.blue-green`, while both have tasks. */
+export interface BlueGreenSettings {
+  /** The ids of the tasks that get all traffic before the switch, and none after it. */
+  readonly previousTasks: readonly string[];
+  readonly isSwitched: boolean;
+}
+
 /** A service's network settings, as the leading manager sends them to every node. */
 export interface ServiceSettings {
   readonly serviceId: string;
@@ -24,6 +31,7 @@ export interface ServiceSettings {
   readonly names?: Readonly<Record<string, readonly string[]>>;
   /** Whether these names and the virtual IPs also exist without a task (service label `weft.resolve`). */
   readonly alwaysResolves?: true;
+  readonly blueGreen?: BlueGreenSettings;
   /** Absent if the leader runs a release without network policy. */
   readonly workload?: ServiceWorkload;
 }

@@ -4,7 +4,7 @@ import type { NameRecord, NameTable, StackMember } from "../dns/dns.ts";
 import { withNamedPorts } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
 import { EndpointRecords } from "./endpoint-records.ts";
-import type { ServiceState, ServiceTable } from "./service-table.ts";
+import type { Backend, ServiceState, ServiceTable } from "./service-table.ts";
 
 interface DiscoveryDeps {
   readonly names: NameTable;
@@ -131,9 +131,10 @@ export class Discovery {
     // Clients prefer IPv6, so tasks without such an address would get none of their connections.
     const ipv6 = backends.every((one) => one.isDraining || one.ipv6 !== undefined) ? virtualIpv6 : undefined;
     const service = JSON.stringify([virtualIp, ipv6, namedPorts]);
-    for (const { endpointId, isDraining, isUnreachable, isBlocked } of backends) {
+    for (const backend of backends) {
+      const { endpointId } = backend;
       const task = known?.get(endpointId);
-      const wanted = isDraining ? "draining" : isUnreachable ? "lost" : isBlocked ? "blocked" : "yes";
+      const wanted = shownOf(backend);
       if (task === undefined || (task.shown === wanted && task.shownService === service)) continue;
       task.shown = wanted;
       task.shownService = service;
@@ -150,6 +151,12 @@ export class Discovery {
   #hide(networkId: string, endpointId: string): void {
     this.#deps.names.delete(networkId, endpointId);
   }
+}
+
+function shownOf({ idleAs, isDraining, isUnreachable, isBlocked }: Backend): Known["shown"] {
+  // Like a blocked task, an idle one keeps the names by which a cluster's members find each other.
+  if (idleAs !== undefined) return "blocked";
+  return isDraining ? "draining" : isUnreachable ? "lost" : isBlocked ? "blocked" : "yes";
 }
 
 /** Gossip does not name the project of another host's container, but Compose calls it PROJECT-SERVICE-NUMBER. */

@@ -134,9 +134,10 @@ export class DrainAcks {
     const network = this.#networks.get(networkId);
     if (network === undefined) return;
     let isNew = false;
-    for (const { endpointId, isDraining, isUnreachable, isWeft } of backends) {
+    for (const { endpointId, isDraining, idleAs, isUnreachable, isWeft } of backends) {
       const ack = ackOf(endpointId);
-      if (!isDraining) network.draining.delete(ack);
+      // An idle task may still get requests, so it is confirmed only when it stops.
+      if (!isDraining || idleAs !== undefined) network.draining.delete(ack);
       else if (isWeft && !isUnreachable && !network.draining.has(ack) && !this.#deps.isOwn(endpointId)) {
         network.draining.set(ack, { endpointId, progress: "new" });
         isNew = true;

@@ -7,6 +7,7 @@ import type { DataPathMonitor } from "../data-path/mod.ts";
 import type { ServicePort, TaskEndpoint } from "../model.ts";
 import type { ServiceSettings } from "../service-settings.ts";
 import type { RemoteName } from "../swarm.ts";
+import { type IdleRole, idleTasks, taskIdOf } from "./blue-green.ts";
 import type { SettingsTable } from "./settings-table.ts";
 
 /** One task of a service on one network. */
@@ -14,8 +15,12 @@ export interface Backend {
   readonly endpointId: string;
   readonly address: IpAddress;
   readonly ipv6?: IpAddress;
-  /** Whether the task gets no new connections, because it is stopping or its node does not answer. */
+  /** Whether the task gets no new connections, because it is stopping or idle, or its node does not answer. */
   readonly isDraining: boolean;
+  /** Set if the task runs, but a blue-green update gives the traffic to the service's other release. */
+  readonly idleAs?: IdleRole;
+  /** Only set during such an update. */
+  readonly taskId?: string;
   /** Set if the service's affinity makes this node's clients prefer the task. */
   readonly isPreferred?: true;
   /** Set if the task runs on this node. */
@@ -210,6 +215,13 @@ export class ServiceTable {
     const withIpv6 = tasks.filter((one) => one.ipv6?.virtualIp !== undefined);
     const virtualIpv6 = (withIpv6.find((one) => one.virtualIp === virtualIp) ?? withIpv6[0])?.ipv6?.virtualIp;
     const formerVirtualIps = this.#formerVirtualIps({ networkId, serviceId }, tasks, [virtualIp, virtualIpv6]);
+    const isUsable = (record: RemoteName) => !record.disabled && !(sparesLost && isLost(record));
+    const blueGreen = this.#settings?.get(serviceId)?.blueGreen;
+    const idle = blueGreen && idleTasks(tasks.filter(isUsable).map(taskIdOf), blueGreen);
+    const roleOf = (taskId: string) => {
+      const idleAs = idle?.get(taskId);
+      return { taskId, ...(idleAs && { idleAs, isDraining: true }) };
+    };
     return {
       networkId,
       serviceId,
@@ -223,7 +235,8 @@ export class ServiceTable {
         endpointId,
         address: record.address,
         ...(record.ipv6 !== undefined && { ipv6: record.ipv6.address }),
-        isDraining: record.disabled || (sparesLost && isLost(record)),
+        isDraining: !isUsable(record),
+        ...(blueGreen && roleOf(taskIdOf(record))),
         ...(this.#isPreferred(record) && { isPreferred: true }),
         ...(this.#localTask(endpointId) !== undefined && { isLocal: true }),
         isUnreachable: isLost(record),

@@ -31,6 +31,7 @@ const stored: z.ZodType<ServiceSettings> = z.object({
   virtualIps: z.record(z.string(), z.string().transform(parseIp)),
   names: z.record(z.string(), z.array(z.string())).exactOptional(),
   alwaysResolves: z.literal(true).exactOptional(),
+  blueGreen: z.object({ previousTasks: z.array(z.string()), isSwitched: z.boolean() }).exactOptional(),
   workload: serviceWorkloadSchema.exactOptional(),
 });
 
