@@ -1,4 +1,4 @@
-// Makes docs/data-plane.md from the allocations of marks, routing tables and chains.
+// Makes docs/data-plane.md and docs/protocols/chains.md from the allocations of marks, routing tables and chains.
 import {
   type Allocation,
   type BaseChain,
@@ -45,8 +45,8 @@ function runsAt({ type, hook, priority }: BaseChain): number {
   return hook === "prerouting" || hook === "output" ? priorities.dstnat : priorities.srcnat;
 }
 
-function chainsIn(kind: string): string {
-  const chains = Object.values<TableLayout>(nftTables)
+function chainsIn(kind: string) {
+  return Object.values<TableLayout>(nftTables)
     .flatMap((layout) => Object.entries(layout.chains).map(([chain, rest]) => ({ ...layout, ...rest, chain })))
     .filter(({ where }) => where.some((one) => one === kind))
     .sort(
@@ -56,6 +56,9 @@ function chainsIn(kind: string): string {
         runsAt(a) - runsAt(b) ||
         a.priority - b.priority,
     );
+}
+
+function chainTable(chains: ReturnType<typeof chainsIn>): string {
   return table(
     ["hook", "priority", "table and chain", "exists", "purpose"],
     chains.map(({ isBridge, hook, priority, type, name, chain, when, purpose }) => [
@@ -115,14 +118,28 @@ ${table(["range", "used for"], rangeRows)}
 | the same on the [direct path](networks.md#direct-path-between-hosts) | as above, but on both hosts it passes only a tc ingress filter of priority ${redirectPriority} |
 | through the routing mesh | host, mesh, overlay \`ingress\`, host (as VXLAN), the task's host, overlay, container |
 
+While weftd runs, each protective table on the host has a copy, \`NAME-copy\`, that survives \`nft flush ruleset\`.
+Its chains have the same priorities.
+
+## Chains on the host
+
+Every host has these chains. Features such as network policy add [others](protocols/chains.md).
+
+${chainTable(chainsIn("host").filter(({ when }) => when === "always"))}
+`;
+}
+
+export function chainsPage(): string {
+  return `# All nftables chains
+
+This page lists the base chains of each network namespace, in the order in which [a packet](../data-plane.md#a-packets-path) passes them.
+It is generated from \`src/kernel/data-plane/allocations.ts\`.
+
 In each namespace a packet passes \`prerouting\`, and then either \`input\` or \`forward\` and \`postrouting\`. A locally generated
 packet passes \`output\` and \`postrouting\`. Connection tracking runs at priority ${priorities.conntrack}. Chains of type \`nat\` see only a
 connection's first packet.
 
-While weftd runs, each protective table on the host has a copy, \`NAME-copy\`, that survives \`nft flush ruleset\`.
-Its chains have the same priorities.
-
 ${Object.entries(headings)
-  .map(([kind, heading]) => `### ${heading}\n\n${chainsIn(kind)}\n`)
+  .map(([kind, heading]) => `## ${heading}\n\n${chainTable(chainsIn(kind))}\n`)
   .join("\n")}`;
 }

@@ -11,7 +11,7 @@ import { helpText } from "../src/daemon/help.ts";
 import { causes } from "../src/doctor/causes.ts";
 import { openApiFile } from "./api/openapi.ts";
 import { apiPage } from "./api/reference-page.ts";
-import { dataPlanePage } from "./data-plane-page.ts";
+import { chainsPage, dataPlanePage } from "./data-plane-page.ts";
 import { labelsPage } from "./labels-page.ts";
 import { anchorOf } from "./site/anchor.ts";
 
@@ -19,6 +19,7 @@ const home = fileURLToPath(new URL("..", import.meta.url));
 const generated = Object.entries({
   "docs/commands.md": commandsPage,
   "docs/data-plane.md": dataPlanePage,
+  "docs/protocols/chains.md": chainsPage,
   "docs/labels.md": labelsPage,
   "docs/api.md": apiPage,
   "docs/openapi.yaml": openApiFile,

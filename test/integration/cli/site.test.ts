@@ -50,6 +50,12 @@ test("the manual as a site", async (t) => {
     );
   });
 
+  await t.test("search finds the phrases that Docker's users know", async () => {
+    await search(page, "zero downtime", "deploy");
+    await search(page, "host network", "bridge");
+    await search(page, "round robin", "load-balancing");
+  });
+
   await t.test("search finds a word, a label and a code of the doctor", async () => {
     await search(page, "weft.allow.clients", "network-policy");
     await search(page, "WEFT304", "tutorial-network");

@@ -1,4 +1,5 @@
 // Runs the recipes of docs/recipes.md from their text, apart from those that need ssh or another company's service.
+// It runs docs/bridge.md too.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -6,6 +7,7 @@ import { home } from "../../../src/base/installation.ts";
 import { codeBlocksOf } from "../../installed/manual.ts";
 import { healthcheck, idle, openProject } from "../../support/deploy.ts";
 import { weft } from "../../support/doctor.ts";
+import { webService } from "../../support/edge.ts";
 import { eventually, succeeds, withLab } from "../../support/lab.ts";
 import { loadPostgresImage, postgresImage } from "../../support/postgres-image.ts";
 
@@ -44,6 +46,15 @@ test("the manual's recipes", async (t) => {
       const untilStagingStops = (...flags: readonly string[]) =>
         eventually("staging has stopped", async () => (await lab.ok(2, "ps", ...flags, "-qf", "name=staging_")) === "");
 
+      await t.test("the guide to bridge networks", async () => {
+        const [start = "", call = "", link = "", onHost = ""] = codeBlocksOf("docs/bridge.md");
+        await shell(1, `docker tag toolbox busybox\n${start}`);
+        await eventually("the site responds by name", async () => (await shell(1, `${call} || true`)) === "Hello");
+        assert.match(await shell(1, link), /1 packets received/);
+        assert.ok((await shell(1, onHost)).includes(`inet ${lab.host(1).address}/`));
+        await shell(1, "docker rm -f site cache; docker network rm front");
+      });
+
       await t.test("a swarm with its own docker_gwbridge and an interface for data", async () => {
         const createBridge = blockWith("docker_gwbridge");
         await shell(1, createBridge);
@@ -58,6 +69,18 @@ test("the manual's recipes", async (t) => {
         await untilMeshIsAt(2, "172.");
         await shell(2, `docker swarm leave; docker network rm docker_gwbridge\n${createBridge}\n${join}`);
         for (const host of [1, 2]) await untilMeshIsAt(host, "10.12.");
+      });
+
+      await t.test("a custom ingress network carries a published port", async () => {
+        await shell(1, blockWith("--ingress"));
+        await lab.ok(1, ...webService("page", "--publish", "8081:80", "--constraint", "node.role==worker"));
+        assert.match(
+          await lab.ok(1, "service", "inspect", "-f", "{{.Endpoint.VirtualIPs}}", "page"),
+          /10\.255\.0\.\d+\/20/,
+        );
+        const url = `http://${lab.host(1).address}:8081/`;
+        await eventually("the mesh responds", async () => (await lab.inHost(1, "curl", "-sm", "2", url)).code === 0);
+        await lab.ok(1, "service", "rm", "page");
       });
 
       await t.test("dnsrr gives a balancer the address of each task", async () => {

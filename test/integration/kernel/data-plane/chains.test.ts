@@ -1,4 +1,4 @@
-// Compares the chains that docs/data-plane.md lists as "always" with what nft finds.
+// Compares the chains that docs/protocols/chains.md lists as "always" with what nft finds.
 import assert from "node:assert/strict";
 import { readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
@@ -6,11 +6,11 @@ import { namespacePath } from "../../../../src/lab/model.ts";
 import { inNamespace, webService, weftOk } from "../../../support/edge.ts";
 import { eventually, succeeds, withLab } from "../../../support/lab.ts";
 
-const page = readFileSync(new URL("../../../../docs/data-plane.md", import.meta.url), "utf8");
+const page = readFileSync(new URL("../../../../docs/protocols/chains.md", import.meta.url), "utf8");
 
 /** The hook, priority, table and name of each such chain below the heading. */
 function documented(heading: string): ReadonlySet<string> {
-  const section = page.split("\n### ").find((text) => text.startsWith(heading)) ?? "";
+  const section = page.split("\n## ").find((text) => text.startsWith(heading)) ?? "";
   const rows = [...section.matchAll(/^\| (\w+) \| (-?\d+)[^|]*\| `(.+)` \| always \|/gm)];
   assert.notEqual(rows.length, 0, heading);
   return new Set(rows.map((row) => row.slice(1).join(" ")));
