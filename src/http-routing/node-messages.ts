@@ -53,6 +53,9 @@ const entryOptions = messageOf<EntryOptions>({
   healthCheck: healthCheck.exactOptional(),
   holdMs: countField.exactOptional(),
   affinity: z.enum(["node", "inherit"]).exactOptional(),
+  isClientSticky: yes,
+  hasStandbyAssets: yes,
+  logsSlowRequests: yes,
 });
 
 const condition = messageOf<Condition>({

@@ -12,7 +12,7 @@ import { Wakeup } from "../base/wakeup.ts";
 import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
 import type { ClientSources, HostPolicy, NodeNetworks } from "../network/mod.ts";
 import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
-import { nameLength, networksOf, tasksOf } from "./backend-tasks.ts";
+import { nameLength, networksOf, standbyTasksOf, tasksOf } from "./backend-tasks.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { processSockets } from "./haproxy/process-sockets.ts";
 import { hasBalancers } from "./haproxy/proxy-protocol.ts";
@@ -324,6 +324,7 @@ export class RunningProxy implements AsyncDisposable {
       {
         table,
         tasksOf: (backend) => tasksOf(backend, this.#joined),
+        standbyOf: (backend) => standbyTasksOf(backend, this.#joined),
         certificates: routes.certificates(),
         hasAllCertificates: routes.isComplete,
         nameOf: ({ serviceId }) => routes.get(serviceId)?.name ?? "-",

@@ -38,6 +38,8 @@ export interface Backend {
   readonly isConditional?: true;
 }
 
+export const defaultCookie = "weft_route";
+
 /** A route that no map can hold. It wins over routes of a lower rank. */
 export interface ConditionalRoute extends Pick<Match, "hosts" | "path" | "isPartial" | "conditions"> {
   readonly isTls: boolean;
@@ -220,7 +222,8 @@ function keyOf(parts: readonly unknown[]): string {
  */
 function withOwnCookie(backend: Backend): Backend {
   const { key, options, cookie } = backend;
-  if (options.sticky?.kind !== "cookie" && options.sticky?.kind !== "application-cookie") return backend;
+  const { sticky, isClientSticky } = options;
+  if (sticky?.kind !== "cookie" && sticky?.kind !== "application-cookie" && !isClientSticky) return backend;
   return { ...backend, key: `${key}-own`, cookie: `${cookie}_${key.slice(0, 8)}` };
 }
 
@@ -239,7 +242,7 @@ function backendOf(members: readonly [Member, ...Member[]], sources: () => Clien
   };
   // A refusal by HAProxy must name the right service, also for a backend without tasks.
   const key = keyOf([targets.length > 0 ? targets : service.id, options, stripped, ...Object.values(limits)]);
-  return { key, serviceId: service.id, targets, options, stripped, cookie: "weft_route", ...limits };
+  return { key, serviceId: service.id, targets, options, stripped, cookie: defaultCookie, ...limits };
 }
 
 /** Leaves out the hosts where they decide nothing, because each change of a backend starts a new HAProxy. */

@@ -33,6 +33,9 @@ const defaults: readonly Default[] = [
   { label: "weft.resolve", value: ({ isJob }) => !isJob && "always" },
 
   { year: 2027, label: "weft.rollback", value: ({ isAwaited }) => isAwaited && "skip" },
+  { year: 2027, label: "weft.sticky-clients", value: ({ isRouted }) => isRouted && "true" },
+  { year: 2027, label: "weft.standby-assets", value: ({ isRouted }) => isRouted && "true" },
+  { year: 2027, label: "weft.log-slow-requests", value: ({ isRouted }) => isRouted && "true" },
 ];
 
 /** @returns the labels of every project, and those of the project's year. */

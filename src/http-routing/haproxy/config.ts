@@ -1,5 +1,5 @@
-import type { Backend, ConditionalRoute } from "../table.ts";
-import { connectionLogLines, requestLogLines } from "./access-log.ts";
+import { type Backend, type ConditionalRoute, defaultCookie } from "../table.ts";
+import { connectionLogLines, logTarget, requestLogLines, slowRequestRules } from "./access-log.ts";
 import { affinityLines, hasAffinity } from "./affinity.ts";
 import { protectedPrefix, unroutedBackend } from "./backend-names.ts";
 import { bufferLines } from "./buffers.ts";
@@ -25,6 +25,8 @@ import {
 import { firstCheckMs, type ProxyServer, serverOptions } from "./server.ts";
 import type { ProxySettings } from "./settings.ts";
 import { hasLoosePath, isPlainSpelling, otherReadingRule, spellingRules } from "./spellings.ts";
+import { standbyLines, usesStandby } from "./standby.ts";
+import { hasStickyClients, stickyClientLines } from "./sticky-clients.ts";
 import {
   findSuccessorRule,
   isForSuccessor,
@@ -64,6 +66,10 @@ export const files = {
   guarded: "guarded.map",
   /** The addresses of nodes, containers and the mesh. */
   swarm: "swarm.map",
+  /** The backends that have tasks on standby. */
+  standby: "standby.map",
+  /** The backends whose slow requests are logged. */
+  slow: "slow.map",
   /** The certificates against which servers outside the swarm are checked. */
   authorities: "authorities.crt",
   actions: "actions.lua",
@@ -84,8 +90,8 @@ export interface Layout {
   readonly sockets: ProcessSockets;
   /** The routes that no map can hold, each with the name of its backend. */
   readonly conditional: readonly (ConditionalRoute & { readonly slot: string })[];
-  /** The number of backends without lines of their own. Any plain route can use one of them. */
-  readonly slots: number;
+  /** The number of backends without lines of their own, which routes can take at run time. */
+  readonly slots: Readonly<Record<SlotKind, number>>;
   /** Backends with options that need lines of their own, by name. */
   readonly own: ReadonlyMap<string, Backend>;
 }
@@ -98,12 +104,22 @@ export function adminSocket(generation: string): string {
   return `admin-${generation}.sock`;
 }
 
-export function slotName(index: number): string {
-  return `slot${index}`;
+/** A `sticky` slot has the lines for sticky clients and for tasks on standby, which most Compose projects have. */
+export const slotKinds = ["slot", "sticky"] as const;
+export type SlotKind = (typeof slotKinds)[number];
+
+export function slotNames(kind: SlotKind, counts: Layout["slots"]): readonly string[] {
+  return Array.from({ length: counts[kind] }, (_, index) => `${kind}${index}`);
 }
 
-/** Whether the backend can use any slot, because it needs no lines of its own. Its servers may still have options. */
-export function isPlain({ options, stripped, clients, chain, callee, isConditional }: Backend): boolean {
+/** Undefined if the backend needs lines of its own. In a slot, its servers may still have options. */
+export function slotKindOf(backend: Backend): SlotKind | undefined {
+  if (!isPlain(backend) || backend.cookie !== defaultCookie) return undefined;
+  if (hasStickyClients(backend.options)) return "sticky";
+  return usesStandby(backend.options) ? undefined : "slot";
+}
+
+function isPlain({ options, stripped, clients, chain, callee, isConditional }: Backend): boolean {
   if ([clients, chain, callee, isConditional, options.healthCheck, options.holdMs].some((one) => one !== undefined))
     return false;
   if (hasAffinity(options)) return false;
@@ -140,7 +156,11 @@ export function configText(
   generation: string,
   serversOf: (backend: string) => readonly string[],
 ): string {
-  const slots = Array.from({ length: layout.slots }, (_, index) => slotName(index));
+  const stickyLines = [
+    ...repeatOnceLines,
+    ...stickyClientLines(defaultCookie, layout.settings),
+    ...standbyLines(`${layout.directory}/${files.standby}`, {}),
+  ];
   const section = (name: string, lines: readonly string[]) =>
     [`backend ${name}`, ...[...checkEventLines, ...lines, ...serversOf(name)].map((line) => `  ${line}`)].join("\n");
   const own = [...layout.own].map(([name, backend]) => ({ name, backend, ...chainRules(backend) }));
@@ -152,7 +172,8 @@ export function configText(
     checkEventsSection,
     successorSection(layout.sockets),
     `backend ${unroutedBackend}\n  http-request return status 503 ${unavailable.none}`,
-    ...slots.map((name) => section(name, repeatOnceLines)),
+    ...slotNames("slot", layout.slots).map((name) => section(name, repeatOnceLines)),
+    ...slotNames("sticky", layout.slots).map((name) => section(name, stickyLines)),
     ...(hasCallees(layout) ? [callsFrontend(layout.sockets.calls)] : []),
     ...([...layout.own.values()].some(({ callee }) => callee?.outside !== undefined) ? [resolversSection] : []),
     ...own.map(({ name, backend, lines }) =>
@@ -184,6 +205,7 @@ function head(layout: Layout, generation: string): string {
     countsFailures ? `\n  stats socket ${ownSocket(layout, generation)} level admin` : ""
   }
   stats timeout 24d
+  ${logTarget}
   expose-experimental-directives
   lua-load-per-thread ${directory}/${files.actions}
   max-spread-checks ${firstCheckMs}
@@ -283,6 +305,7 @@ function frontend(layout: Layout): string {
   ${connectionLimitRules(layout.crowdLimits)}
   ${predecessorRules.session}
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
+  ${slowRequestRules(settings, { names: `${directory}/${files.names}`, slow: `${directory}/${files.slow}` }).join("\n  ")}
   ${safeMethodsRule}
   ${[...headerGuards, ...forwardedRules(settings)].join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
@@ -451,6 +474,8 @@ function ownLines(
       lines.push(...insertedCookie(cookie, cookieKey));
       break;
   }
+  if (hasStickyClients(options)) lines.push(...stickyClientLines(cookie, settings));
+  if (usesStandby(options)) lines.push(...standbyLines(`${directory}/${files.standby}`, options));
   return lines;
 }
 

@@ -52,6 +52,8 @@ export interface Served {
   readonly table: RouteTable;
   /** The tasks of a backend that may get requests now. */
   readonly tasksOf: (backend: Backend) => readonly ProxyServer[];
+  /** The tasks of another release that still run. */
+  readonly standbyOf?: (backend: Backend) => readonly ProxyServer[];
   /** The certificates for HTTPS. Of two certificates for one name, the first counts. */
   readonly certificates: readonly ProxyCertificate[];
   /** Whether `certificates` is complete. If not, those among the container's files stay in use. */
@@ -340,6 +342,7 @@ export class Haproxy {
     const isUsed: Partial<Record<MapFile, boolean>> = {
       automatic: this.#options.settings.thumbprint !== undefined,
       swarm: hasBalancers(this.#options.settings),
+      slow: this.#options.settings.log === "errors",
       passed: passesTls(slots),
       guarded: hasProtected(slots),
       ranks: slots.conditional.length > 0,

@@ -18,7 +18,7 @@ test("a name is in the quick maps unless something leads elsewhere from it", () 
   const table = routeTable([service]);
   const { slots } = assignSlots(table, undefined, () => true);
   const certificate = { id: "c", pem: "", names: ["secure.example"], beginsMs: 0, endsMs: 1 };
-  const maps = mapsOf({ table, nameOf: () => "shop" }, [certificate], slots);
+  const maps = mapsOf({ table, nameOf: () => "shop", tasksOf: () => [] }, [certificate], slots);
   assert.deepEqual([...maps.quickPlain.keys()], ["plain.example/"]);
   assert.deepEqual([...maps.quickSecure.keys()], ["plain.example/", "secure.example/"]);
   assert.equal(maps.quickPlain.get("plain.example/"), maps.routes.get("plain.example/"));

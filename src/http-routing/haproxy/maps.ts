@@ -3,6 +3,8 @@ import { namesCovering } from "../model.ts";
 import type { Backend, RouteTable } from "../table.ts";
 import type { BackendSlots } from "./backend-slots.ts";
 import { files, terminated } from "./config.ts";
+import type { ProxyServer } from "./server.ts";
+import { standbyEntry, usesStandby } from "./standby.ts";
 
 /** The content of HAProxy's maps, by their files. */
 export type Maps = Readonly<Record<MapFile, ReadonlyMap<string, string>>>;
@@ -10,6 +12,8 @@ export type Maps = Readonly<Record<MapFile, ReadonlyMap<string, string>>>;
 export const mapFiles = [
   "swarm",
   "names",
+  "slow",
+  "standby",
   "automatic",
   "secure",
   "redirects",
@@ -28,10 +32,14 @@ export function mapsOf(
   {
     table,
     nameOf,
+    tasksOf,
+    standbyOf,
     swarmAddresses = [],
   }: {
     readonly table: RouteTable;
     readonly nameOf: (backend: Backend) => string;
+    readonly tasksOf: (backend: Backend) => readonly ProxyServer[];
+    readonly standbyOf?: (backend: Backend) => readonly ProxyServer[];
     readonly swarmAddresses?: readonly string[];
   },
   certificates: readonly ProxyCertificate[],
@@ -57,12 +65,21 @@ export function mapsOf(
     const hosts = new Set(special.flat().map(hostOf));
     return new Map([...all].filter(([route]) => !route.startsWith("*") && !hosts.has(hostOf(route))));
   };
+  const backends = [...table.backends.values()];
+  const withStandby = backends.flatMap((backend) => {
+    const standby = usesStandby(backend.options) ? (standbyOf?.(backend) ?? []) : [];
+    return standby.length === 0
+      ? []
+      : [[slotOf(backend), standbyEntry({ current: tasksOf(backend), standby })] as const];
+  });
   return {
+    standby: new Map(withStandby),
+    slow: new Map(backends.filter(({ options }) => options.logsSlowRequests).map((one) => [slotOf(one), "1"])),
     routes,
     plainRoutes,
     quickPlain: quick(plainRoutes, [...secure.keys()], redirected("http:"), outranked(table, "http")),
     quickSecure: quick(routes, redirected("https:"), outranked(table, "https")),
-    names: new Map([...table.backends.values()].map((backend) => [slotOf(backend), nameOf(backend)])),
+    names: new Map(backends.map((backend) => [slotOf(backend), nameOf(backend)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
     // HAProxy would find IPv4 addresses in some IPv6 ranges.
     swarm: new Map(swarmAddresses.filter((one) => !one.includes(":")).map((one) => [one, "1"])),

@@ -10,7 +10,15 @@ import { luaValue } from "./quote.ts";
 import { waitMs } from "./waiting.ts";
 
 /** The files in lua/ that register HAProxy's actions. Each gets the settings as its argument. */
-const actionFiles = ["waiting.lua", "retries.lua", "outage.lua", "passwords.lua", "calls.lua"];
+const actionFiles = [
+  "waiting.lua",
+  "retries.lua",
+  "outage.lua",
+  "passwords.lua",
+  "calls.lua",
+  "standby.lua",
+  "log.lua",
+];
 
 /** The files are read once, because an upgrade replaces them while this process runs. */
 let actions: string | undefined;

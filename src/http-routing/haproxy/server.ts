@@ -3,6 +3,7 @@ import { hasAffinity, nearOptions } from "./affinity.ts";
 import { healthCheckOptions } from "./health-check.ts";
 import { outageOptions } from "./outage.ts";
 import { poolOptions } from "./retries.ts";
+import { hasStickyClients, ringWeight } from "./sticky-clients.ts";
 
 /** One task as HAProxy knows it. */
 export interface ProxyServer {
@@ -77,6 +78,7 @@ export function serverOptions({ address, isNear }: ProxyServer, options: EntryOp
   // Servers without a number of their own would share one point of the hash ring. The numbers must be the same on all
   // nodes.
   if (sticky?.kind === "header" || sticky?.kind === "address") words.push(`id ${ringNumber(address)}`);
+  if (hasStickyClients(options)) words.push(`id ${ringNumber(address)} weight ${ringWeight}`);
   return words.map((word) => ` ${word}`).join("");
 }
 

@@ -21,6 +21,9 @@ export function readWeftLabels(labels: Labels): EntryOptions {
     ...(health !== undefined && { healthCheck: { ...healthCheck, path: parseTarget("weft.http.health", health) } }),
     ...(holdMs !== undefined && { holdMs }),
     ...(affinity !== undefined && { affinity }),
+    ...(readLabel(labels, "weft.sticky-clients") && { isClientSticky: true }),
+    ...(readLabel(labels, "weft.standby-assets") && { hasStandbyAssets: true }),
+    ...(readLabel(labels, "weft.log-slow-requests") && { logsSlowRequests: true }),
   };
 }
 

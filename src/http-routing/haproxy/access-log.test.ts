@@ -1,0 +1,39 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { eventually } from "../../base/testing-eventually.ts";
+import { hasNoHaproxy } from "./testing.ts";
+import { openSite, startSiteTask } from "./testing-site.ts";
+
+for (const [label, logged] of [
+  ["true", ["/slow/%22 200", "/slow/500 500"]],
+  ["false", ["/slow/500 500"]],
+] as const) {
+  test(`with weft.log-slow-requests=${label}, the log has ${logged.join(" and ")}`, {
+    skip: hasNoHaproxy,
+  }, async () => {
+    await using stack = new AsyncDisposableStack();
+    const { proxy, serve, request } = await openSite(stack, { labels: { "weft.log-slow-requests": label } });
+    const task = await startSiteTask(stack, "web", ({ url = "" }, reply) => {
+      setTimeout(() => reply.writeHead(url.endsWith("500") ? 500 : 200).end(), url.startsWith("/slow") ? 1050 : 0);
+    });
+    await serve([task]);
+    const headers = { "user-agent": 'a "b" %s' };
+    const paths = ["/", "/slow/%22?token=1", "/slow/?EIO=4&transport=polling"];
+    await Promise.all(paths.map((path) => request(path, { headers })));
+    await request("/slow/500", { headers });
+    await eventually("the last request is logged", () => proxy.log().includes("/slow/500"));
+    const lines = proxy
+      .log()
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line));
+    assert.deepEqual(
+      lines.map(({ path, status }) => `${path} ${status}`),
+      logged,
+    );
+    for (const line of lines) {
+      assert.ok(line.ms >= 1000);
+      assert.deepEqual([line.service, line.task, line.agent], ["web", task.address, headers["user-agent"]]);
+    }
+  });
+}
