@@ -4,11 +4,21 @@ import { type DockerApi, withFilters } from "./docker-api.ts";
 /** Events of a busy swarm are handled together, so that the lists are not read for each of them. */
 const batchMs = 50;
 
-export async function watchChanges(api: DockerApi, { type = ["service", "task", "node"], clock = systemClock } = {}) {
+interface SwarmEvent {
+  readonly Type?: string;
+  readonly Actor?: { readonly Attributes?: { readonly name?: string } };
+}
+
+/** @param options.prefix the start of the names that matter. Events of nodes always do. */
+export async function watchChanges(
+  api: DockerApi,
+  { type = ["service", "task", "node"], prefix = "", clock = systemClock } = {},
+) {
   const events = await api.events(withFilters("/events", { type }));
   let changed = Promise.withResolvers<void>();
   const ended = (async () => {
-    for await (const _ of events) changed.resolve();
+    for await (const { Type, Actor } of events as AsyncIterable<SwarmEvent>)
+      if (Type === "node" || (Actor?.Attributes?.name || prefix).startsWith(prefix)) changed.resolve();
     throw new Error("the manager has closed the connection");
   })();
   // `next` reports the error, if it is called again.

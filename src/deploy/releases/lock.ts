@@ -2,6 +2,7 @@
 import { deployLockName, lockExpiryMs, lockHolderLabel, protectedLockLabel } from "../../base/deploy-lock.ts";
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
+import { awaitingLeader, lacksLeader } from "../observe/await-leader.ts";
 import { type DockerApi, orRefusal, type StoredFile, withFilters } from "../observe/docker-api.ts";
 import { watchChanges } from "../observe/watch.ts";
 
@@ -31,10 +32,11 @@ interface LockOptions {
  * @throws {EngineError} `conflict` if another deployment is under way.
  */
 export async function lockStack(
-  api: DockerApi,
+  manager: DockerApi,
   options: LockOptions,
   signal: AbortSignal,
 ): Promise<DockerApi & AsyncDisposable> {
+  const api = awaitingLeader(manager, options, signal);
   // The monotonic clock stops while a laptop sleeps.
   let renewedAtMs = Date.now();
   const id = await acquire(api, options, signal);
@@ -91,7 +93,8 @@ async function acquire(
   // Events need another connection, which is slow over ssh.
   const uncontended = await create();
   if (!(uncontended instanceof EngineError)) return uncontended.ID;
-  using changes = await watchChanges(api, { type: ["config"] });
+  if (lacksLeader(uncontended)) throw uncontended;
+  using changes = await watchChanges(api, { type: ["config"], prefix: Name });
   const deadline = performance.now() + (timeoutMs ?? Number.POSITIVE_INFINITY);
   let misses = 0;
   for (let first: LockRecord | undefined; ; ) {

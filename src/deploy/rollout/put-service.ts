@@ -1,10 +1,11 @@
 import { EngineError } from "../../base/errors.ts";
+import { lacksLeader } from "../observe/await-leader.ts";
 import { differences } from "../observe/differences.ts";
 import { type DockerApi, orRefusal, type Service } from "../observe/docker-api.ts";
 import { findService, observeStack, type StackState } from "../observe/observe.ts";
 import { watchChanges } from "../observe/watch.ts";
 import { findFormerWriter } from "../plan/handovers.ts";
-import type { ServiceSpec } from "../stack/model.ts";
+import { type ServiceSpec, servicePrefix } from "../stack/model.ts";
 
 export interface WaitOptions {
   readonly api: DockerApi;
@@ -51,9 +52,13 @@ export async function putService(
       for (const warning of response.Warnings ?? []) report(`${spec.Name}: warning: ${warning}`);
       return undefined;
     }
-    if (response.code === "unavailable") throw response;
-    const latest = service && (await api.call<Service>("GET", `/services/${service.ID}`));
-    if (latest?.Version.Index === service?.Version.Index || attempt === maxAttempts) return response.message;
+    if (response.code === "unavailable" || lacksLeader(response)) throw response;
+    const latest = findService(await observeStack(api, stack), spec.Name);
+    if (latest === undefined || latest.Version.Index === service?.Version.Index) return response.message;
+    // A leader can store a change and lose its lead before it responds.
+    const hasSpec = (one: Service | undefined) => one !== undefined && differences(spec, one.Spec).length === 0;
+    if (hasSpec(latest) && !hasSpec(service)) return undefined;
+    if (service === undefined || attempt === maxAttempts) return response.message;
     service = latest;
   }
 }
@@ -64,7 +69,7 @@ async function awaitFormerWriters(
   signal: AbortSignal,
 ): Promise<StackState> {
   report(`${spec.Name}: waiting for the previous writer of its data to stop`);
-  using changes = await watchChanges(api);
+  using changes = await watchChanges(api, { prefix: servicePrefix(stack) });
   const deadline = performance.now() + timeoutMs;
   for (;;) {
     const state = await observeStack(api, stack);

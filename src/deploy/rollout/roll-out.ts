@@ -11,7 +11,7 @@ import { watchChanges } from "../observe/watch.ts";
 import { withConstraints } from "../plan/placement.ts";
 import { beginRelease } from "../releases/record-release.ts";
 import { isSameContent, type Origin, type ReleaseContent, releasesIn } from "../releases/releases.ts";
-import { holdsUnsharedData, isJob } from "../stack/model.ts";
+import { holdsUnsharedData, isJob, servicePrefix } from "../stack/model.ts";
 import { withDynamicRange } from "../stack/networks.ts";
 import { type PlannedDeployment, planSteps } from "./begin.ts";
 import { describeChangedFolders, removeUnusedFiles } from "./clean-up.ts";
@@ -48,7 +48,7 @@ const longWatchMs = 60_000;
 export async function rollOut(options: RollOutOptions, signal: AbortSignal) {
   const { api, report, clock = systemClock } = options;
   await createObjects(options);
-  using changes = await watchChanges(api, { clock });
+  using changes = await watchChanges(api, { clock, prefix: servicePrefix(options.stack.name) });
   const run = await openRun({ ...options, clock });
   const reportProgress = progressReporter(report);
   for (let rollout = run.start; ; ) {
@@ -58,7 +58,7 @@ export async function rollOut(options: RollOutOptions, signal: AbortSignal) {
     reportProgress(rollout, seen);
     if (action.kind === "end") return await conclude(run, rollout, seen);
     if (action.kind === "wait") {
-      // The events of other stacks must not flood the front pages with requests.
+      // Events must not flood the front pages with requests.
       const pauseMs = rollout.phase.kind === "checking" ? Math.min(action.delayMs, examineMs) : 0;
       await Promise.all([changes.next(action.delayMs, signal), clock.sleep(pauseMs, signal)]);
     } else if (action.kind === "undo") {

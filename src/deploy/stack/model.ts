@@ -190,6 +190,11 @@ export function swarmName(stack: string, service: string): string {
   return `${name.slice(0, maxNameLength - hash.length)}${hash}`;
 }
 
+/** The start of the names of all of a stack's services, also of the shortened ones. */
+export function servicePrefix(stack: string): string {
+  return `${stack}_`.slice(0, maxNameLength / 2);
+}
+
 export function mountsOf(template: TaskTemplate | undefined): readonly Mount[] {
   return template?.ContainerSpec.Mounts ?? [];
 }
