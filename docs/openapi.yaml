@@ -511,6 +511,22 @@ paths:
                       required:
                         - service
                         - reason
+                  updateNotes:
+                    description: Where `weft.blue-green` may not apply. Releases up to 0.5.0 do not send it.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        service:
+                          type: string
+                        text:
+                          type: string
+                        isWarning:
+                          type: boolean
+                      required:
+                        - service
+                        - text
+                        - isWarning
                 required:
                   - refusals
         default:
@@ -5054,6 +5070,9 @@ components:
         recentFailures:
           type: number
           description: How many retained tasks of its slot and spec have failed in the last 10 minutes.
+        isIdle:
+          description: Whether a blue-green update gives the traffic to the other release. Releases up to 0.5.0 do not send it.
+          type: boolean
         isCrashLoop:
           description: Whether its slot keeps failing. Releases up to 0.5.0 do not send it.
           type: boolean

@@ -11,6 +11,7 @@ export const firstTier: readonly string[] = [
   "simulation/cluster-lost-hosts",
   "simulation/data-histories",
   "simulation/releases-sample",
+  "simulation/releases-blue-green",
   "simulation/gossip-cluster",
   "simulation/gossip-liar",
   "integration/deploy/shop-sample",

@@ -55,7 +55,7 @@ function httpStatus(signal: AbortSignal): Promise<HttpStatus> {
   return callWeft("GET /weft/http", { query: {} }, signal);
 }
 
-/** @returns the routes that the plan opens or stops. @throws {Error} with all that keeps it from being deployed. */
+/** @returns the routes that the plan opens or stops, and the manager's notes. @throws {Error} with all that keeps it from being deployed. */
 export async function checkPlan(api: DockerApi, deployment: PreparedDeployment, given: ParsedArguments) {
   const deploy = await loadDeploy();
   const { stack, swarm, unmounts, shouldPrune } = deployment;
@@ -69,8 +69,9 @@ export async function checkPlan(api: DockerApi, deployment: PreparedDeployment, 
       text: `${one.path} would lose ${formatData(one, swarm)}: ${one.objection}; or confirm with --unmount ${one.service}:${one.path}`,
     })),
   ]);
-  refuse(stack.name, await deploy.checkAtManager(api, deployment));
-  return await deploy.checkRouteOpenings(api, deployment);
+  const { refusals, notes } = await deploy.checkAtManager(api, deployment);
+  refuse(stack.name, refusals);
+  return { ...(await deploy.checkRouteOpenings(api, deployment)), managerNotes: notes };
 }
 
 interface ReleaseOptions {
@@ -133,13 +134,13 @@ async function presentPlan(
   const deploy = await loadDeploy();
   const { stack, swarm, unmounts } = deployment;
   if (files.length > 0 && !given.has("json")) reportToStderr(`Stack ${stack.name}, from ${files.join(" + ")}`);
-  const { openings, problems } = await checkPlan(api, deployment, given);
+  const { openings, problems, managerNotes } = await checkPlan(api, deployment, given);
   refuse(
     stack.name,
     problems.flatMap((one) => (one.isFatal ? labelFinding(stack, one) : [])),
   );
   const changes = deploy.withChangedValues(deployment);
-  const notes = [...stack.notes, ...findPlanWarnings(stack, { changes, problems })];
+  const notes = [...stack.notes, ...managerNotes, ...findPlanWarnings(stack, { changes, problems })];
   const ports = deploy.findNewPorts(stack, swarm);
   const warnings = [
     ...notes.filter(({ isWarning }) => isWarning).map((note) => `Warning: ${formatFinding(note)}`),

@@ -64,7 +64,8 @@ async function createExec(name: string, json: object, signal: AbortSignal): Prom
   // A task that is not healthy yet is taken last. Finding out why is a common reason for a shell.
   const candidates = ["running", "starting"].flatMap((wanted) => tasks.filter(({ state }) => state === wanted));
   const reasons = new Map<string | null, string>();
-  for (const task of candidates.sort((a, b) => Number(a.isStopping) - Number(b.isStopping))) {
+  const rankOf = ({ isStopping, isIdle }: (typeof tasks)[number]) => Number(isStopping || isIdle === true);
+  for (const task of candidates.sort((a, b) => rankOf(a) - rankOf(b))) {
     if (reasons.has(task.node)) continue;
     const request = { path: `/containers/${encodeURIComponent(task.name)}/exec`, json, timeoutMs: responseTimeoutMs };
     try {

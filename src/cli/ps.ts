@@ -35,6 +35,7 @@ function keepsFailing({ isCrashLoop, recentFailures }: ListedTask): boolean {
 
 function stateOf(task: ListedTask): string {
   if (task.isStopping) return "stopping";
+  if (task.isIdle) return "standby";
   return keepsFailing(task) && task.state !== "running" ? "crash-loop" : task.state;
 }
 

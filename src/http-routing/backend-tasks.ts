@@ -4,7 +4,7 @@ import type { ProxyServer } from "./haproxy/server.ts";
 import type { Backend, RouteTable } from "./table.ts";
 
 /** By the ids of networks, and then of services. */
-type JoinedNetworks = ReadonlyMap<string, { readonly services: ReadonlyMap<string, ServiceState> }>;
+export type JoinedNetworks = ReadonlyMap<string, { readonly services: ReadonlyMap<string, ServiceState> }>;
 
 /** The part of an endpoint's id that is in the names of its servers. */
 export const nameLength = 16;

@@ -1,7 +1,8 @@
 import { closeSync } from "node:fs";
 import { Condition } from "../base/condition.ts";
-import { messageOf } from "../base/errors.ts";
+import { EngineError, messageOf } from "../base/errors.ts";
 import { InsideDirectory, openOfProcess, type RunningContainer } from "../engine/mod.ts";
+import type { NewTasks } from "./health/compare.ts";
 import type { ProxyReport } from "./proxy-report.ts";
 import { directory } from "./proxy-service.ts";
 import { type RouteTraffic, TrafficTotals } from "./route-traffic.ts";
@@ -65,6 +66,14 @@ export class HttpProxy implements AsyncDisposable {
   /** The status of the front pages of these services' routes. */
   async probePages(serviceIds: readonly string[], signal: AbortSignal) {
     return (await Promise.all([...this.#running.values()].map((proxy) => proxy.probePages(serviceIds, signal)))).flat();
+  }
+
+  /** @throws {EngineError} unless the node's proxies know their routes, because no page would mean no fault. */
+  async comparePages(request: NewTasks, signal: AbortSignal) {
+    const results = await Promise.all([...this.#running.values()].map((proxy) => proxy.comparePages(request, signal)));
+    if (results.length === 0 || results.includes(undefined))
+      throw new EngineError("unavailable", "its HTTP proxy is starting");
+    return results.flatMap((pages) => pages ?? []);
   }
 
   /** The requests since weftd has started, for the routes that are served now. */

@@ -19,6 +19,7 @@ import { hasBalancers } from "./haproxy/proxy-protocol.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { TrafficReader } from "./haproxy/traffic-reader.ts";
+import { comparePages, type NewTasks } from "./health/compare.ts";
 import { readingIntervalMs } from "./health/machine.ts";
 import { HealthMonitor } from "./health/monitor.ts";
 import { probePages, type WatchedRoute } from "./health/probe.ts";
@@ -240,6 +241,14 @@ export class RunningProxy implements AsyncDisposable {
       backend.targets.some(({ serviceId }) => serviceIds.includes(serviceId)),
     );
     return probePages({ clock, openSocket: () => openSocket(this.#container.id) }, routes, signal);
+  }
+
+  /** Undefined while the proxy gets no requests yet. */
+  async comparePages(request: NewTasks, signal: AbortSignal) {
+    if (this.#served === undefined) return undefined;
+    const { clock, openSocket } = this.#options;
+    const deps = { clock, openSocket: () => openSocket(this.#container.id) };
+    return await comparePages(deps, { ...request, watched: this.#servedRoutes(), joined: this.#joined }, signal);
   }
 
   async #readOutcomes(signal: AbortSignal) {

@@ -13,6 +13,7 @@ export { checkServiceSpec } from "./control/validation/service-spec.ts";
 export { leaderHandlers } from "./leader-handlers.ts";
 export { LocalManager } from "./local-manager.ts";
 export { type ManagerStore, openManagerStore, openRecords } from "./manager-store.ts";
+export { blueGreenNotes, blueGreenWarnings } from "./orchestrator/blue-green-label.ts";
 export { isDirty } from "./orchestrator/dirty.ts";
 export { isPaused, scheduleWarnings } from "./orchestrator/schedule-labels.ts";
 export { requestAdmission } from "./quorum/admission.ts";

@@ -4,6 +4,7 @@ import type { IpAddress } from "../base/ip.ts";
 import { getOwn, setOwn } from "../base/records.ts";
 import { KnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
 import type { BackupOverview } from "../swarm/mod.ts";
+import { isIdle } from "../swarm/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../wire/gen/swarm_types_pb.ts";
 import { allocatedAddresses } from "./addresses.ts";
@@ -144,7 +145,10 @@ export class SwarmSampler {
 
 /** The wanted and running tasks of each service. For a global service, the wanted number is that of its tasks. */
 function serviceTasks(services: readonly Service[], tasks: readonly Task[]): SwarmView["serviceTasks"] {
-  const wanted = tasks.filter(({ desiredState }) => desiredState <= TaskState.RUNNING);
+  const byId = new Map(services.map((service) => [service.id, service]));
+  const wanted = tasks.filter(
+    (task) => task.desiredState <= TaskState.RUNNING && !isIdle(byId.get(task.serviceId), task),
+  );
   const perService = tally(wanted.map(({ serviceId }) => serviceId));
   const running = tally(wanted.filter((task) => stateOf(task) === TaskState.RUNNING).map(({ serviceId }) => serviceId));
   return services.flatMap(({ id, spec }) => {

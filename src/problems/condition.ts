@@ -54,6 +54,17 @@ export interface Evidence {
 export const crashLoop = { crashes: 2, minutes: 10 } as const;
 /** For so long, a service that does not say when it is ready may be loading, and others may fail for lack of it. */
 export const maxLoadingMs = 120_000;
+/** How long a fault may last while all tasks run. */
+export const gracePeriodsMs: ReadonlyMap<Reason, number> = new Map<Reason, number>([
+  ["route-starting", Number.POSITIVE_INFINITY],
+  // The route's service may be a proxy in front of one that is loading.
+  ["no-response", maxLoadingMs],
+  // An application may open other ports before that of its route, or give a port up.
+  ["unreachable", 30_000],
+  ["not-listening", 30_000],
+  ["unconfirmed", 30_000],
+  ["page-fails", 10_000],
+]);
 const shortRunMs = 15_000;
 const minFailedRequests = 5;
 
@@ -65,7 +76,7 @@ export function compareReasons(one: Reason, other: Reason): number {
 export function conditionOf(evidence: Evidence, nowMs: number): Condition {
   const { service, tasks, closedPort, routes = [] } = evidence;
   if (service.update.endsWith("paused")) {
-    const task = tasks.find(isCrash);
+    const task = tasks.find((one) => isCrash(one) && !evidence.ignored?.has(one.task.id));
     return found("paused", task === undefined ? service.updateMessage : describeEnd(task), { task });
   }
   const wanted = countSlots(service, tasks);
@@ -151,6 +162,12 @@ export function failsOften({ good, failed }: NonNullable<RouteFacts["requests"]>
   return failed >= minFailedRequests && 9 * failed > good;
 }
 
+/** Whether a route was served before, and did better then. */
+export function isWorse(now: RouteFacts, before: RouteFacts): boolean {
+  const reasonOf = (one: RouteFacts) => routeConditionOf(one)?.reason ?? "running";
+  return before.fault === "" && compareReasons(reasonOf(now), reasonOf(before)) < 0;
+}
+
 /** Whether the task may have ended for lack of a service that was starting until then. It is created before its restart delay. */
 export function isExcused({ task }: PlacedTask, untilMs: number): boolean {
   return task.createdMs <= untilMs && task.sinceMs <= untilMs + 2 * shortRunMs;
@@ -166,7 +183,7 @@ function isUp({ condition }: PlacedTask): boolean {
   return condition === "running" || condition === "stopping";
 }
 
-function describeEnd({ task: { state, error } }: PlacedTask): string {
+export function describeEnd({ task: { state, error } }: PlacedTask): string {
   const exited = 'the task exited with status 0; if it is meant to run once, give it restart: "no"';
   return state === "complete" ? exited : error || state;
 }

@@ -3,6 +3,7 @@ import { conditionOf, crashLoop } from "./condition.ts";
 import type { ContainerFacts, NodeFacts, ServiceFacts, TaskFacts, WorkloadProblem } from "./model.ts";
 import { taskErrorKind } from "./task-error.ts";
 import { countTasks, type PlacedTask, type TasksByService } from "./tasks.ts";
+import { blueGreenRollback } from "./trial.ts";
 
 interface Workloads extends TasksByService {
   readonly nodes: readonly NodeFacts[];
@@ -14,6 +15,7 @@ type Found = readonly Omit<WorkloadProblem, "object">[];
 
 /** A task may take this long to start before it counts as a problem. */
 const startTimeoutMs = 15_000;
+const recentRollbackMs = 3_600_000;
 
 export function findWorkloadProblems(workloads: Workloads, nowMs: number): readonly WorkloadProblem[] {
   const about = (kind: WorkloadProblem["object"]["kind"], { id, name }: Pick<NodeFacts, "id" | "name">, found: Found) =>
@@ -22,7 +24,7 @@ export function findWorkloadProblems(workloads: Workloads, nowMs: number): reado
     ...workloads.nodes.flatMap((node) => about("node", node, ofManager(node))),
     ...workloads.services.flatMap((service) => {
       const ofTasks = service.mode.endsWith("-job") ? ofJob(service, workloads) : ofService(service, workloads, nowMs);
-      return about("service", service, [...ofTasks, ...ofUpdate(service)]);
+      return about("service", service, [...ofTasks, ...ofUpdate(service), ...ofRollback(service, workloads, nowMs)]);
     }),
     ...workloads.containers.flatMap((container) => about("container", container, ofContainer(container))),
   ];
@@ -103,6 +105,22 @@ function ofUpdate({ name, update, updateMessage }: ServiceFacts): Found {
       command: isRollback ? inspectCommand(name, undefined) : shell`docker service rollback ${name}`,
     },
   ];
+}
+
+/** The leader may go back after the deployment has succeeded, and then no command says so. */
+function ofRollback(
+  { id, name, revision, updateMessage }: ServiceFacts,
+  { history }: TasksByService,
+  nowMs: number,
+): Found {
+  if (!updateMessage.startsWith(blueGreenRollback)) return [];
+  const isRecent = history
+    .get(id)
+    ?.some(({ task }) => task.revision !== revision && nowMs - task.sinceMs < recentRollbackMs);
+  const details = { evidence: [updateMessage], command: shell`docker service logs --tail 50 ${name}` };
+  return isRecent
+    ? [{ code: "WEFT612", severity: "warning", what: `${name} runs its previous release again`, ...details }]
+    : [];
 }
 
 /** Only a task that has run has output. */

@@ -1,7 +1,7 @@
 import type { NodeFacts, ServiceFacts, TaskFacts } from "./model.ts";
 
 /** The state of a task, reduced to the differences that matter to a person. */
-export type TaskCondition = "running" | "starting" | "stopping" | "failed" | "lost" | "ended";
+export type TaskCondition = "running" | "starting" | "standby" | "stopping" | "failed" | "lost" | "ended";
 
 const startingStates = ["new", "pending", "assigned", "accepted", "preparing", "ready", "starting"];
 const failedStates = ["failed", "rejected", "orphaned"];
@@ -14,6 +14,7 @@ function taskConditionOf(task: TaskFacts, node: NodeFacts | undefined): TaskCond
   if ((!isStarting || !isWanted) && task.state !== "running") return "ended";
   if (node?.state === "down") return "lost";
   if (isStarting) return "starting";
+  if (task.desired === "ready") return "standby";
   return isWanted ? "running" : "stopping";
 }
 
@@ -64,7 +65,7 @@ function currentOf<P extends PlacedTask>(all: readonly P[]): readonly P[] {
   const kept = all.filter(({ name, condition, task }) => {
     const isFirst = !taken.has(name);
     taken.add(name);
-    if (condition === "ended") return false;
+    if (condition === "ended" || condition === "standby") return false;
     // A failed task that was not replaced still shows that its slot is empty. If it was asked to end, there is no such
     // slot any more.
     return condition === "failed" ? isFirst && task.desired !== "remove" : true;

@@ -32,6 +32,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "schedule-timeouts",
     "proxy-protocol",
     "closed-routes",
+    "blue-green",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

@@ -31,6 +31,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "schedule-timeouts",
     "proxy-protocol",
     "closed-routes",
+    "blue-green",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

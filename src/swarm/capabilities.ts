@@ -43,6 +43,8 @@ const capabilities = [
   "proxy-protocol",
   /** As a manager, it has the proxies close the locked routes of absent services. */
   "closed-routes",
+  /** Sends no traffic to the idle release of a service with `weft.blue-green`. As the leader, it makes such updates. */
+  "blue-green",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -43,17 +43,20 @@ const changes: readonly Change[] = [
 const readinesses = ["none", "health check", "ready-port"] as const;
 const interruptions = ["none", "Ctrl-C and again", "Ctrl-C", "killed", "killed and again"] as const;
 
+type Strategy = "rolling" | "blue-green";
+
 /** The lengths of the lists and 2 have no common divisor, so any 390 seeds in a row have each combination. */
-function caseOf(seed: number) {
+function caseOf(seed: number, strategy: Strategy) {
   const pick = <T>(all: readonly T[]) => all[seed % all.length] ?? assert.fail();
   const random = seededRandom(seed);
   return {
+    strategy,
     change: pick(changes),
     readiness: pick(readinesses),
     interruption: pick(interruptions),
     leaderChangesAt: pick([never, random.below(40)]),
     replicas: 1 + 2 * random.below(2),
-    order: random.below(2) === 0 ? "start-first" : "stop-first",
+    order: random.below(2) === 0 || strategy === "blue-green" ? "start-first" : "stop-first",
     atRequest: 20 + random.below(random.below(2) === 0 ? 40 : 150),
     pauseSeconds: random.below(30),
     visitors: 2 * random.below(3),
@@ -62,12 +65,13 @@ function caseOf(seed: number) {
 }
 type Case = ReturnType<typeof caseOf>;
 
-function projectOf({ readiness, replicas, order }: Case, change?: Change) {
+function projectOf({ readiness, replicas, order, strategy }: Case, change?: Change) {
   const image = (isWorker: boolean) =>
     change !== undefined && isWorker === (change.isOfWorker ?? false) ? "new" : "old";
   const check = readiness === "health check" && { healthcheck: { test: ["CMD", "listens"] } };
   const labels = {
     ...(change?.host !== "" && { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" }),
+    ...(strategy === "blue-green" && { "weft.blue-green": "5m" }),
     ...(readiness === "ready-port" && { "weft.ready-port": "80" }),
   };
   const web = { image: image(false), ...check, deploy: { replicas, labels, update_config: { order } } };
@@ -75,8 +79,8 @@ function projectOf({ readiness, replicas, order }: Case, change?: Change) {
 }
 
 /** @returns how the release has ended. */
-export async function checkRelease(seed: number): Promise<string> {
-  const given = caseOf(seed);
+export async function checkRelease(seed: number, strategy: Strategy = "rolling"): Promise<string> {
+  const given = caseOf(seed, strategy);
   const world = await ReleaseWorld.open(
     seed,
     new Map([
@@ -99,6 +103,7 @@ async function release(world: ReleaseWorld, given: Case): Promise<string> {
   world.visitors = needsCounts ? 2 : given.visitors;
   assert.ok((await world.deploy(projectOf(given))).isRunning);
   await world.pass(100);
+  world.reached.splice(0, Number.POSITIVE_INFINITY, "old");
   world.isBusy = given.isBusy;
   world.leaderChangeMs = world.swarm.clock.now() + given.leaderChangesAt * 1000;
 
@@ -112,13 +117,19 @@ async function release(world: ReleaseWorld, given: Case): Promise<string> {
   }
   const atEnd = visit(world);
   const isRecorded = isComplete();
-  const later = await watch(world, program.crashesAt === 180 ? 420 : 200);
+  const isBlueGreen = given.strategy === "blue-green";
+  const isSlow = program.crashesAt === 180 || (isBlueGreen && program.listensAt === never);
+  const later = await watch(world, isSlow ? 440 : 200);
   const { doctor, dashboard, conditions, update } = statusesOf(world);
+  if (isBlueGreen && !change.isOfWorker) checkBlueGreen(world, program);
 
   const keepsCrashing = later.hasCrashed;
   if (keepsCrashing) {
     assert.match(doctor, /release \d+ of shop was .*weft rollback -p shop --no-jobs 1/);
     assert.ok(dashboard !== "" && conditions.includes("failing"), `${dashboard} ${conditions}`);
+  } else if (world.swarm.service("shop_web").updateStatus?.message.startsWith("blue-green update rolled back")) {
+    for (const status of [doctor, dashboard]) assert.match(status, /^shop_web runs its previous release again/);
+    assert.deepEqual(conditions, ["ready", "ready"]);
   } else if (later.hasAllTasks) assert.deepEqual([doctor, dashboard, conditions], ["", "", ["ready", "ready"]]);
   else assert.ok(conditions.includes("starting"), "a task that does not start is not called ready");
 
@@ -146,8 +157,22 @@ async function release(world: ReleaseWorld, given: Case): Promise<string> {
   const warning = atEnd === "no route" ? /not served any more/ : needsCounts ? /could not tell/ : /status 503/;
   if (!result.isRunning) assert.match(result.text, warning);
   assert.doesNotMatch(result.text, /does not listen/);
-  assert.equal(keepsCrashing, program.crashesAt < never);
-  return keepsCrashing ? "failed later" : result.isRunning ? "running" : "deployed with a warning";
+  assert.equal(keepsCrashing, program.crashesAt < never && !isBlueGreen);
+  return program.crashesAt < never ? "failed later" : result.isRunning ? "running" : "deployed with a warning";
+}
+
+/** These hold whatever has happened to the client and the leader. */
+function checkBlueGreen({ reached, swarm }: ReleaseWorld, program: Program): void {
+  const history = reached.join(" ");
+  const { weftBlueGreen, spec } = swarm.service("shop_web");
+  const isUnfit = program.listensAt > program.crashesAt || program.listensAt === never || program.frontPage === 500;
+  if (isUnfit) assert.equal(history, "old", "no visitor reaches it");
+  assert.doesNotMatch(history, /\+/, "two releases never serve at once");
+  assert.equal(weftBlueGreen, undefined, "one release is left");
+  const isRouted = spec?.annotations?.labels["com.docker.lb.hosts"] !== undefined;
+  if (isRouted) assert.doesNotMatch(history, /nothing/, "a task serves at every moment");
+  if (isUnfit || program.crashesAt < never)
+    assert.ok(swarm.running("shop_web").every((task) => imageOf(task) === "old"));
 }
 
 /** The response that a visitor gets now, such as `old 200`. */

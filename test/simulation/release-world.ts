@@ -1,4 +1,5 @@
 // `weft deploy` against the real orchestrator in virtual time. The programs, their nodes and the proxies are models.
+
 import assert from "node:assert/strict";
 import { PassThrough } from "node:stream";
 import { create } from "@bufbuild/protobuf";
@@ -19,13 +20,16 @@ import {
 } from "../../src/deploy/mod.ts";
 import { planChanges } from "../../src/deploy/plan/plan.ts";
 import { rollBackAbandoned } from "../../src/manager/control/abandoned-releases.ts";
+import { type ComparePages, checkBlueGreenUpdates } from "../../src/manager/control/blue-green-checks.ts";
 import { createConfig, updateData } from "../../src/manager/control/data-writes.ts";
 import { createService, removeService, updateService } from "../../src/manager/control/service-writes.ts";
 import { imageOf, ServiceWorld } from "../../src/manager/orchestrator/testing.ts";
+import { idleTasks } from "../../src/network/services/blue-green.ts";
+import { ownCapabilities } from "../../src/swarm/capabilities.ts";
 import { stateOf } from "../../src/swarm/state/tasks.ts";
 import { type Config, ConfigSchema, type Task } from "../../src/wire/gen/swarm_objects_pb.ts";
 import { ConfigSpecSchema } from "../../src/wire/gen/swarm_specs_pb.ts";
-import { TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
+import { NodeDescriptionSchema, TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
 
 /** The behaviour of an image. Times are seconds after its start. */
 export interface Program {
@@ -54,6 +58,8 @@ const lockName = deployLockName("shop");
 export class ReleaseWorld {
   readonly swarm: ServiceWorld;
   readonly lines: string[] = [];
+  /** The images that visitors have reached, such as `old`, `new+old` and `new`. Each write is a sample. */
+  readonly reached: string[] = [];
   /** Requests a second. */
   visitors = 2;
   /** Whether a proxy's node is too busy to report its counts every time. */
@@ -74,7 +80,12 @@ export class ReleaseWorld {
 
   /** @param programs by image. */
   static async open(seed: number, programs: ReadonlyMap<string, Program>): Promise<ReleaseWorld> {
-    return new ReleaseWorld(await ServiceWorld.open({ nodes: 2, seed }), programs);
+    const swarm = await ServiceWorld.open({ nodes: 2, seed });
+    for (const { id } of swarm.objects.list("node")) {
+      const description = create(NodeDescriptionSchema, { hostname: id, ...ownCapabilities });
+      await swarm.changeNode(id, (node) => ({ ...node, description }));
+    }
+    return new ReleaseWorld(swarm, programs);
   }
 
   async pass(seconds: number): Promise<void> {
@@ -96,7 +107,31 @@ export class ReleaseWorld {
 
   /** The tasks that get requests, and listen. */
   serving(service: string): readonly Task[] {
-    return this.swarm.running(service).filter((task) => this.#listens(task));
+    return this.#chosen(service, this.swarm.running(service)).filter((task) => this.#listens(task));
+  }
+
+  /** Those of the tasks to which a node sends requests. */
+  #chosen(service: string, tasks: readonly Task[]): readonly Task[] {
+    const { previousTasks, switchedAt } = this.swarm.objects.get("service", service)?.weftBlueGreen ?? {};
+    const idle =
+      previousTasks &&
+      idleTasks(
+        tasks.map(({ id }) => id),
+        { previousTasks, isSwitched: switchedAt !== undefined },
+      );
+    return tasks.filter(({ id }) => !idle?.has(id));
+  }
+
+  /** A task gets requests until its node has reacted to its stop. */
+  #recordRoute(): void {
+    const up = this.swarm
+      .tasks("shop_web")
+      .filter((task) => stateOf(task) === TaskState.RUNNING && this.swarm.isUp(task.nodeId));
+    const images = this.#chosen("shop_web", up)
+      .filter((task) => this.#listens(task))
+      .map(imageOf);
+    const reached = [...new Set(images)].sort((a, b) => a.localeCompare(b)).join("+") || "nothing";
+    if (this.reached.at(-1) !== reached) this.reached.push(reached);
   }
 
   /** The route as the proxies report it. */
@@ -253,7 +288,24 @@ export class ReleaseWorld {
   }
 
   #lead(): Disposable {
-    return rollBackAbandoned({ objects: this.swarm.objects, clock: this.swarm.clock, log: silentLog });
+    const options = { objects: this.swarm.objects, clock: this.swarm.clock, log: silentLog };
+    const statusOf = (task: Task) => (this.#listens(task) ? this.programOf(task).frontPage : 0);
+    const comparePages: ComparePages = async ({ serviceId, taskIds }) => {
+      if (this.isBusy && this.swarm.random.below(2) === 0) return undefined;
+      const status = Math.min(
+        ...this.swarm
+          .tasks(serviceId)
+          .filter(({ id }) => taskIds.includes(id))
+          .map(statusOf),
+      );
+      const [previousStatus = 0] = this.serving(serviceId).map(statusOf);
+      return this.routes().map(({ route }) => ({ route, status, previousStatus }));
+    };
+    const jobs = new DisposableStack();
+    jobs.use(rollBackAbandoned(options));
+    jobs.use(checkBlueGreenUpdates({ ...options, comparePages }));
+    jobs.use(options.objects.changes.listen(() => this.#recordRoute()));
+    return jobs;
   }
 
   #ageOf({ id }: Task): number {

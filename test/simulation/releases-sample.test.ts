@@ -13,6 +13,10 @@ test("each kind of release ends as its visitors would expect, without an interru
   for (let kind = 0; kind < 13; kind++) for (const seed of [5 * kind, 5 * (kind + 13) + 1]) await checkRelease(seed);
 });
 
+test("each kind of blue-green release ends as its visitors would expect, although its client is killed", async () => {
+  for (let kind = 0; kind < 13; kind++) await checkRelease(5 * kind + 3, "blue-green");
+});
+
 test("the leader rolls back a crashing release after Ctrl-C, and after its client was killed", async () => {
   for (const seed of [42, 3]) await checkRelease(seed);
 });

@@ -8,6 +8,7 @@ test(`in ${count} releases, the command and every status agree with what visitor
   timeout: 3_600_000,
 }, async (t) => {
   const results: string[] = [];
-  for (let seed = first; seed < first + count; seed++) results.push(await checkRelease(seed));
+  for (let seed = first; seed < first + count; seed++)
+    results.push(await checkRelease(seed, seed % 7 < 3 ? "blue-green" : "rolling"));
   t.diagnostic([...Map.groupBy(results, String)].map(([result, { length }]) => `${length} ${result}`).join(", "));
 });

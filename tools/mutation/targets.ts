@@ -49,5 +49,5 @@ export const targets: readonly Target[] = [
   { folder: "node/tasks", sources: ["task-volumes"], tests: ["task-volumes"] },
   { folder: "deploy/plan", sources: ["handovers", "plan", "unconfirmed"], tests: ["handovers", "plan", "unconfirmed"] },
   { folder: "deploy/rollout", sources: ["machine", "progress", "rollback", "verdict"], tests: ["rollback", "machine"] },
-  { folder: "problems", sources: ["condition"], tests: ["condition"] },
+  { folder: "problems", sources: ["condition", "trial"], tests: ["condition", "trial"] },
 ];

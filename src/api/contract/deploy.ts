@@ -16,7 +16,13 @@ export const deployOperations = {
   "POST /weft/deploy/check": {
     summary: "Check changes of services without making them",
     body: deployPlanBody,
-    response: z.object({ refusals: z.array(z.object({ service: z.string(), reason: z.string() })) }),
+    response: z.object({
+      refusals: z.array(z.object({ service: z.string(), reason: z.string() })),
+      updateNotes: z
+        .array(z.object({ service: z.string(), text: z.string(), isWarning: z.boolean() }))
+        .optional()
+        .describe("Where `weft.blue-green` may not apply. Releases up to 0.5.0 do not send it."),
+    }),
   },
   "GET /weft/deploy/image": {
     summary: "Look up an image in its registry, with the swarm's credentials",

@@ -24,6 +24,12 @@ const listedTask = namedObject("ListedTask", {
   recentFailures: z
     .number()
     .describe("How many retained tasks of its slot and spec have failed in the last 10 minutes."),
+  isIdle: z
+    .boolean()
+    .optional()
+    .describe(
+      "Whether a blue-green update gives the traffic to the other release. Releases up to 0.5.0 do not send it.",
+    ),
   isCrashLoop: z.boolean().optional().describe("Whether its slot keeps failing. Releases up to 0.5.0 do not send it."),
   usage: taskUsage
     .nullable()

@@ -3,7 +3,7 @@
 import { create } from "@bufbuild/protobuf";
 import { hasCode } from "../../base/errors.ts";
 import { labelWarnings } from "../../base/labels/mistakes.ts";
-import { scheduleWarnings } from "../../manager/mod.ts";
+import { blueGreenWarnings, scheduleWarnings } from "../../manager/mod.ts";
 import type { ServiceChange } from "../../policy/mod.ts";
 import { edgeLabelWarnings, hostAccessWarnings, serviceVolumeWarnings } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -122,6 +122,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...serviceVolumeWarnings(service.spec),
     ...hostAccessWarnings(service.spec),
+    ...blueGreenWarnings(service.spec, await modules.swarm.nodes()),
     ...scheduleWarnings(change.before, service),
   ];
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);

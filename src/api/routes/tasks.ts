@@ -1,6 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { isDirty } from "../../manager/mod.ts";
 import type { ServiceRecords } from "../../swarm/mod.ts";
+import { isIdle } from "../../swarm/mod.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import type { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
@@ -85,7 +87,8 @@ function nameOf(task: Task, services: ReadonlyMap<string, Service>): string {
  * whether a task is replaced.
  */
 function isCurrent(task: Task, service: Service | undefined, nodes: ReadonlyMap<string, Node>): boolean {
-  if (service === undefined) return false;
+  // The CLI would report the success of a blue-green update before its tasks have been checked.
+  if (service === undefined || isIdle(service, task)) return false;
   if (service.jobStatus !== undefined) {
     return (task.jobIteration?.index ?? 0n) === (service.jobStatus.jobIteration?.index ?? 0n);
   }

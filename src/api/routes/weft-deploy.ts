@@ -3,6 +3,7 @@ import { EngineError } from "../../base/errors.ts";
 import { parseIp } from "../../base/ip.ts";
 import { reachablePorts } from "../../base/socket-table.ts";
 import { parseRegistryAuth } from "../../engine/mod.ts";
+import { blueGreenNotes } from "../../manager/mod.ts";
 import { hasCapability, probeStackPages } from "../../swarm/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
@@ -33,10 +34,13 @@ export const weftDeployRoutes: readonly Route[] = [
 
 async function checkPlan(call: Call, { swarm }: ApiModules) {
   const plan = decodeBody(deployPlanBody, await call.json(), "plan");
-  const refusals = await swarm
-    .control()
-    .checkPlan({ ...plan, services: plan.services.map((spec) => parseServiceSpec(spec)) });
-  return { refusals: [...refusals].map(([service, reason]) => ({ service, reason })) };
+  const services = plan.services.map((spec) => parseServiceSpec(spec));
+  const refusals = await swarm.control().checkPlan({ ...plan, services });
+  const nodes = await swarm.nodes();
+  const updateNotes = services.flatMap((spec) =>
+    blueGreenNotes(spec, nodes).map((note) => ({ ...note, service: spec.annotations?.name ?? "" })),
+  );
+  return { refusals: [...refusals].map(([service, reason]) => ({ service, reason })), updateNotes };
 }
 
 async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules) {

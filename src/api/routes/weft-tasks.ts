@@ -1,6 +1,6 @@
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { slotConditionOf } from "../../problems/mod.ts";
-import { slotName, stackLabel, taskName, workloadFactsOf } from "../../swarm/mod.ts";
+import { isIdle, slotName, stackLabel, taskName, workloadFactsOf } from "../../swarm/mod.ts";
 import { TaskCalls } from "../../wire/gen/node_tasks_pb.ts";
 import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -37,6 +37,7 @@ async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksRe
     ),
   );
   const usages = new Map(reports.flatMap((report) => report.usages.map(({ taskId, ...usage }) => [taskId, usage])));
+  const services = new Map((await modules.swarm.control().services()).map((service) => [service.id, service]));
   return {
     tasks: tasks.map((task) => ({
       id: task.id,
@@ -47,6 +48,7 @@ async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksRe
       containerId: containerIdOf(task) || null,
       state: stateName(task.status?.state ?? TaskState.NEW),
       isStopping: task.desiredState > TaskState.COMPLETE,
+      isIdle: isIdle(services.get(task.serviceId), task),
       recentFailures: slots.get(task.id)?.crashes.length ?? 0,
       isCrashLoop: slots.get(task.id)?.reason === "crash-loop",
       usage: usages.get(task.id) ?? null,

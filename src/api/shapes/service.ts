@@ -1,5 +1,6 @@
 import { withoutMissing, withoutZero } from "../../base/go-json.ts";
 import { isPaused } from "../../manager/mod.ts";
+import { isIdle } from "../../swarm/mod.ts";
 import type { Endpoint, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { type EndpointSpec, EndpointSpec_ResolutionMode, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {
@@ -186,7 +187,7 @@ function updateStatusJson(status: UpdateStatus | undefined): Json | undefined {
 
 /**
  * The numbers in the column REPLICAS of `docker service ls`. As in Docker, a stopping task counts while it runs. Unlike
- * in Docker, tasks on lost nodes do not count.
+ * in Docker, tasks on lost nodes do not count, nor does the idle release of a blue-green update.
  */
 export function serviceStatus(service: Service, { tasks, lostNodes }: ServiceTasks): Json {
   const { mode } = service.spec ?? {};
@@ -202,7 +203,9 @@ export function serviceStatus(service: Service, { tasks, lostNodes }: ServiceTas
     globalJob: () => count((task) => isCurrent(task) && task.desiredState === TaskState.COMPLETE && !isComplete(task)),
   }[mode?.case ?? "replicated"]();
   return {
-    RunningTasks: count(({ status, nodeId }) => status?.state === TaskState.RUNNING && !lostNodes.has(nodeId)),
+    RunningTasks: count(
+      (task) => task.status?.state === TaskState.RUNNING && !lostNodes.has(task.nodeId) && !isIdle(service, task),
+    ),
     DesiredTasks: desired,
     CompletedTasks: isJob ? count((task) => isCurrent(task) && isComplete(task)) : 0,
   };

@@ -53,6 +53,11 @@ export const flag: Grammar<boolean> = {
   respell: (text, value) => (text === "" || parseGoBool(text.toLowerCase()) !== undefined ? text : String(value)),
 };
 
+/** Also takes `off`, by which a service opts out of a default. */
+export function orOff<Value>({ expected, parse }: Grammar<Value>): Grammar<Value | "off"> {
+  return { expected: `${expected}, or off`, parse: (text) => oneOf("off").parse(text) ?? parse(text) };
+}
+
 /** Commas or spaces separate the entries. */
 export const list: Grammar<readonly string[]> = {
   expected: "a list",

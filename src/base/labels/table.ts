@@ -1,7 +1,7 @@
 // Every label that users set, apart from Traefik's and UCP's. Parsers, warnings, a deployment's plan, docs/labels.md and
 // the check before a downgrade read this table. A last part in capitals stands for a name that the user chooses.
 // biome-ignore-all format: a label's facts are on one line, and its sentence is on the next.
-import { anyText, duration, exactly, flag, list, matching, oneOf, port, proxyDuration, rate, routePort, tcpPort } from "./grammars.ts";
+import { anyText, duration, exactly, flag, list, matching, oneOf, orOff, port, proxyDuration, rate, routePort, tcpPort } from "./grammars.ts";
 import type { Label } from "./model.ts";
 
 type Section = Readonly<Record<string, Label>>;
@@ -56,6 +56,8 @@ const tasks = {
     about: "A scheduled run is stopped after this time" },
   "weft.drain-timeout": { ...rejected, grammar: duration({ max: "24h" }), since: "0.1.0", examples: ["30s"],
     about: "Tasks [leave a drained node](services.md#drain-a-node-for-maintenance) after this timeout, even if their replacements are not running" },
+  "weft.blue-green": { ...rejected, grammar: orOff(duration({ max: "24h" })), since: "0.6.0", examples: ["5m", "off"],
+    about: "An update [switches all at once](deploy.md#switch-all-at-once), and keeps the previous tasks for this time" },
   "weft.ready-port": { ...ignored, grammar: tcpPort, since: "0.5.0", examples: ["8000"],
     about: "A new task [gets clients when it listens](services.md#update-without-dropped-requests) on this TCP port" },
   "weft.rollback": { ...ignored, grammar: exactly("skip", "run"), since: "0.5.0", examples: ["skip", "run"],

@@ -121,6 +121,9 @@ export function openNode(
           probePages: async ({ serviceIds }, until) => ({
             pages: await (await later.opened).proxies.probePages(serviceIds, until),
           }),
+          comparePages: async (request, until) => ({
+            pages: await (await later.opened).proxies.comparePages(request, until),
+          }),
           reportTraffic: async () => ({
             routes: (await (await later.opened).proxies.traffic()).map((one) => ({
               ...one,

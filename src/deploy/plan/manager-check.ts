@@ -4,16 +4,16 @@ import type { Finding } from "../compose/model.ts";
 import { managersSupport } from "../observe/capabilities.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import { hostAccessKeysOf } from "../stack/host-access.ts";
-import type { ServiceSpec, StackService } from "../stack/model.ts";
+import type { ServiceSpec, Stack, StackService } from "../stack/model.ts";
 import { isScheduled } from "../stack/schedule.ts";
 import { addressLabelPattern, planHandovers, prerequisitesOf } from "./handovers.ts";
 import { type Change, type Plan, specFor } from "./plan.ts";
 
 /** Lets the manager try all writes of the plan, without making them. */
-export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readonly Finding[]> {
+export async function checkAtManager(api: DockerApi, plan: Plan): Promise<Pick<Stack, "refusals" | "notes">> {
   const { stack, swarm, changes } = plan;
   const ignored = await findIgnoredKeys(api, stack.services);
-  if (ignored.length > 0) return ignored;
+  if (ignored.length > 0) return { refusals: ignored, notes: [] };
   const isPlanned = (kind: Change["kind"], name: string) =>
     changes.some((one) => one.kind === kind && one.name === name);
   const handovers = planHandovers(stack, swarm.services);
@@ -33,14 +33,24 @@ export async function checkAtManager(api: DockerApi, plan: Plan): Promise<readon
   const response = await orRefusal(api.call<ResponseOf<"POST /weft/deploy/check">>("POST", "/weft/deploy/check", body));
   if (response instanceof EngineError) {
     // A manager of Weft 0.3.0 checks each service only when it is written.
-    if (response.code === "unsupported") return [];
+    if (response.code === "unsupported") return { refusals: [], notes: [] };
     throw response;
   }
-  return response.refusals.map(({ service, reason }) => ({
-    owner: `service ${service.slice(stack.name.length + 1)}`,
-    key: "refused by the manager",
-    text: reason,
-  }));
+  const ownerOf = (service: string) => `service ${service.slice(stack.name.length + 1)}`;
+  const { refusals, updateNotes = [] } = response;
+  return {
+    refusals: refusals.map(({ service, reason }) => ({
+      owner: ownerOf(service),
+      key: "refused by the manager",
+      text: reason,
+    })),
+    notes: updateNotes.map(({ service, text, isWarning }) => ({
+      owner: ownerOf(service),
+      key: "updates",
+      text,
+      ...(isWarning && { isWarning }),
+    })),
+  };
 }
 
 /** An earlier manager would accept the labels, and run a scheduled job at once, or a task without its devices. */

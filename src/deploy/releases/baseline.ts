@@ -1,5 +1,5 @@
 // The state of a stack before a release. It is stored with the release, so that whoever continues has the same. Pure.
-import { compareReasons, type RouteFacts, routeConditionOf } from "../../problems/mod.ts";
+import { compareReasons, isWorse, type RouteFacts, routeConditionOf } from "../../problems/mod.ts";
 import type { Handover } from "../plan/handovers.ts";
 import type { ServiceSpec } from "../stack/model.ts";
 
@@ -44,8 +44,7 @@ export function continueBaseline(now: Baseline, earlier: Baseline, continued: re
 
 /** Whether the route fails, and was better before. Another service may have had it, as before a rename. */
 export function isRegression(route: Route, { routes }: Baseline): boolean {
-  const reasonOf = (one: Route) => routeConditionOf(one)?.reason ?? "running";
-  const reason = reasonOf(route);
+  const reason = routeConditionOf(route)?.reason ?? "running";
   // An invalid label is reported under its own name.
   const earlier = routes.filter((one) =>
     reason === "invalid-route" ? one.service === route.service : one.route === route.route,
@@ -57,5 +56,5 @@ export function isRegression(route: Route, { routes }: Baseline): boolean {
   // The counts miss a page that hangs, because its visitors give up before they get a status.
   const hangs = route.status === 504;
   if (mayBeOld || (servesVisitors && !hangs) || compareReasons(reason, "page-fails") > 0) return false;
-  return earlier.some((one) => one.fault === "" && compareReasons(reason, reasonOf(one)) < 0);
+  return earlier.some((one) => isWorse(route, one));
 }

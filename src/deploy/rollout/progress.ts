@@ -1,14 +1,16 @@
 // Decides from a service's condition, and how long it has had it, whether the rollout goes on waiting for it. Pure.
+
 import {
   type Condition,
   compareReasons,
   conditionOf,
+  gracePeriodsMs,
   isExcused,
   maxLoadingMs,
   type PlacedTask,
-  type Reason,
 } from "../../problems/mod.ts";
-import { differences } from "../observe/differences.ts";
+import { differences, hasSameTasks } from "../observe/differences.ts";
+import { findService } from "../observe/observe.ts";
 import { isRegression, type ServiceBaseline } from "../releases/baseline.ts";
 import { hasHealthCheck } from "../stack/model.ts";
 import type { Observation, Progress, Rollout, Step } from "./model.ts";
@@ -19,17 +21,6 @@ const suspectCheckMs = 10_000;
 const minWorkMs = 5000;
 /** A service that the release has not broken for certain gets one more attempt than a crash loop has. */
 const maxCrashes = 3;
-/** How long a fault may last while all tasks run. None gets more than the timeout. */
-const gracePeriodsMs = new Map<Reason, number>([
-  ["route-starting", Number.POSITIVE_INFINITY],
-  // The route's service may be a proxy in front of one that is loading.
-  ["no-response", maxLoadingMs],
-  // An application may open other ports before that of its route, or give a port up.
-  ["unreachable", 30_000],
-  ["not-listening", 30_000],
-  ["unconfirmed", 30_000],
-  ["page-fails", 10_000],
-]);
 
 export function hasAllTasks({ reason }: Condition): boolean {
   return compareReasons(reason, "starting") > 0;
@@ -133,7 +124,7 @@ export function isNeeded(name: string, { phase }: Rollout): boolean {
 }
 
 function conditionIn(
-  { name, isWritten, isChanged }: Step,
+  { name, spec, isWritten, isChanged }: Step,
   { plan, phase }: Rollout,
   seen: Observation,
 ): Condition & Pick<Progress, "isRegression"> {
@@ -144,7 +135,9 @@ function conditionIn(
   const broken = own.filter((route) => isRegression(route, plan.baseline));
   const routes = broken.length > 0 || phase.kind === "undoing" ? broken : own;
   // An update that the manager has rolled back has failed, although the service runs.
-  const isRolledBack = isWritten && evidence.service.update.startsWith("rollback");
+  const { TaskTemplate: stored } = findService(seen.state, name)?.Spec ?? spec;
+  const isOwnUpdate = isWritten || (isChanged && !hasSameTasks(spec.TaskTemplate, stored));
+  const isRolledBack = evidence.service.update.startsWith("rollback") && isOwnUpdate;
   const update = isRolledBack ? "paused" : isWritten || isChanged ? evidence.service.update : "";
   const condition = conditionOf({ ...evidence, service: { ...evidence.service, update }, routes }, seen.nowMs);
   return { ...condition, isRegression: broken.length > 0 && hasAllTasks(condition) && condition.task !== undefined };

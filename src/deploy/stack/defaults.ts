@@ -32,6 +32,7 @@ const defaults: readonly Default[] = [
   // With Compose, a name exists before its container is healthy.
   { label: "weft.resolve", value: ({ isJob }) => !isJob && "always" },
 
+  { year: 2027, label: "weft.blue-green", value: ({ isRouted }) => isRouted && "5m" },
   { year: 2027, label: "weft.rollback", value: ({ isAwaited }) => isAwaited && "skip" },
   { year: 2027, label: "weft.sticky-clients", value: ({ isRouted }) => isRouted && "true" },
   { year: 2027, label: "weft.standby-assets", value: ({ isRouted }) => isRouted && "true" },

@@ -24,7 +24,7 @@ export interface ProbeDeps {
 }
 
 const timeoutMs = 8000;
-const maxTasks = 4;
+export const maxTasks = 4;
 const maxRedirects = 3;
 const maxShownPath = 100;
 
@@ -51,17 +51,22 @@ interface PageResponse {
   readonly headers?: IncomingHttpHeaders;
 }
 
+/** Null if the route's tasks cannot be sent a request. */
+export function frontPageOf({ backend, routes }: WatchedRoute): URL | null {
+  const { protocol, passesTls } = backend.options;
+  if (protocol === "h2c" || passesTls) return null;
+  return URL.parse(`http://${routes.find((name) => !name.startsWith("*")) ?? ""}`);
+}
+
 /** The best response of the tasks. */
-async function requestFrontPage(
+export async function requestFrontPage(
   deps: ProbeDeps,
   route: WatchedRoute,
   signal: AbortSignal,
 ): Promise<PageResponse | undefined> {
-  const { backend, routes, tasks } = route;
-  const { protocol, passesTls } = backend.options;
-  const url = URL.parse(`http://${routes.find((name) => !name.startsWith("*")) ?? ""}`);
-  if (url === null || protocol === "h2c" || passesTls) return undefined;
-  const requests = tasks.slice(0, maxTasks).map((task) => followRedirects(deps, { route, task, url }, signal));
+  const url = frontPageOf(route);
+  if (url === null) return undefined;
+  const requests = route.tasks.slice(0, maxTasks).map((task) => followRedirects(deps, { route, task, url }, signal));
   const responses = (await Promise.allSettled(requests)).flatMap((one) =>
     one.status === "fulfilled" ? [one.value] : [],
   );

@@ -5,6 +5,7 @@ import type { Random } from "../../base/random.ts";
 import { ExternalCas } from "../../swarm/ca/external-cas.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
 import { probeHost } from "../../swarm/host-probe.ts";
+import { compareReleasePages } from "../../swarm/http-proxies/proxy-calls.ts";
 import type { JobTerm } from "../../swarm/leader-jobs.ts";
 import { isLockedWithTasks } from "../../swarm/locked-manager.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
@@ -27,6 +28,7 @@ import { recoverServices } from "../volumes/restores/lost-hosts.ts";
 import { VolumeTracker } from "../volumes/tracker.ts";
 import { rollBackAbandoned } from "./abandoned-releases.ts";
 import { Attachments } from "./attachments.ts";
+import { type ComparePages, checkBlueGreenUpdates } from "./blue-green-checks.ts";
 import { Certificates, type CertificatesOptions } from "./certificates.ts";
 import { DerivedResources } from "./derived-resources.ts";
 import { KeyRotation } from "./key-rotation.ts";
@@ -119,6 +121,9 @@ export class Term implements LeaderDependencies, Disposable {
     this.#resources.use(new DerivedResources(options)).start();
     this.#resources.use(expireOneOffs(options));
     this.#resources.use(rollBackAbandoned(options));
+    const comparePages: ComparePages = (request) =>
+      compareReleasePages({ ...options, nodes: this.nodes }, request, this.#closed.signal);
+    this.#resources.use(checkBlueGreenUpdates({ ...options, comparePages }));
     this.networkKeys.start();
   }
 

@@ -1,4 +1,4 @@
-import type { Cluster, Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Cluster, Node, Service, Task, WeftBlueGreen } from "../../wire/gen/swarm_objects_pb.ts";
 import type { JobStatus, Placement, TaskState, UpdateStatus } from "../../wire/gen/swarm_types_pb.ts";
 
 /** Everything that decisions about a service may read. */
@@ -8,7 +8,7 @@ export interface ServiceView {
   readonly tasks: readonly Task[];
   readonly cluster: Cluster;
   readonly node: (id: string) => Node | undefined;
-  /** All nodes; only for global services. */
+  /** All nodes; only for global services and blue-green updates. */
   readonly nodes: () => readonly Node[];
   readonly nowMs: number;
   readonly memory: Memory;
@@ -51,6 +51,7 @@ export type Step =
   | { readonly kind: "explain"; readonly task: Task; readonly reason: string }
   | { readonly kind: "status"; readonly status: UpdateStatus }
   | { readonly kind: "job-status"; readonly status: JobStatus }
+  | { readonly kind: "blue-green"; readonly status: WeftBlueGreen | undefined }
   /** Returns to the previous spec. */
   | { readonly kind: "rollback"; readonly status: UpdateStatus };
 

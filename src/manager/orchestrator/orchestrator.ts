@@ -21,7 +21,7 @@ import { firstOf, nothing, type Plan, type ServiceView, type Step } from "./mode
 import { newTask } from "./new-task.ts";
 import { type ClusterView, Rebalances, reportOf } from "./rebalances.ts";
 import { planReplicated } from "./replicated.ts";
-import { planResourceRelease } from "./resource-release.ts";
+import { planResourceRelease, planStandbyRelease } from "./resource-release.ts";
 import { RestartHistory } from "./restart-history.ts";
 import { planRuns } from "./schedules.ts";
 import { showFailure } from "./show-failure.ts";
@@ -320,6 +320,7 @@ export class Orchestrator implements Disposable {
     };
     return firstOf(
       () => planOf(view),
+      () => planStandbyRelease(view, draft, everything),
       () => (isJob(view) ? nothing : planResourceRelease(view, draft, everything)),
       () => planHistory(view),
       () => this.#rebalances.next(view, everything),
@@ -362,6 +363,9 @@ export class Orchestrator implements Disposable {
         return;
       case "job-status":
         if (service !== undefined) draft.put("service", { ...service, jobStatus: step.status });
+        return;
+      case "blue-green":
+        if (service !== undefined) draft.put("service", { ...service, weftBlueGreen: step.status });
         return;
       case "rollback": {
         if (service?.previousSpec === undefined) return;

@@ -1,21 +1,21 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
+import { planBlueGreen } from "./blue-green.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planMoves } from "./moves.ts";
 import { planPlacements } from "./placements.ts";
 import { mayRestart, planStarts } from "./restarts.ts";
 import { planShutdowns } from "./shutdowns.ts";
-import { createdMs, hasExclusiveSlots, isRunning, type Slot, slotsOf } from "./slots.ts";
+import { createdMs, hasExclusiveSlots, isRunning, replicasOf, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 
 /** Plans a service with a fixed number of tasks on any nodes. */
 export function planReplicated(view: ServiceView): Plan {
-  const { mode } = view.service.spec ?? {};
-  const replicas = mode?.case === "replicated" ? Number(mode.value.replicas) : 0;
   const slots = slotsOf(view);
   const held = slots.filter((slot) => isHeld(view, slot));
   return firstOf(
-    () => planScale(view, { slots, held }, replicas),
+    () => planBlueGreen(view),
+    () => planScale(view, { slots, held }, replicasOf(view.service)),
     () => planShutdowns(view, held),
     () => planPlacements(view, held),
     () => planUpdate(view, held),

@@ -3,12 +3,14 @@ import { test } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import type { Clock } from "../../base/clock.ts";
 import { silentLog } from "../../base/log.ts";
+import { ownCapabilities } from "../../swarm/capabilities.ts";
 import { fixedAddressesIndex } from "../../swarm/state/fixed-addresses.ts";
 import type { Draft, ObjectStore } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { NetworkSchema, type Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { EndpointSpec_ResolutionMode, EndpointSpecSchema, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import {
+  AnnotationsSchema,
   NetworkAttachmentConfigSchema,
   NodeDescriptionSchema,
   PlacementSchema,
@@ -23,6 +25,7 @@ import { allocateNodes, nodesTouched } from "../allocator/attachments.ts";
 import { allocateNetwork } from "../allocator/networks.ts";
 import { PortPointers } from "../allocator/ports.ts";
 import { Scheduler } from "../scheduler/scheduler.ts";
+import { switched } from "./blue-green.ts";
 import { imageOf, ServiceWorld } from "./testing.ts";
 import { type ServiceOptions, updateConfig, withImage } from "./testing-specs.ts";
 
@@ -44,7 +47,11 @@ async function worldOf(nodes: number): Promise<ServiceWorld> {
   };
   const world = await ServiceWorld.open({ nodes, scheduler: place });
   for (const { id } of world.objects.list("node")) {
-    const description = create(NodeDescriptionSchema, { hostname: id, resources: { memoryBytes: 1000n } });
+    const description = create(NodeDescriptionSchema, {
+      ...ownCapabilities,
+      hostname: id,
+      resources: { memoryBytes: 1000n },
+    });
     await world.changeNode(id, (node) => ({ ...node, description }));
   }
   return world;
@@ -193,4 +200,63 @@ test("on a full network, a task's addresses go to its successor and not to anoth
     await world.run(20_000);
     assert.deepEqual(images(world, other), ["v1"]);
   }
+});
+
+function imagesOf(world: ServiceWorld, id: string): readonly string[] {
+  return world
+    .running(id)
+    .map(imageOf)
+    .sort((a, b) => a.localeCompare(b));
+}
+
+function blueGreen(image: string) {
+  const annotations = create(AnnotationsSchema, { name: "web", labels: { "weft.blue-green": "5m" } });
+  return (spec: ServiceSpec) => ({ ...withImage(image)(spec), annotations });
+}
+
+/** Two tasks of v2 serve, and two of v1 are on standby. They fill both nodes. */
+async function fullWithStandby() {
+  const world = await worldOf(2);
+  const id = await serviceOn(world, { replicas: 2, task: reserving(500n) });
+  await world.updateService(id, blueGreen("v2"));
+  await world.settle();
+  await world.objects.write((draft) => {
+    const view = { service: world.service(id), tasks: world.tasks(id), nowMs: draft.nowMs };
+    draft.put("service", {
+      ...view.service,
+      weftBlueGreen: switched({ ...view, node: (one) => draft.get("node", one) }),
+    });
+  });
+  await world.run(1000);
+  assert.deepEqual(imagesOf(world, id), ["v1", "v1", "v2", "v2"]);
+  return { world, id };
+}
+
+test("a blue-green update whose two sets do not fit replaces one task at a time", async () => {
+  for (const nodes of [3, 4]) {
+    const world = await worldOf(nodes);
+    const id = await serviceOn(world, { replicas: 3, task: reserving(600n) });
+    const rolling = await worldOf(nodes);
+    const expected = await updated(rolling, await serviceOn(rolling, { replicas: 3, task: reserving(600n) }));
+    assert.equal((await updated(world, id, blueGreen("v2"))).fewest, expected.fewest);
+    assert.deepEqual(imagesOf(world, id), ["v2", "v2", "v2"]);
+    assert.equal(world.service(id).weftBlueGreen, undefined);
+  }
+});
+
+test("the next release waits for the reservations of the standby tasks", async () => {
+  const { world, id } = await fullWithStandby();
+  await world.updateService(id, blueGreen("v3"));
+  await world.run(1000);
+  assert.deepEqual(imagesOf(world, id), ["v2", "v2", "v3", "v3"]);
+});
+
+test("standby tasks give way to another service, but only if it fits then", async () => {
+  const { world, id } = await fullWithStandby();
+  await world.createService("huge", { task: reserving(2000n) });
+  await world.run(1000);
+  assert.equal(world.running(id).length, 4);
+  const small = await world.createService("small", { task: reserving(500n) });
+  await world.run(1000);
+  assert.deepEqual([imagesOf(world, id), world.running(small).length], [["v2", "v2"], 1]);
 });

@@ -1,5 +1,6 @@
+import { awaitsSwitch, isStandby } from "../../swarm/state/blue-green.ts";
 import type { ClaimsView } from "../../swarm/state/objects.ts";
-import { isBlocked, stateOf } from "../../swarm/state/tasks.ts";
+import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { hasEndpoint } from "../allocator/services.ts";
@@ -8,10 +9,11 @@ import { Filters } from "../scheduler/filters.ts";
 import type { NodeLoads } from "../scheduler/node-loads.ts";
 import { Placement } from "../scheduler/place.ts";
 import { nodesByVolumes } from "../scheduler/volumes.ts";
-import type { Plan, ServiceView, Step } from "./model.ts";
+import { planRollingInstead } from "./blue-green.ts";
+import { nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { loadsOf } from "./rebalance.ts";
 import type { ClusterView } from "./rebalances.ts";
-import { slotsOf } from "./slots.ts";
+import { isUnplaced, slotsOf } from "./slots.ts";
 
 /**
  * With start-first a new task may need something that exists only once and that the old task holds: a port of the node,
@@ -21,15 +23,12 @@ export function planResourceRelease(view: ServiceView, objects: ClaimsView, ever
   const steps: Step[] = [];
   let reason = "";
   for (const { live } of slotsOf(view)) {
-    const refused = live.find((task) => stateOf(task) <= TaskState.PENDING && isBlocked(task));
+    const refused = live.find(isUnplaced);
     const holders = live.filter((task) => stateOf(task) >= TaskState.ASSIGNED && stateOf(task) <= TaskState.RUNNING);
     if (refused === undefined || holders.length === 0) continue;
-    if (stateOf(refused) === TaskState.NEW && !isMissingAddress(view.service, objects, { refused, holders })) continue;
-    const { nodes, tasks } = everything();
-    const wanted = { ...refused, ...endpointOf(view.service) };
-    const eligible = nodesByVolumes(objects, wanted, [...loadsOf(nodes, tasks).all()]).loads.map(({ node }) => node);
-    if (!areBlocking(loadsOf(eligible, tasks), wanted, holders)) continue;
+    if (!areInTheWay(view.service, { ...everything(), objects }, { refused, holders })) continue;
     reason = refused.status?.err ?? "";
+    if (awaitsSwitch(view.service)) return planRollingInstead(view, reason);
     for (const task of holders) steps.push({ kind: "desire", task, state: TaskState.SHUTDOWN });
   }
   const { updateStatus } = view.service;
@@ -43,11 +42,34 @@ export function planResourceRelease(view: ServiceView, objects: ClaimsView, ever
   return { steps, recheckMs: undefined };
 }
 
+/** The standby tasks of all services give way to a task that lacks their reservations or addresses. */
+export function planStandbyRelease(view: ServiceView, objects: ClaimsView, everything: () => ClusterView): Plan {
+  const refused = view.tasks.find(isUnplaced);
+  if (refused === undefined) return nothing;
+  const { nodes, tasks } = everything();
+  const holders = tasks.filter(isStandby);
+  if (holders.length === 0 || !areInTheWay(view.service, { nodes, tasks, objects }, { refused, holders }))
+    return nothing;
+  return { steps: holders.map((task) => ({ kind: "desire", task, state: TaskState.SHUTDOWN })), recheckMs: undefined };
+}
+
 const explanation = "; old tasks are stopped first, as no new one can start beside them: ";
 
 interface Queue {
   readonly refused: Task;
   readonly holders: readonly Task[];
+}
+
+/** Whether nothing but the holders keeps the task waiting. */
+function areInTheWay(
+  service: Service,
+  { nodes, tasks, objects }: ClusterView & { readonly objects: ClaimsView },
+  { refused, holders }: Queue,
+): boolean {
+  if (stateOf(refused) === TaskState.NEW && !isMissingAddress(service, objects, { refused, holders })) return false;
+  const wanted = { ...refused, ...endpointOf(service) };
+  const eligible = nodesByVolumes(objects, wanted, [...loadsOf(nodes, tasks).all()]).loads.map(({ node }) => node);
+  return areBlocking(loadsOf(eligible, tasks), wanted, holders);
 }
 
 /**

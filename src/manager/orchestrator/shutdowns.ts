@@ -1,4 +1,5 @@
 import { readLabel } from "../../base/labels/read.ts";
+import { isPrevious } from "../../swarm/state/blue-green.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState, UpdateConfig_UpdateOrder, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
@@ -60,7 +61,9 @@ function endsOf(view: ServiceView, slot: Slot, isOverdue: boolean): Plan {
     .filter((task) => !isEarly || task !== last)
     .map((task): Step => ({ kind: "desire", task, state: TaskState.SHUTDOWN }));
   if (isReplaced && !isEarly) steps.push(replacement(slot, TaskState.READY));
-  return { steps: [...steps, ...surplus(view, rest)], recheckMs: isEarly ? dueMs : undefined };
+  // The previous release of a blue-green update stays, although its successors run.
+  const rivals = rest.filter((task) => !isPrevious(view.service, task));
+  return { steps: [...steps, ...surplus(view, rivals)], recheckMs: isEarly ? dueMs : undefined };
 }
 
 /** Such a task cannot wait for its turn in the update. That must have begun, so that it monitors the successor. */

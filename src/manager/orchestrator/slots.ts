@@ -1,11 +1,12 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { runsAtMostOne } from "../../swarm/at-most-one.ts";
+import { isStandby } from "../../swarm/state/blue-green.ts";
 import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
-import { stateOf } from "../../swarm/state/tasks.ts";
+import { isBlocked, stateOf } from "../../swarm/state/tasks.ts";
 import { hasOneWriter } from "../../swarm/volumes/mounts.ts";
-import type { Node, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { ServiceView } from "./model.ts";
@@ -46,6 +47,10 @@ export function slotsOf(view: Pick<ServiceView, "tasks">, tasks: readonly Task[]
     .sort((a, b) => (a.number === b.number ? compare(a.key, b.key) : compare(a.number, b.number)));
 }
 
+export function replicasOf({ spec }: Service): number {
+  return spec?.mode.case === "replicated" ? Number(spec.mode.value.replicas) : 0;
+}
+
 /** Whether each slot owns an address or data, which only one task may have at a time. */
 export function hasExclusiveSlots(spec: ServiceSpec | undefined): boolean {
   return hasFixedSlots(spec?.annotations) || hasOneWriter(spec) || runsAtMostOne(spec?.annotations);
@@ -53,7 +58,12 @@ export function hasExclusiveSlots(spec: ServiceSpec | undefined): boolean {
 
 /** Whether the task should run, now or after waiting for another task or a delay. */
 export function isWanted(task: Task): boolean {
-  return task.desiredState <= TaskState.COMPLETE;
+  return task.desiredState <= TaskState.COMPLETE && !isStandby(task);
+}
+
+/** Whether the allocator or the scheduler has found nothing for the task. */
+export function isUnplaced(task: Task): boolean {
+  return isWanted(task) && stateOf(task) <= TaskState.PENDING && isBlocked(task);
 }
 
 export function hasEnded(task: Task): boolean {
@@ -65,7 +75,7 @@ export function isRunning(task: Task): boolean {
 }
 
 /** Whether the task's node is gone or does not answer. */
-export function isLost(view: ServiceView, task: Task): boolean {
+export function isLost(view: Pick<ServiceView, "node">, task: Task): boolean {
   if (task.nodeId === "") return false;
   const node = view.node(task.nodeId);
   return node === undefined || isDown(node);

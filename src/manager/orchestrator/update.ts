@@ -1,7 +1,10 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
+
 import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
+import { blueGreenRollback } from "../../problems/mod.ts";
 import { serviceDefaults } from "../../swarm/defaults.ts";
+import { awaitsSwitch } from "../../swarm/state/blue-green.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -60,7 +63,7 @@ interface Pace {
 export function planUpdate(view: ServiceView, slots: readonly Slot[]): Plan {
   const { updateStatus } = view.service;
   const state = updateStatus?.state ?? UpdateStatus_UpdateState.UNKNOWN;
-  if (state === UpdateStatus_UpdateState.PAUSED || state === UpdateStatus_UpdateState.ROLLBACK_PAUSED) return nothing;
+  if (isPaused(state)) return nothing;
   const dirty = slots.filter((slot) => isSlotDirty(view, slot));
   if (state === UpdateStatus_UpdateState.UNKNOWN) return dirty.length === 0 ? nothing : statusPlan(started(view));
   const pace = paceOf(view);
@@ -68,9 +71,13 @@ export function planUpdate(view: ServiceView, slots: readonly Slot[]): Plan {
   if (isInProgress(state)) {
     const action = failureAction(view, { progress, dirty: dirty.length, pace });
     if (action !== undefined) return action;
-    if (dirty.length === 0) return planCompletion(view, progress, pace);
+    if (dirty.length === 0) return awaitsSwitch(view.service) ? nothing : planCompletion(view, progress, pace);
   }
   return planNext(view, { dirty, progress, pace });
+}
+
+export function isPaused(state: UpdateStatus_UpdateState | undefined): boolean {
+  return state === UpdateStatus_UpdateState.PAUSED || state === UpdateStatus_UpdateState.ROLLBACK_PAUSED;
 }
 
 function isInProgress(state: UpdateStatus_UpdateState | undefined): boolean {
@@ -84,14 +91,14 @@ function isSlotDirty(view: ServiceView, slot: Slot): boolean {
 }
 
 /** Whether the task was created since this update or rollback was requested. */
-function isOwn({ service }: ServiceView, task: Task): boolean {
+export function isOwn({ service }: ServiceView, task: Task): boolean {
   const version = service.specVersion?.index;
   if (version === undefined || task.specVersion?.index !== version) return false;
   // A rollback returns to a version that already had tasks, so older tasks of the version do not count.
   return !isRollback(service.updateStatus?.state) || madeIn(task) >= madeIn(service);
 }
 
-function isRollback(state: UpdateStatus_UpdateState | undefined): boolean {
+export function isRollback(state: UpdateStatus_UpdateState | undefined): boolean {
   return (
     state === UpdateStatus_UpdateState.ROLLBACK_STARTED ||
     state === UpdateStatus_UpdateState.ROLLBACK_PAUSED ||
@@ -174,8 +181,11 @@ function planCompletion(view: ServiceView, progress: readonly Progress[], pace: 
   }
   if (view.nowMs < dueMs) return { steps: [], recheckMs: dueMs };
   const isRollback = view.service.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
+  // This rollback completes at once, and no task's state would show its reason.
+  const { message = "" } = view.service.updateStatus ?? {};
+  const rolledBack = message.startsWith(blueGreenRollback) ? message : "rollback completed";
   const status = isRollback
-    ? changed(view, UpdateStatus_UpdateState.ROLLBACK_COMPLETED, "rollback completed")
+    ? changed(view, UpdateStatus_UpdateState.ROLLBACK_COMPLETED, rolledBack)
     : changed(view, UpdateStatus_UpdateState.COMPLETED, "update completed");
   return statusPlan({ ...status, completedAt: timestampFromMs(view.nowMs) });
 }
@@ -218,6 +228,7 @@ function paceOf(view: ServiceView): Pace {
     maxFailureRatio: config?.maxFailureRatio ?? 0,
     failureAction: config?.failureAction ?? UpdateConfig_FailureAction.PAUSE,
     startsFirst: config?.order === UpdateConfig_UpdateOrder.START_FIRST && !hasExclusiveSlots(spec),
+    ...(awaitsSwitch(view.service) && { parallelism: 0, startsFirst: true }),
   };
 }
 

@@ -99,3 +99,17 @@ test("under a manager that sends no settings, no virtual IP in DNS is dead eithe
   assert.deepEqual(view.lookup("web", 4), [oldVip]);
   assert.deepEqual(balanced("web"), [oldVip, newVip]);
 });
+
+test("only one release of a blue-green update gets connections, and the other one when that has no task", () => {
+  const { send, gossip, states } = openNode();
+  const [blue, green] = [record(3, { name: "web.1.blue" }), record(4, { name: "web.1.green" })];
+  const reached = () => [...new Set(balance(states.get("web") ?? assert.fail(), []).slots)];
+  send(settingsOf(1, { blueGreen: { previousTasks: ["blue"], isSwitched: false } }));
+  gossip(blue);
+  gossip(green);
+  assert.deepEqual(reached(), [blue.address]);
+  send(settingsOf(2, { blueGreen: { previousTasks: ["blue"], isSwitched: true } }));
+  assert.deepEqual(reached(), [green.address]);
+  gossip({ ...green, disabled: true });
+  assert.deepEqual(reached(), [blue.address]);
+});

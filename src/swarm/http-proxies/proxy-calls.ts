@@ -6,7 +6,10 @@ import { countsOf, type RouteTraffic, sumTraffic } from "../../http-routing/mod.
 import { HttpCalls, type HttpTraffic_Route } from "../../wire/gen/node_http_pb.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { type Channel, nodeClient } from "../calls/channel.ts";
+import type { View } from "../state/objects.ts";
 import { stackOf } from "../state/releases.ts";
+import { isGivenUp, stateOf } from "../state/tasks.ts";
 import type { Swarm } from "../swarm.ts";
 import { isProxyService } from "./enable.ts";
 
@@ -20,6 +23,8 @@ const trafficTimeoutMs = 2000;
 const maxWaitMs = 5000;
 /** A node waits 8 s for a page. */
 const probeTimeoutMs = 12_000;
+/** A node requests the page from every new task, some at a time. */
+const compareTimeoutMs = 60_000;
 const maxProbingNodes = 3;
 
 async function proxyNodes({ swarm }: Sources, isChosen = isProxyService): Promise<readonly Node[]> {
@@ -51,17 +56,52 @@ export async function probeStackPages(sources: Sources, stack: string, signal: A
   const request = { serviceIds: services.filter((one) => stackOf(one) === stack).map(({ id }) => id) };
   const ofSets = services.filter(isProxyService).map(async (set) => {
     const nodes = await proxyNodes(sources, ({ id }) => id === set.id);
-    for (const { id } of nodes.slice(0, maxProbingNodes)) {
-      const deadline = AbortSignal.any([signal, clock.timeout(probeTimeoutMs)]);
-      const call = async () =>
-        swarm.nodeClient(HttpCalls, id).probePages(request, deadline, { timeoutMs: probeTimeoutMs });
-      const response = await call().catch(() => undefined);
-      if (response !== undefined) return response.pages.map(({ route, status }) => ({ route, status }));
-    }
-    return nodes.length === 0 ? [] : undefined;
+    return await firstPages(
+      nodes.map(({ id }) => id),
+      (id) => {
+        const deadline = AbortSignal.any([signal, clock.timeout(probeTimeoutMs)]);
+        return swarm.nodeClient(HttpCalls, id).probePages(request, deadline, { timeoutMs: probeTimeoutMs });
+      },
+    );
   });
   const results = await Promise.all(ofSets);
-  return { pages: results.flatMap((pages) => pages ?? []), isComplete: !results.includes(undefined) };
+  const pages = results.flatMap((some) => some ?? []).map(({ route, status }) => ({ route, status }));
+  return { pages, isComplete: !results.includes(undefined) };
+}
+
+/** The leader's probe of a blue-green update. Undefined unless each set of proxies has responded. */
+export async function compareReleasePages(
+  { objects, nodes }: { readonly objects: View; readonly nodes: { to(nodeId: string): Channel } },
+  request: { readonly serviceId: string; readonly taskIds: string[] },
+  signal: AbortSignal,
+) {
+  const ofSets = objects
+    .list("service")
+    .filter(isProxyService)
+    .map((set) => {
+      // A node that has not connected to a new leader yet still serves visitors.
+      const proxies = objects
+        .tasksOf("service", set.id)
+        .filter((task) => stateOf(task) === TaskState.RUNNING && !isGivenUp(objects, task));
+      return firstPages(
+        proxies.map(({ nodeId }) => nodeId),
+        (id) => nodeClient(HttpCalls, nodes.to(id)).comparePages(request, signal, { timeoutMs: compareTimeoutMs }),
+      );
+    });
+  const results = await Promise.all(ofSets);
+  return results.includes(undefined) ? undefined : results.flatMap((pages) => pages ?? []);
+}
+
+/** Tries the nodes of one set in turn. Undefined if it has nodes, and none responds. */
+async function firstPages<Page>(
+  nodeIds: readonly string[],
+  probe: (nodeId: string) => Promise<{ readonly pages: readonly Page[] }>,
+): Promise<readonly Page[] | undefined> {
+  for (const id of nodeIds.slice(0, maxProbingNodes)) {
+    const response = await Promise.try(probe, id).catch(() => undefined);
+    if (response !== undefined) return response.pages;
+  }
+  return nodeIds.length === 0 ? [] : undefined;
 }
 
 interface SwarmTraffic {

@@ -56,6 +56,7 @@ export function encodeServiceSettings(view: Pick<View, "get">, service: Service)
     ports: endpoint.ports,
     name: spec?.annotations?.name ?? "",
     networks: networksOfService(service).map(({ target, aliases }) => ({ target, aliases })),
+    blueGreen: service.weftBlueGreen,
     workload: {
       name: identity.name,
       stack: identity.stack ?? "",
@@ -74,6 +75,7 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
   const addresses = exclusiveAddressesOf(message.labels)?.filter((address) => address !== undefined);
   const ports = message.ports.filter((port) => !isHostPort(port) && port.publishedPort !== 0).map(servicePort);
   const names = message.networks.map(({ target, aliases }) => [target, [message.name, ...aliases]] as const);
+  const { previousTasks, switchedAt } = message.blueGreen ?? {};
   return {
     serviceId: message.id,
     version: Number(message.version),
@@ -83,6 +85,7 @@ export function decodeServiceSettings(message: WeftServiceSettings): ServiceSett
     virtualIps: Object.fromEntries(virtualIps),
     ...(names.length > 0 && { names: Object.fromEntries(names) }),
     ...(alwaysResolves(message.labels) && { alwaysResolves: true }),
+    ...(previousTasks && { blueGreen: { previousTasks, isSwitched: switchedAt !== undefined } }),
     ...(message.workload !== undefined && { workload: decodeWorkload(message, message.workload) }),
   };
 }

@@ -21,6 +21,7 @@ export function State({ tone, children }: { readonly tone: Tone; readonly childr
 export const toneOf: Readonly<Record<TaskCondition, Tone>> = {
   running: "good",
   starting: "busy",
+  standby: "off",
   stopping: "off",
   failed: "trouble",
   lost: "trouble",

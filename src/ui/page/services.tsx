@@ -229,7 +229,11 @@ export function Tasks({ all, nowMs }: { readonly all: readonly Placed[]; readonl
             <th scope="row">{name}</th>
             <td>
               <State tone={toneOf[condition]}>
-                {condition === "lost" ? "node is down" : condition === "stopping" ? "stopping" : task.state}
+                {condition === "lost"
+                  ? "node is down"
+                  : condition === "stopping" || condition === "standby"
+                    ? condition
+                    : task.state}
               </State>
               {task.error !== "" && <p class={taskErrorKind(task) === "not-ready" ? "quiet" : "error"}>{task.error}</p>}
             </td>

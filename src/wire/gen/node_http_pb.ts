@@ -15,7 +15,75 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_http.proto.
  */
 export const file_node_http: GenFile = /*@__PURE__*/
-  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSIoChFQcm9iZVBhZ2VzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSJuChJQcm9iZVBhZ2VzUmVzcG9uc2USMQoFcGFnZXMYASADKAsyIi53ZWZ0Lm5vZGUuUHJvYmVQYWdlc1Jlc3BvbnNlLlBhZ2UaJQoEUGFnZRINCgVyb3V0ZRgBIAEoCRIOCgZzdGF0dXMYAiABKA0iKAoRQXdhaXRUYXNrc1JlcXVlc3QSEwoLc2VydmljZV9pZHMYASADKAkizAIKC0h0dHBUcmFmZmljEiwKBnJvdXRlcxgBIAMoCzIcLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZRosCgdMYXRlbmN5EhAKCHRvdGFsX21zGAEgASgBEg8KB3NhbXBsZXMYAiABKA0a4AEKBVJvdXRlEg8KB3NlcnZpY2UYASABKAkSDQoFcm91dGUYAiABKAkSFAoMb3RoZXJfcm91dGVzGAMgAygJEj4KCXJlc3BvbnNlcxgEIAMoCzIrLndlZnQubm9kZS5IdHRwVHJhZmZpYy5Sb3V0ZS5SZXNwb25zZXNFbnRyeRIvCgdsYXRlbmN5GAUgASgLMh4ud2VmdC5ub2RlLkh0dHBUcmFmZmljLkxhdGVuY3kaMAoOUmVzcG9uc2VzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgBOgI4ASImChNBd2FpdFJlZnVzYWxSZXF1ZXN0Eg8KB3Rhc2tfaWQYASABKAkiJgoUQXdhaXRSZWZ1c2FsUmVzcG9uc2USDgoGcmVhc29uGAEgASgJIpUECgxQcm94eVJlcG9ydHMSLgoHcHJveGllcxgBIAMoCzIdLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUHJveHkaOQoGVGFyZ2V0EhIKCnNlcnZpY2VfaWQYASABKAkSDAoEcG9ydBgCIAEoDRINCgVzdGF0ZRgDIAEoCRotCgdSZWZ1c2FsEhIKCnNlcnZpY2VfaWQYASABKAkSDgoGcmVhc29uGAIgASgJGjAKEkNlcnRpZmljYXRlUmVmdXNhbBIKCgJpZBgBIAEoCRIOCgZyZWFzb24YAiABKAkaPQoHRmFpbHVyZRISCgpzZXJ2aWNlX2lkGAEgASgJEg4KBnJvdXRlcxgCIAMoCRIOCgZyZWFzb24YAyABKAka+QEKBVByb3h5Eg8KB2NsdXN0ZXIYASABKAkSLwoHdGFyZ2V0cxgCIAMoCzIeLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuVGFyZ2V0EjEKCHJlZnVzYWxzGAMgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5SZWZ1c2FsEjEKCGZhaWx1cmVzGAQgAygLMh8ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5GYWlsdXJlEkgKFGNlcnRpZmljYXRlX3JlZnVzYWxzGAUgAygLMioud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5DZXJ0aWZpY2F0ZVJlZnVzYWwyjAMKCUh0dHBDYWxscxJGCg1SZXBvcnRQcm94aWVzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLlByb3h5UmVwb3J0cyIEgLUYARJVCgxBd2FpdFJlZnVzYWwSHi53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVxdWVzdBofLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXNwb25zZSIEgLUYARJICgpBd2FpdFRhc2tzEhwud2VmdC5ub2RlLkF3YWl0VGFza3NSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkUKDVJlcG9ydFRyYWZmaWMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMiBIC1GAESTwoKUHJvYmVQYWdlcxIcLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVxdWVzdBodLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVzcG9uc2UiBIC1GAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty]);
+  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSI7ChNDb21wYXJlUGFnZXNSZXF1ZXN0EhIKCnNlcnZpY2VfaWQYASABKAkSEAoIdGFza19pZHMYAiADKAkiiwEKFENvbXBhcmVQYWdlc1Jlc3BvbnNlEjMKBXBhZ2VzGAEgAygLMiQud2VmdC5ub2RlLkNvbXBhcmVQYWdlc1Jlc3BvbnNlLlBhZ2UaPgoEUGFnZRINCgVyb3V0ZRgBIAEoCRIOCgZzdGF0dXMYAiABKA0SFwoPcHJldmlvdXNfc3RhdHVzGAMgASgNIigKEVByb2JlUGFnZXNSZXF1ZXN0EhMKC3NlcnZpY2VfaWRzGAEgAygJIm4KElByb2JlUGFnZXNSZXNwb25zZRIxCgVwYWdlcxgBIAMoCzIiLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVzcG9uc2UuUGFnZRolCgRQYWdlEg0KBXJvdXRlGAEgASgJEg4KBnN0YXR1cxgCIAEoDSIoChFBd2FpdFRhc2tzUmVxdWVzdBITCgtzZXJ2aWNlX2lkcxgBIAMoCSLMAgoLSHR0cFRyYWZmaWMSLAoGcm91dGVzGAEgAygLMhwud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlGiwKB0xhdGVuY3kSEAoIdG90YWxfbXMYASABKAESDwoHc2FtcGxlcxgCIAEoDRrgAQoFUm91dGUSDwoHc2VydmljZRgBIAEoCRINCgVyb3V0ZRgCIAEoCRIUCgxvdGhlcl9yb3V0ZXMYAyADKAkSPgoJcmVzcG9uc2VzGAQgAygLMisud2VmdC5ub2RlLkh0dHBUcmFmZmljLlJvdXRlLlJlc3BvbnNlc0VudHJ5Ei8KB2xhdGVuY3kYBSABKAsyHi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuTGF0ZW5jeRowCg5SZXNwb25zZXNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAE6AjgBIiYKE0F3YWl0UmVmdXNhbFJlcXVlc3QSDwoHdGFza19pZBgBIAEoCSImChRBd2FpdFJlZnVzYWxSZXNwb25zZRIOCgZyZWFzb24YASABKAkilQQKDFByb3h5UmVwb3J0cxIuCgdwcm94aWVzGAEgAygLMh0ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5Qcm94eRo5CgZUYXJnZXQSEgoKc2VydmljZV9pZBgBIAEoCRIMCgRwb3J0GAIgASgNEg0KBXN0YXRlGAMgASgJGi0KB1JlZnVzYWwSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyZWFzb24YAiABKAkaMAoSQ2VydGlmaWNhdGVSZWZ1c2FsEgoKAmlkGAEgASgJEg4KBnJlYXNvbhgCIAEoCRo9CgdGYWlsdXJlEhIKCnNlcnZpY2VfaWQYASABKAkSDgoGcm91dGVzGAIgAygJEg4KBnJlYXNvbhgDIAEoCRr5AQoFUHJveHkSDwoHY2x1c3RlchgBIAEoCRIvCgd0YXJnZXRzGAIgAygLMh4ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5UYXJnZXQSMQoIcmVmdXNhbHMYAyADKAsyHy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlJlZnVzYWwSMQoIZmFpbHVyZXMYBCADKAsyHy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLkZhaWx1cmUSSAoUY2VydGlmaWNhdGVfcmVmdXNhbHMYBSADKAsyKi53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLkNlcnRpZmljYXRlUmVmdXNhbDLjAwoJSHR0cENhbGxzEkYKDVJlcG9ydFByb3hpZXMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzIgSAtRgBElUKDEF3YWl0UmVmdXNhbBIeLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXF1ZXN0Gh8ud2VmdC5ub2RlLkF3YWl0UmVmdXNhbFJlc3BvbnNlIgSAtRgBEkgKCkF3YWl0VGFza3MSHC53ZWZ0Lm5vZGUuQXdhaXRUYXNrc1JlcXVlc3QaFi5nb29nbGUucHJvdG9idWYuRW1wdHkiBIC1GAESRQoNUmVwb3J0VHJhZmZpYxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5IdHRwVHJhZmZpYyIEgLUYARJPCgpQcm9iZVBhZ2VzEhwud2VmdC5ub2RlLlByb2JlUGFnZXNSZXF1ZXN0Gh0ud2VmdC5ub2RlLlByb2JlUGFnZXNSZXNwb25zZSIEgLUYARJVCgxDb21wYXJlUGFnZXMSHi53ZWZ0Lm5vZGUuQ29tcGFyZVBhZ2VzUmVxdWVzdBofLndlZnQubm9kZS5Db21wYXJlUGFnZXNSZXNwb25zZSIEgLUYAWIGcHJvdG8z", [file_callers, file_google_protobuf_empty]);
+
+/**
+ * @generated from message weft.node.ComparePagesRequest
+ */
+export type ComparePagesRequest = Message<"weft.node.ComparePagesRequest"> & {
+  /**
+   * @generated from field: string service_id = 1;
+   */
+  serviceId: string;
+
+  /**
+   * @generated from field: repeated string task_ids = 2;
+   */
+  taskIds: string[];
+};
+
+/**
+ * Describes the message weft.node.ComparePagesRequest.
+ * Use `create(ComparePagesRequestSchema)` to create a new message.
+ */
+export const ComparePagesRequestSchema: GenMessage<ComparePagesRequest> = /*@__PURE__*/
+  messageDesc(file_node_http, 0);
+
+/**
+ * problems/trial.ts explains the fields.
+ *
+ * @generated from message weft.node.ComparePagesResponse
+ */
+export type ComparePagesResponse = Message<"weft.node.ComparePagesResponse"> & {
+  /**
+   * @generated from field: repeated weft.node.ComparePagesResponse.Page pages = 1;
+   */
+  pages: ComparePagesResponse_Page[];
+};
+
+/**
+ * Describes the message weft.node.ComparePagesResponse.
+ * Use `create(ComparePagesResponseSchema)` to create a new message.
+ */
+export const ComparePagesResponseSchema: GenMessage<ComparePagesResponse> = /*@__PURE__*/
+  messageDesc(file_node_http, 1);
+
+/**
+ * @generated from message weft.node.ComparePagesResponse.Page
+ */
+export type ComparePagesResponse_Page = Message<"weft.node.ComparePagesResponse.Page"> & {
+  /**
+   * @generated from field: string route = 1;
+   */
+  route: string;
+
+  /**
+   * @generated from field: uint32 status = 2;
+   */
+  status: number;
+
+  /**
+   * @generated from field: uint32 previous_status = 3;
+   */
+  previousStatus: number;
+};
+
+/**
+ * Describes the message weft.node.ComparePagesResponse.Page.
+ * Use `create(ComparePagesResponse_PageSchema)` to create a new message.
+ */
+export const ComparePagesResponse_PageSchema: GenMessage<ComparePagesResponse_Page> = /*@__PURE__*/
+  messageDesc(file_node_http, 1, 0);
 
 /**
  * @generated from message weft.node.ProbePagesRequest
@@ -32,7 +100,7 @@ export type ProbePagesRequest = Message<"weft.node.ProbePagesRequest"> & {
  * Use `create(ProbePagesRequestSchema)` to create a new message.
  */
 export const ProbePagesRequestSchema: GenMessage<ProbePagesRequest> = /*@__PURE__*/
-  messageDesc(file_node_http, 0);
+  messageDesc(file_node_http, 2);
 
 /**
  * @generated from message weft.node.ProbePagesResponse
@@ -49,7 +117,7 @@ export type ProbePagesResponse = Message<"weft.node.ProbePagesResponse"> & {
  * Use `create(ProbePagesResponseSchema)` to create a new message.
  */
 export const ProbePagesResponseSchema: GenMessage<ProbePagesResponse> = /*@__PURE__*/
-  messageDesc(file_node_http, 1);
+  messageDesc(file_node_http, 3);
 
 /**
  * @generated from message weft.node.ProbePagesResponse.Page
@@ -71,7 +139,7 @@ export type ProbePagesResponse_Page = Message<"weft.node.ProbePagesResponse.Page
  * Use `create(ProbePagesResponse_PageSchema)` to create a new message.
  */
 export const ProbePagesResponse_PageSchema: GenMessage<ProbePagesResponse_Page> = /*@__PURE__*/
-  messageDesc(file_node_http, 1, 0);
+  messageDesc(file_node_http, 3, 0);
 
 /**
  * @generated from message weft.node.AwaitTasksRequest
@@ -88,7 +156,7 @@ export type AwaitTasksRequest = Message<"weft.node.AwaitTasksRequest"> & {
  * Use `create(AwaitTasksRequestSchema)` to create a new message.
  */
 export const AwaitTasksRequestSchema: GenMessage<AwaitTasksRequest> = /*@__PURE__*/
-  messageDesc(file_node_http, 2);
+  messageDesc(file_node_http, 4);
 
 /**
  * http-routing/route-traffic.ts explains the fields.
@@ -107,7 +175,7 @@ export type HttpTraffic = Message<"weft.node.HttpTraffic"> & {
  * Use `create(HttpTrafficSchema)` to create a new message.
  */
 export const HttpTrafficSchema: GenMessage<HttpTraffic> = /*@__PURE__*/
-  messageDesc(file_node_http, 3);
+  messageDesc(file_node_http, 5);
 
 /**
  * @generated from message weft.node.HttpTraffic.Latency
@@ -129,7 +197,7 @@ export type HttpTraffic_Latency = Message<"weft.node.HttpTraffic.Latency"> & {
  * Use `create(HttpTraffic_LatencySchema)` to create a new message.
  */
 export const HttpTraffic_LatencySchema: GenMessage<HttpTraffic_Latency> = /*@__PURE__*/
-  messageDesc(file_node_http, 3, 0);
+  messageDesc(file_node_http, 5, 0);
 
 /**
  * @generated from message weft.node.HttpTraffic.Route
@@ -166,7 +234,7 @@ export type HttpTraffic_Route = Message<"weft.node.HttpTraffic.Route"> & {
  * Use `create(HttpTraffic_RouteSchema)` to create a new message.
  */
 export const HttpTraffic_RouteSchema: GenMessage<HttpTraffic_Route> = /*@__PURE__*/
-  messageDesc(file_node_http, 3, 1);
+  messageDesc(file_node_http, 5, 1);
 
 /**
  * @generated from message weft.node.AwaitRefusalRequest
@@ -183,7 +251,7 @@ export type AwaitRefusalRequest = Message<"weft.node.AwaitRefusalRequest"> & {
  * Use `create(AwaitRefusalRequestSchema)` to create a new message.
  */
 export const AwaitRefusalRequestSchema: GenMessage<AwaitRefusalRequest> = /*@__PURE__*/
-  messageDesc(file_node_http, 4);
+  messageDesc(file_node_http, 6);
 
 /**
  * @generated from message weft.node.AwaitRefusalResponse
@@ -200,7 +268,7 @@ export type AwaitRefusalResponse = Message<"weft.node.AwaitRefusalResponse"> & {
  * Use `create(AwaitRefusalResponseSchema)` to create a new message.
  */
 export const AwaitRefusalResponseSchema: GenMessage<AwaitRefusalResponse> = /*@__PURE__*/
-  messageDesc(file_node_http, 5);
+  messageDesc(file_node_http, 7);
 
 /**
  * http-routing/proxy-report.ts explains the fields.
@@ -219,7 +287,7 @@ export type ProxyReports = Message<"weft.node.ProxyReports"> & {
  * Use `create(ProxyReportsSchema)` to create a new message.
  */
 export const ProxyReportsSchema: GenMessage<ProxyReports> = /*@__PURE__*/
-  messageDesc(file_node_http, 6);
+  messageDesc(file_node_http, 8);
 
 /**
  * @generated from message weft.node.ProxyReports.Target
@@ -246,7 +314,7 @@ export type ProxyReports_Target = Message<"weft.node.ProxyReports.Target"> & {
  * Use `create(ProxyReports_TargetSchema)` to create a new message.
  */
 export const ProxyReports_TargetSchema: GenMessage<ProxyReports_Target> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 0);
+  messageDesc(file_node_http, 8, 0);
 
 /**
  * @generated from message weft.node.ProxyReports.Refusal
@@ -268,7 +336,7 @@ export type ProxyReports_Refusal = Message<"weft.node.ProxyReports.Refusal"> & {
  * Use `create(ProxyReports_RefusalSchema)` to create a new message.
  */
 export const ProxyReports_RefusalSchema: GenMessage<ProxyReports_Refusal> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 1);
+  messageDesc(file_node_http, 8, 1);
 
 /**
  * @generated from message weft.node.ProxyReports.CertificateRefusal
@@ -290,7 +358,7 @@ export type ProxyReports_CertificateRefusal = Message<"weft.node.ProxyReports.Ce
  * Use `create(ProxyReports_CertificateRefusalSchema)` to create a new message.
  */
 export const ProxyReports_CertificateRefusalSchema: GenMessage<ProxyReports_CertificateRefusal> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 2);
+  messageDesc(file_node_http, 8, 2);
 
 /**
  * @generated from message weft.node.ProxyReports.Failure
@@ -317,7 +385,7 @@ export type ProxyReports_Failure = Message<"weft.node.ProxyReports.Failure"> & {
  * Use `create(ProxyReports_FailureSchema)` to create a new message.
  */
 export const ProxyReports_FailureSchema: GenMessage<ProxyReports_Failure> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 3);
+  messageDesc(file_node_http, 8, 3);
 
 /**
  * @generated from message weft.node.ProxyReports.Proxy
@@ -354,7 +422,7 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
  * Use `create(ProxyReports_ProxySchema)` to create a new message.
  */
 export const ProxyReports_ProxySchema: GenMessage<ProxyReports_Proxy> = /*@__PURE__*/
-  messageDesc(file_node_http, 6, 4);
+  messageDesc(file_node_http, 8, 4);
 
 /**
  * @generated from service weft.node.HttpCalls
@@ -405,6 +473,16 @@ export const HttpCalls: GenService<{
     methodKind: "unary";
     input: typeof ProbePagesRequestSchema;
     output: typeof ProbePagesResponseSchema;
+  },
+  /**
+   * Requests a service's front pages from the new tasks of a blue-green update, and from the tasks that serve.
+   *
+   * @generated from rpc weft.node.HttpCalls.ComparePages
+   */
+  comparePages: {
+    methodKind: "unary";
+    input: typeof ComparePagesRequestSchema;
+    output: typeof ComparePagesResponseSchema;
   },
 }> = /*@__PURE__*/
   serviceDesc(file_node_http, 0);

@@ -13,7 +13,7 @@ printf 'HTTP/1.0 %s Page\r\n\r\n%s\n' $STATUS $NAME`;
 const common = { image: "toolbox", stop_signal: "SIGKILL", deploy: { restart_policy: { delay: "100ms" } } };
 const forever = "until rm /tmp/crash 2>/dev/null; do sleep 1; done";
 
-function services({ NAME = "good", STATUS = 200, web = forever, worker = forever }) {
+function services({ NAME = "good", STATUS = 200, web = forever, worker = forever }, more = {}) {
   return {
     web: {
       ...common,
@@ -22,6 +22,7 @@ function services({ NAME = "good", STATUS = 200, web = forever, worker = forever
       volumes: ["./page:/www/cgi-bin/index.cgi:ro"],
       healthcheck: healthcheck("curl -s localhost"),
       labels: { "com.docker.lb.hosts": "$DOMAIN", "com.docker.lb.port": "80" },
+      ...more,
     },
     worker: { ...common, command: ["sh", "-c", `${worker}; exit 4`] },
   };
@@ -92,6 +93,54 @@ test("a broken release is never a success", { timeout: 1_800_000 }, async (t) =>
       await succeeds("the advice", () => project.run(...weft, ...advice.split(" ")));
       assert.equal(await visit(), "good 200");
     });
+
+    await t.test(
+      "blue-green: no client reaches a release with 500, and a crash goes back to the same tasks",
+      async () => {
+        const deploy = { replicas: 2, labels: { "weft.blue-green": "30m" } };
+        const define = (NAME: string, STATUS = 200) =>
+          project.define(services({ NAME, STATUS }, { deploy, ports: ["8080:80"] }));
+        const containers = () => lab.ok(1, "ps", "-q", "--filter=name=site_web");
+        const clients = [
+          visit,
+          () => requestFrom(lab, `http://${lab.host(1).address}:8080/`, "a.example"),
+          async () => (await project.exec("worker", "echo $(curl -s -w '%{http_code}' web)")).trim(),
+        ];
+        /** Compares the successive responses by route, published port and virtual IP. */
+        const expectDuring = async (action: () => Promise<unknown>, expected: readonly string[]) => {
+          let isOver = false;
+          const visiting = clients.map(async (request) => {
+            const responses = [await request()];
+            while (!isOver) responses.push(await request());
+            responses.push(await request());
+            return responses.filter((one, index) => one !== responses[index - 1]);
+          });
+          await action().finally(() => {
+            isOver = true;
+          });
+          assert.deepEqual(await Promise.all(visiting), [expected, expected, expected]);
+        };
+        await define("blue");
+        await project.deploy();
+
+        await define("broken", 500);
+        await expectDuring(
+          () => project.fails(/blue-green update rolled back: a.example\/: .* status 500/),
+          ["blue 200"],
+        );
+        const blue = await containers();
+
+        await define("green");
+        await expectDuring(() => project.deploy(), ["blue 200", "green 200"]);
+        assert.equal(await lab.ok(1, "service", "ls", "--filter=name=site_web", "--format={{.Replicas}}"), "2/2");
+        assert.equal((await says("ps")).match(/standby/g)?.length, 2);
+
+        await weftOk(lab, "exec", "site_web", "sh", "-c", "test $NAME = green && touch /tmp/crash");
+        await eventually("only the previous tasks run", async () => (await containers()) === blue);
+        assert.equal(await visit(), "blue 200");
+        assert.match(await says("doctor"), /site_web runs its previous release again/);
+      },
+    );
 
     await t.test("an empty variable takes the host name away, with a warning", async () => {
       await project.write({ ".env": "DOMAIN=" });

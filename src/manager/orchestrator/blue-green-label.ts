@@ -1,0 +1,47 @@
+// Decides whether `weft.blue-green` applies to a service. Pure.
+import { readLabel } from "../../base/labels/read.ts";
+import { hasCapability } from "../../swarm/capabilities.ts";
+import { isHostPort } from "../../swarm/state/ports.ts";
+import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
+import type { ServiceView } from "./model.ts";
+import { hasExclusiveSlots, isDown } from "./slots.ts";
+
+/** For how long the previous tasks stay; undefined if the service gets rolling updates. */
+export function standbyMsOf({ service: { spec }, nodes }: ServiceView): number | undefined {
+  const standbyMs = requestedMs(spec);
+  return spec && standbyMs && blockerOf(spec, nodes()) === undefined ? standbyMs : undefined;
+}
+
+/** Says what happens instead, if the service has the label and it does not apply. */
+export function blueGreenWarnings(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly string[] {
+  const blocker = spec && requestedMs(spec) && blockerOf(spec, nodes);
+  const instead = "its tasks are replaced in turn, and get visitors before their pages are checked";
+  return blocker ? [`no blue-green update, because ${blocker}: ${instead}; weft.blue-green=off accepts that`] : [];
+}
+
+/** The same for a deployment's plan, which also names what only the scheduler can decide. */
+export function blueGreenNotes(spec: ServiceSpec, nodes: readonly Node[]) {
+  const warnings = blueGreenWarnings(spec, nodes).map((text) => ({ text, isWarning: true }));
+  const { nanoCpus, memoryBytes, generic } = spec.task?.resources?.reservations ?? {};
+  if (warnings.length > 0 || !requestedMs(spec) || !(nanoCpus || memoryBytes || generic?.length)) return warnings;
+  const text = "if the nodes cannot reserve its resources twice, it gets a rolling update instead of a blue-green one";
+  return [{ text, isWarning: false }];
+}
+
+function requestedMs(spec: ServiceSpec | undefined): number | undefined {
+  const value = readLabel(spec?.annotations?.labels, "weft.blue-green");
+  return value === "off" ? undefined : value;
+}
+
+function blockerOf(spec: ServiceSpec, nodes: readonly Node[]): string | undefined {
+  if (spec.mode.case !== "replicated") return "its mode is not replicated";
+  if (hasExclusiveSlots(spec)) return "it has an unshared volume, fixed addresses or weft.at-most-one";
+  if (spec.endpoint?.ports.some(isHostPort)) return "it publishes a port in host mode";
+  if (spec.task?.placement?.maxReplicas) return "it limits its replicas per node";
+  if (spec.update?.order !== UpdateConfig_UpdateOrder.START_FIRST) return "its update order is not start-first";
+  // Such a node would send its clients to both releases.
+  const earlier = nodes.find((node) => node.description && !isDown(node) && !hasCapability(node, "blue-green"));
+  return earlier && `node ${earlier.description?.hostname} does not run Weft 0.6.0 or later`;
+}

@@ -1,0 +1,55 @@
+// Decides whether the new tasks of a blue-green update may get visitors.
+import { type Evidence, gracePeriodsMs, isWorse, maxLoadingMs, routeConditionOf } from "./condition.ts";
+import type { RouteFacts } from "./model.ts";
+
+/** The statuses of a route's front page. 0 stands for a task that accepts no connection. */
+export interface ComparedPage {
+  readonly route: string;
+  /** The worst of the new tasks. */
+  readonly status: number;
+  /** The best of the tasks that serve. */
+  readonly previousStatus: number;
+}
+
+type TrialVerdict = { readonly kind: "passed" | "waiting" } | { readonly kind: "failed"; readonly text: string };
+
+/** The beginning of a service's update message after the leader has gone back. The reason follows. */
+export const blueGreenRollback = "blue-green update rolled back";
+
+/** An application may respond with 503 while it loads. After this time, that counts as a maintenance page. */
+const warmUpMs = 30_000;
+/** A longer start period of the health check replaces this. */
+const maxStartMs = 600_000;
+
+/** When the new task that has been starting for longest fails the update. */
+export function slowestStartOf({ service, tasks }: Evidence) {
+  const starting = tasks.filter(({ task, condition }) => condition === "starting" && task.state === "starting");
+  const slowest = starting.findLast(({ task }) => task.revision === service.revision);
+  if (slowest === undefined) return undefined;
+  const { sinceMs, error } = slowest.task;
+  const limitMs = Math.max(service.startPeriodMs ?? 0, maxStartMs);
+  return {
+    deadlineMs: sinceMs + limitMs,
+    text: `${slowest.name} was not ready within ${Math.round(limitMs / 60_000)} minutes: ${error || "its health check has not passed"}`,
+  };
+}
+
+/** @param elapsedMs for how long all new tasks have run. */
+export function trialVerdictOf(pages: readonly ComparedPage[], elapsedMs: number): TrialVerdict {
+  let isWaiting = false;
+  for (const { route, status, previousStatus } of pages) {
+    const now = factsOf(route, status);
+    const fault = routeConditionOf(now);
+    if (fault === undefined || !isWorse(now, factsOf(route, previousStatus))) continue;
+    if (fault.reason === "maintenance") isWaiting ||= elapsedMs < warmUpMs;
+    else if (elapsedMs < Math.min(gracePeriodsMs.get(fault.reason) ?? 0, maxLoadingMs)) isWaiting = true;
+    else return { kind: "failed", text: fault.text };
+  }
+  return { kind: isWaiting ? "waiting" : "passed" };
+}
+
+function factsOf(route: string, status: number): RouteFacts {
+  return status === 0
+    ? { route, fault: "a new task accepts no connections on the route's port", faultCode: "not-ready" }
+    : { route, fault: "", status };
+}

@@ -1,0 +1,161 @@
+// Tests updates, drains and failures while a blue-green update has two releases. release-cases.ts has the kinds of programs.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { serviceStatus } from "../../src/api/shapes/service.ts";
+import { stackOf } from "../../src/deploy/testing.ts";
+import { rollBack } from "../../src/manager/control/failed-updates.ts";
+import { blueGreenNotes } from "../../src/manager/mod.ts";
+import { imageOf, newNode } from "../../src/manager/orchestrator/testing.ts";
+import { withImage, withReplicas } from "../../src/manager/orchestrator/testing-specs.ts";
+import { NodeSpec_Availability } from "../../src/wire/gen/swarm_specs_pb.ts";
+import { NodeStatus_State, TaskState } from "../../src/wire/gen/swarm_types_pb.ts";
+import { type Program, ReleaseWorld } from "./release-world.ts";
+
+const sound: Program = { listensAt: 2, crashesAt: Number.POSITIVE_INFINITY, frontPage: 200, otherPages: 200 };
+const programs = { a: sound, b: sound, c: sound, broken: { ...sound, frontPage: 500, otherPages: 500 } };
+const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
+const healthcheck = { test: ["CMD", "listens"] };
+const web = "shop_web";
+
+/** Deploys these images in turn, with two replicas. */
+async function open(images: readonly string[], { seed = 1, settings = {} } = {}) {
+  const world = await ReleaseWorld.open(seed, new Map(Object.entries(programs)));
+  const { swarm } = world;
+  const deploy = (image: string) => {
+    const service = { image, healthcheck, deploy: { replicas: 2, labels, ...settings } };
+    return world.deploy(stackOf({ "x-weft-defaults": 2027, services: { web: service } }));
+  };
+  for (const image of images) assert.ok((await deploy(image)).isRunning, world.lines.join("\n"));
+  return {
+    world,
+    swarm,
+    deploy,
+    running: () =>
+      swarm
+        .running(web)
+        .map(imageOf)
+        .sort((a, b) => a.localeCompare(b))
+        .join(" "),
+    reached: () => world.reached.slice(1).join(" "),
+    notes: () =>
+      blueGreenNotes(swarm.service(web).spec ?? assert.fail(), swarm.objects.list("node"))
+        .map(({ text }) => text)
+        .join(),
+    rollback: () => swarm.objects.write((draft) => rollBack(draft, swarm.service(web), "manually requested rollback")),
+    async pass(seconds: number) {
+      for (let left = seconds; left > 0; left--) await world.pass(1);
+    },
+  };
+}
+
+test("the previous tasks stay for five minutes, also with a new leader, and are not counted as replicas", async () => {
+  const { swarm, world, running, pass, reached, notes } = await open(["a", "b"]);
+  const counts = serviceStatus(swarm.service(web), { tasks: swarm.tasks(web), lostNodes: new Set() });
+  assert.deepEqual(counts, { RunningTasks: 2, DesiredTasks: 2, CompletedTasks: 0 });
+  world.leaderChangeMs = swarm.clock.now() + 100_000;
+  // The command has watched the new tasks for 15 s.
+  await pass(280);
+  assert.equal(running(), "a a b b");
+  await pass(6);
+  assert.deepEqual([running(), reached(), notes()], ["b b", "a b", ""]);
+});
+
+test("a second release replaces the standby tasks", async () => {
+  const { running, reached } = await open(["a", "b", "c"]);
+  assert.deepEqual([running(), reached()], ["b b c c", "a b c"]);
+});
+
+test("weft rollback exchanges the two releases, and starts no task", async () => {
+  const { swarm, running, reached } = await open(["a", "b", "a"]);
+  assert.deepEqual([running(), reached(), swarm.tasks(web).length], ["a a b b", "a b a", 4]);
+});
+
+test("docker service rollback takes no time, and stops the newer release", async () => {
+  const { swarm, running, reached, rollback } = await open(["a", "b"]);
+  await rollback();
+  await swarm.settle();
+  assert.deepEqual([running(), reached()], ["a a", "a b a"]);
+});
+
+test("a drain stops standby tasks, and a rollback starts only those that are missing", async () => {
+  const { swarm, running, reached, rollback, pass } = await open(["a", "b"]);
+  await swarm.setAvailability("n1", NodeSpec_Availability.DRAIN);
+  await pass(5);
+  assert.equal(running(), "a b b");
+  await rollback();
+  await pass(5);
+  assert.deepEqual([running(), reached()], ["a a", "a b a"]);
+});
+
+test("scaling adds tasks of the new release, and removes those of both", async () => {
+  const { swarm, running, pass } = await open(["a", "b"]);
+  for (const [replicas, expected] of [
+    [3, "a a b b b"],
+    [1, "a b"],
+    [0, ""],
+  ] as const) {
+    await swarm.updateService(web, withReplicas(replicas));
+    await pass(5);
+    assert.equal(running(), expected);
+  }
+});
+
+test("a broken release whose previous spec is broken too is paused without visitors", async () => {
+  const { swarm, reached, pass, deploy } = await open(["a"]);
+  await swarm.updateService(web, withImage("broken"));
+  await swarm.updateService(web, withReplicas(3));
+  await pass(20);
+  assert.match(swarm.service(web).updateStatus?.message ?? "", /^paused, and the previous tasks keep the traffic.*500/);
+  await deploy("b");
+  assert.equal(reached(), "a b");
+});
+
+test("with a node of 0.5.0, the update is a rolling one, as the plan says", async () => {
+  const { swarm, deploy, running, reached, notes } = await open(["a"]);
+  await swarm.objects.write((draft) => draft.put("node", newNode("n3")));
+  assert.match(notes(), /because node n3 does not run Weft 0.6.0 or later: its tasks are replaced in turn/);
+  await deploy("b");
+  assert.deepEqual([running(), reached()], ["b b", "a a+b b"]);
+});
+
+test("the plan names a setting that rules out two sets, until its advice is followed", async () => {
+  const placement = { max_replicas_per_node: 1 };
+  const limited = await open(["a", "b"], { settings: { placement } });
+  assert.match(limited.notes(), /limits its replicas per node.*weft.blue-green=off/);
+  assert.equal(limited.running(), "b b");
+  const accepted = await open(["a"], { settings: { placement, labels: { ...labels, "weft.blue-green": "off" } } });
+  assert.equal(accepted.notes(), "");
+});
+
+test("after any operations, one release has served at a time, and the last one runs alone", async () => {
+  for (let seed = 1; seed <= Number(process.env["HISTORIES"] ?? 20); seed++) {
+    const { world, swarm, running, reached, rollback, pass } = await open(["a", "b"], { seed });
+    const pick = <T>(all: readonly T[]) => all[swarm.random.below(all.length)] ?? assert.fail();
+    const update = () => swarm.updateService(web, withImage(pick(Object.keys(programs))));
+    const operations = {
+      update,
+      "another update": update,
+      rollback,
+      scale: () => swarm.updateService(web, withReplicas(pick([1, 2, 3]))),
+      drain: () => swarm.setAvailability("n1", pick([NodeSpec_Availability.DRAIN, NodeSpec_Availability.ACTIVE])),
+      election: async () => {
+        world.leaderChangeMs = 0;
+      },
+      ...(seed % 2 === 0 && {
+        crash: async () => swarm.running(web).length > 0 && swarm.setTask(pick(swarm.running(web)), TaskState.FAILED),
+        "lost node": () => swarm.setState("n1", NodeStatus_State.DOWN),
+      }),
+    };
+    const log = [`seed ${seed}`];
+    for (let step = 0; step < 12; step++) {
+      const [name, operation] = pick(Object.entries(operations));
+      await operation();
+      await pass(pick([1, 1, 4, 15]));
+      log.push(`${name}: ${running()}; reached ${reached()}`);
+    }
+    await swarm.updateService(web, (spec) => withReplicas(2)(withImage("c")(spec)));
+    for (let turn = 0; turn < 20; turn++) await world.pass(20);
+    assert.doesNotMatch(reached(), seed % 2 === 0 ? /\+/ : /\+|broken|nothing/, log.join("\n"));
+    assert.deepEqual([running(), swarm.service(web).weftBlueGreen], ["c c", undefined], log.join("\n"));
+  }
+});
