@@ -103,7 +103,7 @@ async function measure(nodes: number, directory: string): Promise<string> {
   const listen = { address: "127.0.0.1", portHostOrder: 2377 };
   const manager = await Manager.open({ ...shared, ...swarm, listen, advertise: "127.0.0.1:2377" }, never);
   const { objects } = swarm;
-  const control = new Control({ manager, random });
+  const control = new Control({ manager, random, clock });
   const agents = new Agents(manager.term.dispatcher);
 
   const running = new Set<string>();

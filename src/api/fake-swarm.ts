@@ -93,6 +93,9 @@ export class FakeSwarm implements Swarm {
   async update(_spec: unknown, version: bigint, rotate: { readonly worker: boolean; readonly manager: boolean }) {
     this.calls.push(`update ${version} ${rotate.worker} ${rotate.manager}`);
   }
+  async readmitNode() {
+    return true;
+  }
   async checkRecords() {
     this.#manager();
   }

@@ -26,6 +26,7 @@ import { notifyCommands } from "./notify.ts";
 import { peerCommands } from "./peer.ts";
 import { policyCommands } from "./policy.ts";
 import { psCommand } from "./ps.ts";
+import { readmitCommand } from "./readmit.ts";
 import { rebalanceCommand } from "./rebalance.ts";
 import { registryCommands } from "./registry.ts";
 import { releaseCommands } from "./releases.ts";
@@ -77,7 +78,15 @@ export const sections: readonly Section[] = [
   {
     topic: "Servers",
     title: "Manage servers",
-    commands: [setupCommand, connectCommand, drainCommand, rebalanceCommand, checkDowngradeCommand, bugReportCommand],
+    commands: [
+      setupCommand,
+      connectCommand,
+      drainCommand,
+      readmitCommand,
+      rebalanceCommand,
+      checkDowngradeCommand,
+      bugReportCommand,
+    ],
   },
   { topic: "Servers", title: "Run this host", commands: [...hostCommands, takeOverCommand] },
   { topic: "Servers", title: "Back up a host", commands: backupCommands },

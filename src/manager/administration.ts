@@ -8,7 +8,7 @@ import { translatingRpc } from "../swarm/rpc-errors.ts";
 import { formatUnlockKey, unlockKeyOf } from "../swarm/state/unlock-key.ts";
 import type { JoinTokens, KeyRotationReport, Swarm, UnderlayRequest } from "../swarm/swarm.ts";
 import type { Cluster, Node } from "../wire/gen/swarm_objects_pb.ts";
-import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
+import { NodeRole, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { relockFor } from "./control/manager-lock.ts";
 import { callNode } from "./quorum/call-node.ts";
 import { fieldsOf, type LeaderStub } from "./quorum/leader-transport.ts";
@@ -23,6 +23,8 @@ interface AdministrationOptions extends Pick<HostOptions, "store" | "random" | "
 
 /** How long the removal of a node waits for its demotion to take effect. */
 const demotionTimeoutMs = 20_000;
+/** A running worker whose certificate has expired checks for a new one at least twice in this time. */
+const returnTimeoutMs = 60_000;
 /** How long a read waits for the records after the start, once a leader is known. */
 const copyTimeoutMs = 12_000;
 
@@ -191,6 +193,22 @@ export class Administration
       (leader) => leader.removeNode({ id, force }),
       ({ control }) => control.removeNode(...change),
     );
+  }
+
+  async readmitNode(id: string, signal: AbortSignal): Promise<void> {
+    await this.#onLeader<unknown>(
+      (leader) => leader.readmitNode({ id }),
+      ({ manager }) => manager.term.certificates.readmit(id, signal),
+    );
+  }
+
+  /** Waits for a readmitted node. @returns whether it has connected in time. */
+  async untilNodeIsReady(id: string, signal: AbortSignal): Promise<boolean> {
+    const { objects } = this.#managing().manager;
+    const isReady = () => objects.get("node", id)?.status?.state === NodeStatus_State.READY;
+    const until = AbortSignal.any([signal, this.#options.clock.timeout(returnTimeoutMs)]);
+    await objects.changes.until(isReady, until).catch(() => signal.throwIfAborted());
+    return isReady();
   }
 
   /** `docker node demote` returns before the leader has taken the manager's vote, and `docker node rm` follows at once. */

@@ -22,6 +22,7 @@ export function leaderHandlers(
     },
     updateNode: ({ id, version, spec }) => administration.updateNode(id, version, required(spec)).then(empty),
     removeNode: ({ id, force }) => administration.removeNode(id, force).then(empty),
+    readmitNode: ({ id }, { signal }) => administration.readmitNode(id, signal).then(empty),
     releaseManager: ({ id }) => administration.release(id).then(empty),
     queryNode: async ({ id, query }, { signal }) => ({
       value: await respondToQuery(query, administration.channelTo(id), signal),

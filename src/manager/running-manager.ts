@@ -137,7 +137,7 @@ export async function openRunningManager(
     ),
   );
   const opened = manager;
-  const control = new Control({ manager, random, hostSubnets: () => hostSubnetsOf(options) });
+  const control = new Control({ manager, random, clock, hostSubnets: () => hostSubnetsOf(options) });
   if (quorum.isChosen) {
     // After a crash nobody knows whether the managers had a leader.
     await control.dismissOthers({ hadLeader: false });

@@ -225,6 +225,8 @@ export class ActiveNode implements AsyncDisposable {
           this.#session = { ...this.#session, kind: "ended" };
           this.down.update(undefined);
           this.#unreachable.sessionEnded();
+          // Timers stop while a host is suspended, so the renewal may not have noticed.
+          if (this.#renewal.isExpired) this.#renewal.refresh();
         },
         onAssignments: (message) => {
           this.shared.assign(message);

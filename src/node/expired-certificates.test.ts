@@ -10,8 +10,11 @@ import { type Change, openSqliteStore, type Seal } from "../store/mod.ts";
 import { createAuthority } from "../swarm/ca/authority.ts";
 import { parseBundle } from "../swarm/ca/chain.ts";
 import { createCertificateRequest } from "../swarm/ca/request.ts";
+import { dialManager, trustOf } from "../swarm/connection.ts";
+import { ObjectStore } from "../swarm/state/objects.ts";
 import { NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
 import { expiredRoot } from "./credentials.ts";
+import { fetchReadmission } from "./readmission.ts";
 import { initRequest, joinRequest, openTestNode, type TestNode } from "./testing.ts";
 import { certificateStoreOf, giveOldCertificate, managerSealOf } from "./testing-certificates.ts";
 
@@ -96,6 +99,46 @@ describe("certificates that are not valid when a node starts", () => {
     await eventually("the worker is back", async () => {
       return (await manager.swarm.findNode(`host-${workerIp}`)).status?.state === NodeStatus_State.READY;
     });
+  });
+
+  it("a worker returns as the same node, but only when it is readmitted, and only with its last key", async () => {
+    const { nodeId } = worker.swarm.info();
+    const load = async () => (await certificateStoreOf(worker, worker.seal).load()) ?? assert.fail();
+    await sign(worker, 72 * hourMs);
+    const earlier = await load();
+    const last = await sign(worker, 48 * hourMs);
+    await worker.restart();
+    const seal = await sealOfManager();
+    await manager.restart(async () => {
+      await using store = await openSqliteStore({ path: join(manager.dataRoot, "store.db"), log: silentLog }, signal);
+      const objects = await ObjectStore.load({ store, seal, clock: systemClock });
+      const node = objects.get("node", nodeId);
+      assert.ok(node?.certificate && node.status);
+      const certificate = { ...node.certificate, ...last };
+      const status = { ...node.status, state: NodeStatus_State.DOWN };
+      await objects.write((draft) => draft.put("node", { ...node, certificate, status }));
+    });
+    await eventually("active", () => manager.swarm.info().state === "active");
+    const fetchWith = (expired: typeof earlier) =>
+      fetchReadmission(dialManager(`${managerIp}:2377`, trustOf(expired)), { expired, clock: systemClock }, signal);
+    const statusMessage = async () => (await manager.swarm.findNode(nodeId)).status?.message ?? "";
+
+    await assert.rejects(fetchWith(await load()), /is valid from .* and it is now/);
+    assert.equal(worker.swarm.info().error, expiredText);
+    assert.match(await statusMessage(), new RegExp(`its certificate expired at .*"weft readmit ${nodeId}"`));
+
+    assert.equal(await manager.swarm.readmitNode(nodeId, signal), true);
+    await eventually("active", () => worker.swarm.info().state === "active");
+    assert.deepEqual([worker.swarm.info().nodeId, await statusMessage()], [nodeId, ""]);
+    await assert.rejects(fetchWith(earlier), /belongs to another key/);
+  });
+
+  it("a readmission leaves a valid certificate alone, and is refused for managers and unknown nodes", async () => {
+    const { id, certificate } = await manager.swarm.findNode(worker.swarm.info().nodeId);
+    assert.equal(await manager.swarm.readmitNode(id, signal), true);
+    assert.deepEqual((await manager.swarm.findNode(id)).certificate, certificate);
+    await assert.rejects(manager.swarm.readmitNode(manager.swarm.info().nodeId, signal), /renews itself/);
+    await assert.rejects(manager.swarm.readmitNode("removed", signal), /not found/);
   });
 
   it("a worker says in Docker's words that it has to leave and join again, and then it is back", async () => {

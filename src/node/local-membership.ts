@@ -6,6 +6,7 @@ import type { LinkInfo } from "../kernel/mod.ts";
 import type { LocalManager } from "../manager/mod.ts";
 import type { Change } from "../store/mod.ts";
 import type { NodeCredentials } from "../swarm/ca/model.ts";
+import { dialManager, trustOf } from "../swarm/connection.ts";
 import { announceLock } from "../swarm/locked-manager.ts";
 import { type Member, type Membership, MembershipStore, type SwarmAddresses } from "../swarm/membership.ts";
 import { fromRpc } from "../swarm/rpc-errors.ts";
@@ -22,12 +23,13 @@ import {
 import { erase } from "./leave.ts";
 import { NodeRuntime, type NodeRuntimeListener } from "./node-runtime.ts";
 import { findOriginalManager } from "./original-manager.ts";
+import { fetchReadmission } from "./readmission.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
 import { forgetTasks, type TaskEngine } from "./tasks/mod.ts";
 import { NodeUnderlay } from "./underlay/node-underlay.ts";
 
 export const joinTimeoutMs = 20_000;
-/** How often a node whose certificate is not valid now checks whether its clock was set. */
+/** How often a node whose certificate is not valid now checks whether its clock was set, or it was readmitted. */
 const clockCheckMs = 3000;
 
 export interface MembershipListener
@@ -185,7 +187,9 @@ export class LocalMembership {
       const failure = fromRpc(error);
       if (messageOf(failure) !== this.error) this.options.log.error("cannot resume the swarm membership", { error });
       this.#failure = failure;
-      if (error instanceof UntimelyCertificate) this.retryAfter(clockCheckMs, () => this.#takeUpAgain());
+      if (error instanceof UntimelyCertificate) {
+        this.retryAfter(clockCheckMs, () => void this.#takeUpAgain()); // logs its failure
+      }
     }
   }
 
@@ -288,10 +292,33 @@ export class LocalMembership {
     await forgetTasks(this.options, this.closed);
   }
 
-  #takeUpAgain(): void {
-    this.change(async () => {
-      if (this.joined !== undefined && this.runtime.node === undefined) await this.takeUp(this.joined, this.closed);
+  async #takeUpAgain(): Promise<void> {
+    const nodeId = this.joined?.nodeId;
+    // This is outside of the lock, so that a manager that does not respond cannot delay `docker swarm leave`.
+    const readmitted = this.isExpired ? await this.#fetchReadmission() : undefined;
+    await this.change(async () => {
+      const { joined, runtime, closed } = this;
+      if (joined === undefined || joined.nodeId !== nodeId || runtime.node !== undefined || closed.aborted) return;
+      try {
+        if (readmitted !== undefined) await runtime.certificates.save(readmitted);
+      } finally {
+        await this.takeUp(joined, closed);
+      }
     }).catch((error: unknown) => this.options.log.error("cannot resume the swarm membership", { error }));
+  }
+
+  /** Requests this worker's new certificate from all managers that it knows. Never rejects. */
+  async #fetchReadmission(): Promise<NodeCredentials | undefined> {
+    const { clock, log } = this.options;
+    try {
+      const expired = await this.runtime.certificates.load();
+      if (expired === undefined) return undefined;
+      const connections = (this.joined?.managers ?? []).map(({ address }) => dialManager(address, trustOf(expired)));
+      return await Promise.any(connections.map((one) => fetchReadmission(one, { expired, clock }, this.closed)));
+    } catch (error) {
+      log.debug("this node has not been readmitted", { error });
+      return undefined;
+    }
   }
 
   #remember(facts: Partial<Pick<Member, "addresses" | "managers" | "dataPathPort">>): void {

@@ -12,12 +12,13 @@ import type { NodeCredentials } from "../swarm/ca/model.ts";
 import { type FreshPeriod, freshPeriodOf } from "../swarm/ca/renewal.ts";
 import type { ManagerConnection } from "../swarm/connection.ts";
 import { renewCertificate } from "./agent/enrolment.ts";
+import { fetchReadmission } from "./readmission.ts";
 
 const forcedRenewalPauseMs = 500;
 const renewalRetryMs = 5000;
 const maxRenewalRetryMs = 3_600_000;
-/** A manager's failure may come from its clock, and no event says when that has been set. */
-const maxManagerRetryMs = 30_000;
+/** No event says when a manager's clock has been set, or when a worker has been readmitted. */
+const maxUrgentRetryMs = 30_000;
 /** The pause after a renewal that has not helped. It is a small part of the shortest life of a certificate. */
 const renewalGapMs = 300_000;
 /** The longest time between two checks, because timers stop while a host sleeps and ignore changes of the clock. */
@@ -77,8 +78,7 @@ export class Renewal {
 
   /** Whether managers no longer accept this node. */
   get isExpired(): boolean {
-    const [leaf] = parseBundle(this.#credentials.chainPem);
-    return leaf !== undefined && leaf.validToDate < this.#options.clock.wall();
+    return this.#untilExpiryMs() < 0;
   }
 
   /** Accepts a new trust bundle if our own certificate is valid under it (reference: swarm-control-plane 8.2). */
@@ -113,7 +113,7 @@ export class Renewal {
   async run(signal: AbortSignal): Promise<void> {
     const { signOwn, clock, log } = this.#options;
     const maxWaitMs = signOwn === undefined ? recheckMs : managerRecheckMs;
-    const maxRetryMs = signOwn === undefined ? maxRenewalRetryMs : maxManagerRetryMs;
+
     let retries = 0;
     for (;;) {
       const waitMs = this.#untilDueMs();
@@ -132,10 +132,20 @@ export class Renewal {
         if (signal.aborted) return;
         log.warn("cannot renew the certificate, trying again", { error });
         await this.#replaceUntimely(signal);
-        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: maxRetryMs }, retries++);
+        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: this.#maxRetryMs() }, retries++);
         await this.#wakeup.waitAtMost(pauseMs, clock, signal);
       }
     }
+  }
+
+  #untilExpiryMs(): number {
+    const [leaf] = parseBundle(this.#credentials.chainPem);
+    return (leaf?.validToDate.getTime() ?? Number.POSITIVE_INFINITY) - this.#options.clock.wall().getTime();
+  }
+
+  #maxRetryMs(): number {
+    if (this.#options.signOwn !== undefined) return maxUrgentRetryMs;
+    return Math.max(maxUrgentRetryMs, Math.min(maxRenewalRetryMs, this.#untilExpiryMs()));
   }
 
   /** With a clock that is weeks ahead, each new certificate is due at once, and each renewal ends the session. */
@@ -147,17 +157,19 @@ export class Renewal {
   }
 
   /**
-   * Replaces a certificate that a manager made while its clock was ahead or behind. The others refuse it, so they
-   * cannot renew it. Never rejects.
+   * Replaces a certificate that is not valid at this time, which managers refuse to renew. A manager signs its own, and
+   * a worker must have been readmitted. Never rejects.
    */
   async #replaceUntimely(signal: AbortSignal): Promise<void> {
     const { signOwn, clock, log } = this.#options;
     const [leaf] = parseBundle(this.#credentials.chainPem);
-    if (signOwn === undefined || leaf === undefined) return;
-    if (leaf.validFromDate <= clock.wall() && !this.isExpired) return;
+    if (leaf === undefined || (leaf.validFromDate <= clock.wall() && !this.isExpired)) return;
     try {
-      await this.#adopt(await signOwn(this.#credentials, signal));
-      log.info("this manager has replaced its certificate, which was not valid at this time");
+      const expired = this.#credentials;
+      await this.#adopt(
+        await (signOwn?.(expired, signal) ?? fetchReadmission(this.#connect(), { expired, clock }, signal)),
+      );
+      log.info("this node has replaced its certificate, which was not valid at this time");
       // The leader's renewal puts the node's key into the swarm's records.
       this.#isForced = true;
     } catch (error) {
@@ -174,10 +186,15 @@ export class Renewal {
     return nowMs < this.#fresh.fromMs ? 0 : this.#fresh.untilMs - nowMs;
   }
 
-  async #renew(signal: AbortSignal): Promise<void> {
-    const { connect, log } = this.#options;
-    const connection = connect();
+  #connect(): ManagerConnection {
+    const connection = this.#options.connect();
     if (connection === undefined) throw new Error("no manager is known");
+    return connection;
+  }
+
+  async #renew(signal: AbortSignal): Promise<void> {
+    const { log } = this.#options;
+    const connection = this.#connect();
     try {
       const { rootPem } = this.#credentials;
       const renewed = await renewCertificate({ transport: connection.transport, rootPem }, this.#options, signal);

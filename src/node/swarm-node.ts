@@ -309,6 +309,11 @@ export class SwarmNode implements Swarm {
     return this.#administration.removeNode(id, force);
   }
 
+  async readmitNode(id: string, signal: AbortSignal): Promise<boolean> {
+    await this.#administration.readmitNode(id, signal);
+    return await this.#administration.untilNodeIsReady(id, signal);
+  }
+
   control(): ServiceControl {
     return this.#managing().services;
   }

@@ -25,7 +25,7 @@ export async function managerSealOf(manager: TestNode): Promise<Seal> {
 export async function giveOldCertificate(
   node: TestNode,
   { manager, agoMs }: { readonly manager: TestNode; readonly agoMs: number },
-): Promise<void> {
+): Promise<{ readonly csr: Uint8Array; readonly certificate: Uint8Array }> {
   const { cluster } = await manager.swarm.inspect();
   const certificatePem = cluster.rootCa?.caCert ?? new Uint8Array();
   const authority = { certificatePem, keyPem: new Secret(new TextDecoder().decode(cluster.rootCa?.caKey)) };
@@ -37,4 +37,5 @@ export async function giveOldCertificate(
   const chainPem = await signNodeCertificate(authority, request, { clock, random: systemRandom });
   const seal = role === "manager" ? await managerSealOf(node) : node.seal;
   await certificateStoreOf(node, seal).save({ keyPem, chainPem, rootPem: certificatePem });
+  return { csr: csrPem, certificate: chainPem };
 }

@@ -4,6 +4,7 @@
  */
 
 export { parseJson } from "../base/json.ts";
+export { workerExpiredAt } from "./ca/expiry.ts";
 export {
   type Channel,
   channelTo,
@@ -107,6 +108,7 @@ export { isIngress, isLive, slotName, taskName } from "./state/tasks.ts";
 export { isTrusted, trustLabel } from "./state/trust.ts";
 export { formatUnlockKey, unlockKeyOf } from "./state/unlock-key.ts";
 export type * from "./swarm.ts";
+export { refusal } from "./texts.ts";
 export { maxIntervalMs, minIntervalMs } from "./volumes/backup-labels.ts";
 export type { BackupItem, BackupOverview, BackupStatus, BackupVolume } from "./volumes/backups.ts";
 export type { DataLocation } from "./volumes/inventory.ts";

@@ -74,6 +74,8 @@ export interface Swarm extends AsyncDisposable {
   findNode(term: string): Promise<Node>;
   updateNode(id: string, version: bigint, spec: NodeSpec): Promise<void>;
   removeNode(id: string, force: boolean): Promise<void>;
+  /** Replaces a worker's certificate if it has expired. @returns whether the node is ready within a minute. */
+  readmitNode(id: string, signal: AbortSignal): Promise<boolean>;
 
   /**
    * The interface for services, tasks, secrets and configs. @throws {EngineError} as above if this node is no manager.

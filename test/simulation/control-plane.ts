@@ -147,6 +147,7 @@ export async function openManager(options: {
     process,
     address,
     control: new Control({
+      clock,
       manager: { objects, term: { pointers, reallocate }, peer, statusOf: () => undefined } as unknown as Manager,
       random,
     }),

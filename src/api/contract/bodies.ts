@@ -201,3 +201,5 @@ export const restoreVolumesBody = z.strictObject({
   only: z.boolean().optional().describe("Let volumes that were saved together with these keep their current data."),
   dryRun: z.boolean().optional(),
 });
+
+export const readmitBody = z.object({ node: z.string().describe("The node's name or ID.") });

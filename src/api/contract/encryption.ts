@@ -1,4 +1,5 @@
 import * as z from "zod";
+import { readmitBody } from "./bodies.ts";
 import { type JsonOf, namedObject, type Operations } from "./schema.ts";
 
 const encryptionResponsePeer = namedObject("EncryptionResponsePeer", {
@@ -58,5 +59,10 @@ export const encryptionOperations = {
   "POST /weft/rotate-keys": {
     summary: "Rotate the keys for gossip and encrypted networks",
     response: keyRotationReport,
+  },
+  "POST /weft/readmit": {
+    summary: "Replace a worker's expired certificate, and wait for the worker",
+    body: readmitBody,
+    response: z.object({ isReady: z.boolean().describe("Whether the node has connected within a minute.") }),
   },
 } satisfies Operations;

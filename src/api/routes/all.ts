@@ -48,6 +48,7 @@ import { weftLogsRoutes } from "./weft-logs.ts";
 import { weftNotificationRoutes } from "./weft-notifications.ts";
 import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftPolicyRoutes } from "./weft-policy.ts";
+import { weftReadmitRoutes } from "./weft-readmit.ts";
 import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
 import { weftSwarmBackupRoutes } from "./weft-swarm-backups.ts";
@@ -102,6 +103,7 @@ export const allRoutes: readonly Route[] = [
   ...weftTaskRoutes,
   ...weftVolumeRoutes,
   ...weftDrainRoutes,
+  ...weftReadmitRoutes,
   ...weftDataRoutes,
   ...weftDeployRoutes,
   ...weftLogsRoutes,

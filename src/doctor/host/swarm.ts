@@ -1,5 +1,6 @@
 import { shell } from "../../base/foreign-text.ts";
 import type { IpAddress } from "../../base/ip.ts";
+import { refusal } from "../../swarm/mod.ts";
 import { advise, run } from "../remedy.ts";
 import { type Cause, cause } from "./check.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
@@ -18,6 +19,15 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
     ];
   }
   if (swarm.lostAddress !== undefined) return [cause("WEFT416", "error", { ...swarm.lostAddress, evidence: [] })];
+  if (error === refusal("expired").message) {
+    return [
+      cause("WEFT402", "error", {
+        what: `this node cannot take part in its swarm: ${error}`,
+        evidence: [],
+        remedy: advise`check this host's clock; if it is right, run "weft readmit NODE" on a manager, and this node returns with its volumes; only if that fails, run ${run`docker swarm leave --force`} here and join again`,
+      }),
+    ];
+  }
   if (state === "error") {
     return [
       cause("WEFT402", "error", {

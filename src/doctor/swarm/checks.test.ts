@@ -18,7 +18,10 @@ const { READY, DOWN, UNKNOWN } = NodeStatus_State;
 
 function node(state: NodeStatus_State, labels = {}): SwarmResult {
   const description = { hostname: "host2", engine: { labels } };
-  return findNodeProblems([create(NodeSchema, { id: "n2", description, status: { state, addr: "10.0.0.2" } })]);
+  return findNodeProblems(
+    [create(NodeSchema, { id: "n2", description, status: { state, addr: "10.0.0.2" } })],
+    new Date(),
+  );
 }
 
 function volume(found: Partial<VolumeStatus>): SwarmResult {

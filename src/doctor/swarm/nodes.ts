@@ -1,26 +1,26 @@
-import { diskProblemOf } from "../../swarm/mod.ts";
+import { diskProblemOf, workerExpiredAt } from "../../swarm/mod.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
 import { type Cause, cause } from "../host/check.ts";
 import { freeDiskSpace } from "../host/disk.ts";
 import { nodeReadings } from "../host/read.ts";
-import { advise, onNode } from "../remedy.ts";
+import { advise, onNode, run } from "../remedy.ts";
 import { about, type SwarmCheck, type SwarmResult } from "./check.ts";
 
 /** Names the nodes that are down, or that get no tasks because of their disk. */
 export const nodesCheck: SwarmCheck = {
   name: "nodes",
-  examine: async ({ swarm }) => findNodeProblems(await swarm.nodes()),
+  examine: async ({ swarm, clock }) => findNodeProblems(await swarm.nodes(), clock.wall()),
 };
 
 /** Pure. */
-export function findNodeProblems(nodes: readonly Node[]): SwarmResult {
+export function findNodeProblems(nodes: readonly Node[], now: Date): SwarmResult {
   const notReady = nodes.filter(({ status }) => status?.state !== NodeStatus_State.READY);
   return {
     seen: `${nodes.length - notReady.length} of ${nodes.length} are ready`,
     causes: nodes.flatMap((node) =>
       node.status?.state === NodeStatus_State.DOWN
-        ? about(`${node.id} down`, down(node))
+        ? about(`${node.id} down`, down(node, now))
         : about(`${node.id} disk`, withoutDisk(node)),
     ),
     // A new leader calls nodes unknown until they connect. Only a connected node reports its disk.
@@ -28,12 +28,15 @@ export function findNodeProblems(nodes: readonly Node[]): SwarmResult {
   };
 }
 
-function down(node: Node): Cause {
+function down(node: Node, now: Date): Cause {
   const { name, address, message } = nodeReadings(node);
   return cause("WEFT413", "warning", {
     what: `node ${name} (${address}) is down`,
     evidence: message === "" ? [] : [message],
-    remedy: `check that ${name} and its weftd run, and that TCP 2377 from there to the managers is open`,
+    remedy:
+      workerExpiredAt(node, now) === undefined
+        ? `check that ${name} and its weftd run, and that TCP 2377 from there to the managers is open`
+        : advise`if ${name} is still yours, start it and run ${run`weft readmit ${node.id}`}: it returns with its volumes`,
   });
 }
 

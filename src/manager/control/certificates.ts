@@ -3,14 +3,14 @@ import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { withSignal } from "../../base/async.ts";
-import { hasCode } from "../../base/errors.ts";
+import { EngineError, hasCode } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import type { Log } from "../../base/log.ts";
 import { getOwn } from "../../base/records.ts";
 import { minimumNodeValidityMs, type Sources } from "../../swarm/ca/authority.ts";
 import { parseBundle } from "../../swarm/ca/chain.ts";
+import { workerExpiredAt } from "../../swarm/ca/expiry.ts";
 import type { ExternalCas } from "../../swarm/ca/external-cas.ts";
-import type { Identity } from "../../swarm/ca/model.ts";
 import { roleOf } from "../../swarm/ca/model.ts";
 import { swarmDefaults } from "../../swarm/defaults.ts";
 import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
@@ -73,7 +73,7 @@ export class Certificates {
     const { identity } = caller;
     const nodeId =
       identity !== undefined && identity.clusterId === cluster.id
-        ? await this.#renew(request.csr, identity, signal)
+        ? await this.#renew(request.csr, { nodeId: identity.nodeId }, signal)
         : await this.#admit(request, { ...caller, cluster }, signal);
     const weftUnderlay = request.weftUnderlay && cluster.weftUnderlay !== undefined;
     return create(IssueNodeCertificateResponseSchema, {
@@ -112,9 +112,33 @@ export class Certificates {
     return (await this.#sign({ csr, nodeId, role: NodeRole.MANAGER }, signal)).certificate.certificate;
   }
 
-  async #renew(csr: Uint8Array, identity: Identity, signal: AbortSignal): Promise<string> {
+  /**
+   * Signs a worker's last request again if its certificate has expired, so only the holder of that key can return. Only an
+   * administrator may cause this.
+   */
+  async readmit(nodeId: string, signal: AbortSignal): Promise<void> {
+    const { objects, clock, log } = this.#options;
+    const node = objects.get("node", nodeId);
+    if (node?.certificate === undefined) throw new EngineError("not-found", `node ${nodeId} not found`);
+    const { csr, role } = node.certificate;
+    if (role !== NodeRole.WORKER) {
+      throw new EngineError(
+        "invalid",
+        `cannot readmit node ${nodeId}: it has a manager's certificate, which it renews itself when it starts`,
+      );
+    }
+    if (workerExpiredAt(node, clock.wall()) === undefined) return;
+    await this.#renew(csr, { nodeId, role }, signal);
+    log.info("a worker whose certificate had expired is readmitted", { node: nodeId });
+  }
+
+  /** Without `role`, the certificate gets the node's current one. */
+  async #renew(
+    csr: Uint8Array,
+    { nodeId, role }: { readonly nodeId: string; readonly role?: NodeRole },
+    signal: AbortSignal,
+  ): Promise<string> {
     const { objects } = this.#options;
-    const { nodeId } = identity;
     const missing = () =>
       new ConnectError(`node ${nodeId} not found when attempting to renew certificate`, Code.NotFound);
     if (getOwn(objects.cluster().blacklistedCertificates, nodeId) !== undefined) {
@@ -123,7 +147,7 @@ export class Certificates {
     for (;;) {
       const node = objects.get("node", nodeId);
       if (node === undefined) throw missing();
-      const signed = await this.#sign({ csr, nodeId, role: node.role }, signal);
+      const signed = await this.#sign({ csr, nodeId, role: role ?? node.role }, signal);
       const isStored = await objects.write((draft) => {
         const current = draft.get("node", nodeId);
         if (current === undefined) throw missing();

@@ -3,11 +3,13 @@
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { Code, ConnectError } from "@connectrpc/connect";
+import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
+import { workerExpiredAt } from "../../swarm/ca/expiry.ts";
 import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import { resourceId } from "../../swarm/resources/kind.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
@@ -48,16 +50,19 @@ import { type Vote, votesOf, voteTexts } from "./votes.ts";
 export class Control {
   readonly #manager: Manager;
   readonly #random: Random;
+  readonly #clock: Clock;
   readonly #hostSubnets: () => readonly Cidr[];
 
   constructor(options: {
     readonly manager: Manager;
     readonly random: Random;
+    readonly clock: Clock;
     /** Subnets that this host reaches, which new networks avoid. */
     readonly hostSubnets?: () => readonly Cidr[];
   }) {
     this.#manager = options.manager;
     this.#random = options.random;
+    this.#clock = options.clock;
     this.#hostSubnets = options.hostSubnets ?? (() => []);
   }
 
@@ -65,7 +70,7 @@ export class Control {
     return this.#manager.objects.cluster();
   }
 
-  /** All nodes, with what is not stored: the raft status of managers, and a message about a disk or a vote. */
+  /** All nodes, with what is not stored: the raft status of managers, and a message about a certificate, disk or vote. */
   nodes(): readonly Node[] {
     const nodes = this.#manager.objects.list("node");
     const votes = votesOf(nodes);
@@ -76,7 +81,11 @@ export class Control {
       const { REACHABLE, UNKNOWN } = RaftMemberStatus_Reachability;
       const isPending = vote === "pending" && status?.reachability === REACHABLE;
       const managerStatus = isPending ? { ...status, reachability: UNKNOWN } : status;
-      return { ...node, ...withMessage(node, vote), ...(managerStatus !== undefined && { managerStatus }) };
+      return {
+        ...node,
+        ...withMessage(node, vote, this.#clock.wall()),
+        ...(managerStatus !== undefined && { managerStatus }),
+      };
     });
   }
 
@@ -303,8 +312,13 @@ function networksLeftBehind(view: View): readonly Network[] {
   return [...left.values()];
 }
 
-function withMessage(node: Node, vote: Vote | undefined): Pick<Node, "status"> | undefined {
+function withMessage(node: Node, vote: Vote | undefined, now: Date): Pick<Node, "status"> | undefined {
   const { status } = node;
+  const expiredAt = status?.state === NodeStatus_State.DOWN ? workerExpiredAt(node, now) : undefined;
+  if (status !== undefined && expiredAt !== undefined) {
+    const message = `${status.message}; its certificate expired at ${expiredAt.toISOString()}: to let it return, run "weft readmit ${node.id}"`;
+    return { status: { ...status, message } };
+  }
   if (status === undefined || status.message !== "") return undefined;
   if (isShuttingDown(node)) return { status: { ...status, message: "its host is shutting down" } };
   const disk = diskProblemOf(node);

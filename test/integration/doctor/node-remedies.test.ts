@@ -101,6 +101,27 @@ test("the doctor's advice for nodes keeps their data", { timeout: 900_000 }, asy
         await restart(lab, 1, { environment: fakeTimeOf(lab.host(1)) });
         await followRemedy(lab, "WEFT640", { about: /files-data/, beforehand: () => storage.start() });
       });
+
+      await t.test("a worker that was off until its certificate expired is readmitted with its rows", async () => {
+        await must(command(["mount", "-o", "remount,size=900m", lab.host(2).dataRoot]));
+        await weftOk(lab, "backups", "disable");
+        for (const host of [2, 1]) {
+          setClock(lab.host(host), "+100d");
+          await restart(lab, host, { environment: fakeTimeOf(lab.host(host)) });
+        }
+        const { evidence } = await followRemedy(lab, "WEFT413");
+        assert.match(evidence.join(), /its certificate expired at/);
+        await docker("service update -q --update-monitor=1s --force db");
+        assert.equal(await inTask(2, "db", "cat /data/rows"), "ab");
+      });
+
+      await t.test("so is one that was suspended for as long", async () => {
+        for (const host of lab.hosts) setClock(host, "+200d");
+        // Its connections would not have lasted.
+        await restart(lab, 1, { environment: fakeTimeOf(lab.host(1)) });
+        await followRemedy(lab, "WEFT413");
+        assert.equal(await inTask(2, "db", "cat /data/rows"), "ab");
+      });
     },
     { prepare },
   );

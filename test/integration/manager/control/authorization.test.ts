@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { Code, ConnectError, createClient } from "@connectrpc/connect";
+import { systemClock } from "../../../../src/base/clock.ts";
 import { systemRandom } from "../../../../src/base/random.ts";
 import { Control } from "../../../../src/manager/control/control.ts";
 import type { NodeCredentials } from "../../../../src/swarm/ca/model.ts";
@@ -385,7 +386,7 @@ describe("port 2377", { timeout: 1_800_000 }, () => {
 
   it("a bad request for a certificate changes nothing, with a certificate or a token; its sender can be removed", async () => {
     const { objects } = port.manager;
-    const control = new Control({ manager: port.manager, random: systemRandom });
+    const control = new Control({ manager: port.manager, clock: systemClock, random: systemRandom });
     const { id, credentials } = await port.admit();
     const { csrPem } = await createCertificateRequest();
     const signature = csrPem.length - 60;
