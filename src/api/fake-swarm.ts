@@ -96,6 +96,9 @@ export class FakeSwarm implements Swarm {
   async readmitNode() {
     return true;
   }
+  async taskNeeds() {
+    return { hasContainerOf: () => false, hasImage: () => false, hasVolume: () => false };
+  }
   async checkRecords() {
     this.#manager();
   }

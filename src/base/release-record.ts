@@ -9,6 +9,8 @@ export const releaseLabels = {
   /** The ids of the manager's images that the release needs, and of those that were built. */
   images: "weft.release.images",
   built: "weft.release.built",
+  /** The digests of the images that nodes pull from registries. */
+  pulled: "weft.release.pulled",
   /** `ReleaseProgress` as JSON, until the rollout has succeeded. */
   progress: "weft.release.progress",
 } as const;

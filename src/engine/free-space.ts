@@ -13,7 +13,10 @@ const spareShare = 0.01;
 const spareShareOfFree = 0.1;
 const pollIntervalMs = 100;
 
-type Disk = Pick<StatsFs, "bsize" | "blocks" | "bavail">;
+/** How often weftd checks whether it should remove caches. No event says that a disk fills. */
+export const housekeepingIntervalMs = 3_600_000;
+
+export type Disk = Pick<StatsFs, "bsize" | "blocks" | "bavail">;
 
 interface FreeSpaceOptions {
   /** Any path on the disk that is watched. */
@@ -87,6 +90,11 @@ export class FullDisk {
     this.#isFull = freeOf(disk) < wanted;
     return this.#isFull;
   }
+}
+
+/** Whether weftd should remove what it can get again. This comes before the doctor's warning, at four fifths. */
+export function isDiskFilling({ bavail, blocks }: Disk): boolean {
+  return bavail < blocks / 4;
 }
 
 function spareOf(disk: Disk): number {

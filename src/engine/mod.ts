@@ -66,7 +66,7 @@ export { Placeholders } from "./containers/placeholders.ts";
 export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
 export type * from "./engine.ts";
 export { InsideDirectory, openOfProcess, type RunningContainer } from "./files/inside.ts";
-export { FullDisk, reserveFreeSpace } from "./free-space.ts";
+export { type Disk, FullDisk, housekeepingIntervalMs, isDiskFilling, reserveFreeSpace } from "./free-space.ts";
 export {
   type Health,
   type HealthSpec,
@@ -83,6 +83,7 @@ export {
   decodeConfig as decodeImageConfig,
   decodeManifest,
   detachBlobs,
+  familiarImageName,
   hostPlatform,
   type LinkedContent,
   LinkedImages,
@@ -93,6 +94,7 @@ export {
   parseRegistryAuth,
   recordMovedLinks,
   selectPlatform,
+  usesImage,
 } from "./images/mod.ts";
 export { ensureDataDirectory } from "./lifecycle/data-directory.ts";
 export { killedExitCode, lostExit } from "./lifecycle/exit.ts";

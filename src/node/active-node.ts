@@ -38,6 +38,7 @@ import { Worker } from "./agent/worker.ts";
 import { signOwn } from "./credentials.ts";
 import { expireImages } from "./images/expire-images.ts";
 import { fetchImage } from "./images/fetch-image.ts";
+import { PulledImages } from "./images/pulled-images.ts";
 import { replicateImages } from "./images/replicate-images.ts";
 import { NodeGossip } from "./node-gossip.ts";
 import { DownNodes } from "./peers/down-nodes.ts";
@@ -62,7 +63,7 @@ const keysPerSubsystem = 3;
 const gossipPeers = 5;
 
 export interface ActiveNodeOptions
-  extends Pick<SwarmOptions, "continuity" | "services" | "images" | "allowedHostAccess"> {
+  extends Pick<SwarmOptions, "continuity" | "services" | "images" | "dataRoot" | "allowedHostAccess"> {
   readonly facts: EngineFacts;
   /** Checks now why this host's kernel cannot encrypt. */
   readonly encryptionProblem: (family: IpFamily) => string | undefined;
@@ -175,6 +176,9 @@ export class ActiveNode implements AsyncDisposable {
       detach: (attachmentId, until) => this.agent.detachNetwork(attachmentId, until),
       serviceNetworks: () => this.tasks.usedNetworks(),
     });
+    const { images } = options;
+    const expiring = images && { ...options, images, resources: start.resources, needs: () => this.tasks.needs() };
+    const pulled = expiring && new PulledImages(expiring);
     this.tasks = openServiceTasks({
       ...options,
       node: () => taskNodeOf(this.nodeId, this.#node),
@@ -183,6 +187,7 @@ export class ActiveNode implements AsyncDisposable {
       report: (taskId, status) => this.agent.report(taskId, status),
       onEnd: () => this.worker.refresh(),
       ensureLocalImage: (id, until) => this.#ensureLocalImage(id, until),
+      onPulled: async (image) => await pulled?.add(image),
       scope: this.#scope,
     });
     const objects = start.manager?.objects;
@@ -242,11 +247,8 @@ export class ActiveNode implements AsyncDisposable {
     this.#scope.keep("swarm-gossip", (until) => this.#gossip.run(until));
     this.#scope.keep("swarm-renewal", (until) => this.#renewal.run(until));
     if (start.manager === undefined) this.#scope.keep("swarm-moved-managers", (until) => this.#findManagers(until));
-    const { images } = options;
-    if (images !== undefined) {
-      const expiring = { ...options, images, resources: start.resources };
-      this.#scope.keep("swarm-expired-images", (until) => expireImages(expiring, until));
-    }
+    if (expiring !== undefined) this.#scope.keep("swarm-expired-images", (until) => expireImages(expiring, until));
+    if (pulled !== undefined) this.#scope.keep("swarm-pulled-images", (until) => pulled.run(until));
     if (start.manager !== undefined && images !== undefined) {
       const replicating = {
         ...options,

@@ -27,6 +27,7 @@ import type {
   Swarm,
   SwarmChange,
   SwarmInfo,
+  TaskNeeds,
   UnderlayControl,
 } from "../swarm/swarm.ts";
 import { refusal } from "../swarm/texts.ts";
@@ -46,7 +47,7 @@ import { changeRole } from "./roles.ts";
 import { swarmInfoOf } from "./swarm-info.ts";
 import { ClusterNetworks } from "./swarm-networks.ts";
 import type { SwarmOptions } from "./swarm-options.ts";
-import { forgetTasks } from "./tasks/mod.ts";
+import { forgetTasks, needsWithoutAgent } from "./tasks/mod.ts";
 import { underlayControl } from "./underlay/control.ts";
 
 /** Answers the requests of users about this node and its swarm. */
@@ -320,6 +321,11 @@ export class SwarmNode implements Swarm {
 
   changes(listener: (change: SwarmChange) => void): Disposable {
     return this.#own.changes.listen(listener);
+  }
+
+  async taskNeeds(): Promise<TaskNeeds> {
+    const { runtime, joined } = this.#member;
+    return (await runtime.node?.tasks.needs()) ?? needsWithoutAgent({ isMember: joined !== undefined });
   }
 
   async prepareTask(task: Task, signal: AbortSignal): Promise<void> {

@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import type { DescService } from "@bufbuild/protobuf";
 import type { IpAddress } from "../base/ip.ts";
 import type { Secret } from "../base/secret.ts";
+import type { ImageSummary } from "../engine/mod.ts";
 import type { HostTunnels } from "../underlay/mod.ts";
 import type { Cluster, Config, Node, Secret as SecretObject, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import type { ClusterSpec, ConfigSpec, NodeSpec, SecretSpec, ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
@@ -74,6 +75,8 @@ export interface Swarm extends AsyncDisposable {
   findNode(term: string): Promise<Node>;
   updateNode(id: string, version: bigint, spec: NodeSpec): Promise<void>;
   removeNode(id: string, force: boolean): Promise<void>;
+  /** Works on every host. */
+  taskNeeds(): Promise<TaskNeeds>;
   /** Replaces a worker's certificate if it has expired. @returns whether the node is ready within a minute. */
   readmitNode(id: string, signal: AbortSignal): Promise<boolean>;
 
@@ -349,4 +352,11 @@ export interface ServicePlan {
   readonly networks: readonly { readonly name: string; readonly labels: Readonly<Record<string, string>> }[];
   /** Each is created, or updates the service of its name. */
   readonly services: readonly ServiceSpec[];
+}
+
+/** The things that this host's unfinished tasks need, and that a prune therefore spares. Each answer is current. */
+export interface TaskNeeds {
+  hasContainerOf(taskId: string): boolean;
+  hasImage(image: Pick<ImageSummary, "id" | "repoTags" | "repoDigests">): boolean;
+  hasVolume(name: string): boolean;
 }

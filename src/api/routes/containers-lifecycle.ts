@@ -122,9 +122,11 @@ async function removeContainer(term: string, { query, signal }: Call, modules: A
 async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["label", "label!", "until"]);
   const until = pruneBoundary(filters, modules.clock.wall(), call.version);
+  const needs = await modules.swarm.taskNeeds();
   const stopped = modules.containers
     .list()
     .filter((record) => record.state.kind !== "running" && record.state.kind !== "removing")
+    .filter(({ spec }) => spec.task === undefined || !needs.hasContainerOf(spec.task.id))
     .filter((record) => filters.labels(record.spec.labels) && Date.parse(record.createdAt) <= until.getTime());
   const deleted: string[] = [];
   let reclaimedBytes = 0;

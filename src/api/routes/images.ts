@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 
 import { EngineError } from "../../base/errors.ts";
-import { type ContainerRecord, createdMs, type ImageSummary } from "../../engine/mod.ts";
+import { createdMs, type ImageSummary, usesImage } from "../../engine/mod.ts";
 import { type Call, empty, json, type Reply, type Route } from "../call.ts";
 import { isKnownToComposeById } from "../compose-labels.ts";
 import { invalid } from "../errors.ts";
@@ -80,11 +80,6 @@ function usersOf(image: ImageSummary, modules: ApiModules): readonly string[] {
     .list()
     .filter(({ imageId }) => imageId === image.id)
     .map(({ id }) => id);
-}
-
-/** Whether a container was made from the image, or mounts it. */
-function usesImage({ imageId, mounts }: ContainerRecord, id: string): boolean {
-  return imageId === id || mounts.some((mount) => mount.imageId === id);
 }
 
 /** The manifests, for clients that request them. This exists since 1.47. */
@@ -167,9 +162,11 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const onlyDangling = filters.truth("dangling") ?? true;
   const until = pruneBoundary(filters, modules.clock.wall(), call.version).getTime();
   const needed = await neededImages(modules);
+  const needs = await modules.swarm.taskNeeds();
   const { removed, reclaimedBytes } = await modules.images.prune({
     isWanted: (image) =>
       !needed.has(image.id) &&
+      !needs.hasImage(image) &&
       (!onlyDangling || image.repoTags.length === 0) &&
       filters.labels(image.labels) &&
       createdMs(image) <= until,

@@ -64,10 +64,12 @@ async function prune(call: Call, modules: ApiModules): Promise<Reply> {
   const filters = Filters.parse(call.query.text("filters"), ["all", "label", "label!"]);
   // compat: since 1.42 only anonymous volumes are removed, unless `all` is set.
   const all = filters.truth("all") ?? call.version < 42;
+  const needs = await modules.swarm.taskNeeds();
   const { deleted, reclaimedBytes } = await modules.volumes.prune(
     // compat: volumes with driver options refer to storage elsewhere and never count as unused.
     (volume) =>
       (all || volume.anonymous) &&
+      !needs.hasVolume(volume.name) &&
       volume.driver === "local" &&
       Object.keys(volume.options).length === 0 &&
       filters.labels(volume.labels),

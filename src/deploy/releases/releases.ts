@@ -104,6 +104,9 @@ export function encodeRelease(
   const { name, services } = content.stack;
   const local = content.images.filter(([, { platform }]) => platform !== undefined);
   const built = local.filter(([service]) => services.find((one) => one.name === service)?.image.source === "build");
+  const pulled = content.images.flatMap(([, { reference, platform }]) =>
+    platform === undefined ? reference.split("@").slice(1) : [],
+  );
   const folders = services
     .flatMap(({ spec }) => mountsOf(spec.TaskTemplate))
     .flatMap((one) => contentImageOf(one) ?? []);
@@ -116,6 +119,7 @@ export function encodeRelease(
       [releaseLabels.number]: String(number),
       [releaseLabels.images]: idsOf(local),
       [releaseLabels.built]: idsOf(built),
+      [releaseLabels.pulled]: [...new Set(pulled)].join(),
       ...(progress && { [releaseLabels.progress]: JSON.stringify(progress) }),
     },
     Data: gzipSync(JSON.stringify({ version: 1, origin, content, baseline })).toString("base64"),

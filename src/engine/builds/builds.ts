@@ -10,8 +10,8 @@ import { unmountAt } from "../../kernel/files/mod.ts";
 import { DockerfileError } from "../dockerfile/error.ts";
 import { parseDockerfile } from "../dockerfile/parse.ts";
 import type { Images } from "../engine.ts";
-import { reserveFreeSpace } from "../free-space.ts";
-import { canonicalString, familiarString, hostPlatform, parseReference, withDefaultTag } from "../images/mod.ts";
+import { housekeepingIntervalMs, reserveFreeSpace } from "../free-space.ts";
+import { canonicalString, familiarImageName, hostPlatform, parseReference, withDefaultTag } from "../images/mod.ts";
 import type { RuntimeSettings } from "../runtime-spec/settings.ts";
 import { ImportedSteps } from "./cache-images.ts";
 import { type BuildContext, openContext, readDockerfile } from "./context.ts";
@@ -138,6 +138,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
   readonly #receiver: Receiver;
   readonly #closed = new AbortController();
   readonly #running = new Set<Promise<unknown>>();
+  #housekeeping: Disposable;
 
   constructor(options: BuildsOptions, work: string) {
     this.#options = options;
@@ -147,10 +148,19 @@ class EngineBuilds implements Builds, AsyncDisposable {
     this.#digests = new Digests(this.#threads, this.#store);
     this.#receiver = new Receiver(join(options.directory, "contexts"), this.#threads);
     this.#outputs = new Outputs({ images: options.images, store: this.#store, threads: this.#threads });
+    this.#housekeeping = this.#tidyLater();
+  }
+
+  #tidyLater(): Disposable {
+    return this.#options.clock.after(housekeepingIntervalMs, () => {
+      this.#store.tidy();
+      this.#housekeeping = this.#tidyLater();
+    });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new Error("weftd stops"));
+    this.#housekeeping[Symbol.dispose]();
     while (this.#running.size > 0) await Promise.allSettled(this.#running);
     await this.#threads[Symbol.asyncDispose]();
     await this.#store[Symbol.asyncDispose]();
@@ -167,7 +177,7 @@ class EngineBuilds implements Builds, AsyncDisposable {
     const requested = { request, context, report };
     const id = await this.#inWork((place, until) => this.#build(requested, place, until), signal);
     if (id === undefined) return undefined;
-    const tags = request.tags.map((tag) => familiarString(withDefaultTag(parseReference(tag))));
+    const tags = request.tags.map(familiarImageName);
     await report({ kind: "built", id, tags });
     for (const name of request.pushed ?? []) {
       await report({ kind: "pushed", digest: await this.#outputs.push(name, { request, report }, signal) });

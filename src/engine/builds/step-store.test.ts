@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, test } from "node:test";
 import { silentLog } from "../../base/log.ts";
-import { allowedBytes, StepStore } from "./step-store.ts";
+import { StepStore } from "./step-store.ts";
 
 const key = "a".repeat(64);
 let place = "";
@@ -122,8 +122,20 @@ test("a build context is kept for two days after its last use", async () => {
   assert.deepEqual(readdirSync(contexts), ["47h"]);
 });
 
-test("the cache may grow until the disk is four fifths full", () => {
-  assert.equal(allowedBytes({ bsize: 1, blocks: 1000, bavail: 200 }), Number.POSITIVE_INFINITY);
-  assert.equal(allowedBytes({ bsize: 1, blocks: 1000, bavail: 199 }), 100);
-  assert.equal(allowedBytes({ bsize: 1, blocks: 1e12, bavail: 0 }), 10e9);
+test("with less than a quarter of the disk free, steps go after a week, and the cache gets a tenth of the disk", async () => {
+  for (const [days, blocks, bavail, isKept] of [
+    [8, 1000, 250, true],
+    [8, 1000, 249, false],
+    [6, 1000, 249, true],
+    [6, 40, 9, true],
+    [6, 39, 9, false],
+  ] as const) {
+    const store = open("boot");
+    await store.use(() => keep(store, "file"));
+    await store[Symbol.asyncDispose]();
+    const usedAt = new Date(Date.now() - days * 24 * 3_600_000);
+    utimesSync(join(place, "store/steps", key), usedAt, usedAt);
+    await store.fitTo({ bsize: 1, blocks, bavail });
+    assert.equal((await store.cache()) !== undefined, isKept, `${days} days, ${bavail} of ${blocks} free`);
+  }
 });

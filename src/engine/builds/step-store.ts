@@ -18,6 +18,7 @@ import { ownBytes } from "../../base/disk-usage.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import { syncFileSystem } from "../../kernel/files/mod.ts";
+import { type Disk, isDiskFilling } from "../free-space.ts";
 import type { LayerArchive } from "../images/mod.ts";
 import { removeTree } from "./remove-tree.ts";
 
@@ -68,6 +69,8 @@ const parts = ["steps", "layers", "caches", "digests", "contexts"];
 /** How many contexts stay for later builds, and how long if nobody uses them. */
 const maxContexts = 20;
 const contextMs = 48 * 3600 * 1000;
+/** The limits on a disk that fills. The sizes are those of BuildKit in Docker. */
+const tightLimits = { unusedMs: 7 * 24 * 3600 * 1000, diskShare: 0.1, bytes: 10e9 } as const;
 
 /**
  * The results of steps on disk, by a key of what went into them. A layer gets its name when it is complete, so a build
@@ -109,10 +112,16 @@ export class StepStore {
       return await build();
     } finally {
       this.#builds -= 1;
-      this.#tidying ??= this.#prune().finally(() => {
-        this.#tidying = undefined;
-      });
+      this.tidy();
     }
+  }
+
+  /** Removes in the background what the cache should no longer keep. */
+  tidy(): void {
+    if (!existsSync(this.#path("steps"))) return;
+    this.#tidying ??= this.#prune().finally(() => {
+      this.#tidying = undefined;
+    });
   }
 
   /** Waits until no other build does this step. Those that come later wait until the result is disposed. */
@@ -224,6 +233,17 @@ export class StepStore {
     return (await this.#remove()) ? bytes : 0;
   }
 
+  /** Deletes old steps and limits the size, if the disk is filling and no build runs. */
+  async fitTo(disk: Disk): Promise<void> {
+    if (!isDiskFilling(disk)) return;
+    const isIdle = await this.#whileIdle(async () => {
+      const old = (await this.#byLastUse("steps")).filter(({ usedMs }) => usedMs < Date.now() - tightLimits.unusedMs);
+      for (const { path } of old) await rm(path, { force: true });
+      if (old.length > 0) await this.#removeOldLayers();
+    });
+    if (isIdle) await this.shrink(Math.min(disk.blocks * disk.bsize * tightLimits.diskShare, tightLimits.bytes));
+  }
+
   /**
    * Deletes what was used longest ago, a quarter at a time, until the cache has at most this size. The caches of
    * commands go last. It ends early when a build begins.
@@ -280,9 +300,7 @@ export class StepStore {
       if (this.#hasNewLayers) await this.#sync();
       if (this.#hasOldLayers) await this.#whileIdle(() => this.#removeOldLayers());
       await this.#removeOldContexts();
-      const allowed = allowedBytes(await statfs(this.#directory));
-      if (this.#builds > 0 || allowed === Number.POSITIVE_INFINITY) return;
-      await this.shrink(allowed);
+      await this.fitTo(await statfs(this.#directory));
     } catch (error) {
       this.#log.warn("cannot clean up the build cache", { error: messageOf(error) });
     }
@@ -345,14 +363,4 @@ function parsed(text: string): unknown {
   } catch {
     return undefined;
   }
-}
-
-/** The largest size of the cache between builds, with the same limits as BuildKit in Docker. Pure. */
-export function allowedBytes(disk: {
-  readonly bsize: number;
-  readonly blocks: number;
-  readonly bavail: number;
-}): number {
-  if (disk.bavail >= disk.blocks * 0.2) return Number.POSITIVE_INFINITY;
-  return Math.min(disk.blocks * disk.bsize * 0.1, 10e9);
 }

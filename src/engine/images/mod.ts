@@ -25,9 +25,11 @@ export { linkLabels, linkTo } from "./links.ts";
 export { hostPlatform, type Platform, parsePlatform, platformString, selectPlatform } from "./platform.ts";
 export {
   canonicalString,
+  familiarImageName,
   familiarString,
   parseReference,
   type Reference,
   withDefaultTag,
 } from "./reference.ts";
 export { authBody, parseRegistryAuth } from "./registry/credentials.ts";
+export { usesImage } from "./removal.ts";

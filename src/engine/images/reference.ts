@@ -128,3 +128,8 @@ function badDigest(digest: string): EngineError {
 function invalid(message: string): EngineError {
   return new EngineError("invalid", message);
 }
+
+/** The name under which an image is listed after a pull of `term`. @throws {EngineError} `invalid` */
+export function familiarImageName(term: string): string {
+  return familiarString(withDefaultTag(parseReference(term)));
+}

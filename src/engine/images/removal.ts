@@ -144,3 +144,8 @@ function canonical(reference: Reference): string {
 function conflict(message: string): EngineError {
   return new EngineError("conflict", message);
 }
+
+/** Whether the container was made from the image, or mounts it. */
+export function usesImage({ imageId, mounts }: ContainerRecord, id: string): boolean {
+  return imageId === id || mounts.some((mount) => mount.imageId === id);
+}

@@ -5,7 +5,14 @@ import { hasCapability } from "../../swarm/capabilities.ts";
 import { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "../../swarm/resources/derived.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, encodedResourceOf, resourceId } from "../../swarm/resources/kind.ts";
-import { isRelease, planReleaseImages, releaseImageKind } from "../../swarm/resources/release-images.ts";
+import {
+  digestsOf,
+  isRelease,
+  planPulledImages,
+  planReleaseImages,
+  pulledImageKind,
+  releaseImageKind,
+} from "../../swarm/resources/release-images.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import { writeResource } from "../../swarm/resources/write.ts";
 import { affinityLabelOf, egressOf } from "../../swarm/state/edge-labels.ts";
@@ -23,7 +30,7 @@ interface DerivedResourcesOptions {
   readonly log: Log;
 }
 
-const derivedKinds = [nodeEntryKind.name, egressKind.name, releaseImageKind.name];
+const derivedKinds = [nodeEntryKind.name, egressKind.name, releaseImageKind.name, pulledImageKind.name];
 
 /** Keeps the resources that follow from services, nodes and releases. A swarm that uses none of the features has none. */
 export class DerivedResources implements Disposable {
@@ -52,7 +59,9 @@ export class DerivedResources implements Disposable {
 
   #matters(change: ObjectChange): boolean {
     if (change.kind === "service") {
-      const [before, after] = [change.before, change.after].map((one) => (one ? localImagesOf(one).join() : ""));
+      const [before, after] = [change.before, change.after].map((one) =>
+        one ? [...localImagesOf(one), ...digestsOf(one)].join() : "",
+      );
       return before !== after || [change.before, change.after].some(needsResources);
     }
     if (change.kind === "config") return isRelease(change.before) || isRelease(change.after);
@@ -118,6 +127,11 @@ function derive(view: View): readonly EncodedResource[] {
     ...gateways,
     ...planReleaseImages(view).map(({ name, value }) => ({
       kind: releaseImageKind.name,
+      name,
+      json: JSON.stringify(value),
+    })),
+    ...planPulledImages(view).map(({ name, value }) => ({
+      kind: pulledImageKind.name,
       name,
       json: JSON.stringify(value),
     })),

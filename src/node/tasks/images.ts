@@ -36,6 +36,7 @@ export class UnreachableRegistries {
 export async function ensureImage(
   context: {
     readonly images: Pick<Images, "toRun" | "find" | "pull">;
+    readonly onPulled?: (image: string) => Promise<void>;
     readonly silent: UnreachableRegistries;
     readonly clock: Clock;
     readonly log: Log;
@@ -57,6 +58,7 @@ export async function ensureImage(
   try {
     const options = { ...(auth !== undefined && { auth }), progress: () => timer?.[Symbol.dispose]() };
     await images.pull(image, options, AbortSignal.any([signal, late.signal]));
+    if (!isHere) await context.onPulled?.(image);
     return undefined;
   } catch (error) {
     signal.throwIfAborted();

@@ -10,5 +10,6 @@ export { mountJson } from "./mount-json.ts";
 export { hasImage } from "./prerequisites.ts";
 export { forgetTasks, isServiceTask, openServiceTasks, type ServiceTasks } from "./service-tasks.ts";
 export { TaskLogs } from "./task-logs.ts";
+export { needsWithoutAgent } from "./task-needs.ts";
 export { claimVolume } from "./task-volumes.ts";
 export { measureTraffic, trafficHandlers } from "./traffic.ts";

@@ -17,6 +17,7 @@ export interface PrepareContext {
   readonly node: () => TaskNode;
   readonly checkAble: (task: Task) => void;
   readonly ensureLocalImage: (id: string, signal: AbortSignal) => Promise<void>;
+  readonly onPulled?: (image: string) => Promise<void>;
   readonly silent: UnreachableRegistries;
   readonly clock: Clock;
   readonly log: Log;

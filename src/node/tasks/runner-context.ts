@@ -35,6 +35,8 @@ export interface RunnerContext {
   /** Another task that the manager assigns to this node. */
   readonly assignedTask: (id: string) => Task | undefined;
   readonly dependencies: Dependencies;
+  /** Called after the pull of an image that this host lacked. */
+  readonly onPulled?: (image: string) => Promise<void>;
   readonly silent: UnreachableRegistries;
   readonly starts: StartLimiter;
   readonly report: (taskId: string, status: TaskStatus) => void;

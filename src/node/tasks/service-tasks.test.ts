@@ -13,6 +13,7 @@ import {
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
 import {
+  Mount_Type,
   RestartPolicy_RestartCondition,
   TaskState,
   type TaskStatus,
@@ -283,4 +284,31 @@ test("a task that is withdrawn and assigned again while it stops gets a new cont
   await host.reached("t1", TaskState.RUNNING);
   assert.equal(host.fake.calls.filter((call) => call === "start").length, 2);
   assert.deepEqual([host.fake.containers.size, (await host.records.tasks()).length], [1, 1]);
+});
+
+test("a task needs its image and volumes until it runs, and its container until its end is reported", async () => {
+  await using host = new Host();
+  const pull = Promise.withResolvers<void>();
+  host.fake.pull = () => pull.promise;
+  const mounts = [{ type: Mount_Type.VOLUME, source: "data-{{.Task.Slot}}", target: "/data" }];
+  const task = testTask({ image: "docker.io/library/toolbox", mounts });
+  const needs = await host.tasks.needs();
+  const hasImage = (tag: string) => needs.hasImage({ id: "sha256:1", repoTags: [tag], repoDigests: [] });
+  const needed = () => [needs.hasContainerOf("t1"), hasImage("toolbox:latest"), needs.hasVolume("data-3")];
+  host.assign({ ...task, desiredState: TaskState.READY });
+  await host.reached("t1", TaskState.PREPARING);
+  assert.deepEqual(needed(), [true, true, true]);
+  assert.deepEqual(
+    [needs.hasContainerOf("t2"), hasImage("toolbox:2"), needs.hasVolume("data-1")],
+    [false, false, false],
+  );
+  pull.resolve();
+  await host.reached("t1", TaskState.READY);
+  assert.deepEqual(needed(), [true, true, true]);
+  host.assign(task);
+  await host.reached("t1", TaskState.RUNNING);
+  host.fake.exit("c1", 0);
+  assert.deepEqual(needed(), [true, false, false]);
+  await host.reached("t1", TaskState.COMPLETE);
+  assert.deepEqual(needed(), [false, false, false]);
 });

@@ -5,6 +5,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import type { Log } from "../../base/log.ts";
 import type { Scope } from "../../base/scope.ts";
 import type { Seal, Store } from "../../store/mod.ts";
+import type { TaskNeeds } from "../../swarm/swarm.ts";
 import {
   AssignmentChange_AssignmentAction,
   type AssignmentsMessage,
@@ -21,6 +22,7 @@ import { prepareTask } from "./prepare-task.ts";
 import type { RunnerContext, RunnerEngine } from "./runner-context.ts";
 import { StartLimiter } from "./start-limiter.ts";
 import { TaskFiles } from "./task-files.ts";
+import { needsOf } from "./task-needs.ts";
 import { TaskRecords } from "./task-records.ts";
 import { TaskRunner } from "./task-runner.ts";
 import { isEnd } from "./task-status.ts";
@@ -120,6 +122,11 @@ export class ServiceTasks {
   /** The tasks on this node, for their logs. */
   tasks(): readonly Task[] {
     return [...this.#runners.values()].map(({ task }) => task);
+  }
+
+  async needs(): Promise<TaskNeeds> {
+    await this.#ready;
+    return needsOf(this.#runners);
   }
 
   prepare(task: Task, signal: AbortSignal): Promise<void> {

@@ -67,6 +67,7 @@ export class TaskRunner {
   #isUnhealthy = false;
   readonly #remarks: string[] = [];
   #isGraceless = false;
+  #volumeNames: readonly string[] = [];
 
   /** @param known `isNewHere`: this node has no record of the task, whatever state its manager reports. */
   constructor(context: RunnerContext, known: StoredTask & { readonly isNewHere?: boolean }) {
@@ -86,6 +87,11 @@ export class TaskRunner {
 
   get status(): TaskStatus {
     return this.#status;
+  }
+
+  /** The volumes of the container that is being prepared. */
+  get volumeNames(): readonly string[] {
+    return this.#volumeNames;
   }
 
   get isAssigned(): boolean {
@@ -229,8 +235,9 @@ export class TaskRunner {
     // This happens before the image is pulled, so that impossible tasks fail at once.
     this.#context.checkAble(task);
     const { host } = taskContainer(task, { node: this.#context.node(), defaults: engine.defaults(), files: [] }).spec;
+    this.#volumeNames = host.mounts.flatMap(({ type, source }) => (type === "volume" ? source : []));
     // An earlier task's anonymous volume would be deleted with that task, even while this one waits for its image.
-    for (const { type, source } of host.mounts) if (type === "volume") await engine.volumes.adopt(source);
+    for (const name of this.#volumeNames) await engine.volumes.adopt(name);
     const ready = Promise.all([ensureNetworks(task, signal), ensureTaskImage(this.#context, task, signal)]);
     const [, imageRemark] = await withSignal(ready, signal);
     if (imageRemark !== undefined) this.#remarks.push(imageRemark);

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import { ConfigSchema, ServiceSchema, WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { View } from "../state/objects.ts";
-import { planReleaseImages, releaseImageKind } from "./release-images.ts";
+import { planPulledImages, planReleaseImages, releaseImageKind } from "./release-images.ts";
 
 const idOf = (number: number) => `sha256:${String(number).padStart(64, "0")}`;
 
@@ -45,4 +45,23 @@ test("an image does not expire while a service has it, and can return", () => {
 test("the last 200 expired images are remembered", () => {
   const expired = expiredAfter({ built: [500] }, { built: Array.from({ length: 200 }, (_, at) => at) }, {});
   assert.deepEqual([expired.length, expired.includes(500)], [200, false]);
+});
+
+test("a pulled image expires when no release and no current or previous spec has it", () => {
+  const specOf = (number: number) =>
+    ({ task: { runtime: { case: "container", value: { image: `app:1@${idOf(number)}` } } } }) as const;
+  const objects = {
+    config: [create(ConfigSchema, { spec: { annotations: { labels: { "weft.release.pulled": idOf(1) } } } })],
+    service: [
+      create(ServiceSchema, { spec: specOf(2), previousSpec: specOf(3) }),
+      create(ServiceSchema, { spec: specOf(5) }),
+    ],
+    resource: [2, 3, 4].map((number) =>
+      create(WeftResourceSchema, { spec: { kind: "pulled-image", annotations: { name: idOf(number) }, json: "{}" } }),
+    ),
+  };
+  assert.deepEqual(planPulledImages({ list: (kind: keyof typeof objects) => objects[kind] } as unknown as View), [
+    ...[1, 2, 3].map((number) => ({ name: idOf(number), value: {} })),
+    { name: idOf(4), value: { expiry: 1 } },
+  ]);
 });

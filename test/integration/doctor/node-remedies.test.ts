@@ -4,11 +4,13 @@ import { mkdirSync, statfsSync } from "node:fs";
 import { test } from "node:test";
 import { type Lab, labHost } from "../../../src/lab/mod.ts";
 import { enableBackups, openLabStorage } from "../../support/backup-storage.ts";
+import { idle, openProject } from "../../support/deploy.ts";
 import { found, must } from "../../support/doctor.ts";
 import { weftOk } from "../../support/edge.ts";
 import { fakeTimeOf, setClock } from "../../support/fake-time.ts";
 import { command, eventually, restart, withLab } from "../../support/lab.ts";
 import { copyImages } from "../../support/lab-images.ts";
+import { withRegistryIn } from "../../support/lab-registry.ts";
 import { followRemedy, runPrinted } from "../../support/remedies.ts";
 
 async function prepare(lab: Lab): Promise<void> {
@@ -30,6 +32,12 @@ test("the doctor's advice for nodes keeps their data", { timeout: 900_000 }, asy
       const inTask = async (host: number, name: string, script: string) => {
         const id = await eventually(`${name} runs`, async () => (await docker(`ps -q -f name=${name}`, host)) || false);
         return await lab.ok(host, "exec", id, "sh", "-c", script);
+      };
+      /** Resizes the worker's disk. */
+      const fillDiskTo = async (share: number) => {
+        const { dataRoot } = lab.host(2);
+        const { blocks, bfree, bsize } = statfsSync(dataRoot);
+        await must(command(["mount", "-o", `remount,size=${Math.ceil((blocks - bfree) / share) * bsize}`, dataRoot]));
       };
       const { address } = lab.host(1);
       await docker(`swarm init --advertise-addr ${address}`);
@@ -82,13 +90,52 @@ test("the doctor's advice for nodes keeps their data", { timeout: 900_000 }, asy
         );
       });
 
+      await t.test("a prune spares a task that waits for its predecessor", async () => {
+        const options = "--constraint node.role==worker --stop-signal WINCH --stop-grace-period 10m";
+        await create("slow", options);
+        const old = await inTask(2, "slow", "hostname");
+        await docker("service update -d --force --stop-signal KILL slow");
+        const next = await eventually(
+          "the next task has a container",
+          async () => (await docker("ps -aq -f name=slow -f status=created", 2)) || false,
+        );
+        await docker("system prune --all --volumes --force", 2);
+        await docker(`kill ${old}`, 2);
+        assert.equal(await inTask(2, "slow", "hostname"), next);
+        await docker("service rm slow");
+      });
+
+      await t.test("the pulled image of an expired release goes before the doctor warns of the disk", async () => {
+        await using project = await openProject(lab, "shop");
+        await withRegistryIn(lab.host(2).namespace, { port: 5060 }, async ({ host }) => {
+          const name = `${host}/app`;
+          await runPrinted(lab, `docker build -t ${name} -; docker push ${name}`, {
+            host: 2,
+            input: "FROM toolbox\nENV PULLED=yes",
+          });
+          const image = await lab.ok(2, "inspect", "-f", "{{index .RepoDigests 0}}", name);
+          await docker(`rmi ${name}`, 2);
+          await project.define({
+            app: { ...idle, image, deploy: { placement: { constraints: ["node.role==worker"] } } },
+          });
+          await project.deploy();
+        });
+        const id = await docker(`inspect -f {{.Image}} ${await inTask(2, "shop_app", "hostname")}`, 2);
+        const hasImage = async () => (await lab.docker(2, "image", "inspect", id)).code === 0;
+        await fillDiskTo(0.77);
+        await docker("service rm shop_app");
+        await eventually("its container has gone", async () => (await docker("ps -aq -f name=shop_app", 2)) === "");
+        assert.ok(await hasImage());
+        await docker("stack rm shop");
+        await eventually("the image has gone", async () => !(await hasImage()));
+        await fillDiskTo(0.1);
+      });
+
       await t.test("a worker's full disk gets space", async () => {
-        const { dataRoot } = lab.host(2);
         await docker("run --name stopped toolbox dd if=/dev/urandom of=/file bs=1M count=20", 2);
         await docker("commit stopped", 2);
         await eventually("the disk is full", async () => {
-          const { blocks, bfree, bsize } = statfsSync(dataRoot);
-          await must(command(["mount", "-o", `remount,size=${Math.ceil((blocks - bfree) / 0.995) * bsize}`, dataRoot]));
+          await fillDiskTo(0.995);
           return (await found(lab, 1)).includes("WEFT415");
         });
         await followRemedy(lab, "WEFT415");
@@ -103,7 +150,7 @@ test("the doctor's advice for nodes keeps their data", { timeout: 900_000 }, asy
       });
 
       await t.test("a worker that was off until its certificate expired is readmitted with its rows", async () => {
-        await must(command(["mount", "-o", "remount,size=900m", lab.host(2).dataRoot]));
+        await fillDiskTo(0.1);
         await weftOk(lab, "backups", "disable");
         for (const host of [2, 1]) {
           setClock(lab.host(host), "+100d");
