@@ -26,18 +26,22 @@ const groupSummaries: ReadonlyMap<string, string> = new Map([
   ["volume", "List, move and restore the volumes of services"],
 ]);
 
+/** An error, the doctor or the manual sends users to these commands, so the short list only names them. */
+const rareCommands = ["bugreport", "check-downgrade", "readmit", "rotate-keys"];
+
 const optionsHint = "'weft COMMAND --help' shows the options of a command. The daemon has its own: 'weftd --help'.";
 
-/** The text of `weft help`: a line for each first word. The commands for Weft's developers share one line. */
+/** The text of `weft help`: a line for each first word. Rare commands share one, and so do those for Weft's developers. */
 export function overview(installation: Installation): string {
   const topics = [...Map.groupBy(sectionsOf(installation), ({ topic }) => topic)].map(([title, all]) => {
     const words = all.flatMap((section) => section.commands).map(({ name }) => name.replace(/ .*/, ""));
-    return { title, commands: [...new Set(words)].map(entryOf) };
+    return { title, commands: [...new Set(words)].filter((word) => !rareCommands.includes(word)).map(entryOf) };
   });
   const development = topics.find(({ title }) => title === "Development");
   return formatLists(
     topics.filter((topic) => topic !== development),
     [
+      `Rarely needed: ${rareCommands.join(", ")}`,
       ...(development ? [`To work on Weft: ${development.commands.map(({ name }) => name).join(", ")}`] : []),
       "More: 'weft COMMAND --help', 'weft help --all', 'weft version', 'weftd --help'",
     ].join("\n"),
