@@ -968,6 +968,37 @@ paths:
                 $ref: "#/components/schemas/KeyRotationReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/readmit:
+    post:
+      operationId: postReadmit
+      summary: Replace a worker's expired certificate, and wait for the worker
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              properties:
+                node:
+                  type: string
+                  description: The node's name or ID.
+              required:
+                - node
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                type: object
+                properties:
+                  isReady:
+                    type: boolean
+                    description: Whether the node has connected within a minute.
+                required:
+                  - isReady
+        default:
+          $ref: "#/components/responses/Error"
   /weft/firewall:
     get:
       operationId: getFirewall
