@@ -109,6 +109,7 @@ export const causes = {
   WEFT645: "an HTTP route's requests fail",
   WEFT646: "an HTTP proxy waits to be replaced after an upgrade",
   WEFT650: "a job of the leading manager fails",
+  WEFT660: "a swarm network is running out of addresses",
   WEFT701: "a host cannot open its WireGuard tunnels",
   WEFT702: "two hosts have no path to each other",
   WEFT703: "a tunnel runs over TCP",

@@ -4,10 +4,9 @@ import type { IpAddress } from "../base/ip.ts";
 import { getOwn, setOwn } from "../base/records.ts";
 import { KnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
 import type { BackupOverview } from "../swarm/mod.ts";
-import { isIdle } from "../swarm/mod.ts";
+import { allocatedAddresses, isIdle } from "../swarm/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../wire/gen/swarm_types_pb.ts";
-import { allocatedAddresses } from "./addresses.ts";
 import type { MetricSources } from "./sources.ts";
 
 /** The end of the certificate for an HTTPS host. */

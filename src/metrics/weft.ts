@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Occurrence } from "../base/meter.ts";
 import type { Finding, HostSummary } from "../doctor/mod.ts";
-import { usedRatio } from "./addresses.ts";
+import { usedRatio } from "../swarm/mod.ts";
 import { backupAges } from "./backups.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";

@@ -1,7 +1,7 @@
 // The field `Status` of a network, which exists since API 1.52.
-import { formatCidr, type IpAddress, tryParseCidr } from "../../base/ip.ts";
+import { formatCidr, type IpAddress } from "../../base/ip.ts";
 import { type Network, poolUsage } from "../../network/mod.ts";
-import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { allocatedAddresses } from "../../swarm/mod.ts";
 import type { ApiModules } from "../modules.ts";
 
 const maxUint64 = 2n ** 64n - 1n;
@@ -33,15 +33,5 @@ function knownHere({ id }: Network, { networks }: ApiModules): readonly IpAddres
 async function allocatedInSwarm({ id }: Network, { swarm }: ApiModules): Promise<readonly IpAddress[]> {
   const control = swarm.control();
   const [services, tasks, nodes] = await Promise.all([control.services(), control.tasks(), swarm.nodes()]);
-  const attachments = [
-    ...tasks
-      .filter(({ status }) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING)
-      .flatMap(({ networks }) => networks),
-    ...nodes.flatMap((node) => node.attachments),
-  ];
-  const virtualIps = services.flatMap(({ endpoint }) => endpoint?.virtualIps ?? []);
-  return [
-    ...attachments.filter(({ network }) => network?.id === id).flatMap(({ addresses }) => addresses),
-    ...virtualIps.filter(({ networkId }) => networkId === id).map(({ addr }) => addr),
-  ].flatMap((text) => tryParseCidr(text)?.address ?? []);
+  return [...(allocatedAddresses({ nodes, services, tasks }).get(id) ?? [])];
 }

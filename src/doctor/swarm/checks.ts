@@ -2,6 +2,7 @@ import { messageOf } from "../../base/errors.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
 import { dataCheck } from "./data.ts";
+import { freeAddressesCheck } from "./free-addresses.ts";
 import { httpProxiesCheck } from "./http-proxies.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
 import { leaderJobsCheck } from "./leader-jobs.ts";
@@ -17,6 +18,7 @@ export const swarmChecks: readonly SwarmCheck[] = [
   leaderJobsCheck,
   serviceVolumesCheck,
   dataCheck,
+  freeAddressesCheck,
   httpRoutesCheck,
   httpProxiesCheck,
   workloadCheck,

@@ -1,7 +1,7 @@
-import { contains, familyOf, type IpAddress, sizeOf, tryParseCidr } from "../base/ip.ts";
-import type { Network } from "../network/mod.ts";
-import type { Node, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../wire/gen/swarm_types_pb.ts";
+import { contains, familyOf, type IpAddress, sizeOf, tryParseCidr } from "../../base/ip.ts";
+import type { Network } from "../../network/mod.ts";
+import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
+import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 
 /** The number of addresses in a subnet that nobody can use: the network's and the broadcast address. */
 const unusable = 2;
