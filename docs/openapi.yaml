@@ -708,6 +708,12 @@ paths:
           schema:
             description: Also stream new lines.
             type: boolean
+        - in: query
+          name: removed
+          required: false
+          schema:
+            description: Also the lines of removed tasks, which `weft.logs.keep` has kept.
+            type: boolean
       responses:
         "200":
           description: A stream with one JSON value per line

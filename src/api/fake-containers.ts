@@ -33,6 +33,7 @@ export class FakeContainers implements Containers {
     export: unsupported,
     changes: unsupported,
   };
+  readonly removedTaskLogs = async () => [];
   readonly usage = {
     statistics: async () => undefined,
     traffic: async () => [],

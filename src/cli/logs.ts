@@ -29,7 +29,10 @@ export const logsCommand: Command = {
       about: "only the last N lines of all services together",
       takes: { expected: "a number or all", fits: (text) => /^(?:\d{1,6}|all)$/.test(text) },
     },
-    since: { ...sinceOption, about: "only the lines of this last period, such as 10m or 2h" },
+    since: {
+      ...sinceOption,
+      about: "only the lines of this last period, such as 10m or 3d; also those kept of removed tasks",
+    },
     timestamps: { short: "t", about: "print each line's time" },
     ...projectOptions,
     file,
@@ -43,6 +46,7 @@ export const logsCommand: Command = {
       stack,
       services: (await swarmNamesOf(words, stack, signal)).join(),
       ...sinceParameter(value("since")),
+      ...(has("since") && { removed: true }),
       ...(Number.isInteger(tail) && { tail }),
     };
     let width = 0;

@@ -54,9 +54,17 @@ export interface ContainerLifecycle extends ContainerList {
 export interface TaskContainers extends ContainerLifecycle {
   /** Yields the lines in batches, because a promise for each would cost more than reading it. */
   logs(id: string, options: LogOptions, signal: AbortSignal): AsyncIterable<readonly LogLine[]>;
+  /** The logs that `weft.logs.keep` has kept, oldest first. */
+  removedTaskLogs(options: LogOptions): Promise<readonly RemovedTaskLog[]>;
   /** Makes a container that an earlier weftd created the task that it is. */
   adopt(id: string, task: TaskIdentity): Promise<void>;
   readonly usage: ContainerUsage;
+}
+
+export interface RemovedTaskLog {
+  readonly containerId: string;
+  readonly task: TaskIdentity;
+  read(signal: AbortSignal): AsyncIterable<readonly LogLine[]>;
 }
 
 /** Connects containers with networks and separates them, running or not. */

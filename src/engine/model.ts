@@ -69,6 +69,8 @@ export interface TaskIdentity {
   readonly isHttpProxy?: true;
   /** Whether the service, or one of its networks, had a network policy when the task was created. */
   readonly hasPolicy?: true;
+  /** How long its log is kept after the container's removal. */
+  readonly keepLogMs?: number;
 }
 
 export interface HostSpec {

@@ -165,6 +165,7 @@ const containerSpec = schemaOf<model.ContainerSpec>({
     nodeId: string,
     isHttpProxy: mark,
     hasPolicy: mark,
+    keepLogMs: number.optional(),
   }).optional(),
   userLabels: strings.optional(),
   rawConfig: object(),

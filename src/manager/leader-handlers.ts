@@ -65,8 +65,8 @@ export function leaderHandlers(
     removeResource: ({ kind, name }) => services.removeResource(kind, name).then(empty),
 
     serviceLogs: ({ selector, options }, { signal }) => {
-      const { stdout, stderr, follow, tail, since } = required(options);
-      return services.serviceLogs(required(selector), { stdout, stderr, follow, tail, since }, signal);
+      const { stdout, stderr, follow, tail, since, removedTasks } = required(options);
+      return services.serviceLogs(required(selector), { stdout, stderr, follow, tail, since, removedTasks }, signal);
     },
     async *traffic(_request, { signal }) {
       for await (const { nodeId, rows } of services.traffic(signal)) yield { nodeId, rows: encodeTrafficRows(rows) };

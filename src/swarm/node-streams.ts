@@ -21,6 +21,8 @@ export interface ServiceLogOptions {
   readonly tail: number | undefined;
   /** The earliest time, as RFC 3339 in UTC with nanoseconds. */
   readonly since: string | undefined;
+  /** Whether to add the logs that `weft.logs.keep` has kept. The docker command fails on a task that it cannot inspect. */
+  readonly removedTasks?: boolean;
 }
 
 export interface ServiceLogLine {

@@ -61,6 +61,7 @@ export const deployOperations = {
       since: z.string().optional().describe("Only lines since this time: RFC 3339 or Unix time."),
       tail: z.number().optional().describe("Only the last lines of all tasks together, sorted by time."),
       follow: z.boolean().optional().describe("Also stream new lines."),
+      removed: z.boolean().optional().describe("Also the lines of removed tasks, which `weft.logs.keep` has kept."),
     }),
     response: z.object({
       service: z.string(),

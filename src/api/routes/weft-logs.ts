@@ -30,8 +30,10 @@ async function stackLogs({ query, gone }: Call, { swarm }: ApiModules): Promise<
     follow: query.flag("follow"),
     tail: tail !== undefined && tail >= 0 ? tail : undefined,
     since: query.nanoTime("since"),
+    removedTasks: query.flag("removed"),
   };
-  const slots = new Map<string, string>();
+  // The warning about a node that may only have logs of removed tasks names no task.
+  const slots = new Map([["", "?"]]);
   const slotOf = async (taskId: string) => {
     const task = await unlessMissing(control.findTask(taskId));
     const slot = task?.slot ? String(task.slot) : taskId.slice(0, 12);

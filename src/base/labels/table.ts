@@ -66,6 +66,8 @@ const tasks = {
     about: "Tasks are [rebalanced](services.md#rebalance-tasks) when a node joins or returns" },
   "weft.remote-commands": { ...ignored, grammar: exactly("true", "false"), since: "0.3.0", examples: ["true"],
     about: "`docker exec`, `cp`, `logs` and others on a manager [reach the tasks on all nodes](tasks.md#use-the-docker-command)" },
+  "weft.logs.keep": { ...ignored, grammar: orOff(duration()), since: "0.6.0", examples: ["7d", "off"],
+    about: "New tasks' logs [are kept](logs.md#logs-of-removed-tasks) so long after their removal" },
   "weft.start-after": { ...rejected, grammar: anyText, since: "0.1.0", examples: ["db,cache"],
     about: "New tasks [wait](services.md#start-services-in-order) until these services are healthy" },
   "weft.devices": { ...rejected, on: ["container"], grammar: anyText, since: "0.5.0", examples: ["/dev/dri"],

@@ -37,6 +37,11 @@ const defaults: readonly Default[] = [
   { year: 2027, label: "weft.sticky-clients", value: ({ isRouted }) => isRouted && "true" },
   { year: 2027, label: "weft.standby-assets", value: ({ isRouted }) => isRouted && "true" },
   { year: 2027, label: "weft.log-slow-requests", value: ({ isRouted }) => isRouted && "true" },
+  {
+    year: 2027,
+    label: "weft.logs.keep",
+    value: ({ isJob, isAwaited, labels }) => (!isJob || isAwaited || "weft.schedule" in labels) && "7d",
+  },
 ];
 
 /** @returns the labels of every project, and those of the project's year. */

@@ -25,6 +25,7 @@ import { containerCodec } from "../lifecycle/record.ts";
 import { RecordWriter } from "../lifecycle/record-writer.ts";
 import { sandboxRequest, userLabelsOf } from "../lifecycle/sandbox-request.ts";
 import { environmentOf, type StepContext, StepRunner } from "../lifecycle/steps.ts";
+import { LogArchive } from "../logs/archive.ts";
 import type { Environment } from "../logs/drivers/sink.ts";
 import { Forwarders } from "../logs/forwarders.ts";
 import type { ContainerRecord } from "../model.ts";
@@ -118,6 +119,7 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
   const watch = FileWatch.open();
   const { environment = () => ({}) } = options;
   const forwarders = new Forwarders(join(options.dataRoot, "unsent-logs"), { clock, random, log, environment });
+  const logArchive = new LogArchive({ directory: join(options.dataRoot, "removed-logs"), clock, log });
 
   const emit = ({ record }: LiveContainer, action: string, attributes: Readonly<Record<string, string>> = {}) =>
     events.emit({
@@ -141,7 +143,7 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
     }
   };
   const live = (record: ContainerRecord) =>
-    new LiveContainer(record, { paths, clock, watch, forwarders, log, closeInput });
+    new LiveContainer(record, { paths, clock, watch, forwarders, logArchive, log, closeInput });
 
   const stepContext = stepContextOf(options, { records, runtime, directory });
   const steps = new StepRunner(stepContext);
@@ -241,6 +243,7 @@ export function openComponents(options: ContainersOptions, paths: ContainerPaths
     scope,
     watch,
     forwarders,
+    logArchive,
     meter,
     stepContext,
     steps,

@@ -13,6 +13,7 @@ import type {
   ContainerUpdate,
   LogLine,
   LogOptions,
+  RemovedTaskLog,
   StopOptions,
   TerminalSize,
 } from "../container-api.ts";
@@ -198,6 +199,10 @@ export class EngineContainers implements HostContainers {
       throw new EngineError("unsupported", "configured logging driver does not support reading");
     }
     return readLog(container.log.source(options.follow ? "end" : "now"), options, signal);
+  }
+
+  removedTaskLogs(options: LogOptions): Promise<readonly RemovedTaskLog[]> {
+    return this.#components.logArchive.list(options);
   }
 
   connect(id: string, request: EndpointRequest, signal: AbortSignal): Promise<void> {

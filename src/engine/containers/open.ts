@@ -51,6 +51,7 @@ async function recoverAll(components: EngineComponents, signal: AbortSignal): Pr
   const toStart = await recover(context, signal);
   await recoverVolumes(components);
   components.forwarders.resume();
+  components.scope.keep("log-archive", (until) => components.logArchive.run(until));
   lifecycle.startWithDaemon(toStart, options.listening ?? Promise.resolve());
   for (const container of directory.all()) if (container.isRunning) probes.follow(container, true);
 }

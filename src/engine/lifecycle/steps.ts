@@ -129,7 +129,7 @@ export class StepRunner {
         await this.removeSnapshot(container.id);
       },
       "files.remove": async ({ container }) => {
-        container.log.keepUnsent();
+        await container.log.keepAfterRemoval();
         await removeDirectories(container);
       },
       "volumes.remove": (input) => this.#removeVolumes(input.container),

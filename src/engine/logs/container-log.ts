@@ -6,6 +6,7 @@ import { Condition } from "../../base/condition.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import type { Log } from "../../base/log.ts";
 import type { ContainerRecord } from "../model.ts";
+import type { LogArchive } from "./archive.ts";
 import { destinationOf, logAttributes } from "./attributes.ts";
 import { sentPath } from "./backlog.ts";
 import { LogCompressor } from "./compress.ts";
@@ -31,6 +32,7 @@ interface LogOwner {
 export interface ContainerLogDeps {
   readonly clock: Clock;
   readonly forwarders: Forwarders;
+  readonly logArchive: LogArchive;
   readonly log: Log;
 }
 
@@ -93,7 +95,13 @@ export class ContainerLog {
   }
 
   /** Call this before the container's files are removed. */
-  keepUnsent(): void {
+  async keepAfterRemoval(): Promise<void> {
+    const { id, spec } = this.#owner.record;
+    if (spec.task?.keepLogMs !== undefined && this.isReadable) {
+      await this.#compressor?.done();
+      const { maximumFiles } = this.#limits();
+      await this.#deps.logArchive.add(id, { task: spec.task, path: this.#path, maximumFiles });
+    }
     if (this.#forwarder !== undefined) this.#deps.forwarders.keepUnsent(this.#forwarder);
   }
 

@@ -14,7 +14,7 @@ import {
   PublishLogsMessageSchema,
   type SubscriptionMessage,
 } from "../../wire/gen/swarm_logbroker_pb.ts";
-import { NodeSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { NodeSchema, ServiceSchema, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import { LegacyNodes } from "./legacy-nodes.ts";
 import { NodeLogBroker } from "./log-broker.ts";
@@ -82,6 +82,24 @@ function reading(source: AsyncIterable<ServiceLogLine>) {
 }
 
 describe("NodeLogBroker", () => {
+  it("asks every node for the logs of removed tasks, and names one that cannot answer", async (t) => {
+    const { broker, listen, objects } = await setUp(["a", "b"]);
+    await objects.write((draft) => {
+      const annotations = { name: "s", labels: { "weft.logs.keep": "7d" } };
+      draft.put("service", create(ServiceSchema, { id: "s", spec: { annotations } }));
+      for (const id of ["t-a", "t-b"]) draft.delete("task", id);
+    });
+    const agent = listen("a");
+    assert.deepEqual(await Array.fromAsync(broker.subscribe(selector, everything, t.signal)), []);
+    const read = reading(broker.subscribe(selector, { ...everything, removedTasks: true }, t.signal));
+    await sleepMs(1);
+    const { id, options } = agent.requested[0] ?? assert.fail("the node was not asked");
+    assert.equal(options?.weftRemovedTasks, true);
+    await broker.publish("a", sending(lines("a", id, [1, "the error\n"]), end(id)));
+    await read.done;
+    assert.match(read.texts().join("\n"), /^: warning: .* \(host-b\) is not available\nt-a: the error$/);
+  });
+
   it("asks the nodes concerned and merges what they send, until all have", async () => {
     const { broker, listen, putTask } = await setUp(["a", "b"]);
     await putTask("t-c", "c", TaskState.PREPARING);

@@ -70,7 +70,7 @@ export class NodeLogBroker implements LogBroker, Disposable {
       return;
     }
     // Nodes don't mark where old lines end, so new ones have their own subscription. It opens first, to leave no gap.
-    const live = follow ? this.#open(open, selector, { ...options, tail: 0 }) : undefined;
+    const live = follow ? this.#open(open, selector, { ...options, tail: 0, removedTasks: false }) : undefined;
     const past = this.#open(open, selector, { ...options, follow: false }, new LogTail(tail));
     yield* past.lines(signal);
     for await (const line of live?.lines(signal) ?? []) if (!past.covers(line)) yield line;

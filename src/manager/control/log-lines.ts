@@ -18,6 +18,7 @@ export function encodeLogOptions(options: ServiceLogOptions): LogSubscriptionOpt
   return create(LogSubscriptionOptionsSchema, {
     streams,
     follow: options.follow,
+    weftRemovedTasks: options.removedTasks === true,
     tail: options.tail === undefined ? 0n : BigInt(-(options.tail + 1)),
     ...(since === undefined ? {} : { since: encodeTime(nanosOf(since)) }),
   });

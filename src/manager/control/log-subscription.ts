@@ -3,6 +3,7 @@ import { timestampFromDate } from "@bufbuild/protobuf/wkt";
 import type { Clock } from "../../base/clock.ts";
 import { Condition } from "../../base/condition.ts";
 import { formatNanoTime } from "../../base/go-time.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { ServiceLogLine } from "../../swarm/node-streams.ts";
 import type { View } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -65,9 +66,12 @@ export class LogSubscription {
     return new Set(this.#sources.keys());
   }
 
-  /** The nodes with matching tasks. */
+  /** The nodes with matching tasks. Any node may have the logs of removed ones. */
   start(): readonly string[] {
     for (const task of this.#matching()) this.#sourceOf(task.nodeId);
+    if (this.#servicesWithKeptLogs().length > 0) {
+      for (const { id } of this.#options.objects.list("node")) this.#sourceOf(id);
+    }
     return [...this.#sources.keys()];
   }
 
@@ -138,7 +142,9 @@ export class LogSubscription {
     const name = hostname === "" ? nodeId : `${nodeId} (${hostname})`;
     const text = `warning: incomplete log stream. some logs could not be retrieved: node ${name} ${reason}\n`;
     const time = formatNanoTime(timestampFromDate(this.#options.clock.wall()));
-    for (const { id: taskId, serviceId } of this.#matching().filter((task) => task.nodeId === nodeId)) {
+    const tasks = this.#matching().filter((task) => task.nodeId === nodeId);
+    const removed = this.#servicesWithKeptLogs().map((serviceId) => ({ id: "", serviceId }));
+    for (const { id: taskId, serviceId } of tasks.length > 0 ? tasks : removed) {
       if (source.gaps.has(taskId)) continue;
       source.gaps.add(taskId);
       const data = new TextEncoder().encode(text);
@@ -209,6 +215,13 @@ export class LogSubscription {
     const ofServices = [...this.#services].flatMap((id) => objects.tasksOf("service", id));
     const hasRun = (task: Task) => this.#isFollowing || stateOf(task) >= TaskState.RUNNING;
     return [...new Set([...named, ...ofServices.filter(hasRun)])].filter(({ nodeId }) => nodeId !== "");
+  }
+
+  #servicesWithKeptLogs(): readonly string[] {
+    const { objects, message } = this.#options;
+    if (message.options?.weftRemovedTasks !== true) return [];
+    const labelsOf = (id: string) => objects.get("service", id)?.spec?.annotations?.labels;
+    return [...this.#services].filter((id) => readLabel(labelsOf(id), "weft.logs.keep") !== undefined);
   }
 
   #sourceOf(nodeId: string): Source {

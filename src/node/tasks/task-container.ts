@@ -5,6 +5,7 @@ import { EngineError } from "../../base/errors.ts";
 import { TemplateExpander } from "../../base/go-template/mod.ts";
 import { parseHostAccess } from "../../base/host-access.ts";
 import { tryParseIp } from "../../base/ip.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import {
   type ContainerDefaults,
   type ContainerSpec,
@@ -137,12 +138,14 @@ export function taskContainer(
 
 export function taskIdentity(task: Task): TaskIdentity {
   const { id, serviceId, nodeId } = task;
+  const keepLogMs = readLabel(task.serviceAnnotations?.labels, "weft.logs.keep") ?? "off";
   return {
     id,
     serviceId,
     nodeId,
     ...(isProxyTask(task) && { isHttpProxy: true }),
     ...(taskHasPolicy(task) && { hasPolicy: true }),
+    ...(keepLogMs !== "off" && { keepLogMs }),
   };
 }
 

@@ -26,6 +26,8 @@ async function reported(
     readonly starting?: readonly string[];
     /** A container whose log cannot be read, as with the driver `none`. */
     readonly unreadable?: string;
+    /** The containers whose logs are in the archive, which the manager then asks for. */
+    readonly archived?: readonly string[];
   },
 ): Promise<readonly string[]> {
   const end = new AbortController();
@@ -37,6 +39,15 @@ async function reported(
   const containers = {
     find,
     list: () => Object.keys(logs).map(find),
+    removedTaskLogs: async () =>
+      (options.archived ?? ["unwanted"]).map((containerId) => ({
+        containerId,
+        task: find(containerId).spec.task,
+        async *read() {
+          if (containerId === options.unreadable) throw new Error("unexpected end of file");
+          yield [{ stream: "stdout", time: "2026-01-01T00:00:00Z", data: Buffer.from("archived"), attributes: {} }];
+        },
+      })),
     events: (listener: (event: { action: string; id: string }) => void) => {
       const start = async () => {
         for (const id of starting) {
@@ -66,7 +77,11 @@ async function reported(
   const client = {
     async *listenSubscriptions() {
       const selector = { serviceIds: ["s"], nodeIds: [], taskIds: [] };
-      const message = { id: "sub", selector, options: { follow: options.follow } };
+      const message = {
+        id: "sub",
+        selector,
+        options: { follow: options.follow, weftRemovedTasks: "archived" in options },
+      };
       yield create(SubscriptionMessageSchema, message) as SubscriptionMessage;
       await new Promise((resolve) => end.signal.addEventListener("abort", resolve, { once: true }));
     },
@@ -99,6 +114,11 @@ test("every line of every task is reported, each task's in their order", async (
 test("tasks without a log, or without a line, end what is reported", { timeout: 120_000 }, async () => {
   assert.deepEqual(await reported({ none: [] }, { follow: false, unreadable: "none" }), []);
   assert.deepEqual(await reported({ none: [], a: ["one"], b: [] }, { follow: false, unreadable: "none" }), ["a one"]);
+});
+
+test("removed tasks are reported once, also beside a damaged log", async () => {
+  const lines = await reported({ a: ["one"] }, { follow: false, archived: ["bad", "old", "a"], unreadable: "bad" });
+  assert.deepEqual(lines, ["old archived", "a one"]);
 });
 
 test("a task that is silent holds nobody up", async () => {

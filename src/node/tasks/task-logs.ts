@@ -142,6 +142,19 @@ async function* taskLines(
       // Following the log of a stopped container ends at once, so wait for its start.
       if (!follow || record.state.kind !== "created") add(record);
     }
+    if (options?.weftRemovedTasks === true) {
+      // A container that is being removed is in both lists. The logs are read in turn, because there can be thousands.
+      for (const log of await containers.removedTaskLogs(wanted)) {
+        const context = contextOf(log.task, nodeId);
+        if (context === undefined || !matches(selector, context) || sources.has(log.containerId)) continue;
+        try {
+          yield* messages(() => log.read(until), context, clock);
+        } catch {
+          // One damaged log must not hide the others.
+          until.throwIfAborted();
+        }
+      }
+    }
     for (;;) {
       const step = arrived.shift();
       if (step === undefined) {
