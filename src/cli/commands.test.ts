@@ -134,13 +134,13 @@ test("an installed weft lists all commands but those that need the sources", () 
     assert.equal(help.includes(`\n  ${name}  `), !/^(test|bench|site|package)\b/.test(name), name);
 });
 
-test("the help has at most 50 lines, begins with deploy, and has each first word", () => {
+test("the help has at most 50 lines, begins with init and deploy, and has each first word", () => {
   assert.ok(overview("checkout").trimEnd().split("\n").length <= 50);
   assert.match(overview("checkout"), /: test, bench, site, package$/m);
   const wordsOf = (help: string) => [...help.matchAll(/^ {2}([a-z-]+) +\w/gm)].map(([, word]) => word);
   for (const installation of ["package", "client"] as const) {
     const words = wordsOf(overview(installation));
-    assert.equal(words[0], "deploy");
+    assert.deepEqual(words.slice(0, 2), ["init", "deploy"]);
     const rare = new Set(/^Rarely needed: (.*)/m.exec(overview(installation))?.[1]?.split(", "));
     const all = new Set(wordsOf(fullOverview(installation)));
     assert.ok(rare.isSubsetOf(all));

@@ -20,6 +20,7 @@ import { forwardCommand } from "./forward.ts";
 import { hostCommands } from "./host.ts";
 import { httpCommands } from "./http.ts";
 import { httpAddressesCommand } from "./http-addresses.ts";
+import { initCommand } from "./init.ts";
 import { labCommands } from "./lab.ts";
 import { logsCommand } from "./logs.ts";
 import { notifyCommands } from "./notify.ts";
@@ -51,7 +52,16 @@ export const sections: readonly Section[] = [
   {
     topic: "Applications",
     title: "Run a project",
-    commands: [deployCommand, psCommand, logsCommand, execCommand, runCommand, ...releaseCommands, schedulesCommand],
+    commands: [
+      initCommand,
+      deployCommand,
+      psCommand,
+      logsCommand,
+      execCommand,
+      runCommand,
+      ...releaseCommands,
+      schedulesCommand,
+    ],
   },
   { topic: "Applications", title: "Find problems", commands: [...doctorCommands, dashboardCommand, ...notifyCommands] },
   { topic: "Applications", title: "Back up a swarm", commands: swarmBackupCommands },

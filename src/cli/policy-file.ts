@@ -1,13 +1,8 @@
 // `weft policy suggest --write`.
-import { isUtf8 } from "node:buffer";
-import { access, chmod, chown, constants, readFile, realpath, stat } from "node:fs/promises";
-import { dirname } from "node:path";
 import type { Suggestion } from "../api/mod.ts";
-import { writeFileAtomic } from "../base/atomic-file.ts";
 import { messageOf } from "../base/errors.ts";
 import { setServiceLabels } from "./compose-labels.ts";
-
-const maxFileBytes = 4 * 1024 * 1024;
+import { readEditableFile } from "./editable-file.ts";
 
 export interface PendingWrite {
   /** @returns the lines for the user. */
@@ -27,14 +22,9 @@ export async function prepareWrite(file: string, { members, gaps, sinceMs }: Sug
 }
 
 async function prepare(file: string, members: Suggestion["members"]): Promise<PendingWrite> {
-  const path = await realpath(file);
-  const stats = await stat(path);
-  if (!stats.isFile() || stats.size > maxFileBytes) throw new Error("expected a regular file of at most 4 MiB");
-  await Promise.all([path, dirname(path)].map((one) => access(one, constants.W_OK)));
-  const bytes = await readFile(path);
-  if (!isUtf8(bytes) || bytes.includes(0)) throw new Error("it is not in UTF-8. Save it in that encoding");
+  const editable = await readEditableFile(file);
   const { text, missing, replaced } = setServiceLabels(
-    bytes.toString(),
+    editable.text,
     members.map(({ name, identity, labels }) => ({
       name,
       labels,
@@ -51,12 +41,8 @@ async function prepare(file: string, members: Suggestion["members"]): Promise<Pe
   ];
   return {
     async commit() {
-      if (text === bytes.toString()) return [`${file} has these labels already.`, ...notes];
-      const mode = stats.mode & 0o777;
-      await writeFileAtomic(path, text, { mode, flush: true });
-      // Neither the umask nor sudo may take the file from its users.
-      await chmod(path, mode);
-      if (process.geteuid?.() === 0) await chown(path, stats.uid, stats.gid);
+      if (text === editable.text) return [`${file} has these labels already.`, ...notes];
+      await editable.write(text);
       return [`Wrote the labels of ${written.join(", ")} into ${file}.`, ...notes];
     },
   };

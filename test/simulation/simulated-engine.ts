@@ -53,7 +53,7 @@ export class SimulatedEngine {
 
   /** Opens the engine of a weftd that has recovered its sandboxes. */
   open(daemon: Daemon): TaskEngine {
-    const containers: Omit<TaskContainers, "logs" | "usage"> = {
+    const containers: Omit<TaskContainers, "logs" | "removedTaskLogs" | "usage"> = {
       list: () => [...this.records.values()],
       find: (id) => this.#find(id),
       events: deaf,

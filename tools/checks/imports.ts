@@ -59,7 +59,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
  */
 const folders: Readonly<Record<string, readonly string[]>> = {
   api: ["routes", "buildkit", "parse", "shapes", "contract"],
-  deploy: ["one-off", "rollout", "releases", "folders", "plan", "observe", "stack", "compose"],
+  deploy: ["init", "one-off", "rollout", "releases", "folders", "plan", "observe", "stack", "compose"],
   doctor: ["path", "swarm", "host"],
   engine: [
     "consistent-copies",

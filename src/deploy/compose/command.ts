@@ -19,7 +19,7 @@ export interface ComposeOptions extends FileOptions {
   readonly toRun?: string | undefined;
 }
 
-type Invocation = ComposeOptions & { readonly cwd?: string; readonly input?: string };
+type Invocation = ComposeOptions & { readonly cwd?: string; readonly directory?: string; readonly input?: string };
 
 const requirement =
   "weft deploy needs the docker command with the Compose plugin: https://docs.docker.com/compose/install/";
@@ -68,9 +68,10 @@ export async function listAllServices(options: ComposeOptions, signal: AbortSign
   return [...stdout.trim().split(/\s+/), ...(whole.code === 0 ? parseScheduledJobNames(whole.stdout) : [])];
 }
 
-function argumentsOf({ files, envFiles, profiles, projectName, input }: Invocation): readonly string[] {
+function argumentsOf({ files, envFiles, profiles, projectName, directory, input }: Invocation): readonly string[] {
   return [
     "compose",
+    ...(directory === undefined ? [] : [`--project-directory=${resolve(directory)}`]),
     ...(input === undefined ? [] : ["--file=-"]),
     ...files.map((file) => `--file=${resolve(file)}`),
     ...envFiles.map((file) => `--env-file=${resolve(file)}`),

@@ -195,6 +195,7 @@ export const projectSchema = section({
 });
 
 const defaultsYears = [2027] as const;
+export const newestDefaultsYear = Math.max(...defaultsYears);
 export type DefaultsYear = (typeof defaultsYears)[number];
 
 const defaultsYear = z.preprocess(

@@ -1,5 +1,5 @@
-import { domainToASCII } from "node:url";
 import { messageOf } from "../../base/errors.ts";
+import { tryParseHostName } from "../../base/host-name.ts";
 import { formatCidr, tryParseCidr, tryParseIp } from "../../base/ip.ts";
 import { whyInvalid } from "../../base/labels/mistakes.ts";
 import type { Labels } from "../../base/labels/model.ts";
@@ -51,7 +51,6 @@ export function refuseUnknown(labels: Labels, prefix: string): void {
   );
 }
 
-const maxHostLength = 253;
 /** The words that Go's strconv.ParseBool accepts. */
 export const truths: ReadonlyMap<string, boolean> = new Map([
   ...["1", "t", "T", "true", "True", "TRUE"].map((text) => [text, true] as const),
@@ -74,13 +73,9 @@ export function parsePort(label: string, text: string): number {
 
 /** Parses one host name, in the form in which clients send it. It may begin with `*.`. */
 export function parseHost(label: string, text: string): string {
-  const [, star = "", name = ""] = /^(\*\.)?(.*?)\.?$/.exec(text.trim()) ?? [];
-  // This also refuses an IPv6 address in brackets: the rules compare only the part of the Host header before a colon.
-  const host = /^[^\s/:?#@%*]+$/.test(name) ? domainToASCII(name).toLowerCase() : "";
-  if (host === "" || host.length > maxHostLength || !/^[a-z0-9_]([a-z0-9_.-]*[a-z0-9_])?$/.test(host)) {
-    throw new LabelError(label, `${JSON.stringify(text)} is not a host name`);
-  }
-  return `${star}${host}`;
+  const host = tryParseHostName(text);
+  if (host === undefined) throw new LabelError(label, `${JSON.stringify(text)} is not a host name`);
+  return host;
 }
 
 /** Parses a path prefix that consists of whole segments. The result has no final slash, except `/` for all paths. */

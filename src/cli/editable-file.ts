@@ -1,0 +1,32 @@
+import { isUtf8 } from "node:buffer";
+import { access, chmod, chown, constants, readFile, realpath, stat } from "node:fs/promises";
+import { dirname } from "node:path";
+import { writeFileAtomic } from "../base/atomic-file.ts";
+
+const maxFileBytes = 4 * 1024 * 1024;
+
+export interface EditableFile {
+  readonly text: string;
+  write(text: string): Promise<void>;
+}
+
+/** Reads a user's text file that a command is going to change. @throws {Error} if it could not be written back. */
+export async function readEditableFile(file: string): Promise<EditableFile> {
+  const path = await realpath(file);
+  const stats = await stat(path);
+  if (!stats.isFile() || stats.size > maxFileBytes) throw new Error("expected a regular file of at most 4 MiB");
+  await Promise.all([path, dirname(path)].map((one) => access(one, constants.W_OK)));
+  const bytes = await readFile(path);
+  if (!isUtf8(bytes) || bytes.includes(0)) throw new Error("it is not in UTF-8. Save it in that encoding");
+  return {
+    text: bytes.toString(),
+    async write(text) {
+      if (!bytes.equals(await readFile(path))) throw new Error(`${file} was edited meanwhile: run the command again`);
+      const mode = stats.mode & 0o777;
+      await writeFileAtomic(path, text, { mode, flush: true });
+      // Neither the umask nor sudo may take the file from its users.
+      await chmod(path, mode);
+      if (process.geteuid?.() === 0) await chown(path, stats.uid, stats.gid);
+    },
+  };
+}

@@ -1,0 +1,117 @@
+// What `weft init` can tell about a project's services from its files.
+import { readFileSync, statSync } from "node:fs";
+import { resolve } from "node:path";
+import * as z from "zod";
+import { isLoopback, tryParseIp } from "../../base/ip.ts";
+import { requestsRoute } from "../../base/labels/mistakes.ts";
+import type { Labels } from "../../base/labels/model.ts";
+import type { ComposeService, Project } from "../compose/model.ts";
+import { exposedPortsOf, tcpPortsAmong } from "./exposed-ports.ts";
+
+export interface PublicPort {
+  /** Empty if the swarm chooses it. */
+  readonly published: string;
+  readonly target: number;
+}
+
+export interface SurveyedService {
+  readonly name: string;
+  readonly labels: Labels;
+  /** The keys that lead to the labels that count most. */
+  readonly labelsPath: readonly string[];
+  readonly isRouted: boolean;
+  readonly isBuilt: boolean;
+  /** Whether another service depends on it, or waits for it to complete. */
+  readonly isDependency: boolean;
+  /** The TCP ports on which it probably listens. */
+  readonly ports: readonly number[];
+  /** The TCP ports that a swarm would open on every node. */
+  readonly publicPorts: readonly PublicPort[];
+  /** The volumes and project folders that it writes to, each with its path in the container. */
+  readonly volumes: ReadonlyMap<string, string>;
+}
+
+type Surveyed = Pick<Project, "services" | "jobNames" | "localPaths">;
+
+const buildSchema = z.object({
+  context: z.string().default("."),
+  dockerfile: z.string().default("Dockerfile"),
+  dockerfile_inline: z.string().optional(),
+  target: z.string().optional(),
+  args: z.record(z.string(), z.string().nullable()).optional(),
+});
+
+export function surveyServices(project: Surveyed): readonly SurveyedService[] {
+  const services = [...project.services].filter(([name]) => !project.jobNames.has(name));
+  return services.map(([name, service]) => {
+    const labels = { ...service.labels, ...service.deploy?.labels };
+    return {
+      name,
+      labels,
+      labelsPath: service.deploy?.labels === undefined ? ["labels"] : ["deploy", "labels"],
+      isRouted: requestsRoute(labels) && labels["traefik.enable"] !== "false",
+      isBuilt: service.build !== undefined,
+      isDependency: services.some(([, { depends_on = {} }]) => Object.hasOwn(depends_on, name)),
+      ports: portsOf(service),
+      publicPorts: publicPortsOf(service),
+      volumes: writtenVolumesOf(service, project),
+    };
+  });
+}
+
+/** The service that visitors probably use; undefined if several are as likely. Pure. */
+export function guessFrontService(services: readonly SurveyedService[]): SurveyedService | undefined {
+  const top = services.filter(({ isDependency }) => !isDependency);
+  const likeliest = [
+    services.filter(({ isRouted }) => isRouted),
+    top.filter(({ publicPorts }) => publicPorts.length > 0),
+    top.filter(({ ports }) => ports.length > 0),
+    top,
+  ].find((group) => group.length > 0);
+  return likeliest?.length === 1 ? likeliest[0] : undefined;
+}
+
+function portsOf(service: ComposeService): readonly number[] {
+  const sources = [
+    tcpMappingsOf(service).map(({ target = 0 }) => target),
+    tcpPortsAmong([service.expose ?? []].flat().map(String)),
+    tcpPortsAmong([service.environment?.["PORT"] ?? ""]),
+  ];
+  return [...new Set(sources.find((ports) => ports.length > 0) ?? dockerfilePortsOf(service))];
+}
+
+function dockerfilePortsOf(service: ComposeService): readonly number[] {
+  const build = buildSchema.safeParse(service.build).data;
+  if (build === undefined) return [];
+  // The context may also be a URL.
+  const path = resolve(build.context, build.dockerfile);
+  return exposedPortsOf(build.dockerfile_inline ?? (isFile(path) ? readFileSync(path, "utf8") : ""), build);
+}
+
+function tcpMappingsOf({ ports = [] }: ComposeService) {
+  return ports.filter(({ protocol = "tcp" }) => protocol === "tcp");
+}
+
+function publicPortsOf(service: ComposeService): readonly PublicPort[] {
+  return tcpMappingsOf(service).flatMap(({ host_ip = "", published = "", target = 0 }) => {
+    const address = tryParseIp(host_ip);
+    return address !== undefined && isLoopback(address) ? [] : { published, target };
+  });
+}
+
+function writtenVolumesOf({ volumes = [], deploy }: ComposeService, { localPaths }: Surveyed): Map<string, string> {
+  const written = new Map<string, string>();
+  // Each task of a global service has the volumes of its own node.
+  if (deploy?.mode?.startsWith("global")) return written;
+  for (const { type, source, target = "", read_only } of volumes) {
+    if (source === undefined || read_only === true) continue;
+    const relative = localPaths.get(source);
+    if (type === "volume") written.set(source, target);
+    else if (relative !== undefined && !isFile(source)) written.set(relative, target);
+  }
+  return written;
+}
+
+function isFile(path: string): boolean {
+  return statSync(path, { throwIfNoEntry: false })?.isFile() === true;
+}
