@@ -51,7 +51,7 @@ export async function measureBalancers(size: {
   const peerTable = { whenSynced: () => ({ [Symbol.dispose]() {} }) };
   const inherited = new InheritedState({ peerTable, clock: systemClock });
   await using balancers = new Balancers({
-    declared: { changes: new Hub(), permanentIps: () => new Map() },
+    declared: { changes: new Hub(), permanentIps: () => new Map(), isHeld: () => false },
     kernel,
     services,
     peerTable: {},

@@ -512,7 +512,7 @@ paths:
                         - service
                         - reason
                   updateNotes:
-                    description: Where `weft.blue-green` may not apply. Releases up to 0.5.0 do not send it.
+                    description: What visitors meet when the tasks are replaced. Releases up to 0.5.0 do not send it.
                     type: array
                     items:
                       type: object
@@ -1560,6 +1560,9 @@ paths:
                         isFatal:
                           type: boolean
                           description: Whether `weft deploy` refuses it.
+                        lostHost:
+                          description: The host name that would vanish.
+                          type: string
                       required:
                         - service
                         - text

@@ -30,6 +30,14 @@ export async function readListeners(pid: number): Promise<readonly SocketAddress
   return (await readSockets("tcp", pid)).filter(({ isWaiting }) => isWaiting).map(({ local }) => local);
 }
 
+/** Whether a process's network namespace has an open TCP connection to one of these IPv4 addresses. */
+export async function isConnectedTo(pid: number, addresses: readonly IpAddress[]): Promise<boolean> {
+  const spelt = addresses.map((one) => Buffer.from(one.split(".").map(Number)).reverse().toString("hex"));
+  // A proxy's table is too long to parse. The states are ESTABLISHED, SYN_SENT, FIN_WAIT1, FIN_WAIT2 and CLOSE_WAIT.
+  const pattern = new RegExp(` (?:${spelt.join("|")}):\\w{4} 0[12458] `, "i");
+  return pattern.test(await readFile(`/proc/${pid}/net/tcp`, "latin1").catch(() => ""));
+}
+
 /** The ports of the listeners that other hosts and containers can reach, in order. */
 export function reachablePorts(listeners: readonly SocketAddress[]): readonly number[] {
   const ports = listeners.filter(({ address }) => !isLoopback(address)).map(({ port }) => port);

@@ -35,6 +35,11 @@ export const planOptions = {
 
 export const releaseOptions = {
   ...planOptions,
+  without: {
+    value: "NAME",
+    about: "confirm that this variable is not set, or this host name is no longer served",
+    isRepeated: true,
+  },
   yes: { short: "y", about: "do not ask at a terminal before taking requests from another stack" },
 } satisfies Command["options"];
 
@@ -47,8 +52,8 @@ export function report(line: string): void {
 }
 
 /** This fails on dockerd, which has neither the events nor the labels that a deployment needs. */
-export async function checkDaemon(signal: AbortSignal): Promise<void> {
-  await httpStatus(signal);
+export async function checkDaemon(signal: AbortSignal): Promise<{ readonly hasProxies: boolean }> {
+  return { hasProxies: (await httpStatus(signal)).isEnabled };
 }
 
 function httpStatus(signal: AbortSignal): Promise<HttpStatus> {
@@ -139,8 +144,15 @@ async function presentPlan(
     stack.name,
     problems.flatMap((one) => (one.isFatal ? labelFinding(stack, one) : [])),
   );
+  const hosts = problems.flatMap(({ lostHost }) => lostHost ?? []);
+  refuse(stack.name, deploy.unconfirmedLosses(stack, { hosts, confirmed: given.values("without") }));
   const changes = deploy.withChangedValues(deployment);
-  const notes = [...stack.notes, ...managerNotes, ...findPlanWarnings(stack, { changes, problems })];
+  const notes = [
+    ...deploy.noteNewDefaults(stack, swarm),
+    ...stack.notes,
+    ...managerNotes,
+    ...findPlanWarnings(stack, { changes, problems }),
+  ];
   const ports = deploy.findNewPorts(stack, swarm);
   const warnings = [
     ...notes.filter(({ isWarning }) => isWarning).map((note) => `Warning: ${formatFinding(note)}`),

@@ -58,6 +58,7 @@ export async function openProject(
     name: project.name,
     compose,
     named,
+    unsetVariables: project.unsetVariables,
     /** A build changes what the images' names mean, so it must not overlap with somebody else's deployment. */
     async build(
       services: readonly string[],
@@ -77,7 +78,7 @@ export async function openProject(
         signal,
       );
     },
-    async translate(api: DockerApi) {
+    async translate(api: DockerApi, { hasProxies = false } = {}) {
       const swarm = await deploy.observeSwarm(api, project.name);
       const hasOthers = swarm.services.some(
         ({ Spec }) => !project.services.has(Spec.Name.slice(project.name.length + 1)),
@@ -87,6 +88,7 @@ export async function openProject(
         swarm,
         overwrite: given.values("overwrite"),
         isOneOff,
+        hasProxies,
         allServices: hasOthers ? await deploy.listAllServices(compose, signal) : [],
       });
       return { swarm, stack };

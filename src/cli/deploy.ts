@@ -42,14 +42,18 @@ Services with data are rolled back only if they have failed, or time out with th
     const { words, has } = given;
     const project = await openProject(given, { typed: words }, signal);
     const names = project.named;
-    await checkDaemon(signal);
+    const daemon = await checkDaemon(signal);
     await using locked = has("dry-run") ? undefined : await lockStack(project.name, { given, report }, signal);
     const api = locked ?? dockerApi(signal);
-    const { stack, swarm } = await project.translate(api);
+    const { stack, swarm } = await project.translate(api, daemon);
     const selected =
       names.length === 0 ? undefined : deploy.findServices(stack, { names, hasDependencies: !has("no-deps") });
     const part = deploy.selectServices(stack, selected);
-    refuse(stack.name, [...part.refusals, ...deploy.checkStack(part, swarm)]);
+    const unset = deploy.unconfirmedLosses(stack, {
+      variables: project.unsetVariables,
+      confirmed: given.values("without"),
+    });
+    refuse(stack.name, [...unset, ...part.refusals, ...deploy.checkStack(part, swarm)]);
     const origin = {
       commit: await deploy.readCommit(project.compose, signal),
       note: selected ? `only ${[...selected].join(", ")}` : "",

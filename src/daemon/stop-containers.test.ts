@@ -49,6 +49,6 @@ test("it does not wait for those that do not run, or run on", async () => {
   );
 });
 
-test("it waits for tasks too when the host shuts down", async () => {
-  assert.equal(await limitFor(15, [{ timeout: 60, task: { id: "t1" } }], "host"), 65);
+test("it waits for tasks and their last requests when the host shuts down", async () => {
+  assert.equal(await limitFor(15, [{ timeout: 60, task: { id: "t1" } }], "host"), 30 + 65);
 });

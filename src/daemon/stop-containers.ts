@@ -8,6 +8,8 @@ const serviceStopSeconds = 60;
 const graceSeconds = 5;
 /** docs/services.md states this time. */
 const moveSeconds = 60;
+/** A task of `weft deploy` may finish its requests for so long before it gets its stop signal. */
+const drainSeconds = 30;
 
 interface Workloads {
   readonly containers: Pick<HostContainers, "list" | "stopAll">;
@@ -41,10 +43,12 @@ export async function stopContainers(
   const stopping = containers
     .list()
     .filter((record) => record.state.kind === "running" && (ending === "host" || !isTask(record)));
-  const limitSeconds = limitOf(
-    shutdownTimeoutSeconds,
-    stopping.map(({ spec }) => spec.stopTimeoutSeconds ?? runtime.stopTimeoutSeconds),
-  );
+  const limitSeconds =
+    (stopping.some(isTask) ? drainSeconds : 0) +
+    limitOf(
+      shutdownTimeoutSeconds,
+      stopping.map(({ spec }) => spec.stopTimeoutSeconds ?? runtime.stopTimeoutSeconds),
+    );
   // The time limit of the unit itself is left for everything that comes after the containers.
   const extendedUs = Math.min((limitSeconds + serviceStopSeconds) * 1e6, Number.MAX_SAFE_INTEGER);
   sendServiceStatus(`EXTEND_TIMEOUT_USEC=${extendedUs}`, log);

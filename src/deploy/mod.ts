@@ -18,13 +18,14 @@ export { awaitOneOff, awaitServices, createOneOff, hasEnded, holdOneOff } from "
 export { type ChangedValue, withChangedValues } from "./plan/changed-values.ts";
 export { checkHandovers } from "./plan/handovers.ts";
 export { checkAtManager } from "./plan/manager-check.ts";
+export { noteNewDefaults } from "./plan/new-defaults.ts";
 export { findNewPorts, type NewPort } from "./plan/new-ports.ts";
 export { type Change, checkStack } from "./plan/plan.ts";
 export { type PreparedDeployment, type PrepareOptions, prepareDeployment } from "./plan/prepare.ts";
 export { servicesToBuild } from "./plan/resolve-images.ts";
 export { checkRouteOpenings, findOtherOwners, formatRouteOpening } from "./plan/route-openings.ts";
 export { findServices, selectServices } from "./plan/selection.ts";
-export { unconfirmedUnmounts } from "./plan/unconfirmed.ts";
+export { unconfirmedLosses, unconfirmedUnmounts } from "./plan/unconfirmed.ts";
 export type { Unmount } from "./plan/unmounts.ts";
 export { lockStack } from "./releases/lock.ts";
 export { listReleases } from "./releases/record-release.ts";

@@ -13,7 +13,12 @@ export function stackOf(project: object, paths: Readonly<Record<string, LocalPat
   const known = new Map(Object.entries(paths));
   return translateProject(
     { ...parsed, variables: new Map() },
-    { readPath: (path) => known.get(path) ?? { kind: "empty" }, knownVolumes: knownVolumesOf(swarm), allServices: [] },
+    {
+      readPath: (path) => known.get(path) ?? { kind: "empty" },
+      knownVolumes: knownVolumesOf(swarm),
+      allServices: [],
+      hasProxies: true,
+    },
   );
 }
 

@@ -6,6 +6,7 @@ import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
 import { describeData, isUnsaved } from "../problems/mod.ts";
 import {
   type BackupSettings,
+  forecastRelease,
   hasUnprotectedVolumes,
   type Inventory,
   isIngress,
@@ -56,6 +57,7 @@ export function checkProduction({
       volumes: checkVolumes,
       "other data": checkOtherData,
       "one writer": checkWriters,
+      releases: checkReleases,
     }).map(([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const),
     ["backups", swarm ? checkBackups(swarm) : "run this on a manager; without a swarm, see weft backup --list FILE"],
     ["open ports", "see weft firewall, and your provider's firewall"],
@@ -126,6 +128,27 @@ function checkWriters({ services }: SwarmObjects): Result {
     remedy: "set the label weft.volumes=keep for a local volume, or weft.at-most-one=true for a bind mount or share",
   });
   return { detail: `${warnings.length} unsafe settings`, problem: warnings.length > 0 ? problem : undefined };
+}
+
+function checkReleases({ services, tasks }: SwarmObjects): Result {
+  const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
+  const predictions = services.flatMap(({ id, spec }) =>
+    (spec === undefined ? [] : forecastRelease(spec, byService.get(id) ?? [])).map((one) => ({
+      ...one,
+      text: `${spec?.annotations?.name}: ${one.text}`,
+    })),
+  );
+  const { losses = [], waits = [] } = Object.groupBy(predictions, (one) => (one.losesRequests ? "losses" : "waits"));
+  const textsOf = (some: typeof predictions) => some.slice(0, maxNamed).map(({ text }) => text);
+  const problem = cause("WEFT920", "warning", {
+    what: "visitors of some services can get errors during a release",
+    evidence: textsOf(losses),
+    remedy: "add these lines to the Compose files, and deploy them",
+  });
+  const detail = [`${losses.length} risks for HTTP routes; published ports were not checked`, ...textsOf(waits)].join(
+    ". ",
+  );
+  return { detail, problem: losses.length > 0 ? problem : undefined };
 }
 
 function checkVolumes({ services }: SwarmObjects): Result {

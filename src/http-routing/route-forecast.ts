@@ -13,6 +13,7 @@ export interface RouteProblem {
   readonly text: string;
   /** Whether the deployment must not begin. */
   readonly isFatal: boolean;
+  readonly lostHost?: string;
 }
 
 /** A creation has no `before`, and a removal no `after`. */
@@ -37,7 +38,7 @@ function lostHosts(change: PlannedChange): readonly RouteProblem[] {
   return [...servedHosts(change.before)].flatMap(([host, service]) => {
     if (kept.has(host) || kept.get(host.replace(/^[^.]+/, "*")) === service) return [];
     const text = `${host === anyHost ? "the default backend" : `the host name ${host}`} is no longer served`;
-    return { service, text, isFatal: false };
+    return { service, text, isFatal: false, lostHost: host };
   });
 }
 

@@ -4,10 +4,12 @@ import { isDeepStrictEqual } from "node:util";
 import { withSignal } from "../base/async.ts";
 import type { Clock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
+import type { IpAddress } from "../base/ip.ts";
 import { defaultOf } from "../base/labels/read.ts";
 import type { Log } from "../base/log.ts";
 import { KeyedLoop } from "../base/reconcile.ts";
 import { Scope } from "../base/scope.ts";
+import { isConnectedTo } from "../base/socket-table.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
 import type { ClientSources, HostPolicy, NodeNetworks } from "../network/mod.ts";
@@ -334,6 +336,7 @@ export class RunningProxy implements AsyncDisposable {
         table,
         tasksOf: (backend) => tasksOf(backend, this.#joined),
         standbyOf: (backend) => standbyTasksOf(backend, this.#joined),
+        isHeld: ({ targets }) => targets.some((one) => this.#joined.get(one.network)?.followed.isHeld(one.serviceId)),
         certificates: routes.certificates(),
         hasAllCertificates: routes.isComplete,
         nameOf: ({ serviceId }) => routes.get(serviceId)?.name ?? "-",
@@ -367,6 +370,9 @@ export class RunningProxy implements AsyncDisposable {
         if (service.backends.length === 0) services.delete(service.serviceId);
         if (this.#table?.serviceIds.has(service.serviceId) === true) this.#reconcile();
       },
+      onHoldChange: (serviceId) => {
+        if (this.#table?.serviceIds.has(serviceId) === true) this.#reconcile();
+      },
       diverted: (endpointId) => this.#diverted(services, endpointId),
     });
     for (const service of followed.services()) services.set(service.serviceId, service);
@@ -387,18 +393,26 @@ export class RunningProxy implements AsyncDisposable {
   async #diverted(services: ReadonlyMap<string, ServiceState>, endpointId: string): Promise<void> {
     const { clock, routes } = this.#options;
     const isOf = ({ backends }: ServiceState) => backends.some((backend) => backend.endpointId === endpointId);
-    const { serviceId = "" } = [...services.values()].find(isOf) ?? {};
+    const { serviceId = "", virtualIp } = [...services.values()].find(isOf) ?? {};
     const over = new AbortController();
     const until = AbortSignal.any([this.#closed.signal, over.signal]);
     const timeout = clock.sleep(Math.max(divertMs, routes.get(serviceId)?.drainMs ?? 0), until).catch(() => {});
     const leaving = [...services.values()].flatMap(({ backends }) =>
-      backends.filter((backend) => backend.endpointId === endpointId).map(({ address }) => `${address}:`),
+      backends.filter((backend) => backend.endpointId === endpointId).map(({ address }) => address),
     );
+    const names = [endpointId.slice(0, nameLength), ...leaving.map((address) => `${address}:`)];
+    const addresses = virtualIp === undefined ? leaving : [...leaving, virtualIp];
     const answered = withSignal(this.#serving.settle(), until)
-      .then(() => this.#haproxy.diverted(until, endpointId.slice(0, nameLength), ...leaving))
+      .then(() => Promise.race([this.#haproxy.diverted(until, ...names), this.#untilDisconnected(addresses, until)]))
       .catch(() => {});
     await Promise.race([answered, timeout]);
     over.abort(new Error("decided"));
+  }
+
+  /** An earlier HAProxy may live on for another service's WebSocket. Only the kernel shows that it does not use a task. */
+  async #untilDisconnected(addresses: readonly IpAddress[], signal: AbortSignal): Promise<void> {
+    do await this.#options.clock.sleep(divertMs, signal);
+    while (await isConnectedTo(this.#container.pid, addresses));
   }
 }
 

@@ -46,6 +46,7 @@ export { endpointRequestSchema, networkSchema } from "./record-schemas.ts";
 export { EndpointSettingsError } from "./sandbox/check-endpoint.ts";
 export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettings } from "./service-settings.ts";
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
+export { replacementHoldMs } from "./services/held-services.ts";
 export { type Backend as ServiceBackend, type ServiceState, withoutBlocked } from "./services/service-table.ts";
 export type * from "./swarm.ts";
 export type { TableUsage } from "./table-usage.ts";

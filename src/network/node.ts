@@ -19,6 +19,7 @@ import type { SettingsUpdate } from "./service-settings.ts";
 import type { Balancers } from "./services/balancers.ts";
 import type { DrainAcks } from "./services/drain-acks.ts";
 import type { FollowedServices, ServiceFollower, ServiceFollowers } from "./services/followers.ts";
+import type { HeldServices } from "./services/held-services.ts";
 import type { ServiceTable } from "./services/service-table.ts";
 import type { SettingsTable } from "./services/settings-table.ts";
 import type { SharedNetworks } from "./shared/shared-networks.ts";
@@ -59,6 +60,8 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   drain(sandboxId: string, graceMs: number, signal: AbortSignal): Promise<void>;
   /** Reports the services' tasks on a network, as far as this node knows it. Stopping tasks wait for the follower. */
   follow(networkId: string, follower: ServiceFollower): FollowedServices;
+  /** Whether the service of this name has a task for the sandbox's new connections, and is not held. */
+  isAvailable(sandboxId: string, service: string): boolean;
 }
 
 interface HostNodeNetworksDeps {
@@ -69,6 +72,7 @@ interface HostNodeNetworksDeps {
   readonly shared: SharedNetworks;
   readonly services: ServiceTable;
   readonly settings: SettingsTable;
+  readonly held: HeldServices;
   readonly policy: Pick<NetworkPolicy, "problem">;
   readonly balancers: Balancers;
   readonly drainAcks: DrainAcks;
@@ -125,6 +129,7 @@ export class HostNodeNetworks implements NodeNetworks {
 
   updateServiceSettings(update: SettingsUpdate): void {
     this.#deps.settings.update(update);
+    for (const serviceId of update.held ?? []) this.#deps.held.hold(serviceId);
     this.#deps.shared.rules.update(update);
   }
 
@@ -160,6 +165,14 @@ export class HostNodeNetworks implements NodeNetworks {
     // Stopping tasks elsewhere wait until this node confirms, however long that takes.
     this.#deps.drainAcks.announce(networkId);
     return this.#deps.followers.follow(networkId, follower);
+  }
+
+  isAvailable(sandboxId: string, service: string): boolean {
+    const { services, held } = this.#deps;
+    return (this.sandbox(sandboxId)?.endpoints ?? [])
+      .flatMap(({ networkId }) => services.services(networkId))
+      .filter(({ name, serviceId }) => name === service && !held.has(serviceId))
+      .some(({ backends }) => backends.some((one) => !one.isDraining && !one.isUnreachable && !one.isBlocked));
   }
 
   /** Waits for this node's followers, at most `longestMs`. */

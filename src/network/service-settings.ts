@@ -43,6 +43,8 @@ export interface SettingsUpdate {
   readonly changed: readonly ServiceSettings[];
   /** Ids of services. */
   readonly removed: readonly string[];
+  /** The ids of the services in which the leader has just stopped a task before its successor is ready. */
+  readonly held?: readonly string[];
   /** The policy labels of overlays that were changed after their creation, by id. */
   readonly networkRules?: Readonly<Record<string, Readonly<Record<string, string>>>>;
 }

@@ -51,6 +51,7 @@ import { DeclaredServices } from "./services/declared-services.ts";
 import { Discovery } from "./services/discovery.ts";
 import { DrainAcks } from "./services/drain-acks.ts";
 import { ServiceFollowers } from "./services/followers.ts";
+import { HeldServices } from "./services/held-services.ts";
 import { ServiceTable } from "./services/service-table.ts";
 import { SettingsTable } from "./services/settings-table.ts";
 import { SharedNetworks } from "./shared/shared-networks.ts";
@@ -209,9 +210,10 @@ function wireServices(options: NetworksOptions, earlier: HostStage) {
   const names = openNameTable();
   const settings = new SettingsTable(options);
   const services = new ServiceTable(settings, (id) => catalogue.endpoint(id)?.request.task, earlier.dataPath);
-  const declared = new DeclaredServices({ names, settings });
+  const held = new HeldServices(clock);
+  const declared = new DeclaredServices({ names, settings, held });
   const balancers = new Balancers({ kernel, services, declared, peerTable, inherited, clock, log });
-  const followers = new ServiceFollowers({ services, inherited });
+  const followers = new ServiceFollowers({ services, held, inherited });
   const discovery = new Discovery({ names, services, balanced: () => balancers.settled() });
   const mesh = new NodeMesh({
     kernel,
@@ -231,7 +233,7 @@ function wireServices(options: NetworksOptions, earlier: HostStage) {
   const egressTable = new EgressHostTable(kernel);
   const { records } = discovery;
   const egress = new EgressRoutes({ kernel, hostTable: egressTable, records, inherited, netnsDirectory, clock, log });
-  return { names, settings, services, declared, balancers, followers, discovery, mesh, egressTable, egress };
+  return { names, settings, services, held, declared, balancers, followers, discovery, mesh, egressTable, egress };
 }
 
 /** Containers' namespaces with their endpoints. */
@@ -289,7 +291,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
 function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
   const { kernel, swarm, peerTable, execRoot, socketStore, clock, log } = options;
   const { catalogue, policy, inherited, overlay, remote, known, local, predefined, sandboxes } = earlier;
-  const { names, settings, services, balancers, followers, discovery, mesh, egressTable } = earlier;
+  const { names, settings, services, held, balancers, followers, discovery, mesh, egressTable } = earlier;
   const mutex = new KeyedMutex();
   const drainAcks = new DrainAcks({
     peerTable,
@@ -329,6 +331,7 @@ function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
     services,
     balancers,
     drainAcks,
+    held,
     followers,
     sandboxes,
     mesh,

@@ -33,6 +33,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "proxy-protocol",
     "closed-routes",
     "blue-green",
+    "defaults-2027",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

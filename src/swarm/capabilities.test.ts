@@ -32,6 +32,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "proxy-protocol",
     "closed-routes",
     "blue-green",
+    "defaults-2027",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

@@ -45,6 +45,8 @@ const capabilities = [
   "closed-routes",
   /** Sends no traffic to the idle release of a service with `weft.blue-green`. As the leader, it makes such updates. */
   "blue-green",
+  /** As a manager, it follows the labels of `x-weft-defaults: 2027`, and refuses a client that would drop them. */
+  "defaults-2027",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

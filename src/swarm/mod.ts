@@ -48,6 +48,7 @@ export { httpKinds } from "./records/http.ts";
 export * from "./records/kind.ts";
 export { loginKind } from "./records/logins.ts";
 export { releaseKind } from "./records/releases.ts";
+export { forecastRelease } from "./release-forecast.ts";
 export { addressProgramKind } from "./resources/address-program.ts";
 export {
   type BackupResult,

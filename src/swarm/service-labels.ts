@@ -1,5 +1,6 @@
 import type { Labels } from "../base/labels/model.ts";
 import { readLabel, respellLabels } from "../base/labels/read.ts";
+import { readyPortOf } from "../base/ready-port.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 
@@ -17,6 +18,12 @@ export function allowsRemoteCommands(service: Service | undefined): boolean {
 /** Whether the service has its name and virtual IP also while it has no healthy task. */
 export function alwaysResolves(labels: Labels | undefined): boolean {
   return readLabel(labels, "weft.resolve") === "always";
+}
+
+/** Whether a running task is known to be ready. Managers do not know the health check of an image. */
+export function reportsReadiness(spec: ServiceSpec | undefined): boolean {
+  const check = spec?.task?.runtime.case === "container" ? spec.task.runtime.value.healthcheck?.test[0] : undefined;
+  return (check ?? "NONE") !== "NONE" || readyPortOf(spec?.annotations?.labels ?? {}) !== undefined;
 }
 
 /** The spec with its labels as they are stored. */

@@ -72,7 +72,7 @@ function projectOf({ readiness, replicas, order, strategy }: Case, change?: Chan
   const labels = {
     ...(change?.host !== "" && { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" }),
     ...(strategy === "blue-green" && { "weft.blue-green": "5m" }),
-    ...(readiness === "ready-port" && { "weft.ready-port": "80" }),
+    ...(readiness === "none" && { "weft.ready-port": "off" }),
   };
   const web = { image: image(false), ...check, deploy: { replicas, labels, update_config: { order } } };
   return stackOf({ services: { web, worker: { image: image(true), ...check } } });

@@ -10,6 +10,7 @@ import { taskJson } from "../../src/api/shapes/task.ts";
 import { deployLockName } from "../../src/base/deploy-lock.ts";
 import { EngineError } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/log.ts";
+import { readyPortOf } from "../../src/base/ready-port.ts";
 import {
   type DockerApi,
   observeSwarm,
@@ -219,7 +220,7 @@ export class ReleaseWorld {
       case "services":
         return id ? serviceJson(this.swarm.service(id)) : objects.list("service").map((one) => serviceJson(one));
       case "tasks":
-        return objects.list("task").map(taskJson);
+        return objects.list("task").map(withPortStatus).map(taskJson);
       case "configs":
         return id ? configJson(objects.get("config", id) ?? assert.fail(id)) : objects.list("config").map(configJson);
       case "nodes":
@@ -324,11 +325,19 @@ export class ReleaseWorld {
     const { needsWebAt, exitsAt } = this.programOf(task);
     if (needsWebAt && this.#ageOf(task) >= needsWebAt && this.serving("shop_web").length === 0) return TaskState.FAILED;
     if (exitsAt && this.#ageOf(task) >= exitsAt) return TaskState.COMPLETE;
-    const hasCheck =
-      task.spec?.runtime.case === "container" && (task.spec.runtime.value.healthcheck?.test.length ?? 0) > 0;
-    const waits = hasCheck || task.serviceAnnotations?.labels["weft.ready-port"] !== undefined;
+    const waits = hasCheck(task) || readyPortOf(task.serviceAnnotations?.labels) !== undefined;
     return waits && !this.#listens(task) ? TaskState.STARTING : TaskState.RUNNING;
   }
+}
+
+function hasCheck({ spec }: Task): boolean {
+  return spec?.runtime.case === "container" && (spec.runtime.value.healthcheck?.test.length ?? 0) > 0;
+}
+
+/** A node says why a task without a health check is still starting. */
+function withPortStatus(task: Task): Task {
+  if (task.status?.state !== TaskState.STARTING || hasCheck(task)) return task;
+  return { ...task, status: { ...task.status, err: "not listening on port 80 yet" } };
 }
 
 function configJson({ id, meta, spec }: Config) {

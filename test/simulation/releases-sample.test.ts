@@ -1,6 +1,7 @@
 // The short form of releases.test.ts, for the first tier.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { valueFor } from "../../src/base/groups.ts";
 import { stackOf } from "../../src/deploy/testing.ts";
 import { recentReleases } from "../../src/doctor/swarm/recent-releases.ts";
 import { checkRelease } from "./release-cases.ts";
@@ -99,4 +100,16 @@ test("the doctor names a failed release for the services that it has left in pla
   assert.equal(rolledBack, "shop_worker");
   const evidenceFor = (name: string) => withRelease(name, { what: "", evidence: [], remedy: "" }).evidence;
   assert.deepEqual(["shop_web", "shop_worker"].map(evidenceFor), [["release 2 of shop failed 5 min ago"], []]);
+});
+
+test("waiting for ports and for last requests does not count against the timeout of three minutes", async () => {
+  const world = await ReleaseWorld.open(1, new Map(Object.entries({ old: sound, new: { ...sound, listensAt: 30 } })));
+  const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
+  const deploy = (image: string) =>
+    world.deploy(stackOf({ services: { web: { image, labels, scale: 8, ...stopsFirst } } }));
+  await deploy("old");
+  const endsMs = new Map<string, number>();
+  world.swarm.clings = ({ id }) =>
+    world.swarm.clock.now() < valueFor(endsMs, id, () => world.swarm.clock.now() + 30_000);
+  assert.equal((await deploy("new")).exit, 0, world.lines.join("\n"));
 });

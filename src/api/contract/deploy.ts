@@ -21,7 +21,7 @@ export const deployOperations = {
       updateNotes: z
         .array(z.object({ service: z.string(), text: z.string(), isWarning: z.boolean() }))
         .optional()
-        .describe("Where `weft.blue-green` may not apply. Releases up to 0.5.0 do not send it."),
+        .describe("What visitors meet when the tasks are replaced. Releases up to 0.5.0 do not send it."),
     }),
   },
   "GET /weft/deploy/image": {

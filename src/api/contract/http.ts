@@ -154,6 +154,7 @@ export const httpOperations = {
             service: z.string(),
             text: z.string(),
             isFatal: z.boolean().describe("Whether `weft deploy` refuses it."),
+            lostHost: z.string().optional().describe("The host name that would vanish."),
           }),
         )
         .describe("The routes that would not be served, and the host names that would vanish."),

@@ -5,6 +5,7 @@ import * as z from "zod";
 import { contentLabel } from "../../base/content-manifest.ts";
 import { deployLockName } from "../../base/deploy-lock.ts";
 import { EngineError } from "../../base/errors.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import { getOwn } from "../../base/records.ts";
 import { stackLabel } from "../../swarm/mod.ts";
 import type { Config } from "../../wire/gen/swarm_objects_pb.ts";
@@ -20,13 +21,14 @@ interface Update {
 
 const inspectedSpec = z.object({ TaskTemplate: z.object({ Runtime: z.string() }) });
 
-/** @throws {EngineError} `conflict` if that client would take such a volume from a service. */
+/** @throws {EngineError} `conflict` if that client would take such a volume, or its year of defaults, from a service. */
 export async function refuseOldDeployClient(
   { before, after, userAgent, body }: Update,
   control: { configs(): Promise<readonly Config[]> },
 ): Promise<void> {
   const stack = getOwn(after.annotations?.labels, stackLabel);
   if (userAgent !== undefined || stack === undefined || inspectedSpec.safeParse(body).success) return;
+  refuseLossOfDefaults({ before, after, userAgent });
   const remaining = new Set(mountsOf(after).map(({ source }) => source));
   const lost = mountsOf(before).find((mount) => isAddedByDeploy(mount) && !remaining.has(mount.source));
   if (lost === undefined) return;
@@ -35,6 +37,19 @@ export async function refuseOldDeployClient(
   throw new EngineError(
     "conflict",
     `${lost.target} of service ${after.annotations?.name} would lose the volume that a later weft deploy has kept: upgrade Weft on this computer. Another client must send a User-Agent to remove this mount`,
+  );
+}
+
+/**
+ * Clients up to 0.5.0 ignore `x-weft-defaults`, and none of them sends a User-Agent.
+ * @throws {EngineError} `conflict` if one would take the year from a service.
+ */
+export function refuseLossOfDefaults({ before, after, userAgent }: Omit<Update, "body">): void {
+  const [year, next] = [before, after].map((spec) => readLabel(spec?.annotations?.labels, "weft.defaults"));
+  if (userAgent !== undefined || year === undefined || next !== undefined) return;
+  throw new EngineError(
+    "conflict",
+    `service ${after.annotations?.name} would lose the settings of x-weft-defaults: ${year}, which this client does not know: upgrade Weft on this computer. Another client must send a User-Agent to remove them`,
   );
 }
 

@@ -4,7 +4,7 @@ import { parseIp } from "../../base/ip.ts";
 import { reachablePorts } from "../../base/socket-table.ts";
 import { parseRegistryAuth } from "../../engine/mod.ts";
 import { blueGreenNotes } from "../../manager/mod.ts";
-import { hasCapability, probeStackPages } from "../../swarm/mod.ts";
+import { forecastRelease, hasCapability, probeStackPages } from "../../swarm/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { VolumeCalls } from "../../wire/gen/node_volumes_pb.ts";
 import { NodeRole } from "../../wire/gen/swarm_types_pb.ts";
@@ -14,6 +14,7 @@ import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
 import { parseServiceSpec } from "../parse/service.ts";
 import { jsonRoute, streamRoute } from "./contract-route.ts";
+import { refuseLossOfDefaults } from "./old-deploy-client.ts";
 
 const measureMs = 20_000;
 const describeMs = 5000;
@@ -34,12 +35,20 @@ export const weftDeployRoutes: readonly Route[] = [
 
 async function checkPlan(call: Call, { swarm }: ApiModules) {
   const plan = decodeBody(deployPlanBody, await call.json(), "plan");
+  const control = swarm.control();
   const services = plan.services.map((spec) => parseServiceSpec(spec));
-  const refusals = await swarm.control().checkPlan({ ...plan, services });
+  const refusals = await control.checkPlan({ ...plan, services });
+  const deployed = new Map((await control.services()).map((one) => [one.spec?.annotations?.name, one]));
+  const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
   const nodes = await swarm.nodes();
-  const updateNotes = services.flatMap((spec) =>
-    blueGreenNotes(spec, nodes).map((note) => ({ ...note, service: spec.annotations?.name ?? "" })),
-  );
+  const updateNotes = [];
+  for (const after of services) {
+    const service = after.annotations?.name ?? "";
+    const { id = "", spec: before } = deployed.get(service) ?? {};
+    refuseLossOfDefaults({ before, after, userAgent: call.headers["user-agent"] });
+    const predictions = forecastRelease(after, tasks.get(id) ?? []).map(({ text }) => ({ text, isWarning: false }));
+    updateNotes.push(...[...predictions, ...blueGreenNotes(after, nodes)].map((one) => ({ service, ...one })));
+  }
   return { refusals: [...refusals].map(([service, reason]) => ({ service, reason })), updateNotes };
 }
 

@@ -89,6 +89,8 @@ export const tcpPort: Grammar<number> = {
 /** For a route, release 0.5.0 also reads a port with leading zeros. */
 export const routePort: Grammar<number> = { ...tcpPort, respell: (text) => text.trim().replace(/\/.*/, "") };
 
+export const tcpPortOrOff: Grammar<number | "off"> = { ...orOff(tcpPort), respell: (_text, value) => String(value) };
+
 const unitsMs = { h: 3_600_000, m: 60_000, s: 1000 } as const;
 const unitWordPattern = /(?<![a-z])(?:sec|second|min|minute|hr|hour|day)s?(?![a-z])/g;
 

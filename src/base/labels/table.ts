@@ -1,7 +1,7 @@
 // Every label that users set, apart from Traefik's and UCP's. Parsers, warnings, a deployment's plan, docs/labels.md and
 // the check before a downgrade read this table. A last part in capitals stands for a name that the user chooses.
 // biome-ignore-all format: a label's facts are on one line, and its sentence is on the next.
-import { anyText, duration, exactly, flag, list, matching, oneOf, orOff, port, proxyDuration, rate, routePort, tcpPort } from "./grammars.ts";
+import { anyText, duration, exactly, flag, list, matching, oneOf, orOff, port, proxyDuration, rate, routePort, tcpPortOrOff } from "./grammars.ts";
 import type { Label } from "./model.ts";
 
 type Section = Readonly<Record<string, Label>>;
@@ -58,7 +58,11 @@ const tasks = {
     about: "Tasks [leave a drained node](services.md#drain-a-node-for-maintenance) after this timeout, even if their replacements are not running" },
   "weft.blue-green": { ...rejected, grammar: orOff(duration({ max: "24h" })), since: "0.6.0", examples: ["5m", "off"],
     about: "An update [switches all at once](deploy.md#switch-all-at-once), and keeps the previous tasks for this time" },
-  "weft.ready-port": { ...ignored, grammar: tcpPort, since: "0.5.0", examples: ["8000"],
+  "weft.needs": { ...ignored, grammar: list, since: "0.6.0", examples: ["shop_db,shop_cache"],
+    about: "An unhealthy task is not replaced while one of these services is away, and for a minute after its return" },
+  "weft.defaults": { ...ignored, grammar: anyText, since: "0.6.0", examples: ["2027"],
+    about: "Records a project's [year of defaults](compose.md#defaults). Only `weft deploy` sets it" },
+  "weft.ready-port": { ...ignored, grammar: tcpPortOrOff, since: "0.5.0", examples: ["8000", "off"],
     about: "A new task [gets clients when it listens](services.md#update-without-dropped-requests) on this TCP port" },
   "weft.rollback": { ...ignored, grammar: exactly("skip", "run"), since: "0.5.0", examples: ["skip", "run"],
     about: "[`weft rollback`](deploy.md#go-back-to-an-earlier-release) leaves the job or service as it is, or includes it" },

@@ -42,7 +42,10 @@ export async function readProject(options: ComposeOptions, signal: AbortSignal):
   // These are warnings, for example about variables that are not set.
   process.stderr.write(resolved.stderr);
   const unresolved = await reading;
-  const project = parseProject({ resolved: resolved.stdout, unresolved: unresolved.stdout }, options.toRun);
+  const project = parseProject(
+    { resolved: resolved.stdout, unresolved: unresolved.stdout, warnings: resolved.stderr },
+    options.toRun,
+  );
   const names = [...project.secrets.values(), ...project.configs.values()].flatMap((file) => file.environment ?? []);
   const mounts = [...project.services.values()].flatMap(({ volumes = [] }) => volumes);
   const isAmbiguous = mounts.some(({ bind }) => bind !== undefined && bind.create_host_path === undefined);

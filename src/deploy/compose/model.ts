@@ -208,7 +208,7 @@ const defaultsYear = z.preprocess(
 
 /** Weft's own keys at the top of a file. */
 export const extensionsSchema = z.object({
-  "x-weft-volumes": z.literal("together").optional(),
+  "x-weft-volumes": z.enum(["together", "apart"]).optional(),
   "x-weft-defaults": defaultsYear.optional(),
 });
 
@@ -228,13 +228,15 @@ export interface Project {
   readonly networks: ReadonlyMap<string, ComposeNetwork>;
   readonly volumes: ReadonlyMap<string, ComposeVolume>;
   readonly defaultsYear: DefaultsYear | undefined;
-  readonly keepsVolumesTogether: boolean;
+  readonly volumePlacement: "together" | "apart" | undefined;
   readonly secrets: ReadonlyMap<string, ComposeFile>;
   readonly configs: ReadonlyMap<string, ComposeFile>;
   /** The bind sources that are on this computer and not on a node, with their paths relative to the project. */
   readonly localPaths: ReadonlyMap<string, string>;
   /** The variables that secrets and configs name. */
   readonly variables: ReadonlyMap<string, string>;
+  /** The variables that the files use without a value or a default. */
+  readonly unsetVariables: readonly string[];
   /** The keys that a swarm cannot follow. */
   readonly refusals: readonly Finding[];
   readonly notes: readonly Finding[];

@@ -41,11 +41,16 @@ export async function translateForSwarm(
     overwrite,
     isOneOff = false,
     allServices,
-  }: FolderOptions & { readonly project: Project; readonly allServices: readonly string[] },
+    hasProxies,
+  }: FolderOptions & {
+    readonly project: Project;
+    readonly hasProxies: boolean;
+    readonly allServices: readonly string[];
+  },
 ): Promise<Stack> {
   const known = knownVolumesOf(swarm);
   const translate = (knownVolumes: ReadonlySet<string>) =>
-    translateProject(project, { readPath: readLocalPath, knownVolumes, allServices });
+    translateProject(project, { readPath: readLocalPath, knownVolumes, allServices, hasProxies });
   const stack = translate(known);
   const replaced = new Set<string>();
   for (const { relative, volume, isUnsent } of stack.services.flatMap(({ projectMounts }) => projectMounts)) {

@@ -58,6 +58,7 @@ async function findIgnoredKeys(api: DockerApi, services: readonly StackService[]
   const keysByCapability = {
     schedules: (spec: ServiceSpec) => (isScheduled(spec) ? ["weft.schedule"] : []),
     "host-access": hostAccessKeysOf,
+    "defaults-2027": ({ Labels }: ServiceSpec) => ("weft.defaults" in Labels ? ["x-weft-defaults"] : []),
   };
   const text = "a manager would ignore it: upgrade all managers first";
   for (const [capability, keysOf] of Object.entries(keysByCapability)) {

@@ -1,4 +1,5 @@
 // Turns a deployment into the steps of a rollout, with the baseline by which they are judged.
+import { readyPortOf } from "../../base/ready-port.ts";
 import { compareReasons, conditionOf } from "../../problems/mod.ts";
 import type { Containers } from "../observe/containers.ts";
 import { differences, hasSameTasks } from "../observe/differences.ts";
@@ -47,6 +48,7 @@ export async function planSteps(start: Start) {
       spec: { ...spec, TaskTemplate: { ...spec.TaskTemplate, ForceUpdate } },
       dependencies: prerequisites.get(spec.Name) ?? [],
       strictDependencies: service.strictDependencies.map((name) => swarmName(stack.name, name)),
+      awaitsRoutePort: readyPortOf(service.defaults?.common) !== undefined,
       isWritten: action !== undefined,
       isChanged: action === "create" || action === "update",
     };

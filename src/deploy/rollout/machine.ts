@@ -33,7 +33,9 @@ export function startRollout(plan: RolloutPlan, continued: readonly string[], no
   return { plan, phase, applied, deadlineMs: nowMs + plan.timeoutMs, progress: [] };
 }
 
-export function advance(previous: Rollout, seen: Observation): Transition {
+export function advance(last: Rollout, seen: Observation): Transition {
+  const pausedMs = seen.nowMs - (last.progress.find((one) => one.pausesTimeout)?.observedMs ?? seen.nowMs);
+  const previous = { ...last, deadlineMs: last.deadlineMs + pausedMs };
   const { plan, phase, applied } = previous;
   const pending = phase.kind === "applying" ? phase.pending : [];
   const progress = plan.steps.filter((step) => !pending.includes(step)).map((step) => progressOf(step, previous, seen));

@@ -15,6 +15,8 @@ export interface Step {
   readonly isWritten: boolean;
   /** Whether the release gives it another spec than the baseline's. */
   readonly isChanged: boolean;
+  /** Whether its `weft.ready-port` comes from its route, and not from the user. */
+  readonly awaitsRoutePort?: boolean;
 }
 
 export interface RolloutPlan {
@@ -51,6 +53,9 @@ export interface Progress extends Condition {
   readonly key: string;
   readonly sinceMs: number;
   readonly watchMs: number;
+  readonly observedMs: number;
+  /** Set while a new task does not listen yet, or an old one finishes its requests. That time has its own limits. */
+  readonly pausesTimeout?: boolean;
   /** When another service was last starting. Tasks created until then may crash because they need it. */
   readonly excusedUntilMs: number;
   readonly isRegression: boolean;

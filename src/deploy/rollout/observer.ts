@@ -6,9 +6,9 @@ import { evidenceOf, isRunning } from "../observe/evidence.ts";
 import { observeStack, type StackState, tasksOf } from "../observe/observe.ts";
 import { observeRoutes, requestsBetween, type Traffic } from "../observe/routes.ts";
 import { taskProbes } from "../observe/task-probes.ts";
-import type { Baseline, Route } from "../releases/baseline.ts";
+import type { Route } from "../releases/baseline.ts";
 import { hasHealthCheck, isJob } from "../stack/model.ts";
-import type { Observation, Rollout } from "./model.ts";
+import type { Observation, Rollout, RolloutPlan } from "./model.ts";
 
 interface ObserverOptions {
   readonly api: DockerApi;
@@ -51,7 +51,7 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
     const state = await observeStack(api, stack);
     const nowMs = clock.now() + offsetMs;
     const services = state.services.map(async (service) => {
-      const probed = rollout && { ignored, ...(await probe(api, { service, state, baseline: rollout.plan.baseline })) };
+      const probed = rollout && { ignored, ...(await probe(api, { service, state, plan: rollout.plan })) };
       return [service.Spec.Name, { ...evidenceOf(service, state), ...probed }] as const;
     });
     const entries = await Promise.all(services);
@@ -96,16 +96,17 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
 /** Reads from the service's containers what their tasks do not say. */
 async function probe(
   api: DockerApi,
-  { service: { Spec: spec }, state, baseline }: { service: Service; state: StackState; baseline: Baseline },
+  { service: { Spec: spec }, state, plan }: { service: Service; state: StackState; plan: RolloutPlan },
 ) {
   if (isJob(spec)) return {};
   const probes = taskProbes(api, spec.Name);
   const tasks = tasksOf(state, spec.Name).filter(({ DesiredState }) => DesiredState === "running");
   const starting = tasks.find(({ Status }) => Status.State === "starting");
   const check = starting && (await probes.failedCheck(starting));
-  // A node of an earlier release ignores the label, so its port is checked here too.
-  const labelled = readyPortOf(spec.Labels);
-  const wanted = labelled ? [labelled] : (baseline.services.find(({ name }) => name === spec.Name)?.ports ?? []);
+  // A node of an earlier release ignores the label, so its port is checked here too. The proxies check a route's port.
+  const step = plan.steps.find(({ name }) => name === spec.Name);
+  const labelled = step?.awaitsRoutePort ? undefined : readyPortOf(spec.Labels);
+  const wanted = labelled ? [labelled] : (plan.baseline.services.find(({ name }) => name === spec.Name)?.ports ?? []);
   const examined = starting ? [starting] : hasHealthCheck(spec.TaskTemplate) ? [] : tasks.filter(isRunning);
   const open = wanted.length === 0 ? [] : await Promise.all(examined.map(probes.ports));
   return {

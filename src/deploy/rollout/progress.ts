@@ -1,5 +1,6 @@
 // Decides from a service's condition, and how long it has had it, whether the rollout goes on waiting for it. Pure.
-
+import { readLabel } from "../../base/labels/read.ts";
+import { listensElsewhere } from "../../base/ready-port.ts";
 import {
   type Condition,
   compareReasons,
@@ -8,6 +9,7 @@ import {
   isExcused,
   maxLoadingMs,
   type PlacedTask,
+  taskErrorKind,
 } from "../../problems/mod.ts";
 import { differences, hasSameTasks } from "../observe/differences.ts";
 import { findService } from "../observe/observe.ts";
@@ -37,7 +39,7 @@ interface Subject {
 }
 
 type TimedCondition = Omit<Progress, "status">;
-type Decision = Pick<Progress, "status"> & Partial<Condition>;
+type Decision = Pick<Progress, "status" | "pausesTimeout"> & Partial<Condition>;
 
 export function progressOf(step: Step, rollout: Rollout, seen: Observation): Progress {
   const isOwn = ({ name }: { readonly name: string }) => name === step.name;
@@ -53,11 +55,24 @@ function timedConditionOf(subject: Subject): TimedCondition {
   const { name } = step;
   const condition = conditionIn(step, rollout, seen);
   const isOtherStarting = rollout.progress.some((one) => one.name !== name && isStarting(one, seen));
-  const key = [condition.reason, seen.services.get(name)?.tasks[0]?.task.id, failsCheckAgain(subject)].join();
+  const key = [
+    condition.reason,
+    seen.services.get(name)?.tasks[0]?.task.id,
+    failsCheckAgain(subject),
+    waitOf(condition, subject),
+  ].join();
   const mayNeedOther = condition.isRegression && isOtherStarting && condition.state !== "starting";
   const sinceMs = last?.key === key && !mayNeedOther ? last.sinceMs : seen.nowMs;
   const excusedUntilMs = isOtherStarting ? seen.nowMs : (last?.excusedUntilMs ?? Number.NEGATIVE_INFINITY);
-  return { ...condition, name, key, sinceMs, excusedUntilMs, watchMs: watchMsOf(condition, subject) };
+  return {
+    ...condition,
+    name,
+    key,
+    sinceMs,
+    excusedUntilMs,
+    observedMs: seen.nowMs,
+    watchMs: watchMsOf(condition, subject),
+  };
 }
 
 function watchMsOf(condition: Condition, { step: { spec, isChanged }, rollout, before, last }: Subject): number {
@@ -83,9 +98,41 @@ function judgeTasks(now: TimedCondition, subject: Subject): Decision {
     return { status: "failed", task: exits[0], text: "its tasks keep exiting with status 0" };
   if (failsCheckAgain(subject) && seen.nowMs - now.sinceMs >= suspectCheckMs)
     return { status: "failed", text: "the new health check fails, as it did in the previous task" };
+  const wait = waitOf(now, subject);
+  if (wait === "port" || wait === "other-port") return judgePort(now, subject);
+  if (wait === "drain" && seen.nowMs - now.sinceMs < (readLabel(step.spec.Labels, "weft.http.drain") ?? 0))
+    return { status: "waiting", pausesTimeout: true };
   // After excused crashes it needs time for its restart delay, and to show that the loop is over.
   const mayRecover = reason === "crash-loop" && seen.nowMs < excusedUntilMs + rollout.plan.timeoutMs;
   return seen.nowMs < rollout.deadlineMs || mayRecover ? { status: "waiting" } : timedOut(now);
+}
+
+/** The wait by which a starting service spares its visitors errors. */
+function waitOf({ reason }: Condition, { step, seen }: Subject): "port" | "other-port" | "drain" | undefined {
+  if (reason !== "starting" && reason !== "blocked") return undefined;
+  const loading = currentTasks(step.name, seen).find(isLoading)?.task;
+  if (loading !== undefined && step.awaitsRoutePort)
+    return loading.error.includes(listensElsewhere) ? "other-port" : "port";
+  return seen.services.get(step.name)?.tasks.some(({ condition }) => condition === "stopping") ? "drain" : undefined;
+}
+
+function isLoading({ task, condition }: PlacedTask): boolean {
+  return condition === "starting" && taskErrorKind(task) === "not-ready";
+}
+
+/** A task gets as long for its route's port as it would get if it ran already. */
+function judgePort(now: TimedCondition, subject: Subject): Decision {
+  const { step, rollout, seen, before } = subject;
+  const graceMs = gracePeriodsMs.get(waitOf(now, subject) === "other-port" ? "unreachable" : "route-starting") ?? 0;
+  if (seen.nowMs - now.sinceMs < Math.min(graceMs, rollout.plan.timeoutMs))
+    return { status: "waiting", pausesTimeout: true };
+  const task = currentTasks(step.name, seen).find(isLoading);
+  const advice = "make it listen there on 0.0.0.0, correct the route's port, or set weft.ready-port=off";
+  return {
+    status: before === undefined ? "unserved" : "slow",
+    task,
+    text: `its route: ${task?.task.error}; ${advice}`,
+  };
 }
 
 /** Decides for a service whose tasks all run. */

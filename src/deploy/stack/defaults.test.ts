@@ -26,3 +26,32 @@ test("a year may be quoted, and an unknown one is refused", () => {
     assert.match(refusal.text, /use 2027, or upgrade/);
   }
 });
+
+test("each routed service waits for its port and drains for 30 s, unless the file says otherwise", () => {
+  const route = { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "3000" };
+  const own = { labels: { ...route, "weft.ready-port": "off" }, deploy: { labels: { "weft.http.drain": "2s" } } };
+  const project = { services: { web: { labels: route }, own, worker: {} } };
+  assert.deepEqual(labelOf(project, "weft.ready-port"), ["3000", "off", undefined]);
+  assert.deepEqual(labelOf(project, "weft.http.drain"), ["30s", "2s", undefined]);
+});
+
+test("data stays together from 2027 on, unless the file chooses nodes", () => {
+  const services = { db: {}, standby: { deploy: { placement: { constraints: ["node.hostname==b"] } } } };
+  const groupsOf = (top: object) => labelOf({ ...top, services }, "weft.volumes.group");
+  assert.deepEqual(groupsOf({}), [undefined, undefined]);
+  assert.deepEqual(groupsOf(year), ["shop", undefined]);
+  assert.deepEqual(groupsOf({ ...year, "x-weft-volumes": "together" }), ["shop", "shop"]);
+  assert.deepEqual(groupsOf({ ...year, "x-weft-volumes": "apart" }), [undefined, undefined]);
+});
+
+test("a service needs the servers that it can reach, and depends on or names", () => {
+  const networks = { default: {} };
+  const depends_on = { migrate: { condition: "service_completed_successfully" }, far: {}, paused: {}, seed: {} };
+  const services = {
+    web: { networks, depends_on, environment: { CACHE: "redis://cache:6379", SMTP: "mail.example", SELF: "web" } },
+    migrate: { networks, depends_on: { db: {} } },
+    ...{ db: { networks }, cache: { networks }, mail: { networks } },
+    ...{ far: {}, paused: { networks, scale: 0 }, seed: { networks, restart: "no" } },
+  };
+  assert.deepEqual(labelOf({ ...year, services }, "weft.needs").filter(Boolean), ["shop_db,shop_cache"]);
+});

@@ -2,7 +2,8 @@
 // a project chooses with `x-weft-defaults`. Nothing else reads the year to decide what a service does. Pure.
 import type { LabelName } from "../../base/labels/table.ts";
 import type { ComposeService, DefaultsYear, Project } from "../compose/model.ts";
-import type { Labels } from "./model.ts";
+import type { Labels, Stack } from "./model.ts";
+import { neededServicesOf } from "./needs.ts";
 
 export interface ServiceFacts {
   readonly project: Project;
@@ -14,8 +15,8 @@ export interface ServiceFacts {
   /** Whether another service waits for it to complete, as for a migration. */
   readonly isAwaited: boolean;
   readonly isRouted: boolean;
-  /** A `VOLUME` of the image is not known yet, and can still make it stop first. */
-  readonly stopsFirst: boolean;
+  /** The port of its route, if the swarm has proxies. Otherwise the labels may be left over, and name a wrong one. */
+  readonly servedPort: number | undefined;
 }
 
 interface Default {
@@ -31,8 +32,19 @@ const defaults: readonly Default[] = [
   { label: "weft.remote-commands", value: () => "true" },
   // With Compose, a name exists before its container is healthy.
   { label: "weft.resolve", value: ({ isJob }) => !isJob && "always" },
+  { label: "weft.ready-port", value: ({ servedPort }) => servedPort !== undefined && String(servedPort) },
+  { label: "weft.http.drain", value: ({ isRouted }) => isRouted && "30s" },
+  { label: "weft.volumes.group", value: (facts) => facts.project.volumePlacement === "together" && groupOf(facts) },
+  // The managers refuse a client that would take this label away without knowing it.
+  { label: "weft.defaults", value: ({ isJob, project }) => !isJob && (project.defaultsYear?.toString() ?? false) },
 
   { year: 2027, label: "weft.blue-green", value: ({ isRouted }) => isRouted && "5m" },
+  { year: 2027, label: "weft.volumes.group", value: (facts) => !choosesNodes(facts) && groupOf(facts) },
+  {
+    year: 2027,
+    label: "weft.needs",
+    value: ({ isJob, service, project }) => (!isJob && neededServicesOf(service, project).join()) || false,
+  },
   { year: 2027, label: "weft.rollback", value: ({ isAwaited }) => isAwaited && "skip" },
   { year: 2027, label: "weft.sticky-clients", value: ({ isRouted }) => isRouted && "true" },
   { year: 2027, label: "weft.standby-assets", value: ({ isRouted }) => isRouted && "true" },
@@ -43,6 +55,20 @@ const defaults: readonly Default[] = [
     value: ({ isJob, isAwaited, labels }) => (!isJob || isAwaited || "weft.schedule" in labels) && "7d",
   },
 ];
+
+/** A server may get volumes from its image later. A job does not. */
+function groupOf({ project, isJob, labels }: ServiceFacts): string | false {
+  return (!isJob || "weft.volumes" in labels) && project.name;
+}
+
+function choosesNodes({ project, service }: ServiceFacts): boolean {
+  return project.volumePlacement !== undefined || service.deploy?.placement?.constraints !== undefined;
+}
+
+/** Whether an unset variable or a vanishing host name needs a confirmation, as it does from 2027 on. */
+export function confirmsLosses({ services }: Stack): boolean {
+  return services.some(({ spec }) => "weft.defaults" in spec.Labels);
+}
 
 /** @returns the labels of every project, and those of the project's year. */
 export function defaultLabelsOf(facts: ServiceFacts): { readonly common: Labels; readonly ofYear: Labels } {

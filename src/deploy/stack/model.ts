@@ -111,6 +111,8 @@ export interface StackService {
   /** Its name in the compose file. */
   readonly name: string;
   readonly spec: ServiceSpec;
+  /** The labels that its file does not set: those of every project, and those of its year. Clients up to 0.5.0 store none. */
+  readonly defaults?: { readonly common: Labels; readonly ofYear: Labels };
   readonly secrets: readonly FileReference[];
   readonly configs: readonly FileReference[];
   /** The volumes that are on one node, by their names. Those with a template in the name are left out. */
@@ -171,6 +173,8 @@ export interface Translation {
   readonly readPath: (path: string) => LocalPath;
   /** The names of the volumes that the swarm's services use or have used. */
   readonly knownVolumes: ReadonlySet<string>;
+  /** Whether the swarm serves HTTP routes. */
+  readonly hasProxies: boolean;
   readonly files: Map<string, StackFile>;
   readonly refuse: (key: string, text: string) => void;
   readonly note: (key: string, text: string) => void;

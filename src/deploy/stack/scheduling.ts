@@ -1,13 +1,27 @@
 // How many tasks a service has, where they run, and how they are restarted and updated.
-import type { ComposeService, ComposeUpdateConfig } from "../compose/model.ts";
+import { getOwn } from "../../base/records.ts";
+import type { ComposeService, ComposeUpdateConfig, Project } from "../compose/model.ts";
 import type { ServiceSpec, TaskTemplate } from "./model.ts";
+import { isScheduled } from "./schedule.ts";
 
 export function replicasOf({ deploy, scale }: ComposeService): number {
   return deploy?.replicas ?? scale ?? 1;
 }
 
+/** A service is also a job if it has a schedule, or if another one waits for it to complete. */
+export function modeIn(
+  project: Project,
+  { name, service }: { readonly name: string; readonly service: ComposeService },
+) {
+  const isAwaited = project.services
+    .values()
+    .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
+  const hasSchedule = isScheduled({ Labels: { ...service.labels, ...service.deploy?.labels } });
+  return { Mode: modeOf(service, { completes: isAwaited || hasSchedule }), isAwaited, hasSchedule };
+}
+
 /** @param options.completes whether it is a job, whatever its mode says. */
-export function modeOf(service: ComposeService, { completes }: { readonly completes: boolean }): ServiceSpec["Mode"] {
+function modeOf(service: ComposeService, { completes }: { readonly completes: boolean }): ServiceSpec["Mode"] {
   const { mode = "replicated" } = service.deploy ?? {};
   const isJob = completes || mode.endsWith("-job");
   if (mode.startsWith("global")) return isJob ? { GlobalJob: {} } : { Global: {} };

@@ -1,6 +1,5 @@
-import { requestsRoute } from "../../base/labels/mistakes.ts";
 import { isFeatureLabel, readLabel } from "../../base/labels/read.ts";
-import { getOwn } from "../../base/records.ts";
+import { routePortOf } from "../../base/labels/route-port.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
 import { defaultLabelsOf } from "./defaults.ts";
@@ -19,8 +18,7 @@ import {
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
 import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
-import { isScheduled } from "./schedule.ts";
-import { modeOf, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
+import { modeIn, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
 import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
 /** Every node has these files, and a task does not care whose it gets. */
@@ -32,7 +30,7 @@ export function translateProject(
   {
     allServices,
     ...context
-  }: Pick<Translation, "readPath" | "knownVolumes"> & { readonly allServices: readonly string[] },
+  }: Pick<Translation, "readPath" | "knownVolumes" | "hasProxies"> & { readonly allServices: readonly string[] },
 ): Stack {
   const notes = [...project.notes];
   const refusals = [...project.refusals];
@@ -75,14 +73,10 @@ function translateService(
   if (!/^[a-zA-Z0-9](?:[\w-]{0,61}[a-zA-Z0-9])?$/.test(serviceName)) {
     refuse("name", `${serviceName} is not a valid name in a swarm: use letters, digits, - and _`);
   }
-  const isAwaited = project.services
-    .values()
-    .some((other) => getOwn(other.depends_on, name)?.condition === "service_completed_successfully");
-  const hasSchedule = isScheduled({ Labels: { ...service.labels, ...deploy.labels } });
+  const { Mode, isAwaited, hasSchedule } = modeIn(project, named);
   if (hasSchedule && isAwaited) {
     refuse("weft.schedule", "a deployment does not run it, so no service can wait for it: remove it from depends_on");
   }
-  const Mode = modeOf(service, { completes: isAwaited || hasSchedule });
   const { mounts, secrets, configs, projectMounts } = translateMounts(named, translation);
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
   const Ports = translatePorts({ serviceName, service }, translation);
@@ -110,16 +104,16 @@ function translateService(
     UpdateConfig: { ...updateConfigOf(deploy.update_config, order), ...enforced },
     RollbackConfig: { ...updateConfigOf(deploy.rollback_config, order), ...enforced },
   };
-  // A server may get volumes from its image later. A job does not, and a new label would run it again.
-  const isGrouped = project.keepsVolumesTogether && (!isJob({ Mode }) || "weft.volumes" in volumes.labels);
+  const published = Ports.flatMap(({ Protocol, TargetPort }) => (Protocol === "tcp" ? TargetPort : []));
+  const routePort = isJob({ Mode }) ? undefined : routePortOf(labels, published);
   const defaults = defaultLabelsOf({
     project,
     service,
     labels: { ...volumes.labels, ...labels },
     isJob: isJob({ Mode }),
     isAwaited,
-    isRouted: !isJob({ Mode }) && requestsRoute(labels) && getOwn(labels, "traefik.enable") !== "false",
-    stopsFirst: updates !== false && updates.UpdateConfig.Order === "stop-first",
+    isRouted: routePort !== undefined,
+    servedPort: translation.hasProxies ? routePort : undefined,
   });
   const spec = {
     Name: serviceName,
@@ -127,7 +121,6 @@ function translateService(
       ...defaults.common,
       ...defaults.ofYear,
       ...volumes.labels,
-      ...(isGrouped && { "weft.volumes.group": project.name }),
       ...labels,
       [stackLabel]: project.name,
       [imageLabel]: image.name,
@@ -167,6 +160,7 @@ function translateService(
   return {
     name,
     spec,
+    defaults,
     secrets: [...translateFiles("secret", service, translation), ...secrets],
     configs: [...translateFiles("config", service, translation), ...configs],
     localVolumes:

@@ -38,7 +38,7 @@ import {
 } from "./successor.ts";
 import { firstDescriptor } from "./supervisor.ts";
 import { unavailable } from "./unavailable-page.ts";
-import { connectionIdLine, frontendHoldRules } from "./waiting.ts";
+import { connectionIdLine, findHoldAction, frontendHoldRules } from "./waiting.ts";
 
 /** The names of the files in the proxy's directory. */
 export const files = {
@@ -50,6 +50,8 @@ export const files = {
   quickPlain: "quick-plain.map",
   quickSecure: "quick-secure.map",
   names: "names.map",
+  /** The backends whose tasks are being replaced, with the milliseconds for which a request waits. */
+  held: "held.map",
   /** Host names whose plain requests are redirected to HTTPS. */
   secure: "secure.map",
   certificates: "certificates.list",
@@ -268,7 +270,8 @@ function passingFrontend({ directory, innerSocket, settings, crowdLimits: connec
   ${connectionIdLine}
   tcp-request inspect-delay 10s
   tcp-request content set-var(txn.host) req.ssl_sni,lower,rtrim(.) if { req.ssl_hello_type gt 0 }
-${findPassed("tcp-request content", "txn.to", directory)}  tcp-request content lua.hold_connection if { var(txn.to) -m found } { var(txn.to),nbsrv eq 0 } !{ stopping }
+${findPassed("tcp-request content", "txn.to", directory)}  tcp-request content ${findHoldAction(`${directory}/${files.held}`)}
+  tcp-request content lua.hold_connection if { var(txn.to) -m found } { var(txn.to),nbsrv eq 0 } !{ stopping }
   use_backend %[var(txn.to)] if { var(txn.to) -m found }
   default_backend ${terminated}
 backend ${terminated}
@@ -327,7 +330,8 @@ ${indented(schemeRules(layout))}${hasProtected(layout) ? indented([...spellingRu
   http-request redirect code 301 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 301 }
   http-request redirect code 302 location %[var(txn.away),bytes(3)]%[pathq] if { var(txn.away) -m beg 302 }
   ${toHttps} { var(txn.host),${secureMap} }
-${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  ${frontendHoldRules(layout.own).join("\n  ")}
+${indented(lookupRules(layout, sentLookup, [redirectsToHttps]))}${hasProtected(layout) ? indented([otherReadingRule(loose.to, protectedPrefix)]) : ""}  http-request ${findHoldAction(`${directory}/${files.held}`)}
+  ${frontendHoldRules(layout.own).join("\n  ")}
   ${findSuccessorRule}
   use_backend ${successorBackend} if ${isForSuccessor}
   use_backend %[var(txn.to)]

@@ -54,6 +54,8 @@ export interface Served {
   readonly tasksOf: (backend: Backend) => readonly ProxyServer[];
   /** The tasks of another release that still run. */
   readonly standbyOf?: (backend: Backend) => readonly ProxyServer[];
+  /** Whether its requests wait for a task that replaces the last one. */
+  readonly isHeld?: (backend: Backend) => boolean;
   /** The certificates for HTTPS. Of two certificates for one name, the first counts. */
   readonly certificates: readonly ProxyCertificate[];
   /** Whether `certificates` is complete. If not, those among the container's files stay in use. */

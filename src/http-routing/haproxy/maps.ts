@@ -1,3 +1,4 @@
+import { replacementHoldMs } from "../../network/mod.ts";
 import { covers, type ProxyCertificate } from "../certificates.ts";
 import { namesCovering } from "../model.ts";
 import type { Backend, RouteTable } from "../table.ts";
@@ -14,6 +15,7 @@ export const mapFiles = [
   "names",
   "slow",
   "standby",
+  "held",
   "automatic",
   "secure",
   "redirects",
@@ -34,12 +36,14 @@ export function mapsOf(
     nameOf,
     tasksOf,
     standbyOf,
+    isHeld = () => false,
     swarmAddresses = [],
   }: {
     readonly table: RouteTable;
     readonly nameOf: (backend: Backend) => string;
     readonly tasksOf: (backend: Backend) => readonly ProxyServer[];
     readonly standbyOf?: (backend: Backend) => readonly ProxyServer[];
+    readonly isHeld?: (backend: Backend) => boolean;
     readonly swarmAddresses?: readonly string[];
   },
   certificates: readonly ProxyCertificate[],
@@ -80,6 +84,7 @@ export function mapsOf(
     quickPlain: quick(plainRoutes, [...secure.keys()], redirected("http:"), outranked(table, "http")),
     quickSecure: quick(routes, redirected("https:"), outranked(table, "https")),
     names: new Map(backends.map((backend) => [slotOf(backend), nameOf(backend)])),
+    held: new Map(backends.filter(isHeld).map((backend) => [slotOf(backend), String(replacementHoldMs)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
     // HAProxy would find IPv4 addresses in some IPv6 ranges.
     swarm: new Map(swarmAddresses.filter((one) => !one.includes(":")).map((one) => [one, "1"])),

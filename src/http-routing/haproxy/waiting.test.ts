@@ -125,3 +125,22 @@ describe("held requests run only if their clients still wait", { skip: hasNoHapr
     });
   }
 });
+
+test("a replacement holds requests without a new process, unless a label sets the time", {
+  skip: hasNoHaproxy,
+}, async () => {
+  await using proxy = await startTestProxy();
+  await using task = await startTestTask("one", "127.0.0.2");
+  const haproxy = proxy.open();
+  const entries = [{ ...held, options: {} }, brief, { ...held, hosts: ["down.example"], port: 2, options: {} }];
+  const served = { ...servedBy({}), table: routeTable([{ id: "a", name: "a", createdMs: 0, entries }]) };
+  await haproxy.serve(served, never);
+  const pid = infoField(await haproxy.info(never), "Pid");
+  await haproxy.serve({ ...served, isHeld: ({ targets }) => targets[0]?.port === 1 }, never);
+  const waiting = httpRequest(proxy.port, host);
+  for (const other of ["brief.example", "down.example"])
+    assert.equal((await httpRequest(proxy.port, other)).status, 503);
+  await haproxy.serve({ ...served, tasksOf: () => [task.server] }, never);
+  assert.equal((await waiting).status, 200);
+  assert.equal(infoField(await haproxy.info(never), "Pid"), pid);
+});

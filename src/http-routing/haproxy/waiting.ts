@@ -13,6 +13,11 @@ const probes = 5;
 /** The line by which the frontend for TLS names the client's connection to the next one, for lua/waiting.lua. */
 export const connectionIdLine = "unique-id-format %[fc_src]:%[fc_src_port]:%[fc_dst_port]";
 
+/** The action that tells lua/waiting.lua whether the backend's tasks are being replaced. A map changes without a restart. */
+export function findHoldAction(mapPath: string): string {
+  return `set-var(txn.replacement_ms) var(txn.to),map_str_int(${mapPath})`;
+}
+
 /**
  * Requests wait before their middlewares have changed them, so that they can be passed to the next process. But a
  * redirect needs no task, and a rate limit would refuse requests that are released together. Pure.

@@ -208,6 +208,7 @@ export const nftTables = {
   } },
   services: { name: "weft-services", where: ["container", "gateway", "peer"], when: "if a network has services", chains: {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat + 1, purpose: "Balances virtual IPs for forwarded packets" },
+    holding: { hook: "input", priority: srcnat + 1, purpose: "Drops the refusals of a service that is being replaced" },
     untracked: { hook: "output", priority: raw + 1, purpose: "Exempts loopback from tracking" },
     output: { type: "nat", hook: "output", priority: dstnat, purpose: "Balances virtual IPs, and refuses those without a task" },
   } },

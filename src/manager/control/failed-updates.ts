@@ -1,9 +1,9 @@
 // How the leader finds by itself that the tasks of an update have failed, and rolls it back.
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { deployLockName, lockExpiryMs } from "../../base/deploy-lock.ts";
-import { readyPortOf } from "../../base/ready-port.ts";
 import { parseReleaseProgress } from "../../base/release-record.ts";
 import { conditionOf, describeEnd, isExcused, maxLoadingMs } from "../../problems/mod.ts";
+import { reportsReadiness } from "../../swarm/service-labels.ts";
 import { evidenceIn } from "../../swarm/state/conditions.ts";
 import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
 import { stackOf } from "../../swarm/state/releases.ts";
@@ -80,13 +80,7 @@ function startingUntilMs(objects: ObjectStore, { service, servers }: Subject): n
   );
   if (shown === undefined || crashes.length > 0 || hasExited || evidence.service.mode.endsWith("-job")) return 0;
   if (reason !== "running") return reason === "starting" ? objects.nowMs : 0;
-  return shown.task.sinceMs + (servers.has(service.id) && !reportsReadiness(service) ? maxLoadingMs : 0);
-}
-
-/** Managers do not know the health check of an image. */
-function reportsReadiness({ spec }: Service): boolean {
-  const check = spec?.task?.runtime.case === "container" ? spec.task.runtime.value.healthcheck?.test[0] : undefined;
-  return (check ?? "NONE") !== "NONE" || readyPortOf(spec?.annotations?.labels ?? {}) !== undefined;
+  return shown.task.sinceMs + (servers.has(service.id) && !reportsReadiness(service.spec) ? maxLoadingMs : 0);
 }
 
 /** @throws {ConnectError} if the previous spec is refused, as it would be for `docker service rollback`. */

@@ -11,6 +11,7 @@ import {
   WeftServiceSettingsSchema,
 } from "../../wire/gen/swarm_dispatcher_pb.ts";
 import { type Network, NetworkSchema, type Service, WeftResourceSchema } from "../../wire/gen/swarm_objects_pb.ts";
+import { serviceWithGap } from "./replacement-gaps.ts";
 
 // The assignments that every node gets, whatever runs on it: the network settings of services, attachable
 // overlays and resources. They are the same for all nodes, so a change is computed once.
@@ -34,11 +35,15 @@ export function sharedAssignment(view: View, written: ObjectChange): AssignmentC
   return written.kind === "network" ? networkChange(written.before, written.after) : undefined;
 }
 
-/** The settings of services contain the rules of their networks. Returns those to send again, by service id. */
+/** The settings to send again after a write to a task or to the rules of a network, by service id. */
 export function dependentAssignments(
   view: View,
   written: ObjectChange,
 ): readonly (readonly [string, AssignmentChange])[] {
+  const replaced = serviceWithGap(view, written);
+  const held = replaced && encodeServiceSettings(view, replaced);
+  if (held !== undefined)
+    return [[held.id, change(UPDATE, { case: "weftSettings", value: { ...held, beginsHold: true } })]];
   if (written.kind !== "network" || written.before === undefined || written.after === undefined) return [];
   return servicesOn(view, written.id).flatMap((service) => {
     const settings = settingsChange(view, undefined, service);

@@ -1,12 +1,13 @@
 // Decides whether `weft.blue-green` applies to a service. Pure.
 import { readLabel } from "../../base/labels/read.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
+import { hasExclusiveSlots } from "../../swarm/exclusive-slots.ts";
 import { isHostPort } from "../../swarm/state/ports.ts";
 import type { Node } from "../../wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
 import type { ServiceView } from "./model.ts";
-import { hasExclusiveSlots, isDown } from "./slots.ts";
+import { isDown } from "./slots.ts";
 
 /** For how long the previous tasks stay; undefined if the service gets rolling updates. */
 export function standbyMsOf({ service: { spec }, nodes }: ServiceView): number | undefined {

@@ -1,4 +1,5 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
+import { hasExclusiveSlots } from "../../swarm/exclusive-slots.ts";
 import { TaskState, UpdateStatus_UpdateState } from "../../wire/gen/swarm_types_pb.ts";
 import { planBlueGreen } from "./blue-green.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
@@ -6,7 +7,7 @@ import { planMoves } from "./moves.ts";
 import { planPlacements } from "./placements.ts";
 import { mayRestart, planStarts } from "./restarts.ts";
 import { planShutdowns } from "./shutdowns.ts";
-import { createdMs, hasExclusiveSlots, isRunning, replicasOf, type Slot, slotsOf } from "./slots.ts";
+import { createdMs, isRunning, replicasOf, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 
 /** Plans a service with a fixed number of tasks on any nodes. */

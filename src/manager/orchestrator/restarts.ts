@@ -1,4 +1,5 @@
 import { durationMs } from "@bufbuild/protobuf/wkt";
+import { readLabel } from "../../base/labels/read.ts";
 import { backoffMs } from "../../base/retry.ts";
 import { endedWithHost } from "../../problems/mod.ts";
 import { serviceDefaults } from "../../swarm/defaults.ts";
@@ -23,7 +24,7 @@ import {
 import { hasRun, isFirstHere, withoutReason } from "./start-order.ts";
 
 /** Reference: swarm-control-plane 12.5. */
-/** The longest time that a replacement waits for the task before it. */
+/** The longest time that a replacement waits for the task before it, after that has finished its requests. */
 const stopLimitMs = 60_000;
 const maxDelayMs = 300_000;
 /** A task that ran this long was fine; the next failure counts as the first. */
@@ -105,7 +106,8 @@ function startMs(view: ServiceView, slot: Slot, task: Task): number {
   const last = before.at(-1);
   const isDelayed = last !== undefined && isRestart(view, last) && !wasRefused(view, last);
   const delayMs = isDelayed ? restartDelayMs(view, slot, last) : 0;
-  return endOfDelayMs(view, createdMs(task), Math.max(delayMs, isStopping ? stopLimitMs : 0));
+  const drainMs = readLabel(view.service.spec?.annotations?.labels, "weft.http.drain") ?? 0;
+  return endOfDelayMs(view, createdMs(task), Math.max(delayMs, isStopping ? drainMs + stopLimitMs : 0));
 }
 
 function wasMoved(view: ServiceView, task: Task): boolean {

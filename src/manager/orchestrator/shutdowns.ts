@@ -1,4 +1,5 @@
 import { readLabel } from "../../base/labels/read.ts";
+import { hasExclusiveSlots } from "../../swarm/exclusive-slots.ts";
 import { isPrevious } from "../../swarm/state/blue-green.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import type { Task } from "../../wire/gen/swarm_objects_pb.ts";
@@ -6,17 +7,7 @@ import { TaskState, UpdateConfig_UpdateOrder, UpdateStatus_UpdateState } from ".
 import { hasRevokedOverwrite, isDirty } from "./dirty.ts";
 import { earlier, type NewTask, type Plan, type ServiceView, type Step } from "./model.ts";
 import { mayRestart, successorMs } from "./restarts.ts";
-import {
-  createdMs,
-  endOfDelayMs,
-  hasEnded,
-  hasExclusiveSlots,
-  isDrained,
-  isJob,
-  isLost,
-  isRunning,
-  type Slot,
-} from "./slots.ts";
+import { createdMs, endOfDelayMs, hasEnded, isDrained, isJob, isLost, isRunning, type Slot } from "./slots.ts";
 
 /**
  * Ends tasks that are over, on lost nodes or must leave their node, and creates successors if the restart policy

@@ -1,13 +1,10 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { runsAtMostOne } from "../../swarm/at-most-one.ts";
 import { isStandby } from "../../swarm/state/blue-green.ts";
-import { hasFixedSlots } from "../../swarm/state/fixed-addresses.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
 import { isShuttingDown } from "../../swarm/state/shutting-down.ts";
 import { isBlocked, stateOf } from "../../swarm/state/tasks.ts";
-import { hasOneWriter } from "../../swarm/volumes/mounts.ts";
 import type { Node, Service, Task } from "../../wire/gen/swarm_objects_pb.ts";
-import { NodeSpec_Availability, type ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
+import { NodeSpec_Availability } from "../../wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State, TaskState } from "../../wire/gen/swarm_types_pb.ts";
 import type { ServiceView } from "./model.ts";
 
@@ -49,11 +46,6 @@ export function slotsOf(view: Pick<ServiceView, "tasks">, tasks: readonly Task[]
 
 export function replicasOf({ spec }: Service): number {
   return spec?.mode.case === "replicated" ? Number(spec.mode.value.replicas) : 0;
-}
-
-/** Whether each slot owns an address or data, which only one task may have at a time. */
-export function hasExclusiveSlots(spec: ServiceSpec | undefined): boolean {
-  return hasFixedSlots(spec?.annotations) || hasOneWriter(spec) || runsAtMostOne(spec?.annotations);
 }
 
 /** Whether the task should run, now or after waiting for another task or a delay. */

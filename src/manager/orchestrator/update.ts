@@ -4,6 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { durationMs, timestampFromMs } from "@bufbuild/protobuf/wkt";
 import { blueGreenRollback } from "../../problems/mod.ts";
 import { serviceDefaults } from "../../swarm/defaults.ts";
+import { hasExclusiveSlots } from "../../swarm/exclusive-slots.ts";
 import { awaitsSwitch } from "../../swarm/state/blue-green.ts";
 import { madeIn } from "../../swarm/state/objects.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
@@ -22,16 +23,7 @@ import { differsFromService } from "./dirty.ts";
 import { earlier, nothing, type Plan, type ServiceView, type Step } from "./model.ts";
 import { hasEndedItself } from "./restarts.ts";
 import { replacement } from "./shutdowns.ts";
-import {
-  createdMs,
-  endOfDelayMs,
-  hasEnded,
-  hasExclusiveSlots,
-  isRunning,
-  isWanted,
-  type Slot,
-  stateSinceMs,
-} from "./slots.ts";
+import { createdMs, endOfDelayMs, hasEnded, isRunning, isWanted, type Slot, stateSinceMs } from "./slots.ts";
 
 // Reference: swarm-control-plane 12.7.
 const defaultParallelism = 1;

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import { leaveGroup, valueFor } from "../../base/groups.ts";
 import { familyOf, type IpAddress, type IpFamily } from "../../base/ip.ts";
 import type { NftElement, Translation } from "../../kernel/mod.ts";
-import { type BalancedService, balance, permanentElement, servedVirtualIps } from "./balancer-table.ts";
+import { type BalancedService, balance, heldElement, permanentElement, servedVirtualIps } from "./balancer-table.ts";
 import { keepingFlows } from "./flush-flows.ts";
 import type { ServiceState } from "./service-table.ts";
 
@@ -63,9 +63,13 @@ export class BalancedFamily {
     };
   }
 
-  setPermanent(serviceId: string, virtualIps: readonly IpAddress[]): void {
+  setPermanent(
+    serviceId: string,
+    { virtualIps, isHeld }: { readonly virtualIps: readonly IpAddress[]; readonly isHeld: boolean },
+  ): void {
     const own = virtualIps.filter((address) => familyOf(address) === this.#family);
     this.#setPart(`permanent ${serviceId}`, own.map(permanentElement));
+    this.#setPart(`held ${serviceId}`, isHeld ? own.map(heldElement) : []);
   }
 
   isBackend(address: IpAddress): boolean {

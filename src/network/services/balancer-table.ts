@@ -28,6 +28,8 @@ const affinitySeed = "0x77656674";
  * Forwarded packets pass `prerouting`, so a container that routes for others balances for them too. This works for all
  * protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS queries, is not tracked.
  * A virtual IP in `permanent` refuses the sandbox's own connections while it is not in `services`.
+ * For one in `held`, refusals are dropped, also those of a task that does not listen yet, so the client repeats its SYN.
+ * Only a reset that answers a SYN has the sequence number 0 (RFC 9293 section 3.10.7.1).
  *
  * The slot passes through the packet's priority, because nft 1.0.2 cannot make a key of a number without a type. The
  * mark may be a VPN's. The kernel clears the priority when the packet leaves the namespace.
@@ -44,6 +46,7 @@ function tableOf(family: IpFamily, hasDnsNat: boolean): NftTable {
     body: nftLines([
       `map services { type ${type} : verdict; }`,
       `map slots { type ${type} . classid : ${type}; }`,
+      `set held { type ${type}; }`,
       `set permanent { type ${type}; }`,
       ...slotCounts.map((count) => picking(`spread${count}`, `numgen random mod ${count}`)),
       picking("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`),
@@ -55,6 +58,7 @@ function tableOf(family: IpFamily, hasDnsNat: boolean): NftTable {
         `${ip} daddr @permanent meta l4proto tcp reject with tcp reset`,
         `${ip} daddr @permanent reject`,
       ]),
+      baseChain(nftTables.services, "holding", [`tcp sequence 0 tcp flags & rst == rst ${ip} saddr @held drop`]),
     ]),
   };
 }
@@ -104,6 +108,10 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
 
 export function permanentElement(virtualIp: IpAddress): NftElement {
   return { family: nftKeywords(familyOf(virtualIp)).ip, table: balancerTableName, set: "permanent", key: virtualIp };
+}
+
+export function heldElement(virtualIp: IpAddress): NftElement {
+  return { ...permanentElement(virtualIp), set: "held" };
 }
 
 /** The virtual IPs that lead to a backend. */

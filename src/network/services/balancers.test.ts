@@ -68,7 +68,7 @@ async function open({ isTakenOver = false } = {}) {
     services,
     peerTable: {},
     inherited,
-    declared: { changes: new Hub(), permanentIps: () => new Map() },
+    declared: { changes: new Hub(), permanentIps: () => new Map(), isHeld: () => false },
     clock: { ...systemClock, after },
     log: silentLog,
   });

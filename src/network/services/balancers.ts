@@ -17,7 +17,7 @@ import type { ServiceState, ServiceTable } from "./service-table.ts";
 interface BalancersDeps {
   readonly kernel: Kernel;
   readonly services: ServiceTable;
-  readonly declared: Pick<DeclaredServices, "changes" | "permanentIps">;
+  readonly declared: Pick<DeclaredServices, "changes" | "permanentIps" | "isHeld">;
   readonly peerTable: Pick<PeerTable, "watchAbandoned">;
   readonly inherited: InheritedState;
   readonly clock: Clock;
@@ -200,7 +200,8 @@ export class Balancers implements AsyncDisposable {
     const network = this.#networks.get(networkId);
     if (network === undefined) return;
     const virtualIps = this.#deps.declared.permanentIps(networkId).get(serviceId) ?? [];
-    for (const family of Object.values(network.families)) family.setPermanent(serviceId, virtualIps);
+    const isHeld = this.#deps.declared.isHeld(serviceId);
+    for (const family of Object.values(network.families)) family.setPermanent(serviceId, { virtualIps, isHeld });
     this.#tables.mark(network.clients);
   }
 

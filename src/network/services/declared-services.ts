@@ -4,11 +4,13 @@ import { getOwn } from "../../base/records.ts";
 import type { NameTable } from "../dns/dns.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
 import type { Network } from "../model.ts";
+import type { HeldServices } from "./held-services.ts";
 import type { SettingsTable } from "./settings-table.ts";
 
 interface DeclaredServicesDeps {
   readonly names: Pick<NameTable, "declare" | "delete">;
   readonly settings: Pick<SettingsTable, "get" | "all" | "changes">;
+  readonly held: Pick<HeldServices, "has" | "changes">;
 }
 
 interface Joined {
@@ -19,7 +21,7 @@ interface Joined {
 
 /** The names and virtual IPs that services have even without a task. They come from the manager, and not by gossip. */
 export class DeclaredServices {
-  /** Emits when a service's entry in `permanentIps` has changed. */
+  /** Emits when a service's entry in `permanentIps`, or its hold, has changed. */
   readonly changes = new Hub<{ readonly networkId: string; readonly serviceId: string }>();
   readonly #deps: DeclaredServicesDeps;
   readonly #joined = new Map<string, Joined>();
@@ -29,6 +31,14 @@ export class DeclaredServices {
     deps.settings.changes.listen((serviceIds) => {
       for (const joined of this.#joined.values()) for (const id of serviceIds) this.#update(joined, id);
     });
+    deps.held.changes.listen((serviceId) => {
+      for (const [networkId, { permanentIps }] of this.#joined)
+        if (permanentIps.has(serviceId)) this.changes.emit({ networkId, serviceId });
+    });
+  }
+
+  isHeld(serviceId: string): boolean {
+    return this.#deps.held.has(serviceId);
   }
 
   join(network: Network): void {

@@ -41,11 +41,13 @@ export class SharedAssignments {
     const resources = { changed: [] as EncodedResource[], removed: [] as string[] };
     // A service whose settings cannot be read keeps the old ones, which may protect it.
     let hasAllSettings = isComplete;
+    const held: string[] = [];
     if (isComplete) this.#attachable.clear();
     for (const { action, assignment } of message.changes) {
       const item = assignment?.item;
       const isRemoved = action === AssignmentChange_AssignmentAction.REMOVE;
       if (item?.case === "weftSettings") {
+        if (item.value.beginsHold) held.push(item.value.id);
         if (isRemoved) removed.push(item.value.id);
         else {
           const failure = isolate(this.#log, { kind: "service", id: item.value.id }, () =>
@@ -65,6 +67,6 @@ export class SharedAssignments {
     this.#onResources({ ...resources, isComplete: isComplete && message.weftHasResources });
     const rules = decodeResources(networkRulesKind, resources.changed);
     const networkRules = Object.fromEntries(rules.map(({ name, value }) => [name, value.labels]));
-    this.#networks().updateServiceSettings({ isComplete: hasAllSettings, changed, removed, networkRules });
+    this.#networks().updateServiceSettings({ isComplete: hasAllSettings, changed, removed, held, networkRules });
   }
 }

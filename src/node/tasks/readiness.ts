@@ -1,5 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
-import { readyPortLabel } from "../../base/ready-port.ts";
+import { listensElsewhere, readyPortLabel } from "../../base/ready-port.ts";
 import { backoffMs } from "../../base/retry.ts";
 import { reachablePorts, readListeners } from "../../base/socket-table.ts";
 
@@ -11,6 +11,8 @@ const backoff = { firstMs: 50, maxMs: 250 };
 interface StartingTask {
   /** Undefined once its container has ended. */
   readonly pid: () => number | undefined;
+  /** Whether another task serves its visitors meanwhile. It then waits without a limit, so that the other one stays. */
+  readonly isCovered: () => boolean;
   readonly clock: Pick<Clock, "now" | "sleep">;
   /** Called with the reason for the wait, whenever that changes. */
   readonly onWaiting: (reason: string) => Promise<void>;
@@ -22,17 +24,20 @@ interface StartingTask {
  */
 export async function untilListening(
   port: number,
-  { pid, clock, onWaiting }: StartingTask,
+  { pid, isCovered, clock, onWaiting }: StartingTask,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const deadlineMs = clock.now() + timeoutMinutes * 60_000;
   let reported = "";
-  for (let attempt = 0; clock.now() < deadlineMs; attempt++) {
+  for (let attempt = 0; clock.now() < deadlineMs || isCovered(); attempt++) {
     const running = pid();
     if (running === undefined) return undefined;
-    const ports = reachablePorts(await readListeners(running));
+    const listeners = await readListeners(running);
+    const ports = reachablePorts(listeners);
     if (ports.includes(port)) return undefined;
-    const others = ports.length === 0 ? "" : `, only on ${ports.slice(0, 3).join(", ")}`;
+    const local = listeners.filter((one) => one.port === port).map(({ address }) => address);
+    const found = [...local, ...ports].slice(0, 3);
+    const others = found.length === 0 ? "" : `${listensElsewhere} ${found.join(", ")}`;
     const reason = `not listening on port ${port} yet${others}`;
     if (reason !== reported) await onWaiting(reason);
     reported = reason;

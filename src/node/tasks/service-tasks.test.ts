@@ -89,6 +89,7 @@ class Host {
         activate: async () => {},
         drain: async () => {},
         sandbox: () => undefined,
+        isAvailable: () => false,
       }),
       node: () => testNode,
       ensureNetworks: async () => {},

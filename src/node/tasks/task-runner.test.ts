@@ -57,6 +57,7 @@ function world(
         },
         drain: async () => void fake.calls.push("drain"),
         sandbox: () => undefined,
+        isAvailable: () => false,
       }),
       node: () => testNode,
       ensureNetworks: async () => {},

@@ -5,6 +5,8 @@ import { withSignal } from "../../base/async.ts";
 import { Condition } from "../../base/condition.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
+import { readLabel } from "../../base/labels/read.ts";
+import { routePortOf } from "../../base/labels/route-port.ts";
 import { readyPortOf } from "../../base/ready-port.ts";
 import { type ContainerRecord, isProbed, killedExitCode, lostExit, volumeWarnings } from "../../engine/mod.ts";
 import { endedWithHost, stoppedByUser } from "../../problems/mod.ts";
@@ -19,6 +21,7 @@ import {
   TaskStatusSchema,
 } from "../../wire/gen/swarm_types_pb.ts";
 import { findContainer, removeContainer, startContainer, stopContainer } from "./container-actions.ts";
+import { staysUnhealthy } from "./needed-services.ts";
 import { ensureTaskImage } from "./prepare-task.ts";
 import { untilBindsAnswer, untilPrerequisitesExist, whenPortIsFree } from "./prerequisites.ts";
 import { untilListening } from "./readiness.ts";
@@ -271,7 +274,7 @@ export class TaskRunner {
   /** Starts the container if necessary, and follows it to its end. The task is STARTING or later. */
   async #follow(engine: RunnerEngine, containerId: string, signal: AbortSignal): Promise<void> {
     const { containers } = engine;
-    const health = this.#watchHealth(containers, containerId);
+    const health = this.#watchHealth(containers, containerId, signal);
     using _listener = health.listener;
     const before = containers.find(containerId);
     if (before.state.kind === "exited" && before.state.exitCode === lostExit.exitCode) {
@@ -325,8 +328,14 @@ export class TaskRunner {
       return state.kind === "running" ? state.pid : undefined;
     };
     const onWaiting = (err: string) => this.#advance(TaskState.STARTING, "starting", { err });
-    const remark = await untilListening(port, { pid, onWaiting, clock: this.#context.clock }, signal);
+    const { name = "", labels = {} } = this.#task.serviceAnnotations ?? {};
+    const isCovered = () => routePortOf(labels, [port]) === port && this.#reaches(container(), name);
+    const remark = await untilListening(port, { pid, isCovered, onWaiting, clock: this.#context.clock }, signal);
     if (remark !== undefined) this.#remarks.push(remark);
+  }
+
+  #reaches({ sandboxId = "" }: ContainerRecord, service: string): boolean {
+    return this.#context.networks().isAvailable(sandboxId, service);
   }
 
   /** For a container from before the restart: marks its networks as used when the manager has sent them. */
@@ -336,14 +345,13 @@ export class TaskRunner {
   }
 
   /** Watches the container's health and stops an unhealthy one. `settled`: whether it has become healthy. */
-  #watchHealth(containers: RunnerEngine["containers"], containerId: string) {
+  #watchHealth(containers: RunnerEngine["containers"], containerId: string, signal: AbortSignal) {
     const settled = Promise.withResolvers<boolean>();
     const see = (action: string) => {
       if (action === "health_status: healthy") settled.resolve(true);
-      if (action !== "health_status: unhealthy" || this.#isUnhealthy) return;
-      this.#isUnhealthy = true;
-      this.#stopUnhealthy(containerId).catch((error: unknown) => {
-        this.#context.log.error("cannot stop an unhealthy task", { task: this.#task.id, error });
+      if (action !== "health_status: unhealthy") return;
+      this.#stopUnhealthy(containers, containerId, signal).catch((error: unknown) => {
+        if (!signal.aborted) this.#context.log.error("cannot stop an unhealthy task", { task: this.#task.id, error });
       });
     };
     const listener = containers.events(({ id, action }) => {
@@ -354,9 +362,22 @@ export class TaskRunner {
     return { listener, settled: settled.promise };
   }
 
-  /** Stops an unhealthy container. This also continues when the task must stop, because it ends in the same way. */
-  async #stopUnhealthy(containerId: string): Promise<void> {
-    const { containers } = await this.#context.engine();
+  /** Stops an unhealthy container. Once begun, the stop continues when the task must stop, because it ends in the same way. */
+  async #stopUnhealthy(
+    containers: RunnerEngine["containers"],
+    containerId: string,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const needed = readLabel(this.#task.serviceAnnotations?.labels, "weft.needs") ?? [];
+    const lacksService = () => needed.some((name) => !this.#reaches(containers.find(containerId), name));
+    const failures = () => {
+      const { state, health } = containers.find(containerId);
+      return state.kind === "running" && health?.status === "unhealthy" ? health.failingStreak : undefined;
+    };
+    if (lacksService() && !(await staysUnhealthy({ failures, lacksService, clock: this.#context.clock }, signal)))
+      return;
+    if (this.#isUnhealthy) return;
+    this.#isUnhealthy = true;
     await stopContainer({ ...this.#context, containers }, containerId, new AbortController().signal);
   }
 

@@ -14,7 +14,7 @@ const web = {
   command: ["sh", "-c", serve],
   stop_signal: "SIGKILL",
   volumes: ["/data"],
-  labels: { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80", "weft.http.hold": "2m" },
+  labels: { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" },
   deploy: { placement: { constraints: ["node.role==worker"] }, restart_policy: { delay: "100ms" } },
 };
 const healthcheck = { test: "curl -fsS localhost/helth", interval: "1s" };
@@ -34,7 +34,7 @@ test("mistakes in a deployment", { timeout: 1_800_000 }, async (t) => {
 
     await t.test("a release without a health check that crashes after 8 s is rolled back", async () => {
       await project.define({ web: { ...web, command: ["sh", "-c", "sleep 8; exit 3"] } });
-      await project.fails(/weft.ready-port=80.*site_web failed: .*exit \(3\).*it was rolled back$/ms);
+      await project.fails(/not listening on port 80 yet.*site_web failed: .*exit \(3\).*it was rolled back$/ms);
       assert.equal(await page(), "page 200");
     });
 

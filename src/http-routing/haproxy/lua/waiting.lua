@@ -42,7 +42,8 @@ local function held_since_ms(txn)
 end
 
 local function deadline_ms(txn)
-  return held_since_ms(txn) + (settings.holdMs[txn:get_var("txn.to")] or settings.waitMs)
+  local hold_ms = settings.holdMs[txn:get_var("txn.to")] or txn:get_var("txn.replacement_ms") or settings.waitMs
+  return held_since_ms(txn) + hold_ms
 end
 
 -- HAProxy does not read from a connection whose request is complete, so only the kernel knows that it was closed.
