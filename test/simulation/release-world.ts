@@ -326,7 +326,8 @@ export class ReleaseWorld {
     if (needsWebAt && this.#ageOf(task) >= needsWebAt && this.serving("shop_web").length === 0) return TaskState.FAILED;
     if (exitsAt && this.#ageOf(task) >= exitsAt) return TaskState.COMPLETE;
     const waits = hasCheck(task) || readyPortOf(task.serviceAnnotations?.labels) !== undefined;
-    return waits && !this.#listens(task) ? TaskState.STARTING : TaskState.RUNNING;
+    const isReady = this.#listens(task) && (readyPortOf(task.serviceAnnotations?.labels) ?? 80) === 80;
+    return waits && !isReady ? TaskState.STARTING : TaskState.RUNNING;
   }
 }
 
@@ -337,7 +338,7 @@ function hasCheck({ spec }: Task): boolean {
 /** A node says why a task without a health check is still starting. */
 function withPortStatus(task: Task): Task {
   if (task.status?.state !== TaskState.STARTING || hasCheck(task)) return task;
-  return { ...task, status: { ...task.status, err: "not listening on port 80 yet" } };
+  return { ...task, status: { ...task.status, err: "not listening on its port yet" } };
 }
 
 function configJson({ id, meta, spec }: Config) {

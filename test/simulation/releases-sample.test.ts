@@ -113,3 +113,17 @@ test("waiting for ports and for last requests does not count against the timeout
     world.swarm.clock.now() < valueFor(endsMs, id, () => world.swarm.clock.now() + 30_000);
   assert.equal((await deploy("new")).exit, 0, world.lines.join("\n"));
 });
+
+test("a task that waits for a wrong port is replaced when only the labels are corrected", async () => {
+  for (const correction of [{ "com.docker.lb.port": "80" }, { "weft.ready-port": "off" }]) {
+    for (const year of [undefined, 2027]) {
+      const world = await ReleaseWorld.open(1, new Map([["old", sound]]));
+      const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "81" };
+      const deploy = () =>
+        world.deploy(stackOf({ "x-weft-defaults": year, services: { web: { image: "old", labels, scale: 3 } } }));
+      assert.match((await deploy()).text, /correct the route's port, or set weft.ready-port=off/);
+      Object.assign(labels, correction);
+      assert.ok((await deploy()).isRunning, world.lines.join("\n"));
+    }
+  }
+});

@@ -1,4 +1,5 @@
 import { create, equals } from "@bufbuild/protobuf";
+import { readyPortOf } from "../../base/ready-port.ts";
 import { isOutdatedProxy } from "../../swarm/http-proxies/outdated.ts";
 import { keepsFixedAddresses } from "../../swarm/state/fixed-addresses.ts";
 import { overwritingImagesOf } from "../../swarm/state/overwrite-permission.ts";
@@ -18,7 +19,7 @@ export function isDirty(view: Pick<ServiceView, "service" | "node">, task: Task)
 /** Whether the task differs from what the service wants now (reference: swarm-control-plane 12.7). */
 export function differsFromService(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
   const { service } = view;
-  if (hasRevokedOverwrite(service, task)) return true;
+  if (hasRevokedOverwrite(service, task) || awaitsFormerPort(service, task)) return true;
   if (service.specVersion !== undefined && service.specVersion.index === task.specVersion?.index) return false;
   const keepsAddresses = keepsFixedAddresses(service.spec?.annotations, task.serviceAnnotations, task.slot);
   return !keepsAddresses || !hasSameEndpoint(service, task) || !matchesSpec(view, task);
@@ -30,6 +31,12 @@ export function hasRevokedOverwrite({ spec }: Service, task: Task): boolean {
   return overwritingImagesOf(task.serviceAnnotations).some(
     (one) => !overwritingImagesOf(spec?.annotations).includes(one),
   );
+}
+
+/** Such a task would go on waiting for a wrong port after its label has been corrected. */
+function awaitsFormerPort({ spec }: Service, task: Task): boolean {
+  const port = stateOf(task) < TaskState.RUNNING ? readyPortOf(task.serviceAnnotations?.labels) : undefined;
+  return port !== undefined && port !== readyPortOf(spec?.annotations?.labels);
 }
 
 function matchesSpec(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {

@@ -36,11 +36,14 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
 
     const wrong = await deploy("80");
     assert.equal(wrong.code, 1, wrong.output);
-    assert.match(wrong.output, /not served:\s+shop.example\/ .* on port 80; the task listens on port 3000/);
-    assert.match(await doctor(), /WEFT632/);
+    assert.match(wrong.output, /not served:\s+.* on port 80 yet, only on 3000; .*correct the route's port/);
     assert.match((await deploy("3000")).output, /http:\/\/shop.example\//);
     assert.equal(await visit(), "shop 200");
     assert.doesNotMatch(await doctor(), /WEFT63/);
+    await addLabel("com.docker.lb.port=80");
+    await says(".* on port 80; the task listens on port 3000.*");
+    assert.match(await doctor(), /WEFT632/);
+    await addLabel("com.docker.lb.port=3000");
 
     await createService(lab, "auth", ["--network", "shop_default", "--replicas", "0"]);
     await addLabel("weft.http.auth=http://auth/");
