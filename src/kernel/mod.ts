@@ -24,6 +24,7 @@ export { mainTable } from "./netlink/route.ts";
 export type { ForeignChainName, ForeignChains } from "./nftables/foreign.ts";
 export { dropUnlessReady, readyMarker, returnIfReady } from "./nftables/ready-marker.ts";
 export { loadRevision, revisionChain } from "./nftables/revision.ts";
+export { withRoundRobin } from "./nftables/round-robin.ts";
 export { notifyServiceManager } from "./notify.ts";
 export { type HostKernel, openKernel } from "./open.ts";
 export { type KernelOperations, kernelOperations } from "./operations.ts";

@@ -235,6 +235,8 @@ export interface NftTable {
   readonly readyAfter?: "replacement" | "change";
   /** Set if the body has `revisionChain`. */
   readonly hasRevision?: boolean;
+  /** Completes the elements that the table takes over from the one that it replaces. A listing lacks `roundRobin`. */
+  readonly inherit?: (listed: readonly NftElement[]) => readonly NftElement[];
 }
 
 /** A set whose elements come from packets and expire can be read only if its declared size is at most this. */
@@ -259,6 +261,14 @@ export interface NftElement {
   readonly key: string;
   /** The value, for maps only: `172.17.0.2 . 80`, `jump something`. */
   readonly value?: string;
+  /** Set by `withRoundRobin`. */
+  readonly roundRobin?: RoundRobin;
+}
+
+/** Gives packets the numbers below `count` in turn, beginning at a random one. */
+export interface RoundRobin {
+  readonly count: number;
+  readonly field: "mark" | "priority";
 }
 
 /**

@@ -275,7 +275,7 @@ function changeOf(
   }
   return {
     removed: [...had].filter(([id, { value }]) => wanted.get(id)?.value !== value || !wanted.has(id)).map(([, e]) => e),
-    ensured: [...wanted].filter(([id, { value }]) => had.get(id)?.value !== value || !had.has(id)).map(([, e]) => e),
+    ensured: [...wanted].filter(([id, element]) => !sameData(had.get(id), element)).map(([, e]) => e),
   };
 }
 

@@ -1,3 +1,4 @@
+import { randomInt } from "node:crypto";
 import { errno } from "../ffi/errno.ts";
 import { KernelError } from "../kernel.ts";
 import type { NftElement, NftTable } from "../model.ts";
@@ -30,14 +31,15 @@ export class NftApplier {
       const claimed = tables.flatMap((table) => context.elementsOf(step.ns, table));
       const leaving = new Set(step.removeElements.map(elementId));
       const kept = claimed.filter((element) => !leaving.has(elementId(element)));
-      const script = transaction(work, [...carried, ...kept], isThere);
+      const seed = randomInt(2 ** 30);
+      const script = transaction(work, [...carried, ...kept], isThere, seed);
       if (script === "") return;
       await whileUnready(nft, { changes: work, tables: [...this.#knownIn(step.ns).values()] }, async () => {
         try {
           await nft.run(describeStep(step), script);
         } catch (error) {
           if (!(error instanceof KernelError)) throw error;
-          const second = transaction(this.#asItIs(nft, work), kept, isThere);
+          const second = transaction(this.#asItIs(nft, work), kept, isThere, seed);
           // A signal may interrupt libnftables while it waits for the response. Then the query is repeated.
           if (second === script && error.errno !== errno.EINTR) throw error;
           if (second !== "") await nft.run(describeStep(step), second);
@@ -78,7 +80,8 @@ export class NftApplier {
       if (table.isWhole === true) continue;
       const claimed = new Set(context.elementsOf(step.ns, table).map(elementId));
       const listing = nft.query(describeStep(step), `list table ${tableId(table)}`) ?? "";
-      for (const element of elementsInListing(table, listing)) {
+      const listed = elementsInListing(table, listing);
+      for (const element of table.inherit?.(listed) ?? listed) {
         const id = elementId(element);
         // Another release may have had other sets.
         const hasSet = ["set", "map"].some((kind) => table.body.includes(`${kind} ${element.set} {`));

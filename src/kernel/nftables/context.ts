@@ -67,7 +67,7 @@ export class NftContext implements AsyncDisposable {
   /** Applies the whole script or nothing. @throws {KernelError} with nft's first error line. */
   async run(step: string, script: string): Promise<void> {
     const library = libnftables();
-    this.#deleted ||= /^delete /m.test(script);
+    this.#deleted ||= /^(delete|flush) /m.test(script);
     operations.nftTransactions += 1;
     operations.nftBytes += script.length;
     const result =

@@ -1,6 +1,7 @@
 import { createHash } from "node:crypto";
 import type { NftElement, NftTable } from "../model.ts";
 import type { NftStep } from "../ops.ts";
+import { ownChain, roundRobinRule } from "./round-robin.ts";
 
 /**
  * Table comment that names the owner and the source of the table, so that an unchanged one is recognised after a
@@ -17,26 +18,41 @@ function destroyTable({ family, name }: Pick<NftTable, "family" | "name">): stri
 
 /**
  * One transaction for a step: removed elements, then tables, then new elements with `carried`, the elements of a
- * replaced table that must be kept. Pure.
+ * replaced table that must be kept. `seed` decides where round-robin counters begin. Pure.
  */
 export function transaction(
   step: Pick<NftStep, "removeElements" | "removeTables" | "ensureTables" | "ensureElements">,
   carried: readonly NftElement[],
   isThere: (table: NftTable) => boolean = () => true,
+  seed = 0,
 ): string {
   const anew = new Set(step.ensureTables.map(tableId));
   const leaving = step.removeElements.filter((element) => !anew.has(tableIdOf(element)));
   const coming = new Map([...carried, ...step.ensureElements].map((element) => [elementId(element), element]));
+  const counting = [...coming.values()].filter(({ roundRobin }) => roundRobin !== undefined);
+  const unused = new Set(leaving.flatMap((one) => ownChain(one) ?? [])).difference(new Set(counting.map(ownChain)));
   return [
     ...elementCommands("delete", leaving),
+    ...[...unused].map((chain) => `delete chain ${chain}`),
     ...step.removeTables.map(destroyTable),
     ...step.ensureTables.flatMap((table) => [
       // A table that does not exist is not deleted first, because closing the socket takes long after a deletion.
       ...(isThere(table) ? [destroyTable(table)] : []),
       `table ${table.family} ${table.name} {\ncomment "${tableComment(table)}"\n${table.body}\n}`,
     ]),
+    ...counting.flatMap((element) => chainCommands(element, { seed, mayExist: !anew.has(tableIdOf(element)) })),
     ...elementCommands("add", [...coming.values()]),
   ].join("\n");
+}
+
+function chainCommands(
+  element: NftElement,
+  { seed, mayExist }: { readonly seed: number; readonly mayExist: boolean },
+): readonly string[] {
+  const chain = ownChain(element);
+  if (chain === undefined || element.roundRobin === undefined) return [];
+  const flush = mayExist ? [`flush chain ${chain}`] : [];
+  return [`add chain ${chain}`, ...flush, `add rule ${chain} ${roundRobinRule(element.roundRobin, seed)}`];
 }
 
 /** The commands that add or delete elements, one for each set. */

@@ -1,12 +1,21 @@
 import { type Cidr, contains, familyOf, formatCidr, type IpAddress, type IpFamily, overlaps } from "../../base/ip.ts";
-import { baseChain, chain, type KernelObject, type Netns, nftLines, nftTables } from "../../kernel/mod.ts";
+import {
+  baseChain,
+  chain,
+  type KernelObject,
+  type Netns,
+  type NftElement,
+  nftLines,
+  nftTables,
+  withRoundRobin,
+} from "../../kernel/mod.ts";
 import type { Balancing } from "../balancing.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { ServicePort } from "../model.ts";
 import type { Backend, ServiceState } from "../services/service-table.ts";
 import { nearestOf } from "../services/service-table.ts";
-import { affinitySlots, assignByHash, assignSlots, slotCounts } from "../services/slots.ts";
+import { affinitySlots, assignByHash, assignSlots } from "../services/slots.ts";
 import { meshIpv6, meshNeighbour, meshPrefix, takesIpv6 } from "./ipv6.ts";
 import { ipv6Uplink, uplinkObjects } from "./ipv6-uplink.ts";
 import { relaySource, relaySources } from "./proxy-relay.ts";
@@ -30,9 +39,6 @@ function overIpv6(sandbox: MeshSandbox): MeshSandbox {
 
 export const meshTableName = nftTables.mesh.name;
 
-/** Ports whose numbers differ by a multiple of this share a counter. */
-const counters = 8;
-
 /** The key of a published port, on the host and in the sandbox. */
 export type MeshPort = Pick<ServicePort, "protocol" | "publishedPort">;
 
@@ -41,7 +47,7 @@ export function portKey({ protocol, publishedPort }: MeshPort): string {
 }
 
 /**
- * The sandbox's table for the family of its addresses. Chains are fixed and all data is in sets and maps, so a change of a service is a few elements.
+ * The sandbox's table for the family of its addresses. A change of a service is a few elements of its sets and maps.
  *
  * A connection to a published port gets a slot, and the slot leads to a task under the same port. The task's own
  * namespace leads it to the port it listens at, as with Docker's tasks and balancers (reference: network-data-plane
@@ -64,10 +70,11 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
     `set learntKeeping { type ${address} . inet_proto . inet_service; }`,
     `set learntNear { type ${address} . inet_proto . inet_service . ${address}; flags interval; }`,
     `set near { type ether_type . ${address}; flags interval; }`,
-    slotChains(ip),
+    chain("stay", [`meta mark set jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed} goto lead`]),
     chain("lead", ["dnat to meta l4proto . th dport . meta mark map @learntSlots"]),
     baseChain(nftTables.mesh, "prerouting", [
       `iifname "${uplink.link}" ${ip} daddr ${uplink.address} meta l4proto . th dport vmap @learntPorts`,
+      `iifname "${uplink.link}" ${ip} daddr ${uplink.address} goto lead`,
     ]),
     baseChain(nftTables.mesh, "forward", [
       `tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}`,
@@ -86,13 +93,18 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
   ]);
 }
 
-/** Each chain picks a slot, in turn or by the client's address, and stores it in the packet's mark. */
-function slotChains(ip: string): string {
-  const picking = (name: string, pick: string) => chain(name, [`meta mark set ${pick} goto lead`]);
-  const turns = slotCounts.flatMap((count) =>
-    Array.from({ length: counters }, (_, i) => picking(`turns${count}x${i}`, `numgen inc mod ${count}`)),
+/** The element of `learntPorts` for a port whose slots take turns. */
+function inTurn(port: NftElement, count: number): NftElement {
+  return withRoundRobin(port, { count, field: "mark" });
+}
+
+/** Gives the previous process's ports their counters again. Up to 0.5.0, ports shared chains named `turns…`. */
+function inherit(listed: readonly NftElement[]): readonly NftElement[] {
+  const slots = Map.groupBy(
+    listed.filter(({ set }) => set === "learntSlots"),
+    ({ key }) => key.slice(0, key.lastIndexOf(" . ")),
   );
-  return nftLines([...turns, picking("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`)]);
+  return listed.map((one) => (/^\w+ turn/.test(one.value ?? "") ? inTurn(one, slots.get(one.key)?.length ?? 1) : one));
 }
 
 /** The seed of the hash. It is the same on every node, so that a client reaches the same task through any node. */
@@ -136,7 +148,11 @@ function tableObjects(sandbox: MeshSandbox, near: readonly Cidr[]): readonly Ker
   const element = meshElements(path, family);
   const ingressSubnet = near.find((subnet) => contains(subnet, ingress.address));
   return [
-    { kind: "nft-table", ns: { path }, table: { family: ip, name: meshTableName, body: sandboxTable(sandbox) } },
+    {
+      kind: "nft-table",
+      ns: { path },
+      table: { family: ip, name: meshTableName, body: sandboxTable(sandbox), inherit },
+    },
     ...subnetsIn(family, near).map((subnet) => element("near", joined(ip, subnet))),
     hostElement(family, "meshes", uplink.address),
     ...(ingressSubnet === undefined ? [] : [hostElement(family, "ingress", joined(ip, formatCidr(ingressSubnet)))]),
@@ -226,9 +242,13 @@ function portObjects(
     hostElement(family, "learntMeshPorts", joined(to, protocol, publishedPort)),
   ];
   if (obeysInput) objects.push(hostElement(family, "obeying", key));
-  const picker = service.sourceAffinity ? "stay" : `turns${slots.length}x${publishedPort % counters}`;
   // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
-  objects.push(element("learntPorts", key, slots.length === 0 ? "drop" : `goto ${picker}`));
+  if (slots.length === 0) objects.push(element("learntPorts", key, "drop"));
+  else if (service.sourceAffinity) objects.push(element("learntPorts", key, "goto stay"));
+  else {
+    const port = element("learntPorts", key);
+    objects.push({ ...port, element: inTurn(port.element, slots.length) });
+  }
   for (const [slot, address] of slots.entries()) {
     objects.push(element("learntSlots", joined(key, slot), inFamily(address)));
   }
@@ -244,7 +264,7 @@ function portObjects(
 
 /** Gives a function that makes elements of the mesh's table in one namespace and family. */
 export function meshElements(path: string, family: IpFamily) {
-  return (set: string, key: string, value?: string): KernelObject => {
+  return (set: string, key: string, value?: string): Extract<KernelObject, { kind: "nft-element" }> => {
     const base = { family: nftKeywords(family).ip, table: meshTableName, set, key };
     return { kind: "nft-element", ns: { path }, element: value === undefined ? base : { ...base, value } };
   };

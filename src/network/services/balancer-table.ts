@@ -8,12 +8,13 @@ import {
   type NftTable,
   nftLines,
   nftTables,
+  withRoundRobin,
 } from "../../kernel/mod.ts";
 import { resolverAddress } from "../dns/server.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { ServiceState } from "./service-table.ts";
 import { nearestOf } from "./service-table.ts";
-import { affinitySlots, assignByHash, assignSlots, slotCounts } from "./slots.ts";
+import { affinitySlots, assignByHash, assignSlots } from "./slots.ts";
 
 export const balancerTableName = lateTablePrefix;
 /**
@@ -23,8 +24,8 @@ export const balancerTableName = lateTablePrefix;
 const affinitySeed = "0x77656674";
 
 /**
- * The table in a sandbox's own namespace. Changes of services and tasks are set elements: `services` has the number of
- * slots of each virtual IP, `slots` the backend of each slot. Only the first packet of a connection is looked up.
+ * The table in a sandbox's own namespace. Changes of services and tasks are set elements: `services` picks a slot
+ * for each virtual IP, and `slots` has the backend of each slot. Only the first packet of a connection is looked up.
  * Forwarded packets pass `prerouting`, so a container that routes for others balances for them too. This works for all
  * protocols, ping included. Only the destination is translated. Loopback traffic, such as DNS queries, is not tracked.
  * A virtual IP in `permanent` refuses the sandbox's own connections while it is not in `services`.
@@ -38,7 +39,7 @@ function tableOf(family: IpFamily, hasDnsNat: boolean): NftTable {
   const { ip, address: type } = nftKeywords(family);
   const loopback = family === 4 ? "127.0.0.0/8" : "::1";
   const isDns = (end: string) => family === 4 && hasDnsNat && `ip ${end} ${resolverAddress} accept`;
-  const picking = (name: string, pick: string) => chain(name, [`meta priority set ${pick} goto translate`]);
+  const balancing = [`${ip} daddr vmap @services`, `dnat ${ip} to ${ip} daddr . meta priority map @slots`];
   return {
     family: ip,
     name: balancerTableName,
@@ -48,13 +49,12 @@ function tableOf(family: IpFamily, hasDnsNat: boolean): NftTable {
       `map slots { type ${type} . classid : ${type}; }`,
       `set held { type ${type}; }`,
       `set permanent { type ${type}; }`,
-      ...slotCounts.map((count) => picking(`spread${count}`, `numgen random mod ${count}`)),
-      picking("stay", `jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`),
-      chain("translate", [`dnat ${ip} to ${ip} daddr . meta priority map @slots`]),
+      chain("single", ["meta priority set 0"]),
+      chain("stay", [`meta priority set jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed}`]),
       baseChain(nftTables.services, "untracked", [isDns("daddr"), isDns("saddr"), `${ip} daddr ${loopback} notrack`]),
-      baseChain(nftTables.services, "prerouting", [`${ip} daddr vmap @services`]),
+      baseChain(nftTables.services, "prerouting", balancing),
       baseChain(nftTables.services, "output", [
-        `${ip} daddr vmap @services`,
+        ...balancing,
         `${ip} daddr @permanent meta l4proto tcp reject with tcp reset`,
         `${ip} daddr @permanent reject`,
       ]),
@@ -94,14 +94,19 @@ export function balance(state: ServiceState, before: readonly IpAddress[], famil
   const element = (set: string, key: string, value: string): NftElement => {
     return { family: nftKeywords(family).ip, table: balancerTableName, set, key, value };
   };
-  // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
-  const verdict = slots.length === 0 ? "drop" : `goto ${sourceAffinity ? "stay" : `spread${slots.length}`}`;
+  const picker = (called: IpAddress): NftElement => {
+    // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
+    if (slots.length === 0) return element("services", called, "drop");
+    if (sourceAffinity) return element("services", called, "jump stay");
+    const single = element("services", called, "jump single");
+    return slots.length === 1 ? single : withRoundRobin(single, { count: slots.length, field: "priority" });
+  };
   const former = (state.formerVirtualIps ?? []).filter((address) => familyOf(address) === family);
   return {
     slots,
     elements: [virtualIp, ...former].flatMap((called) => [
       ...slots.map((address, slot) => element("slots", `${called} . ${slot}`, address)),
-      element("services", called, verdict),
+      picker(called),
     ]),
   };
 }

@@ -189,7 +189,7 @@ test("a service made again, or given another virtual IP, is found by what its li
   assert.deepEqual(view.lookup("web", 4), [address(4)]);
 });
 
-test("a change of one backend is a change of its slot and, with their number, of the virtual IP's verdict", () => {
+test("a change of one backend is a change of its slot and, with their number, of the virtual IP's counter", () => {
   const table = new ServiceTable();
   for (const last of [11, 12, 13]) table.set("n", `e${last}`, record(last));
   const state = () => table.services("n")[0] as ServiceState;
@@ -199,11 +199,19 @@ test("a change of one backend is a change of its slot and, with their number, of
     "10.0.1.2 . 0 : 10.0.1.11",
     "10.0.1.2 . 1 : 10.0.1.12",
     "10.0.1.2 . 2 : 10.0.1.13",
-    "10.0.1.2 : goto spread3",
+    "10.0.1.2 : jump turn_10_0_1_2",
   ]);
   table.set("n", "e11", record(11, { disabled: true }));
   const second = balance(state(), first.slots);
-  assert.deepEqual(lines(second), ["10.0.1.2 . 0 : 10.0.1.13", "10.0.1.2 . 1 : 10.0.1.12", "10.0.1.2 : goto spread2"]);
+  assert.deepEqual(lines(second), [
+    "10.0.1.2 . 0 : 10.0.1.13",
+    "10.0.1.2 . 1 : 10.0.1.12",
+    "10.0.1.2 : jump turn_10_0_1_2",
+  ]);
+  assert.deepEqual(
+    [first, second].map(({ elements }) => elements.at(-1)?.roundRobin?.count),
+    [3, 2],
+  );
   for (const last of [12, 13]) table.set("n", `e${last}`, record(last, { disabled: true }));
   assert.deepEqual(lines(balance(state(), second.slots)), ["10.0.1.2 : drop"], "who asks is to ask again");
   table.set("n", "e12", record(12, { virtualIp: undefined }));

@@ -218,7 +218,7 @@ inOwnMachine(
       await t.test("are spread over the tasks, and come from the container's own address", async () => {
         const heard = await answers(90);
         assert.deepEqual(new Set(heard.keys()), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
-        for (const some of heard.values()) assert.ok(some.length >= 10, `${some.length} of 90`);
+        for (const some of heard.values()) assert.equal(some.length, 30);
         assert.doesNotMatch(inside(client, "ip addr"), /10\.9\.0\.5/, "no alias on any link");
       });
 
@@ -326,6 +326,29 @@ inOwnMachine(
         assert.deepEqual(failed, []);
         assert.ok(count > 50);
         t.diagnostic(`${changes} changes, ${count} connections`);
+      });
+
+      await t.test("take the tasks in turn, also between calls to another service, and begin at any", async () => {
+        const other = "10.9.0.7";
+        const others = [41, 42, 43].map((last) => task(last, { service: "api", virtualIp: other }));
+        for (const request of others) {
+          serve(t, world.kernel, await open(request), request.containerName);
+          await activate(request);
+        }
+        const firsts = new Set<string | undefined>();
+        for (let round = 0; round < 40; round++) {
+          await drain(web3);
+          await activate(web3);
+          const heard = [];
+          for (let i = 0; i < 6; i++) heard.push(await call(), await call(client, other), await call(client, other));
+          assert.equal(new Set(heard).size, 6);
+          assert.deepEqual(heard.slice(9), heard.slice(0, 9));
+          firsts.add(heard[0]);
+        }
+        assert.equal(firsts.size, 3);
+        for (const request of others.slice(1)) await drain(request);
+        assert.equal(await call(client, other), "api41 10.9.0.20");
+        assert.doesNotMatch(inside(client, "nft list table ip weft-services"), /turn_10_9_0_7/);
       });
 
       await t.test("stay with one task where the service wants that", async () => {
