@@ -8,6 +8,7 @@ import { readNodePaths } from "./host/blocked-paths.ts";
 import type { Cause, HostCheck } from "./host/check.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
+import { listenersCheck, readMissedListeners } from "./host/listeners.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
 import { doublesIn } from "./host/networks.ts";
@@ -148,20 +149,22 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const isWanted = ({ name }: { readonly name: string }) => only.length === 0 || only.includes(name);
       const isTrying = hostChecks.some((check) => check.isTrying && isWanted(check));
       const limited = AbortSignal.any([signal, clock.timeout(filesTimeoutMs)]);
-      const [first, tries, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] = await Promise.all([
-        readHost(sources, signal),
-        isTrying ? probeHost(options, signal) : undefined,
-        isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
-        isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,
-        isWanted(tunnelPathCheck) ? readNodePaths(swarm, signal) : undefined,
-        isWanted(operatorProgramsCheck) ? readOperatorPrograms(swarm, limited) : undefined,
-        isWanted(savedRulesCheck) ? readRuleFiles(limited) : undefined,
-      ]);
+      const [first, tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] =
+        await Promise.all([
+          readHost(sources, signal),
+          isTrying ? probeHost(options, signal) : undefined,
+          isWanted(listenersCheck) ? readMissedListeners(options, limited) : undefined,
+          isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
+          isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,
+          isWanted(tunnelPathCheck) ? readNodePaths(swarm, signal) : undefined,
+          isWanted(operatorProgramsCheck) ? readOperatorPrograms(swarm, limited) : undefined,
+          isWanted(savedRulesCheck) ? readRuleFiles(limited) : undefined,
+        ]);
       const isOver = !needsSecondSample(first);
       if (!isOver) await clock.sleep(sampleIntervalMs, signal);
       const second = isOver ? first : await readHost(sources, signal);
       const outcomes = await examineSwarm(swarmChecks.filter(isWanted), options, signal);
-      const requested = { tries, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles };
+      const requested = { tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles };
       return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only, outcomes));
     },
     examineProduction: async (signal) => {

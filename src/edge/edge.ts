@@ -68,10 +68,19 @@ export async function openEdge(deps: EdgeDeps): Promise<Edge> {
   const { swarm, edgeNetworks } = deps;
   await using stack = new AsyncDisposableStack();
   const nearNodes = () => nearNodesOf(swarm.resources.list(nodeEntryKind), swarm.info().nodeId);
-  edgeNetworks.setNearNodes(nearNodes());
+  const followNodes = () => {
+    edgeNetworks.setNearNodes(nearNodes());
+    const nodes = swarm.resources.list(nodeEntryKind);
+    const { nodeId } = swarm.info();
+    const own = nodes.find(({ name }) => name === nodeId)?.value;
+    const all = nodes.flatMap(({ value }) => value.publicAddresses ?? []);
+    edgeNetworks.publicAddresses.set({ all, own: own?.publicAddresses ?? [] });
+    edgeNetworks.setDataPathOnly(own?.isDataPathOnly === true);
+  };
+  followNodes();
   stack.use(
     swarm.resources.changes.listen((kinds) => {
-      if (kinds.has(nodeEntryKind.name)) edgeNetworks.setNearNodes(nearNodes());
+      if (kinds.has(nodeEntryKind.name)) followNodes();
     }),
   );
   const floating = stack.use(new FloatingAddresses({ ...deps, ports: edgeNetworks.floatingPorts, probe: probeHost }));

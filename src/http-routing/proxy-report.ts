@@ -1,5 +1,7 @@
 // A proxy's account of the tasks that it reaches, and what follows from it for a route.
+
 import * as z from "zod";
+import { listenEverywhere } from "../problems/mod.ts";
 import { serverStates } from "./haproxy/server-states.ts";
 import type { Target } from "./middlewares.ts";
 import { type Entry, type FaultCode, hasTasks, type RoutedService } from "./model.ts";
@@ -138,5 +140,6 @@ function connectionFault(port: number, listeners: ReturnType<Observations["liste
   const reason = sockets.includes(`port ${port}`)
     ? `the proxy cannot connect to port ${port}, on which the task listens: the application hangs or is overloaded, or the network or its policy blocks the proxy`
     : `${refused}; the task listens on ${[...new Set(sockets)].slice(0, 10).join(", ")}`;
-  return { code: "unreachable", reason };
+  const isElsewhere = !sockets.includes(`port ${port}`) && listeners.some((one) => one.port === port);
+  return { code: "unreachable", reason: isElsewhere ? `${reason}; ${listenEverywhere}` : reason };
 }

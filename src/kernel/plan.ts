@@ -264,14 +264,15 @@ function changeOf(
   before: NftElements | undefined,
   after: NftElements,
 ): { readonly removed: readonly NftElement[]; readonly ensured: readonly NftElement[] } {
+  if (before === undefined) return { removed: [], ensured: [...after.parts.values()].flat() };
   const had = new Map<string, NftElement>();
   const wanted = new Map<string, NftElement>();
   const idOf = ({ set, key }: NftElement) => `${set} ${key}`;
-  for (const [name, part] of before?.parts ?? []) {
+  for (const [name, part] of before.parts) {
     if (after.parts.get(name) !== part) for (const element of part) had.set(idOf(element), element);
   }
   for (const [name, part] of after.parts) {
-    if (before?.parts.get(name) !== part) for (const element of part) wanted.set(idOf(element), element);
+    if (before.parts.get(name) !== part) for (const element of part) wanted.set(idOf(element), element);
   }
   return {
     removed: [...had].filter(([id, { value }]) => wanted.get(id)?.value !== value || !wanted.has(id)).map(([, e]) => e),

@@ -48,5 +48,6 @@ export { isNamedOnly, type ServiceSettings, type SettingsUpdate, type TaskSettin
 export type { FollowedServices, ServiceFollower } from "./services/followers.ts";
 export { replacementHoldMs } from "./services/held-services.ts";
 export { type Backend as ServiceBackend, type ServiceState, withoutBlocked } from "./services/service-table.ts";
+export { strayCounter } from "./shared/data-path-link.ts";
 export type * from "./swarm.ts";
 export type { TableUsage } from "./table-usage.ts";

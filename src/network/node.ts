@@ -6,7 +6,6 @@ import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import type { EncryptionKey } from "./drivers/overlay/encryption/model.ts";
 import type { OverlayDriver } from "./drivers/overlay/mod.ts";
-import type { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import type { NodeMesh } from "./ingress/mod.ts";
 import type { LocalNetworks } from "./local/local-networks.ts";
 import type { Network, Sandbox, SwarmNetwork } from "./model.ts";
@@ -23,6 +22,7 @@ import type { HeldServices } from "./services/held-services.ts";
 import type { ServiceTable } from "./services/service-table.ts";
 import type { SettingsTable } from "./services/settings-table.ts";
 import type { SharedNetworks } from "./shared/shared-networks.ts";
+import type { TunnelGuard } from "./shared/tunnel-guard.ts";
 
 /** The time a client needs to connect after it got a task's address, in milliseconds. */
 const lingerMs = 250;

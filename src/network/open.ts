@@ -105,6 +105,7 @@ async function close(components: Components): Promise<void> {
   await components.tunnelGuard[Symbol.asyncDispose]();
   await components.egressGateways[Symbol.asyncDispose]();
   await components.egress[Symbol.asyncDispose]();
+  await components.publicAddresses[Symbol.asyncDispose]();
   await components.floatingPorts[Symbol.asyncDispose]();
   await components.mesh[Symbol.asyncDispose]();
   components.drainAcks[Symbol.dispose]();

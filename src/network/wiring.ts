@@ -20,8 +20,8 @@ import { EgressHostTable } from "./egress/host-table.ts";
 import { EgressRoutes } from "./egress/task-routes.ts";
 import { ForwardRuleReconciler } from "./firewall/forward-rule-reconciler.ts";
 import { HostForwarding } from "./firewall/forwarding.ts";
+import { PublicAddresses } from "./firewall/public-addresses.ts";
 import { SourceGuard } from "./firewall/source-guard.ts";
-import { TunnelGuard } from "./firewall/tunnel-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
 import { FloatingPorts } from "./ingress/floating-ports.ts";
 import { meshPrefix } from "./ingress/ipv6.ts";
@@ -55,6 +55,7 @@ import { HeldServices } from "./services/held-services.ts";
 import { ServiceTable } from "./services/service-table.ts";
 import { SettingsTable } from "./services/settings-table.ts";
 import { SharedNetworks } from "./shared/shared-networks.ts";
+import { TunnelGuard } from "./shared/tunnel-guard.ts";
 
 /** These are used by components of earlier stages, but only once all are built. */
 interface LaterComponents {
@@ -430,7 +431,10 @@ function wireEdge(options: NetworksOptions, earlier: InterfaceStage) {
     settings,
   });
   const peerDnsDeps = { kernel, clock, random, log, meter, names, servers: config.dns.servers };
+  const publicAddresses = new PublicAddresses({ kernel, clock, log });
   const edge: EdgeNetworks = {
+    publicAddresses,
+    setDataPathOnly: (isOn) => earlier.tunnelGuard.setDataPathOnly(isOn),
     floatingPorts,
     egressGateways,
     resolvers: { open: (peer, signal) => openPeerResolver(peerDnsDeps, peer, signal) },
@@ -446,5 +450,5 @@ function wireEdge(options: NetworksOptions, earlier: InterfaceStage) {
           return { network: spec.name, hosts: [...new Set(hosts)] };
         }),
   };
-  return { floatingPorts, egressGateways, edge };
+  return { floatingPorts, publicAddresses, egressGateways, edge };
 }

@@ -9,9 +9,8 @@ import {
   isUnspecified,
   tryParseIp,
 } from "../base/ip.ts";
-import type { LinkInfo } from "../kernel/mod.ts";
+import { type LinkInfo, underlayDevice } from "../kernel/mod.ts";
 import type { LinkAddress, SwarmAddresses } from "../swarm/membership.ts";
-import { underlayDevice } from "../underlay/mod.ts";
 
 export const defaultListenAddress = "0.0.0.0:2377";
 /** The port at which managers serve nodes and each other. */

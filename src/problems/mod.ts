@@ -6,6 +6,7 @@ export { backupProblemOf } from "./backups.ts";
 export * from "./condition.ts";
 export { describeData, isUnsaved } from "./data.ts";
 export { findWorkloadProblems } from "./find.ts";
+export { listenEverywhere } from "./listen-address.ts";
 export * from "./model.ts";
 export { taskErrorKind } from "./task-error.ts";
 export { endedWithHost, hasOutsideCause, stoppedByUser } from "./task-messages.ts";

@@ -5,10 +5,9 @@ import type { Cidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import type { Random } from "../base/random.ts";
 import type { Images } from "../engine/mod.ts";
-import type { Kernel } from "../kernel/mod.ts";
+import { type Kernel, underlayDevice } from "../kernel/mod.ts";
 import type { NodeNetworks } from "../network/mod.ts";
 import type { Seal, Store } from "../store/mod.ts";
-import { underlayDevice } from "../underlay/mod.ts";
 import { CertificateStore } from "./ca/certificate-store.ts";
 
 /** The parts of its host that a swarm's node uses, as a worker and as a manager. */

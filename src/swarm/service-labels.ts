@@ -7,6 +7,9 @@ import type { ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 /** The label of a node with the addresses at which visitors reach it. */
 export const publicAddressLabel = "weft.public-address";
 
+/** The label of a node that accepts VXLAN only on the interface with its data path address. */
+export const dataPathOnlyLabel = "weft.data-path-only";
+
 /** The label that `docker stack deploy` puts on everything that it creates. */
 export const stackLabel = "com.docker.stack.namespace";
 

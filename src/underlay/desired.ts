@@ -10,11 +10,11 @@ import {
   nftTables,
   type Rule,
   routingTables,
+  underlayDevice,
 } from "../kernel/mod.ts";
 import { gatewayBridgeName } from "../network/mod.ts";
 import { blockOf, tunnelAddress } from "./addresses.ts";
 import type { Directory, Member } from "./directory.ts";
-import { underlayDevice } from "./host.ts";
 import { largestMtu } from "./path-mtu.ts";
 import { probeMagic } from "./probe-codec.ts";
 

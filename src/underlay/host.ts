@@ -2,8 +2,6 @@ import { type Cidr, familyOf, type IpAddress } from "../base/ip.ts";
 import { type Kernel, type LinkInfo, requireHeaderWrites } from "../kernel/mod.ts";
 import { isHostAddress } from "./addresses.ts";
 
-export const underlayDevice = "weft-wg";
-
 /** The links of other VPNs, and the bridges of other container and machine managers. */
 const tunnelTypes: ReadonlySet<string> = new Set(["wireguard", "tun", "vxlan"]);
 const guestBridge = /^(docker|br-|virbr|lxc|lxd|podman|cni)/;

@@ -6,7 +6,7 @@
 export { isHostAddress, isSpecial, maxNumber, maxRelays, subnetPrefix, tunnelAddress } from "./addresses.ts";
 export { bypassCounter } from "./desired.ts";
 export { type Directory, decodeDirectory, type Member } from "./directory.ts";
-export { checkTunnelSupport, hostEndpoints, underlayDevice } from "./host.ts";
+export { checkTunnelSupport, hostEndpoints } from "./host.ts";
 export { isPublicKey, newPrivateKey, publicKeyOf } from "./keys.ts";
 export { type HostTunnels, hostTunnelsMessage, type PeerReport } from "./report.ts";
 export { openTunnels, type Tunnels, type TunnelsStart } from "./tunnels.ts";

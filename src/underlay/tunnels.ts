@@ -14,11 +14,12 @@ import {
   openProbeSocket,
   openWireGuard,
   type ProbeSocket,
+  underlayDevice,
   type WireGuard,
 } from "../kernel/mod.ts";
 import { deviceObjects, type HostState, hostObjects, isClosed } from "./desired.ts";
 import type { Directory, Member } from "./directory.ts";
-import { checkTunnelSupport, hostEndpoints, underlayDevice } from "./host.ts";
+import { checkTunnelSupport, hostEndpoints } from "./host.ts";
 import { publicKeyOf } from "./keys.ts";
 import { UnderlayMachine } from "./machine.ts";
 import { largestMtu } from "./path-mtu.ts";

@@ -112,6 +112,7 @@ const healthy: HostReadings = {
   volumeRemarks: [],
   unrecovered: [],
   containers: [],
+  missedListeners: [],
   missingFiles: complete,
   operatorPrograms: [],
   peers: [],

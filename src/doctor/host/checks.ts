@@ -9,6 +9,7 @@ import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
 import { kernelFeatureCheck } from "./kernel-features.ts";
+import { listenersCheck } from "./listeners.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
 import { networkChecks } from "./networks.ts";
@@ -213,6 +214,7 @@ export const hostChecks: readonly HostCheck[] = [
   ...edgeChecks,
   operatorProgramsCheck,
   containersCheck,
+  listenersCheck,
   recoveryCheck,
 ];
 

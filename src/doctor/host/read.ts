@@ -12,6 +12,7 @@ import {
   type NetworkInspector,
   type Networks,
   type SwarmNetworks,
+  strayCounter,
 } from "../../network/mod.ts";
 import type { Swarm } from "../../swarm/mod.ts";
 import { bypassCounter } from "../../underlay/mod.ts";
@@ -78,6 +79,7 @@ export async function readHost(
     underlay,
     bypassedPackets: underlay && (await readBypassed(kernel)),
     misroutedPackets: swarm.dataPath && (await readMisrouted(kernel, swarm.dataPath)),
+    strayPackets: swarm.dataPath && (await readStray(kernel)),
     edge: options.edge.report(),
     encryption,
     ...firewall,
@@ -115,6 +117,11 @@ export async function readHost(
 async function readBypassed(kernel: Kernel): Promise<bigint | undefined> {
   const counters = await kernel.nftCounters("host", { family: "inet", name: nftTables.underlay.name });
   return counters.get(bypassCounter)?.packets;
+}
+
+async function readStray(kernel: Kernel): Promise<bigint | undefined> {
+  const counters = await kernel.nftCounters("host", { family: "inet", name: nftTables.dataPathOnly.name });
+  return counters.get(strayCounter)?.packets;
 }
 
 async function readMisrouted(kernel: Kernel, dataPath: IpAddress): Promise<bigint | undefined> {

@@ -1,4 +1,5 @@
 import type { Cidr, IpAddress } from "../../base/ip.ts";
+import type { SocketAddress } from "../../base/socket-table.ts";
 import type { EdgeReport, PeerStatus } from "../../edge/mod.ts";
 import type { MissingFiles } from "../../engine/mod.ts";
 import type { GossipProblems } from "../../gossip/mod.ts";
@@ -22,6 +23,8 @@ export interface HostReadings {
   readonly bypassedPackets?: bigint | undefined;
   /** How many VXLAN packets were dropped because they would have taken the default route of another interface. */
   readonly misroutedPackets?: bigint | undefined;
+  /** How many VXLAN packets `weft.data-path-only` has dropped. Missing if that is not in force. */
+  readonly strayPackets?: bigint | undefined;
   readonly encryption: EncryptionReport;
   readonly firewall: Pick<FirewallReport, "chains" | "userRules">;
   /** Ports that containers or services should have published, but which another program uses. */
@@ -62,6 +65,11 @@ export interface HostReadings {
   readonly peers?: readonly PeerStatus[] | undefined;
   /** Missing in regular checks, for which it costs too much. */
   readonly missingFiles?: MissingFiles | undefined;
+  /** The servers that their published ports do not reach. Missing in regular checks, for which it costs too much. */
+  readonly missedListeners?:
+    | readonly (SocketAddress & { readonly container: string })[]
+    | { readonly untested: string }
+    | undefined;
   /** Missing in regular checks, because it takes processes. */
   readonly operatorPrograms?: readonly OperatorProgram[] | { readonly untested: string } | undefined;
   /** Missing in regular checks, because it takes processes. */

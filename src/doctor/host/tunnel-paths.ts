@@ -59,7 +59,7 @@ const howToFindDirection = "weft doctor A B, with a container on each host, show
 
 /** The doctor's own pings are newer than the node's regular probes, which count for the hosts that it has not tried. */
 function blockedHere(now: HostReadings): readonly Cause[] {
-  const { swarm, blockedHosts = [] } = now;
+  const { swarm, blockedHosts = [], strayPackets = 0n } = now;
   const tried = triedHosts(now);
   const untried = blockedHosts.filter((host) => !isReported(host, now) && !tried.some((one) => one.host === host));
   const hosts = [...tried.filter(({ largestBytes }) => largestBytes === 0).map(({ host }) => host), ...untried];
@@ -72,6 +72,11 @@ function blockedHere(now: HostReadings): readonly Cause[] {
       what: `containers here do not reach those on ${named(hosts, now)}: VXLAN packets get lost`,
       evidence: [
         `no reply from ${hosts.length} of ${count} hosts, on UDP ${swarm.dataPort}`,
+        ...(strayPackets > 0n
+          ? [
+              `this node's label weft.data-path-only has dropped ${strayPackets} packets on other interfaces; remove it if these hosts arrive there`,
+            ]
+          : []),
         ...(isAlone ? ["no host answers, so check this host's own firewall first"] : []),
         ...(avoided.length > 0 ? [`this node avoids tasks on ${avoided.join(", ")} while a service has others`] : []),
       ],

@@ -1,4 +1,5 @@
 import { isLoopback, isUnspecified } from "../../base/ip.ts";
+import { listenEverywhere } from "../../problems/mod.ts";
 import { smallProbeBytes } from "../probes.ts";
 import { advise, run } from "../remedy.ts";
 import { hasValidChecksums } from "./check-tunnel.ts";
@@ -46,6 +47,11 @@ export function listens({ from, to, shared, trip }: Path): Step {
   const missed = refused.find(({ port }) => !reachable.some((one) => one.port === port));
   if (missed !== undefined || (reachable.length === 0 && listeners.length > 0)) {
     const port = missed?.port ?? listeners[0]?.port;
+    const elsewhere = listeners.find((one) => one.port === port && !isLoopback(one.address));
+    if (elsewhere !== undefined) {
+      const what = `${named(to)} listens on port ${port} only at ${elsewhere.address}, not at ${address}`;
+      return bad(name, "WEFT601", { ...common, what, evidence, remedy: listenEverywhere });
+    }
     const isLocal = listeners.some((one) => one.port === port && isLoopback(one.address));
     return bad(name, "WEFT601", {
       ...common,

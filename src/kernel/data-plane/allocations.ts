@@ -32,6 +32,7 @@ export const marks = {
   reversed: { where: ["host", "overlay"], on: "connection", ...bit(0x10000000), purpose: "Tracking began with a packet from the server" },
   reportedEarly: { where: ["host"], on: "connection", ...bit(0x20000000), purpose: "Network policy has reported the first packet before translation" },
   sourceRouted: { where: ["host"], on: "connection", ...bit(0x40000000), purpose: "A client of a published port connected to an address that has routing rules of its own" },
+  hairpin: { where: ["host"], on: "connection", ...bit(0x80000000), purpose: "A container called a node's `weft.public-address`" },
   calledAddress: { where: ["host"], on: "packet", value: 0x01003000, mask: 0x01003000, data: 0x7f, purpose: "Which of those addresses it used, or 0 for the host's own connections" },
   // compat: dockerd's number, which is also the reqid of IPsec states (reference: network-data-plane 3.4)
   encrypt: { where: ["host"], on: "packet", value: 0xd0c4e3, mask: allBits, purpose: "A VXLAN packet of an encrypted network" },
@@ -66,6 +67,9 @@ export const sourceRanges = {
   egressQueries: { subnet: "240.0.0.0/8", purpose: "weftd's DNS queries for tasks with `weft.egress`" },
   proxyRelays: { subnet: "254.0.0.0/8", purpose: "Clients that weftd relays to an HTTP proxy" },
 } as const;
+
+/** The WireGuard device of the tunnels between hosts. */
+export const underlayDevice = "weft-wg";
 
 /** The NFLOG group of the flow log: "we" in ASCII. */
 export const flowLogGroup = 0x7765;
@@ -116,7 +120,7 @@ export const nftTables = {
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates published ports" },
     toTunnels: { hook: "input", priority: filter - 10, purpose: "Drops containers' VXLAN packets and forged sources" },
     input: { hook: "input", priority: afterOthers, when: "with `--published-ports-obey-input`", purpose: "Forwards what the host's input rules allowed" },
-    forward: { hook: "forward", priority: filter - 10, purpose: "Isolates networks, and marks what it allows" },
+    forward: { hook: "forward", priority: filter - 10, purpose: "Isolates networks, limits the segment size, and marks what it allows" },
     output: { type: "nat", hook: "output", priority: dstnat, purpose: "Translates published ports for the host's programs" },
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat, purpose: "Masquerades" },
   } },
@@ -166,6 +170,12 @@ export const nftTables = {
   } },
   dataPath: { name: "weft-data-path", where: ["host"], when: "if another interface than the data path's has a default route", chains: {
     leaving: { hook: "postrouting", priority: beforeOthers, purpose: "Drops VXLAN that would leave by that route" },
+  } },
+  dataPathOnly: { name: "weft-data-path-only", where: ["host"], when: "with `weft.data-path-only`", chains: {
+    arriving: { hook: "input", priority: filter - 9, purpose: "Drops VXLAN from other interfaces" },
+  } },
+  segments: { name: "weft-segments", where: ["host"], when: "if the data path's MTU is below 1500", chains: {
+    forward: { hook: "forward", priority: filter - 13, purpose: "Limits the segment size for overlays" },
   } },
   encrypted: { name: "weft-encrypted", where: ["host"], when: "with encrypted networks", chains: {
     coming: { hook: "input", priority: raw, purpose: "Drops frames that arrived unencrypted" },

@@ -41,3 +41,10 @@ export const canJoinRawFields = probe("set probe { typeof @th,64,16 . @th,80,16;
 
 /** Whether connection tracking has zones (CONFIG_NF_CONNTRACK_ZONES). */
 export const hasConntrackZones = probe(chain("probe", ["ct original zone set 1"]), "not supported");
+
+const hasSocketLookup = probe(chain("probe", ["socket transparent 0"]), "No such file");
+
+/** Whether rules can try at which address a server listens (CONFIG_NFT_SOCKET). */
+export function canFindListeners(kernel: Checker): boolean {
+  return canWriteHeaders(kernel) && hasSocketLookup(kernel);
+}

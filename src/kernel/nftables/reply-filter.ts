@@ -3,6 +3,7 @@
  * in the namespace, and it crashes at some that other programs make. See docs/decisions/kernel.md.
  *
  *   tables, chains      visible, without their user data
+ *   chains of services  hidden: each service has one, and no command needs to read them
  *   sets, counters      visible in our tables, with the user data that all versions can read
  *   sets of flows       hidden unless they are small: a million elements take long to read
  *   rules, flowtables   hidden: no command of ours needs them
@@ -10,7 +11,7 @@
  * The library requests elements only for the sets that it has seen.
  */
 import { DecodeError } from "../../base/errors.ts";
-import { maxReadableSetSize, tablePrefix } from "../model.ts";
+import { lateTablePrefix, maxReadableSetSize, tablePrefix } from "../model.ts";
 import { type Attributes, decodeMessages, type NetlinkMessage, splitPayload } from "../netlink/codec.ts";
 import { decodeUserData } from "./user-data.ts";
 
@@ -54,7 +55,7 @@ function filter(message: NetlinkMessage): boolean {
     case NFT_MSG_NEW.TABLE:
       return filterNamed(decode(), NFTA_TABLE);
     case NFT_MSG_NEW.CHAIN:
-      return filterNamed(decode(), NFTA_CHAIN);
+      return !isInServicesTable(message) && filterNamed(decode(), NFTA_CHAIN);
     case NFT_MSG_NEW.OBJ: {
       const object = decode();
       return isInOurTable(object) && filterNamed(object, NFTA_OBJ);
@@ -69,6 +70,13 @@ function filter(message: NetlinkMessage): boolean {
     default:
       return true;
   }
+}
+
+const servicesTable = new TextEncoder().encode(`${lateTablePrefix}\0`);
+
+/** The table's name is the first attribute, at byte 8. Decoding the message would take longer than the kernel's work. */
+function isInServicesTable({ payload }: NetlinkMessage): boolean {
+  return servicesTable.every((byte, index) => payload[8 + index] === byte);
 }
 
 function isInOurTable(object: Attributes): boolean {

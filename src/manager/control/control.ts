@@ -8,6 +8,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
 import { newSwarmId } from "../../base/ids.ts";
 import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../base/ip.ts";
+import { findInvalidLabels } from "../../base/labels/mistakes.ts";
 import type { Random } from "../../base/random.ts";
 import { workerExpiredAt } from "../../swarm/ca/expiry.ts";
 import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
@@ -105,6 +106,10 @@ export class Control {
   }
 
   async updateNode(id: string, version: bigint, spec: NodeSpec): Promise<void> {
+    const wrong = findInvalidLabels(spec.annotations?.labels ?? {}, "node").find(
+      ({ ifInvalid }) => ifInvalid === "rejected",
+    );
+    if (wrong !== undefined) throw new ConnectError(`label ${wrong.name}: ${wrong.reason}`, Code.InvalidArgument);
     await this.#write((draft) => {
       const node = draft.get("node", id);
       if (node === undefined) throw new ConnectError(`node ${id} not found`, Code.NotFound);

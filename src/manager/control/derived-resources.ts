@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock.ts";
+import { tryParseIp } from "../../base/ip.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { Log } from "../../base/log.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
 import { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "../../swarm/resources/derived.ts";
@@ -15,6 +17,7 @@ import {
 } from "../../swarm/resources/release-images.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import { writeResource } from "../../swarm/resources/write.ts";
+import { dataPathOnlyLabel, publicAddressLabel } from "../../swarm/service-labels.ts";
 import { affinityLabelOf, egressOf } from "../../swarm/state/edge-labels.ts";
 import { localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectChange, ObjectStore, View } from "../../swarm/state/objects.ts";
@@ -66,7 +69,7 @@ export class DerivedResources implements Disposable {
     }
     if (change.kind === "config") return isRelease(change.before) || isRelease(change.after);
     if (change.kind === "resource") return (change.after ?? change.before)?.spec?.kind === floatingAddressKind.name;
-    if (change.kind !== "node" || !this.#hasNodeEntries) return false;
+    if (change.kind !== "node" || !(this.#hasNodeEntries || hasNetworkSettings(change.after))) return false;
     const [before, after] = [change.before, change.after].map(
       (node) => node && entryOf(node, Object.keys(labelsOf(node))),
     );
@@ -121,7 +124,8 @@ function derive(view: View): readonly EncodedResource[] {
     return { kind: egressKind.name, name: `${address}-${networkId}`, json: JSON.stringify({ address, networkId }) };
   });
   const keys = [...new Set(specs.flatMap(({ annotations }) => affinityLabelOf(annotations?.labels ?? {}) ?? []))];
-  const needsNodes = keys.length > 0 || resourcesOf(view, floatingAddressKind).length > 0;
+  const needsNodes =
+    keys.length > 0 || resourcesOf(view, floatingAddressKind).length > 0 || view.list("node").some(hasNetworkSettings);
   const nodes = needsNodes ? view.list("node") : [];
   return [
     ...gateways,
@@ -148,7 +152,22 @@ function entryOf(node: Node, keys: readonly string[]): NodeEntry {
     isDrained: node.spec?.availability === NodeSpec_Availability.DRAIN,
     supportsEdge: hasCapability(node, "edge"),
     labels: Object.fromEntries(labels),
+    ...networkSettingsOf(node),
   };
+}
+
+/** The engine's labels do not count, because a worker could then claim any address. */
+function networkSettingsOf({ spec }: Node): Pick<NodeEntry, "publicAddresses" | "isDataPathOnly"> {
+  const labels = spec?.annotations?.labels ?? {};
+  const texts = readLabel(labels, publicAddressLabel)?.split(",");
+  return {
+    ...(texts !== undefined && { publicAddresses: texts.flatMap((text) => tryParseIp(text.trim()) ?? []) }),
+    ...(readLabel(labels, dataPathOnlyLabel) === true && { isDataPathOnly: true }),
+  };
+}
+
+function hasNetworkSettings(node: Node | undefined): boolean {
+  return node !== undefined && Object.keys(networkSettingsOf(node)).length > 0;
 }
 
 /** The labels from `docker node update` count before those of the node's engine. */

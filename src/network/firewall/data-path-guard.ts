@@ -34,8 +34,7 @@ export function dataPathGuard(
   host: HostRoutes,
 ): NftTable | undefined {
   const own = host.links.filter(({ addresses }) => addresses.some((one) => one.address === address));
-  // In a routed network, the address belongs to no interface that carries packets.
-  if (own.some(({ name, type }) => name === "lo" || type === "dummy")) return undefined;
+  if (isRouted(own)) return undefined;
   const { ip } = nftKeywords(familyOf(address));
   const { own: ownRoutes = [], others = [] } = Object.groupBy(
     host.routes.filter(({ destination }) => familyOf(destination.address) === familyOf(address)),
@@ -59,6 +58,11 @@ export function dataPathGuard(
   if (rules.length === 0) return undefined;
   const body = `counter ${misroutedCounter} { }\n${baseChain(nftTables.dataPath, "leaving", rules)}`;
   return { family: ip, name: nftTables.dataPath.name, body };
+}
+
+/** In a routed network, the address belongs to no interface that carries packets. */
+export function isRouted(own: readonly Pick<LinkInfo, "name" | "type">[]): boolean {
+  return own.some(({ name, type }) => name === "lo" || type === "dummy");
 }
 
 function subnetsOf(routes: HostRoutes["routes"]): readonly string[] {

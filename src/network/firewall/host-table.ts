@@ -15,6 +15,7 @@ import {
   readyMarker,
 } from "../../kernel/mod.ts";
 import { markForgedChain } from "./forged-sources.ts";
+import { hairpinRules } from "./hairpin.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 import { obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
 
@@ -67,6 +68,10 @@ type HostSet =
   /** Published ports that obey the host's input rules: `protocol . port` or `address . protocol . port`. */
   | "obeying"
   | "obeyingAt"
+  /** For hairpin.ts: the public addresses of all nodes and of this one, and the ports with `weft.address`. */
+  | "public"
+  | "ownPublic"
+  | "exclusive"
   /** UDP ports of this swarm's tunnels, to which containers must not send. */
   | "tunnels"
   /** Addresses of the routing mesh's sandbox. */
@@ -124,6 +129,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
     `set ingress { type ether_type . ${address}; flags interval; }`,
     `map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }`,
     `set learntMeshPorts { type ${address} . inet_proto . inet_service; }`,
+    family === 4 && hairpinRules.declarations,
     readyMarker,
     baseChain(nftTables.host, "guard", [
       `${ip} daddr ${loopback} goto toLoopback`,
@@ -137,6 +143,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
     baseChain(nftTables.host, "prerouting", [
       ...(obeysInput ? obeyingPrerouting(family) : []),
       "fib daddr type local jump publish",
+      family === 4 && hairpinRules.prerouting,
     ]),
     baseChain(nftTables.host, "output", ["fib daddr type local jump publish"]),
     chain("publish", [
@@ -146,6 +153,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
       `dnat ${ip} to meta l4proto . th dport map @learntMesh`,
     ]),
     baseChain(nftTables.host, "postrouting", [
+      family === 4 && hairpinRules.postrouting,
       ...meshPostrouting(ip),
       `${ip} saddr . ${ip} daddr @self masquerade`,
       "iifname . oifname @own ct status dnat masquerade",
@@ -162,6 +170,9 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
       "iifname != @bridges oifname != @bridges accept",
       `${hasMark("meta", marks.bypass)} goto allow`,
       "udp dport @tunnels iifname @bridges oifname != @bridges drop",
+      "ct status assured goto allow",
+      // Containers do not know the MTU of the host's route, and their peers may never get an ICMP error.
+      "tcp flags & syn == syn iifname . oifname != @own tcp option maxseg size set rt mtu",
       "ct state established,related goto allow",
       "iifname . oifname @icc goto allow",
       `${ip} saddr . ${ip} daddr . meta l4proto . th dport @linked goto allow`,

@@ -3,7 +3,7 @@ import { anyAddress, familyOf, type IpAddress, type IpFamily } from "../../base/
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import { baseChain, chain, type Kernel, type KernelObject, nftLines, nftTables } from "../../kernel/mod.ts";
-import { joined } from "../firewall/host-table.ts";
+import { hostElement, joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
 import type { SettingsTable } from "../services/settings-table.ts";
@@ -88,6 +88,7 @@ export class FloatingPorts implements AsyncDisposable {
           ns: "host",
           table: { family: ip, name: tableName, body: tableBody(family), isGuard: true },
         },
+        ...(family === 4 ? exclusive.map(({ port }) => hostElement(4, "exclusive", port)) : []),
         ...elements("floating", inFamily(this.#addresses)),
         ...elements(
           "published",

@@ -171,15 +171,15 @@ const task = testEndpoint(testNetwork("ingress", { ingress: true }, "10.0.0.0/24
 });
 
 test("a task leads the published port to its own, and lets in one that is the same", () => {
-  const described = meshTaskOf(task, "/ns/t");
+  const described = meshTaskOf(task, { path: "/ns/t", named: [] });
   assert.ok(described !== undefined);
-  const tracking = { hasZones: true, joinsRawFields: true, writesHeaders: true, open: [] };
+  const tracking = { findsListeners: true, hasZones: true, joinsRawFields: true, writesHeaders: true, open: [] };
   assert.deepEqual(elements(taskObjects(described, tracking), "redirects"), ["tcp . 8080 : 10.0.0.5 . 80"]);
   assert.deepEqual(elements(taskObjects(described, tracking), "unchanged"), []);
   const same = taskObjects({ ...described, ports: [http, { ...http, publishedPort: 80 }] }, tracking);
   assert.deepEqual(elements(same, "redirects"), ["tcp . 8080 : 10.0.0.5 . 80", "tcp . 80 : 10.0.0.5 . 80"]);
   assert.deepEqual(elements(same, "unchanged"), ["tcp . 80"]);
-  assert.equal(meshTaskOf({ ...task, request: testRequest("ingress") }, "/ns/t"), undefined);
+  assert.equal(meshTaskOf({ ...task, request: testRequest("ingress") }, { path: "/ns/t", named: [] }), undefined);
 });
 
 interface World {
@@ -458,7 +458,7 @@ test("a task knows the way back to every entry of ours, and to no other engine's
   const clock = { ...systemClock, after };
   await using tasks = new MeshTasks({ kernel: refusing(kernel, refusals), peerTable, clock, log: silentLog });
   tasks.setOwn(task.networkId, parseIp("10.0.0.2"));
-  await tasks.ensure(task, ns.path, signal);
+  await tasks.ensure(task, { path: ns.path, named: [] }, signal);
   const peer = (last: number, isEntry: boolean): OverlayPeer => ({
     endpointId: `${last}`,
     address: { address: parseIp(`10.0.0.${last}`), prefix: 24 },

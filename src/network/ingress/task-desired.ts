@@ -16,6 +16,7 @@ import { nftKeywords } from "../firewall/nft-keywords.ts";
 import type { Endpoint, ServicePort } from "../model.ts";
 import { meshElements, meshTableName } from "./desired.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
+import { findListener, listenerRules } from "./task-listeners.ts";
 import { fragmentingReturn, pathMtuRules } from "./task-path-mtu.ts";
 import { markedRoutes, repliesByAddress, repliesByMark } from "./task-replies.ts";
 import { migrationRule, zoneRules } from "./task-zones.ts";
@@ -26,15 +27,17 @@ export interface MeshTask {
   readonly link: string;
   readonly address: IpAddress;
   readonly ipv6: IpAddress | undefined;
+  /** The addresses of its host name on other networks. */
+  readonly named: readonly IpAddress[];
   readonly ports: readonly ServicePort[];
 }
 
 /** The task's interface on the ingress network; undefined for endpoints without ports published by a service. */
-export function meshTaskOf(endpoint: Endpoint, path: string): MeshTask | undefined {
+export function meshTaskOf(endpoint: Endpoint, sandbox: Pick<MeshTask, "path" | "named">): MeshTask | undefined {
   const ports = endpoint.request.task?.ingressPorts ?? [];
   const address = endpoint.ipv4?.address;
   if (ports.length === 0 || address === undefined) return undefined;
-  return { path, link: endpoint.interfaceName, address, ipv6: endpoint.ipv6?.address, ports };
+  return { ...sandbox, link: endpoint.interfaceName, address, ipv6: endpoint.ipv6?.address, ports };
 }
 
 /** The routing table that the kernel reads before those of any rule that a task adds. */
@@ -43,6 +46,7 @@ const everywhere = parseCidr("::/0");
 
 /** The features of this host's kernel and nftables. */
 export interface TaskFeatures extends HeaderWrites {
+  readonly findsListeners: boolean;
   readonly hasZones: boolean;
   readonly joinsRawFields: boolean;
 }
@@ -90,19 +94,22 @@ export function taskObjects(task: MeshTask, tracking: Tracking): readonly Kernel
  * The task's own IPv6 connections to the outside find the route that is there for answers. They are refused at once, so
  * that programs go on to IPv4.
  */
-function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracking): readonly KernelObject[] {
+function tableObjects({ path, link, address, named, ports }: MeshTask, tracking: Tracking): readonly KernelObject[] {
   const { hasZones, writesHeaders, open } = tracking;
   const family = familyOf(address);
   const { ip, address: type } = nftKeywords(family);
   const refusal = family === 6 && `oifname "${link}" ct state new meta l4proto tcp reject with tcp reset`;
   const replies = writesHeaders ? repliesByAddress(address, open) : repliesByMark(family);
   const pathMtu = family === 6 && writesHeaders ? pathMtuRules : undefined;
+  const others = named.filter((one) => familyOf(one) === 4);
+  const isSearching = family === 4 && tracking.findsListeners && others.length > 0;
   const body = nftLines([
     `map redirects { type inet_proto . inet_service : ${type} . inet_service; }`,
     "set unchanged { type inet_proto . inet_service; }",
     "map learntEntries { type ether_addr : mark; }",
     `map learntReturns { type mark : ${type}; }`,
     ...(hasZones ? zoneRules(family, link, tracking) : []),
+    ...(isSearching ? listenerRules(address, others) : []),
     ...replies.declarations,
     ...(pathMtu?.declarations ?? []),
     baseChain(nftTables.meshTask, "entered", [
@@ -110,6 +117,7 @@ function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracki
       replies.toEntry,
     ]),
     baseChain(nftTables.meshTask, "arrive", [
+      isSearching && `iifname "${link}" ip daddr ${address} ${findListener}`,
       `iifname "${link}" ${ip} daddr ${address} dnat ${ip} to meta l4proto . th dport map @redirects`,
     ]),
     baseChain(nftTables.meshTask, "input", [
@@ -132,8 +140,11 @@ function tableObjects({ path, link, address, ports }: MeshTask, tracking: Tracki
     { kind: "nft-table", ns: { path }, table: { family: ip, name: meshTableName, body } },
     ...published.flatMap(({ protocol, publishedPort, targetPort }) => {
       const key = joined(protocol, publishedPort);
-      const redirect = element("redirects", key, joined(address, targetPort));
-      return publishedPort === targetPort ? [redirect, element("unchanged", key)] : [redirect];
+      return [
+        element("redirects", key, joined(address, targetPort)),
+        ...(publishedPort === targetPort ? [element("unchanged", key)] : []),
+        ...(isSearching && protocol === "tcp" ? [element("targets", `${publishedPort}`, `${targetPort}`)] : []),
+      ];
     }),
   ];
 }

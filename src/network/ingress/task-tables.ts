@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { IpFamily } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import {
+  canFindListeners,
   canJoinRawFields,
   canWriteHeaders,
   hasConntrackZones,
@@ -74,7 +75,12 @@ export class TaskTables {
     if (!hasZones) {
       log.warn("without CONFIG_NF_CONNTRACK_ZONES, a client that uses one source port towards two nodes may hang");
     }
-    return { hasZones, joinsRawFields: canJoinRawFields(kernel), writesHeaders: canWriteHeaders(kernel) };
+    return {
+      hasZones,
+      findsListeners: canFindListeners(kernel),
+      joinsRawFields: canJoinRawFields(kernel),
+      writesHeaders: canWriteHeaders(kernel),
+    };
   }
 }
 

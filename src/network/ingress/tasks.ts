@@ -58,8 +58,8 @@ export class MeshTasks implements AsyncDisposable {
   }
 
   /** Adds or updates an endpoint on the ingress network. Idempotent. */
-  async ensure(endpoint: Endpoint, path: string, signal: AbortSignal): Promise<void> {
-    const task = meshTaskOf(endpoint, path);
+  async ensure(endpoint: Endpoint, sandbox: Pick<MeshTask, "path" | "named">, signal: AbortSignal): Promise<void> {
+    const task = meshTaskOf(endpoint, sandbox);
     if (task === undefined) return;
     const { networkId } = endpoint;
     const entries = this.#entriesOf(networkId);

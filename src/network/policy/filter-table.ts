@@ -348,16 +348,19 @@ function hostChains(family: IpFamily): readonly string[] {
   const [client, server] = [`ct original ${ip} saddr`, `ct original ${ip} daddr`];
   const [at, everywhere] = publishedLookups(family);
   const caller = subjectLookup("to", family, "original");
+  // A call to a public address behind NAT also passes by the rules that would allow it through the router.
+  const hairpin = `${hasMark("ct", marks.hairpin)} ct status dnat ${server} != @hosts${family}`;
+  const throughRouter = ["listed", "ranges"].map((map) => [hairpin, `${server} map @${map}${family}`] as const);
   const clientChains = (name: string, subject: string) => {
-    const lookup = (map: string) =>
+    const lookup = (map: string, further: Lookup["steps"] = []) =>
       lookupRules({
         side: "clients",
         tuple: "original",
         subject,
-        steps: ["listed", map].map((one) => ["", `${client} map @${one}${family}`]),
+        steps: [...["listed", map].map((one) => ["", `${client} map @${one}${family}`] as const), ...further],
       });
     return [
-      chain(`${name}_host`, lookup("hostRanges")),
+      chain(`${name}_host`, lookup("hostRanges", throughRouter)),
       chain(name, [
         "meta priority @anyPort goto allow_clients",
         // Containers count as the host, whatever source address they write.
@@ -372,7 +375,7 @@ function hostChains(family: IpFamily): readonly string[] {
   return [
     chain(`to_host${family}`, [
       "meta priority @anyPort goto allow_to",
-      ...lookupRules({ side: "to", tuple: "original", subject: caller, steps }),
+      ...lookupRules({ side: "to", tuple: "original", subject: caller, steps: [...steps, ...throughRouter] }),
     ]),
     ...clientChains(`clientsAt${family}`, at),
     ...clientChains(`clients${family}`, everywhere),

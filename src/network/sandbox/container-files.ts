@@ -65,7 +65,7 @@ function privateModeFiles(options: {
     hosts: hostsFile({
       hostname: request.hostname,
       domainname: request.domainname,
-      addresses,
+      addresses: addresses.length > 0 ? addresses : ingressAddresses(attached),
       extraHosts: request.extraHosts,
       linked: request.linkedHosts,
       hostGateways: options.hostGateways,
@@ -135,11 +135,16 @@ function over(container: DnsOptions, daemon: DnsOptions): DnsOptions {
 }
 
 /** Addresses that the hosts file lists: not those of docker_gwbridge and ingress. */
-function listedAddresses(attached: readonly Attached[]) {
+export function listedAddresses(attached: readonly Attached[]): readonly IpAddress[] {
   return attached
     .filter(({ network }) => !isGatewayBridge(network) && !network.spec.ingress)
     .flatMap(({ endpoint }) => [endpoint.ipv4?.address, endpoint.ipv6?.address])
     .filter((address) => address !== undefined);
+}
+
+/** A task without a network of its own must still resolve its host name. */
+function ingressAddresses(attached: readonly Attached[]): readonly IpAddress[] {
+  return attached.flatMap(({ network, endpoint }) => (network.spec.ingress ? (endpoint.ipv4?.address ?? []) : []));
 }
 
 /** The addresses for `host-gateway`: configured ones first, and the default bridge's in a family that has none. */

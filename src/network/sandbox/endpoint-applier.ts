@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../base/clock.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { messageOf, runAll } from "../../base/errors.ts";
+import type { IpAddress } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { canWriteHeaders, type Kernel, type KernelObject } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "../config.ts";
@@ -18,7 +19,13 @@ import { connectsHosts } from "../scope.ts";
 import type { BalancedSandbox, Balancers } from "../services/balancers.ts";
 import { Advertiser, announcedMac } from "./advertiser.ts";
 import type { Attachments } from "./attachments.ts";
-import { type ContainerFilesDeps, containerFiles, rewriteResolvConf, writeContainerFiles } from "./container-files.ts";
+import {
+  type ContainerFilesDeps,
+  containerFiles,
+  listedAddresses,
+  rewriteResolvConf,
+  writeContainerFiles,
+} from "./container-files.ts";
 import { embeddedDnsAddress, namespaceObjects, sandboxObjects, withoutDriftRepair } from "./desired.ts";
 import type { EndpointNames } from "./endpoint-names.ts";
 import { type Attached, gatewayEndpoint } from "./gateway.ts";
@@ -85,9 +92,11 @@ export class EndpointApplier implements Disposable {
         changed.filter(({ endpoint }) => endpoint.ports.length === 0),
         changed.filter(({ endpoint }) => endpoint.ports.length > 0),
       ];
+      const join = (attached: readonly Attached[]) =>
+        this.#join(live, { attached, named: listedAddresses(next) }, signal);
       // The old owner of a published port releases it before the new one takes it, because both use the same map
       // elements.
-      const joining = this.#join(live, plain, signal).then(() => this.#join(live, publishing, signal));
+      const joining = join(plain).then(() => join(publishing));
       live.upstreams = files.upstreams(live.path);
       live.searchesFirst = files.searchesFirst;
       await Promise.all([joining, settleResolver(this.#deps, { live, attached: next }, signal)]);
@@ -177,13 +186,17 @@ export class EndpointApplier implements Disposable {
     return this.#deps.kernel.reconcile(`sandbox/${live.id}`, withoutDriftRepair(objects, live.request), signal);
   }
 
-  async #join(live: LiveSandbox, attached: readonly Attached[], signal: AbortSignal): Promise<void> {
+  async #join(
+    live: LiveSandbox,
+    { attached, named }: { readonly attached: readonly Attached[]; readonly named: readonly IpAddress[] },
+    signal: AbortSignal,
+  ): Promise<void> {
     await Promise.all(
       attached.map(async ({ endpoint, network }) => {
         const had = udpPortsOf(live.applied.get(endpoint.id));
         await this.#deps.driverOf(network).join(network, endpoint, live.path, signal);
         crashPoint("endpoint.join");
-        if (network.spec.ingress) await this.#deps.meshTasks.ensure(endpoint, live.path, signal);
+        if (network.spec.ingress) await this.#deps.meshTasks.ensure(endpoint, { path: live.path, named }, signal);
         live.applied.set(endpoint.id, endpoint);
         const added = udpPortsOf(endpoint).filter((port) => !had.includes(port));
         const targets = [endpoint.ipv4?.address, endpoint.ipv6?.address];

@@ -9,7 +9,7 @@ interface HostsLine {
 export function hostsFile(options: {
   readonly hostname: string;
   readonly domainname: string;
-  /** The endpoints' addresses, except those on docker_gwbridge and ingress. */
+  /** The addresses of the host name. */
   readonly addresses: readonly IpAddress[];
   /** Additional lines as `name:address`, as the user typed them. */
   readonly extraHosts: readonly string[];

@@ -8,7 +8,6 @@ import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
 import type { DataPathMonitor } from "../data-path/mod.ts";
 import type { OverlayDriver } from "../drivers/overlay/mod.ts";
-import type { TunnelGuard } from "../firewall/tunnel-guard.ts";
 import type { NodeMesh } from "../ingress/mod.ts";
 import type { Network, SwarmNetwork } from "../model.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
@@ -21,6 +20,7 @@ import type { Discovery } from "../services/discovery.ts";
 import type { DrainAcks } from "../services/drain-acks.ts";
 import type { PeerTable } from "../swarm.ts";
 import { NetworkRules } from "./network-rules.ts";
+import type { TunnelGuard } from "./tunnel-guard.ts";
 
 interface SharedNetworksDeps {
   readonly catalogue: Catalogue;

@@ -13,11 +13,15 @@ const nodeSchema = z.object({
   supportsEdge: z.boolean(),
   /** Only the labels that a service's `weft.affinity` names. */
   labels: textMap,
+  /** From the label `weft.public-address`. */
+  publicAddresses: z.array(ipField).optional(),
+  /** From the label `weft.data-path-only`. */
+  isDataPathOnly: z.boolean().optional(),
 });
 
 export type NodeEntry = z.infer<typeof nodeSchema>;
 
-/** One for each node, named by its id, while the swarm has a floating address or an affinity by label. */
+/** One for each node, named by its id, while the swarm has a floating address, an affinity by label or one of these labels. */
 export const nodeEntryKind: ResourceKind<NodeEntry> = { name: "node", noun: "node", schema: nodeSchema };
 
 const egressSchema = z.object({ address: ipField, networkId: z.string() });

@@ -18,7 +18,7 @@ interface OverlayOptions {
   readonly encrypted: boolean;
 }
 
-const assumedUnderlayMtu = 1500;
+export const assumedUnderlayMtu = 1500;
 /**
  * The bytes that a tunnel adds: inner Ethernet 14, IPv4 20, UDP 8, VXLAN 8 (RFC 7348 s5). Over IPv6 the same number is
  * used, although it is 20 bytes too small, so that all nodes agree.
@@ -29,6 +29,8 @@ const vxlanOverhead = 50;
  * multiple of 4 (RFC 4303 s2).
  */
 const espOverhead = 26;
+/** The most that any overlay adds: over IPv6, encrypted, and with three bytes of padding. */
+export const maxOverheadBytes = vxlanOverhead + 20 + espOverhead + 3;
 
 /** @throws {EngineError} `invalid` for an MTU that is no number. */
 export function parseOverlayOptions(options: Readonly<Record<string, string>>): OverlayOptions {

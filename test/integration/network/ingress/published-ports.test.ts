@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { describe, test } from "node:test";
 import { eventually, type TestLab, withLab } from "../../../support/lab.ts";
+import { testCloudCases } from "./cloud-cases.ts";
 
 const isRoot = process.getuid?.() === 0;
 /** Starts a page that says which task answers, and which client it sees. */
@@ -16,7 +17,7 @@ async function join(lab: TestLab): Promise<void> {
 }
 
 describe("published ports of services", { skip: isRoot ? false : "needs root" }, () => {
-  test("by docker service create -p, update and rm", async () => {
+  test("by docker service create -p, update and rm", async (t) => {
     await withLab("wmeshcli", 3, async (lab) => {
       await join(lab);
       const outside = lab.host(3).address;
@@ -85,6 +86,10 @@ describe("published ports of services", { skip: isRoot ? false : "needs root" },
         seen.add((await ask(3, lab.host(1).address, "8090")).task);
         return [...seen].filter((task) => task !== "").length === 4;
       });
+      const turns = [];
+      for (let i = 0; i < 8; i++) turns.push((await ask(3, lab.host(1).address, "8090")).task);
+      assert.equal(new Set(turns).size, 4);
+      assert.deepEqual(turns.slice(4), turns.slice(0, 4));
 
       await create("--name", "hiding", "--label", "weft.client-address=hide", "-p", "8091:80");
       await eventually("the client is hidden", async () => {
@@ -100,6 +105,7 @@ describe("published ports of services", { skip: isRoot ? false : "needs root" },
       await lab.ok(1, "service", "rm", "web");
       await eventually("nothing answers", async () => (await ask(3, lab.host(1).address, "8081")).code === 7);
       await lab.ok(1, "run", "-d", "--name", "third", "-p", "8081:80", "toolbox", "sleep", "100");
+      await testCloudCases(t, lab);
     });
   });
 });

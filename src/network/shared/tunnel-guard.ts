@@ -3,12 +3,13 @@ import { familyOf } from "../../base/ip.ts";
 import type { Log } from "../../base/log.ts";
 import { KeyedLoop } from "../../base/reconcile.ts";
 import type { Kernel, KernelObject } from "../../kernel/mod.ts";
+import { dataPathGuard } from "../firewall/data-path-guard.ts";
+import { hostElement } from "../firewall/host-table.ts";
 import type { SwarmNetworks } from "../swarm.ts";
-import { dataPathGuard } from "./data-path-guard.ts";
-import { hostElement } from "./host-table.ts";
+import { arrivalGuard, segmentLimit } from "./data-path-link.ts";
 
 interface TunnelGuardDeps {
-  readonly kernel: Pick<Kernel, "reconcile" | "links" | "routes" | "tableError" | "watchAddresses">;
+  readonly kernel: Pick<Kernel, "reconcile" | "links" | "routes" | "tableError" | "watchAddresses" | "watchLinks">;
   readonly swarm: () => Pick<SwarmNetworks, "dataPath">;
   readonly clock: Clock;
   readonly log: Log;
@@ -20,13 +21,16 @@ const unit = "tunnels";
 
 /**
  * Keeps containers from sending to the tunnels of this and other hosts. Such a packet leaves with this host's address,
- * and whoever gets it would take the frame inside for one of the network that it names. Also keeps the table of
- * data-path-guard.ts in step with the host's routes.
+ * and whoever gets it would take the frame inside for one of the network that it names. Also keeps the tables of
+ * data-path-guard.ts and data-path-link.ts in step with the host's interfaces and routes.
  */
 export class TunnelGuard implements AsyncDisposable {
   readonly #deps: TunnelGuardDeps;
   readonly #loop: KeyedLoop<string>;
   #guarded: { readonly dataPath: DataPath; readonly watch: Disposable } | undefined;
+  #isDataPathOnly = false;
+  /** The indexes of the interfaces with the data path address. */
+  #ownLinks: readonly number[] = [];
 
   constructor(deps: TunnelGuardDeps) {
     this.#deps = deps;
@@ -46,7 +50,7 @@ export class TunnelGuard implements AsyncDisposable {
     const before = this.#guarded;
     const isSame =
       before?.dataPath.address === dataPath.address && before.dataPath.portHostOrder === dataPath.portHostOrder;
-    const watch = before?.watch ?? this.#deps.kernel.watchAddresses("host", () => this.#loop.mark([unit]));
+    const watch = before?.watch ?? this.#watch();
     this.#guarded = { dataPath, watch };
     if (!isSame || this.#loop.refused.size > 0) this.#loop.mark([unit]);
     await this.#loop.ready(unit);
@@ -61,9 +65,25 @@ export class TunnelGuard implements AsyncDisposable {
     await this.#loop.ready(unit);
   }
 
+  /** Sets whether VXLAN is accepted only on the data path's interface. */
+  setDataPathOnly(isOn: boolean): void {
+    if (isOn === this.#isDataPathOnly) return;
+    this.#isDataPathOnly = isOn;
+    this.#loop.mark([unit]);
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     this.#guarded?.watch[Symbol.dispose]();
     return this.#loop.stop();
+  }
+
+  #watch(): Disposable {
+    const { kernel } = this.#deps;
+    const onChange = () => this.#loop.mark([unit]);
+    using stack = new DisposableStack();
+    stack.use(kernel.watchAddresses("host", onChange));
+    stack.use(kernel.watchLinks("host", (index) => this.#ownLinks.includes(index), onChange));
+    return stack.move();
   }
 
   #objects(): readonly KernelObject[] {
@@ -76,6 +96,9 @@ export class TunnelGuard implements AsyncDisposable {
     if (table !== undefined && kernel.tableError(table) !== undefined) {
       table = dataPathGuard(dataPath, { ...host, hasIpsec: false });
     }
-    return table === undefined ? [element] : [element, { kind: "nft-table", ns: "host", table }];
+    const own = host.links.filter(({ addresses }) => addresses.some(({ address }) => address === dataPath.address));
+    this.#ownLinks = own.map(({ index }) => index);
+    const tables = [table ?? [], segmentLimit(own) ?? [], this.#isDataPathOnly ? arrivalGuard(dataPath, own) : []];
+    return [element, ...tables.flat().map((one): KernelObject => ({ kind: "nft-table", ns: "host", table: one }))];
   }
 }
