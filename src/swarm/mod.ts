@@ -81,7 +81,7 @@ export {
 export { networkRulesKind, policyLockKind } from "./resources/policy.ts";
 export { releaseImageKind } from "./resources/release-images.ts";
 export type { NodeResources } from "./resources/table.ts";
-export { allowsRemoteCommands, dataPathOnlyLabel, publicAddressLabel, stackLabel } from "./service-labels.ts";
+export { allowsRemoteCommands, publicAddressLabel, stackLabel } from "./service-labels.ts";
 export { allocatedAddresses, usedRatio } from "./state/address-usage.ts";
 export { isIdle } from "./state/blue-green.ts";
 export { networksOfService } from "./state/claims.ts";
