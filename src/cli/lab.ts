@@ -19,7 +19,10 @@ export const labCommands: readonly Command[] = [
       { name: "N", about: "the number of hosts (default 3)", isOptional: true },
       { name: "-- FLAG", about: "a flag for each host's weftd, such as --debug", isOptional: true, isRepeated: true },
     ],
-    options: { "data-network": { about: "give each host a second interface, for --data-path-addr" } },
+    options: {
+      "data-network": { about: "give each host a second interface, for --data-path-addr" },
+      "name-server": { about: "give the hosts a name server that knows no outside names, because they reach no other" },
+    },
     example: "weft lab up 3",
     run: async ({ words, has }, signal) => {
       const { labUp, openLabPaths } = await loadLab();
@@ -30,6 +33,7 @@ export const labCommands: readonly Command[] = [
         ...paths,
         isReachable: true,
         hasDataNetwork: has("data-network"),
+        hasNameServer: has("name-server"),
         ...(flags.length > 0 && { flags }),
       };
       await labUp(lab, wholeNumber(count), printLine, signal);

@@ -23,6 +23,7 @@ import { openKernel } from "../kernel/mod.ts";
 import { closeDashboards } from "./dashboard.ts";
 import { killAllOf, removeNamespace } from "./leftovers.ts";
 import { environmentLines, hostState, type Lab, type LabHost, labHost, maxHosts, namespacePath } from "./model.ts";
+import { startNameServer } from "./name-server.ts";
 import { openSwitch } from "./switch.ts";
 import { loadToolbox } from "./toolbox.ts";
 import { removeUplink } from "./uplink.ts";
@@ -44,12 +45,13 @@ export async function labUp(
     throw new EngineError("conflict", `another lab has the namespace ${namespace}: choose another name in WEFT_LAB`);
   }
   const lab = await openSwitch(wanted, print, signal);
+  const flags = lab.hasNameServer ? [startNameServer(lab), ...(lab.flags ?? [])] : lab.flags;
   const hosts = Array.from({ length: count }, (_, i) => labHost(lab, i + 1));
   await using kernel = await openKernel({ log: silentLog }, signal);
   for (const host of hosts) await kernel.reconcile(`lab/${host.number}`, hostState(lab, host), signal);
-  if (lab.flags !== undefined) {
+  if (flags !== undefined) {
     await mkdir(lab.dataDirectory, { recursive: true });
-    for (const host of hosts) await writeFile(host.flagsFile, JSON.stringify(lab.flags));
+    for (const host of hosts) await writeFile(host.flagsFile, JSON.stringify(flags));
   }
   await Promise.all(hosts.map((host) => startHost(host, print)));
   await loadToolbox(hosts, print);

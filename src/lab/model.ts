@@ -28,6 +28,8 @@ export interface Lab {
   readonly isReachable?: boolean;
   /** Whether hosts have a second interface, `eth1`, on a network of its own. */
   readonly hasDataNetwork?: boolean;
+  /** Whether the hosts use a name server in the switch, which knows no names. */
+  readonly hasNameServer?: boolean;
   /** Flags for every host's weftd, besides the lab's own. */
   readonly flags?: readonly string[];
 }
