@@ -4,6 +4,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { dockerVersion, taskHandlers } from "../../api/mod.ts";
 import { EngineError } from "../../base/errors.ts";
+import { packageVersion } from "../../base/installation.ts";
 import { type ClusterStore, openClusterStore } from "../../cluster-store/mod.ts";
 import type { Doctor } from "../../doctor/mod.ts";
 import type { Edge } from "../../edge/mod.ts";
@@ -144,6 +145,7 @@ export function openNode(
       ],
       hostname: hostname(),
       engineVersion: dockerVersion,
+      weftVersion: packageVersion(),
       proxyVersion: supervisorVersion(),
       get labels() {
         const able = haproxyProblem() === undefined ? { [ableLabel.name]: ableLabel.value } : {};

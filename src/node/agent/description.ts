@@ -28,6 +28,7 @@ export interface NodeProblems {
 export interface EngineFacts {
   readonly hostname: string;
   readonly engineVersion: string;
+  readonly weftVersion?: string;
   readonly proxyVersion?: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly genericResources: readonly NodeResource[];
@@ -72,6 +73,7 @@ export function describeNode(
       generic: facts.genericResources.map(genericResource),
     },
     engine: { engineVersion: facts.engineVersion, labels, plugins },
+    weftVersion: facts.weftVersion ?? "",
     weftProxyVersion: facts.proxyVersion ?? "",
     weftManagerFault: problems.manager,
     ...ownCapabilities,
