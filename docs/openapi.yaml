@@ -1598,6 +1598,19 @@ paths:
                 properties: {}
         default:
           $ref: "#/components/responses/Error"
+  /weft/links:
+    get:
+      operationId: getLinks
+      summary: Measure the links between all hosts of the swarm
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LinksReport"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/notifications:
     get:
       operationId: getNotifications
@@ -4436,6 +4449,124 @@ components:
         - service
         - effect
         - lock
+    LinksReport:
+      type: object
+      properties:
+        hosts:
+          type: array
+          items:
+            $ref: "#/components/schemas/LinkHost"
+        links:
+          type: array
+          items:
+            $ref: "#/components/schemas/HostLink"
+        findings:
+          type: array
+          items:
+            $ref: "#/components/schemas/Finding"
+      required:
+        - hosts
+        - links
+        - findings
+    LinkHost:
+      type: object
+      properties:
+        id:
+          type: string
+          description: The node's ID.
+        name:
+          type: string
+        address:
+          type: string
+          description: The address for overlay traffic; the node's own address if it is not checked.
+        unchecked:
+          description: Why the node has not measured its links; null if it has.
+          type:
+            - string
+            - "null"
+      required:
+        - id
+        - name
+        - address
+        - unchecked
+    HostLink:
+      type: object
+      properties:
+        from:
+          type: string
+          description: A node's ID, like `to`. Each pair of nodes is listed once.
+        to:
+          type: string
+        state:
+          type: string
+          enum:
+            - ok
+            - small-mtu
+            - broken
+            - unchecked
+          description: "`ok`: probes from both ends come back. `small-mtu`: large ones get lost."
+        paths:
+          type: array
+          items:
+            type: string
+            enum:
+              - vxlan
+              - direct
+              - ipsec
+              - wireguard
+              - wireguard-tcp
+              - relay
+          description: How packets travel. `direct` and `ipsec` apply only to networks with those options.
+        relay:
+          description: The name of the host that relays the WireGuard tunnel.
+          type:
+            - string
+            - "null"
+        encryption:
+          anyOf:
+            - type: string
+              enum:
+                - all
+                - some
+                - none
+            - type: "null"
+          description: Which overlay networks are encrypted on this link; null if unknown, like the numbers.
+        roundTripMs:
+          type:
+            - number
+            - "null"
+        mtuBytes:
+          description: The MTU for containers, up to that of the ingress network.
+          type:
+            - number
+            - "null"
+        bytesPerSecond:
+          description: The VXLAN traffic that both ends send, without ICMP.
+          type:
+            - number
+            - "null"
+        notes:
+          type: array
+          items:
+            type: string
+          description: What was not checked, and why.
+        finding:
+          description: The index of the link's problem in `findings`.
+          type:
+            - number
+            - "null"
+      required:
+        - from
+        - to
+        - state
+        - paths
+        - relay
+        - encryption
+        - roundTripMs
+        - mtuBytes
+        - bytesPerSecond
+        - notes
+        - finding
     NotificationReceiver:
       type: object
       properties:

@@ -94,6 +94,7 @@ const fakeDoctor: ApiModules["doctor"] = {
     neighbours: undefined,
     load: { perProcessor: 0, cpuPressure: 0, cpuSteal: 0, ioPressure: 0, slowestWriteMs: 0 },
   }),
+  examineLinks: async () => ({ hosts: [], links: [], findings: [] }),
   examineHost: healthyHost,
   examineProduction: healthyHost,
 };

@@ -1,6 +1,8 @@
 import type { Finding } from "../api/mod.ts";
+import { allVisible } from "../base/foreign-text.ts";
 import type { Command } from "./command.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
+import { formatLinks } from "./doctor-links.ts";
 import { formatPath, formatReport } from "./doctor-report.ts";
 import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
@@ -17,7 +19,7 @@ export const doctorCommands: readonly Command[] = [
     details: `${requested}
 A and B are names or IDs of containers, tasks (web.1) or services. On a manager, they can be on any Weft node. The
 command sends packets from A to B and back, and connects to each TCP port that B serves. The exit status is 2 if it
-found no problem but could not send packets.`,
+found no problem but could not send packets, or could not check a link.`,
     takes: [
       { name: "A", about: "the source container", isOptional: true, requires: ["B"] },
       { name: "B", about: "the container that it cannot reach", isOptional: true },
@@ -25,11 +27,20 @@ found no problem but could not send packets.`,
     options: {
       port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, ignoredWithout: ["A", "B"] },
       production: { about: "check the production checklist instead", excludes: ["A"] },
+      links: {
+        about: "on a manager, list the links between all hosts instead: state, path, round trip, MTU, traffic",
+        excludes: ["A", "production"],
+      },
       all: { about: "also list the checks that passed" },
       json: { about: "print JSON" },
     },
     example: "weft doctor web.1 db --port 5432",
     run: async ({ words, has, value }, signal) => {
+      if (has("links")) {
+        const report = await callWeft("GET /weft/links", {}, signal);
+        print(formatLinks(allVisible(report)), report, has("json"));
+        return report.findings.length > 0 ? 1 : report.links.every(({ state }) => state === "ok") ? 0 : 2;
+      }
       if (words.length === 2) {
         const port = has("port") ? Number(value("port")) : undefined;
         const report = await withProjectNames(

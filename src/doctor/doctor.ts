@@ -21,6 +21,9 @@ import { readRuleFiles, savedRulesCheck } from "./host/saved-rules.ts";
 import { leaderless } from "./host/swarm.ts";
 import { tunnelPathCheck } from "./host/tunnel-paths.ts";
 import { isLost } from "./host/underlay.ts";
+import { examineLinks } from "./links/examine.ts";
+import { LinkMeter } from "./links/meter.ts";
+import type { LinksReport } from "./links/model.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
@@ -57,6 +60,8 @@ export interface Doctor extends AsyncDisposable {
    * @throws {EngineError} `not-found`
    */
   examinePath(request: PathRequest, signal: AbortSignal): Promise<PathReport>;
+  /** On a manager: measures the links between all hosts. */
+  examineLinks(signal: AbortSignal): Promise<LinksReport>;
   /** This node's side of managers' calls. */
   readonly handlers: NodeHandlers<typeof DoctorCalls>;
   /**
@@ -78,7 +83,7 @@ type Shared = "containers" | "examiner" | "gossip" | "networks";
 
 export interface DoctorOptions
   extends Omit<ReadOptions, Shared | "load">,
-    Omit<PathHandlersOptions, Shared | "swarm" | "findings"> {
+    Omit<PathHandlersOptions, Shared | "swarm" | "findings" | "links"> {
   readonly examiner: NetworkInspector;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
@@ -92,8 +97,10 @@ export interface DoctorOptions
 
 export function openDoctor(options: DoctorOptions): Doctor {
   const { clock, swarm } = options;
+  const links = new LinkMeter(options);
   const handlers = new PathHandlers({
     ...options,
+    links,
     findings: async (signal) => diagnoseHost(await glanceAtHost(signal)).findings,
   });
   const load = new LoadReader(clock, options.slowestWriteMs);
@@ -125,6 +132,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
   };
   return {
     examinePath: (request, signal) => examinePath(request, { handlers, swarm, clock, policy: options.policy }, signal),
+    examineLinks: (signal) => examineLinks(swarm, signal),
     handlers,
     surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
     surveyRoutes: async (signal) => surveyOfSwarm(await examineSwarm(costly, options, signal)),
@@ -136,6 +144,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
     },
     [Symbol.asyncDispose]: async () => {
       load[Symbol.dispose]();
+      await links[Symbol.asyncDispose]();
       await handlers[Symbol.asyncDispose]();
     },
     glance: async (signal) => {

@@ -32,6 +32,6 @@ export { linkOfSysctl } from "./plan.ts";
 export { recordedHolder } from "./socket-store/holder.ts";
 export { type SocketFile, SocketFiles } from "./socket-store/socket-files.ts";
 export { openSocketStore, type SocketStore, type StoredSockets } from "./socket-store/socket-store.ts";
-export { giveToDgram, setHopLimit, socketAddress } from "./sockets.ts";
+export { giveToDgram, routeMtuBytes, setHopLimit, socketAddress } from "./sockets.ts";
 export { UnixDatagrams } from "./unix-datagrams.ts";
 export * from "./wireguard/mod.ts";

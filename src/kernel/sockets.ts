@@ -12,6 +12,7 @@ import {
   openSocketFd,
   SOCK,
   setSocketOption,
+  socketOption,
 } from "./ffi/libc.ts";
 import type { UnboundSocket } from "./kernel.ts";
 
@@ -101,6 +102,20 @@ export function sourceAddressFor(destination: IpAddress): IpAddress | undefined 
   try {
     const local = connectedAddress(fd, socketAddress(destination, 0));
     return local && decodeSocketAddress(local)?.address;
+  } finally {
+    closeFd(fd);
+  }
+}
+
+/** The options IP_MTU and IPV6_MTU. */
+const mtuOptions = { 4: [0, 14], 6: [41, 24] } as const;
+
+/** The path MTU that the kernel knows, in the thread's current namespace; undefined without a route. */
+export function routeMtuBytes(destination: IpAddress): number | undefined {
+  const family = familyOf(destination);
+  const fd = openUnboundSocket(`udp${family}`);
+  try {
+    return connectedAddress(fd, socketAddress(destination, 0)) && socketOption(fd, mtuOptions[family]);
   } finally {
     closeFd(fd);
   }

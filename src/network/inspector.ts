@@ -30,6 +30,8 @@ export interface NetworkInspector {
     networkId: string,
     ends: Readonly<Record<"from" | "to" | "host", IpAddress>>,
   ): Promise<DirectPathReport | undefined>;
+  /** The hosts to which some network sends TCP without VXLAN now. */
+  directHosts(): Promise<ReadonlySet<IpAddress>>;
   /** Who has which address on a network: endpoints of this host, and those that other hosts announced. */
   claims(networkId: string): readonly Claim[];
   /**
@@ -40,6 +42,7 @@ export interface NetworkInspector {
     | {
         readonly ns: Netns;
         readonly mtuBytes: number;
+        readonly isEncrypted: boolean;
         readonly hosts: readonly { readonly host: IpAddress; readonly address: IpAddress }[];
       }
     | undefined;
@@ -100,6 +103,7 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
       const isOverlay = network?.spec.driver === "overlay" && network.scope === "swarm";
       return isOverlay ? await deps.direct.report(network, ends) : undefined;
     },
+    directHosts: () => deps.direct.workingHosts(),
     claims: (networkId) => [
       ...catalogue.endpointsOn(networkId).flatMap(({ id, ipv4, mac, containerName }): Claim[] => {
         if (ipv4 === undefined || mac === undefined) return [];
@@ -113,10 +117,12 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
       const network = catalogue.networks().find(({ spec }) => spec.ingress);
       const own = sandbox(ingressSandboxId);
       if (network === undefined || own === undefined) return undefined;
+      const { mtuBytes, encrypted } = parseOverlayOptions(network.spec.options);
       const byHost = Map.groupBy(remotePeers(network.id), ({ vtep }) => vtep);
       return {
         ns: { path: own.netnsPath },
-        mtuBytes: parseOverlayOptions(network.spec.options).mtuBytes,
+        mtuBytes,
+        isEncrypted: encrypted,
         // A Weft node marks its own endpoint. Behind a dockerd any endpoint will do.
         hosts: [...byHost].flatMap(([host, peers]) => {
           const peer = peers.find(({ isEntry }) => isEntry) ?? peers[0];

@@ -1,8 +1,8 @@
-// The data that a page requests only while it shows it: a stack's releases, and the output of a failed task.
+// The data that a page requests only while it shows it.
 import { stripVTControlCharacters } from "node:util";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { DockerTask } from "./docker.ts";
-import type { Daemon } from "./follow.ts";
+import { type Daemon, weftClient } from "./follow.ts";
 import type { DetailReply, Details } from "./model.ts";
 
 export interface DetailSources {
@@ -14,30 +14,55 @@ export interface DetailSources {
 
 export interface DetailRequest {
   readonly kind: keyof Details;
-  /** A stack's name or a task's id. */
-  readonly name: string;
+  /** The parts of the path after the kind. */
+  readonly names: readonly string[];
 }
 
 const maxLineLength = 2000;
+const nameCounts = [
+  ["releases", 1],
+  ["output", 1],
+  ["links", 0],
+  ["path", 2],
+  ["path", 3],
+] as const;
 
 /** A name that passes cannot change the path of a request to the daemon. */
 export function parseDetailPath(path: string): DetailRequest | undefined {
-  const [, kind, name = ""] = /^\/(\w+)\/(\w[\w.-]*)$/.exec(path) ?? [];
-  return kind === "releases" || kind === "output" ? { kind, name } : undefined;
+  const [, first, ...names] = path.split("/");
+  const [kind] = nameCounts.find(([one, count]) => one === first && count === names.length) ?? [];
+  return kind !== undefined && names.every((name) => /^\w[\w.-]*$/.test(name)) ? { kind, names } : undefined;
 }
 
 /** Never rejects. */
 export async function readDetail(
   sources: DetailSources,
-  { kind, name }: DetailRequest,
+  request: DetailRequest,
   signal: AbortSignal,
 ): Promise<DetailReply<keyof Details>> {
   try {
-    return {
-      value: await (kind === "releases" ? sources.readReleases(name, signal) : outputOf(sources, name, signal)),
-    };
+    return { value: await readValue(sources, request, signal) };
   } catch (error) {
     return { error: messageOf(error) };
+  }
+}
+
+function readValue(
+  sources: DetailSources,
+  { kind, names: [name = "", to = "", port] }: DetailRequest,
+  signal: AbortSignal,
+) {
+  switch (kind) {
+    case "releases":
+      return sources.readReleases(name, signal);
+    case "output":
+      return outputOf(sources, name, signal);
+    case "links":
+      return weftClient(sources.daemon, signal).get("GET /weft/links", {});
+    case "path": {
+      const query = { from: name, to, port: port === undefined ? undefined : Number(port) };
+      return weftClient(sources.daemon, signal).get("GET /weft/doctor/path", { query });
+    }
   }
 }
 

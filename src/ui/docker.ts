@@ -53,7 +53,7 @@ export interface DockerNode {
   readonly Description?: {
     readonly Hostname?: string;
     readonly Resources?: { readonly NanoCPUs?: number; readonly MemoryBytes?: number };
-    readonly Engine?: { readonly EngineVersion?: string };
+    readonly Engine?: { readonly EngineVersion?: string; readonly WeftVersion?: string };
   };
   readonly Status?: { readonly State?: string; readonly Message?: string; readonly Addr?: string };
   readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability?: string };
@@ -70,6 +70,7 @@ export function nodeView({ ID, UpdatedAt, Spec, Description, Status, ManagerStat
     message: Status?.Message ?? "",
     availability: Spec?.Availability ?? "active",
     version: Description?.Engine?.EngineVersion ?? "",
+    weftVersion: Description?.Engine?.WeftVersion,
     address: Status?.Addr ?? "",
     cpus: (Description?.Resources?.NanoCPUs ?? 0) / 1e9,
     memoryBytes: Description?.Resources?.MemoryBytes ?? 0,

@@ -152,7 +152,7 @@ async function watchHost(daemon: Daemon, first: HostView, report: (message: Mess
 }
 
 /** Reads the routes below `/weft`, with the types of their contract. */
-function weftClient(daemon: Daemon, signal: AbortSignal) {
+export function weftClient(daemon: Daemon, signal: AbortSignal) {
   type GetRoute = Extract<RouteName, `GET ${string}`>;
   return {
     get: <Name extends GetRoute>(name: Name, input: InputOf<Name>) =>

@@ -4,8 +4,10 @@ import type {
   Flow,
   HttpStatus,
   HttpTraffic,
+  LinksReport,
   NodeTraffic,
   NodeTunnels,
+  PathReport,
   PeerStatus,
   PolicyList,
   VolumeStatus,
@@ -42,7 +44,10 @@ export interface NodeView extends NodeFacts {
   readonly message: string;
   /** One of `active`, `pause`, `drain`. */
   readonly availability: string;
+  /** The version of Docker that it is, or is compatible with. */
   readonly version: string;
+  /** Undefined for dockerd, and if the manager does not report it. */
+  readonly weftVersion?: string | undefined;
   readonly address: string;
   readonly cpus: number;
   readonly memoryBytes: number;
@@ -123,10 +128,12 @@ export interface ReleaseView {
   readonly note: string;
 }
 
-/** The data at `/releases/STACK` and `/output/TASK`. */
+/** The data at `/releases/STACK`, `/output/TASK`, `/links` and `/path/FROM/TO[/PORT]`. */
 export interface Details {
   readonly releases: readonly ReleaseView[];
   readonly output: readonly string[];
+  readonly links: LinksReport;
+  readonly path: PathReport;
 }
 
 /** The page shows an error in the place of the value. */

@@ -1,7 +1,7 @@
 // A Docker API on a socket of its own, with as many nodes and tasks as a test wants. It has everything that the
 // dashboard requests.
 import { createServer, type ServerResponse } from "node:http";
-import type { Finding, NodeTraffic, PolicyEntry, TrafficFlow } from "../../src/api/mod.ts";
+import type { Finding, LinksReport, NodeTraffic, PolicyEntry, TrafficFlow } from "../../src/api/mod.ts";
 import type {
   DockerContainer,
   DockerInfo,
@@ -21,6 +21,7 @@ export interface DockerWorld {
   readonly containers: DockerContainer[];
   /** The findings of the doctor. */
   readonly findings: Finding[];
+  readonly links?: LinksReport;
   readonly policy?: readonly PolicyEntry[];
   /** The traffic that each node reports every two seconds. */
   traffic(): readonly NodeTraffic[];
@@ -46,6 +47,7 @@ export async function serveDocker(socketPath: string, world: DockerWorld): Promi
     "/containers/json": () => world.containers,
     "/weft/policy": () => ({ entries: world.policy ?? [], warnings: [], missingNodes: [] }),
     "/weft/flows": () => ({ flows: (world.policy ?? []).flatMap(({ refusals }) => refusals), missingNodes: [] }),
+    "/weft/links": () => world.links,
     "/weft/doctor": () => ({ findings: world.findings }),
   };
   const server = createServer((request, response) => {
@@ -210,7 +212,7 @@ function nodeOf(at: number): DockerNode {
     Description: {
       Hostname: `loom-${at + 1}`,
       Resources: { NanoCPUs: 8e9, MemoryBytes: 33_600_000_000 },
-      Engine: { EngineVersion: "0.2.0" },
+      Engine: { EngineVersion: "28.5.2", WeftVersion: "0.2.0" },
     },
     Status: { State: "ready", Addr: `192.0.2.${at + 1}` },
     ...(at === 0 ? { ManagerStatus: { Leader: true, Reachability: "reachable" } } : {}),

@@ -6,7 +6,7 @@ const calls = { web: { api: 8080 }, api: { db: 5432, cache: 6379 }, worker: { db
 const states = ["enforced", "audited", "open"] as const;
 
 /** Five services for each stack. Every third stack enforces rules, and has refused a call ten minutes ago. */
-export function stacksWorld(stacks: readonly string[]): DockerWorld {
+export function stacksWorld(stacks: readonly string[], hosts = 3): DockerWorld {
   const planned = stacks.flatMap((stack, at) =>
     Object.entries(calls).map(([name, called]) => ({
       name: `${stack}_${name}`,
@@ -38,7 +38,7 @@ export function stacksWorld(stacks: readonly string[]): DockerWorld {
       warnings: [],
     };
   });
-  return { ...swarmOf(3, stacks, planned), policy: entries };
+  return { ...swarmOf(hosts, stacks, planned), policy: entries };
 }
 
 function refusal(from: string, to: string): Flow {

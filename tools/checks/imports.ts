@@ -60,7 +60,7 @@ const narrow: Readonly<Record<string, readonly string[]>> = {
 const folders: Readonly<Record<string, readonly string[]>> = {
   api: ["routes", "buildkit", "parse", "shapes", "contract"],
   deploy: ["init", "one-off", "rollout", "releases", "folders", "plan", "observe", "stack", "compose"],
-  doctor: ["path", "swarm", "host"],
+  doctor: ["path", "links", "swarm", "host"],
   engine: [
     "consistent-copies",
     ...["builds", "containers", "exec", "health", "images", "lifecycle", "cdi", "volumes", "files", "runtime-spec"],

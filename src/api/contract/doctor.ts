@@ -6,7 +6,7 @@ const remedyCommand = namedObject("RemedyCommand", {
   node: z.string().optional().describe("Set if it only works on this node."),
 });
 
-const finding = namedObject("Finding", {
+export const finding = namedObject("Finding", {
   code: z.string().describe("A code such as `WEFT101`, which stays the same in all releases."),
   severity: z
     .enum(["error", "warning"])

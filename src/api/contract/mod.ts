@@ -14,6 +14,7 @@ export type * from "./firewall.ts";
 export type * from "./flows.ts";
 export type * from "./forward.ts";
 export type * from "./http.ts";
+export type * from "./links.ts";
 export type * from "./notifications.ts";
 export type * from "./peers.ts";
 export type * from "./policy.ts";

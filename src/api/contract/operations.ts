@@ -9,6 +9,7 @@ import { firewallOperations } from "./firewall.ts";
 import { flowsOperations } from "./flows.ts";
 import { forwardOperations } from "./forward.ts";
 import { httpOperations } from "./http.ts";
+import { linkOperations } from "./links.ts";
 import { notificationOperations } from "./notifications.ts";
 import { peerOperations } from "./peers.ts";
 import { policyOperations } from "./policy.ts";
@@ -33,6 +34,7 @@ export const operations = {
   ...flowsOperations,
   ...forwardOperations,
   ...httpOperations,
+  ...linkOperations,
   ...notificationOperations,
   ...peerOperations,
   ...policyOperations,

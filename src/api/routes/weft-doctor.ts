@@ -12,6 +12,7 @@ export const weftDoctorRoutes: readonly Route[] = [
     async (call, { doctor }) => await doctor.examineHost(call.query.all("check"), call.gone),
   ),
   jsonRoute("GET /weft/doctor/production", async (call, { doctor }) => await doctor.examineProduction(call.gone)),
+  jsonRoute("GET /weft/links", async (call, { doctor }) => await doctor.examineLinks(call.gone)),
   jsonRoute("GET /weft/doctor/path", async ({ query, gone }, { doctor }) => {
     const [from, to] = [query.text("from"), query.text("to")];
     if (from === "" || to === "") throw invalid("from and to must name two containers");

@@ -1,5 +1,5 @@
 import { enterGroup, leaveGroup } from "../../base/groups.ts";
-import { type IpAddress, tryParseIp } from "../../base/ip.ts";
+import { tryParseIp } from "../../base/ip.ts";
 import type { Swarm } from "../../swarm/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
 import { NodeStatus_State } from "../../wire/gen/swarm_types_pb.ts";
@@ -39,10 +39,10 @@ export async function readNodePaths(
  * Groups pairs of hosts around the hosts that most of them have, so that one closed firewall is one group. The order
  * within a pair does not count. Pure.
  */
-export function groupPairs(
-  pairs: readonly (readonly [IpAddress, IpAddress])[],
-): readonly { readonly host: IpAddress; readonly others: readonly IpAddress[] }[] {
-  const partners = new Map<IpAddress, Set<IpAddress>>();
+export function groupPairs<Host>(
+  pairs: readonly (readonly [Host, Host])[],
+): readonly { readonly host: Host; readonly others: readonly Host[] }[] {
+  const partners = new Map<Host, Set<Host>>();
   for (const [a, b] of pairs) {
     enterGroup(partners, a, b);
     enterGroup(partners, b, a);

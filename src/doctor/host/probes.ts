@@ -38,7 +38,10 @@ async function tryTunnels(options: ProbeOptions, signal: AbortSignal): Promise<T
   const answered = hosts.length === 0 ? new Map() : await sendPings(kernel, { ns, addresses, sizes }, clock, signal);
   return {
     mtuBytes,
-    hosts: hosts.map(({ host, address }) => ({ host, largestBytes: Math.max(0, ...(answered.get(address) ?? [])) })),
+    hosts: hosts.map(({ host, address }) => ({
+      host,
+      largestBytes: Math.max(0, ...(answered.get(address)?.keys() ?? [])),
+    })),
   };
 }
 

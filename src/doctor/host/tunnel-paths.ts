@@ -55,7 +55,11 @@ function misrouted(now: HostReadings): Cause {
   });
 }
 
-const howToFindDirection = "weft doctor A B, with a container on each host, shows in which direction they get lost";
+/** The remedy for VXLAN packets that get lost. */
+export function allowVxlan(port: number | undefined, between: string): string {
+  const howToFindDirection = "weft doctor A B, with a container on each host, shows in which direction they get lost";
+  return `allow UDP ${port} ${between}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`;
+}
 
 /** The doctor's own pings are newer than the node's regular probes, which count for the hosts that it has not tried. */
 function blockedHere(now: HostReadings): readonly Cause[] {
@@ -80,7 +84,7 @@ function blockedHere(now: HostReadings): readonly Cause[] {
         ...(isAlone ? ["no host answers, so check this host's own firewall first"] : []),
         ...(avoided.length > 0 ? [`this node avoids tasks on ${avoided.join(", ")} while a service has others`] : []),
       ],
-      remedy: `allow UDP ${swarm.dataPort} between this host and ${hosts.join(", ")}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`,
+      remedy: allowVxlan(swarm.dataPort, `between this host and ${hosts.join(", ")}`),
     }),
   ];
 }
@@ -102,7 +106,7 @@ function blockedElsewhere(now: HostReadings): readonly Cause[] {
       ],
       remedy:
         underlay === undefined
-          ? `allow UDP ${swarm.dataPort} between ${host} and ${others.join(", ")}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`
+          ? allowVxlan(swarm.dataPort, `between ${host} and ${others.join(", ")}`)
           : advise`run ${run`weft doctor`} on ${named([host], now)}, which checks its WireGuard tunnels`,
     }),
   );

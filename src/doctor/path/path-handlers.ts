@@ -16,6 +16,7 @@ import type {
   StopListeningRequest,
 } from "../../wire/gen/node_doctor_pb.ts";
 import { ipField, portField } from "../../wire/json/fields.ts";
+import type { LinkMeter } from "../links/meter.ts";
 import type { Finding } from "../model.ts";
 import { type Listener, listenForProbes, sendProbes, smallProbeBytes, tryConnection } from "../probes.ts";
 import { maxFindingsOfHost } from "../survey.ts";
@@ -30,6 +31,7 @@ export interface PathHandlersOptions extends DescribeOptions {
   readonly examiner: NetworkInspector;
   readonly random: Random;
   readonly log: Log;
+  readonly links: Pick<LinkMeter, "measure">;
   /** The findings of the host's own regular checks. */
   readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
 }
@@ -88,6 +90,10 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
 
   async listFindings(_request: unknown, signal: AbortSignal) {
     return { findings: (await this.#options.findings(signal)).slice(0, maxFindingsOfHost) };
+  }
+
+  measureLinks() {
+    return this.#options.links.measure();
   }
 
   listBlockedHosts() {

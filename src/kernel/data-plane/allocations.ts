@@ -182,7 +182,7 @@ export const nftTables = {
     leading: { type: "route", hook: "output", priority: mangle, purpose: "Marks frames for encryption" },
     leaving: { hook: "postrouting", priority: 2_000_000_000, purpose: "Drops frames that would leave unencrypted" },
   } },
-  doctor: { name: "weft-doctor-", where: ["host"], when: "while `weft doctor` tests a path", chains: {
+  doctor: { name: "weft-doctor-", where: ["host"], when: "while a path or the links are tested", chains: {
     in: { hook: "prerouting", priority: -400, purpose: "Counts frames" },
     out: { hook: "postrouting", priority: 400, purpose: "Counts frames" },
   } },

@@ -3,6 +3,8 @@ import { Empty } from "./components.tsx";
 import { Container, Containers } from "./containers.tsx";
 import { Routes } from "./http-routes.tsx";
 import type { Link } from "./live.ts";
+import { LinkAlert } from "./map/links.tsx";
+import { NetworkMap } from "./map/network-map.tsx";
 import { Network, Networks } from "./networks.tsx";
 import { Node, Nodes } from "./nodes.tsx";
 import { headlineOf, Overview } from "./overview.tsx";
@@ -23,6 +25,7 @@ export interface View {
 
 const names: Readonly<Record<Page, string>> = {
   overview: "Overview",
+  map: "Map",
   services: "Services",
   routes: "Routes",
   nodes: "Nodes",
@@ -31,6 +34,8 @@ const names: Readonly<Record<Page, string>> = {
   policy: "Policy",
   containers: "Containers",
 };
+
+const networkPages: readonly Page[] = ["nodes", "networks", "traffic"];
 
 export function App(view: View) {
   const { index, route, link, nowMs } = view;
@@ -58,6 +63,7 @@ export function App(view: View) {
       </header>
       <Connection link={link} lost={lost} />
       <main id="main" tabIndex={-1}>
+        {index.nodes.length > 1 && networkPages.includes(route.page) && <LinkAlert index={index} />}
         {isReady ? (
           <Content {...view} problems={problems} />
         ) : (
@@ -98,6 +104,7 @@ function Content({
   const named = <T extends { readonly id: string; readonly name: string }>(all: readonly T[]) =>
     all.find((one) => one.name === name) ?? all.find(({ id }) => id === name);
   if (page === "overview") return <Overview index={index} problems={problems} />;
+  if (page === "map") return <NetworkMap index={index} nowMs={nowMs} />;
   if (page === "traffic") return <Picture index={index} name={name} nowMs={nowMs} />;
   if (page === "routes") return <Routes index={index} />;
   if (page === "policy") return <Policy index={index} nowMs={nowMs} />;

@@ -7,37 +7,48 @@ import { takeKey } from "./key.ts";
 import type { Placed } from "./state.ts";
 
 const refreshMs = 10_000;
+/** Without a limit, a daemon that hangs would leave its last reply on the page. */
+const timeoutMs = 30_000;
 const releaseTones: Readonly<Record<ReleaseView["state"], Tone>> = {
   current: "good",
   earlier: "off",
   incomplete: "warning",
 };
 
-/** Reads a detail again and again while its component is shown. Undefined until the first reply for this name. */
-function useDetail<K extends keyof Details>(kind: K, name: string): DetailReply<K> | undefined {
-  const path = `/${kind}/${encodeURIComponent(name)}`;
+/** Reads a detail again and again while its component is shown. Undefined without names, and until their first reply. */
+export function useDetail<K extends keyof Details>(
+  kind: K,
+  names: readonly string[] | undefined,
+  everyMs = refreshMs,
+): DetailReply<K> | undefined {
+  const path = names && `/${[kind, ...names].map(encodeURIComponent).join("/")}`;
   const [last, setLast] = useState<{ readonly path: string; readonly reply: DetailReply<K> }>();
   useEffect(() => {
+    if (path === undefined) return undefined;
     const stop = new AbortController();
     const read = async () => {
       const reply: DetailReply<K> = await fetch(path, {
         headers: { authorization: `Bearer ${takeKey()}` },
-        signal: stop.signal,
+        signal: AbortSignal.any([stop.signal, AbortSignal.timeout(timeoutMs)]),
       })
         .then((response) => (response.ok ? response.json() : { error: response.statusText }))
         .catch(() => ({ error: "The dashboard does not respond" }));
       if (stop.signal.aborted) return;
       setLast({ path, reply });
-      setTimeout(read, refreshMs);
+      // A hidden page gets no frames, so it sends no requests.
+      setTimeout(() => requestAnimationFrame(() => void read()), everyMs);
     };
     void read(); // never rejects
-    return () => stop.abort();
-  }, [path]);
-  return last?.path === path ? last.reply : undefined;
+    return () => {
+      stop.abort();
+      setLast(undefined);
+    };
+  }, [path, everyMs]);
+  return last?.path === path ? last?.reply : undefined;
 }
 
 export function LastOutput({ failed, nowMs }: { readonly failed: Placed; readonly nowMs: number }) {
-  const reply = useDetail("output", failed.task.id);
+  const reply = useDetail("output", [failed.task.id]);
   return (
     <>
       <h2>
@@ -53,7 +64,7 @@ export function LastOutput({ failed, nowMs }: { readonly failed: Placed; readonl
 }
 
 export function Releases({ stack, nowMs }: { readonly stack: string; readonly nowMs: number }) {
-  const { value: releases = [], error } = useDetail("releases", stack) ?? {};
+  const { value: releases = [], error } = useDetail("releases", [stack]) ?? {};
   if (error !== undefined) return <p class="error">Cannot read the releases: {error}</p>;
   if (releases.length === 0) return null;
   return (

@@ -11,12 +11,20 @@ import { flowOn, still, type Traffic } from "./traffic.ts";
 /** With more networks than this, their names are written at an angle. */
 const narrowFrom = 8;
 
+/** Describes a network whose endpoints the daemon makes itself, and lists in no service or container. */
+function purposeOf({ name, isIngress }: Pick<NetworkView, "name" | "isIngress">): string | undefined {
+  if (isIngress) return "carries the routing mesh, with an endpoint on every node";
+  return name === "docker_gwbridge" ? "connects this host's containers on overlays to the outside" : undefined;
+}
+
 /** Draws the services as columns and the networks as rows, with a knot where a service is on a network. */
 export function Networks({ index }: { readonly index: Index }) {
   const counts = new Map<string, number>();
   for (const { networks } of index.members) for (const id of networks.keys()) counts.set(id, (counts.get(id) ?? 0) + 1);
   const shown = index.networks.filter(({ id, driver }) => driver !== "host" && driver !== "null" && counts.has(id));
-  const unused = index.networks.filter(({ id, driver }) => !["host", "null", ""].includes(driver) && !counts.has(id));
+  const unused = index.networks.filter(
+    ({ id, driver, ...network }) => !["host", "null", ""].includes(driver) && !purposeOf(network) && !counts.has(id),
+  );
   // Members of the same network are placed side by side.
   const firstOf = ({ networks }: Member) => shown.findIndex(({ id }) => networks.has(id));
   const members = index.members.filter((one) => firstOf(one) >= 0).sort((a, b) => firstOf(a) - firstOf(b));
@@ -59,6 +67,14 @@ export function Networks({ index }: { readonly index: Index }) {
           ))}
         </p>
       )}
+      {index.networks.filter(purposeOf).map((network) => (
+        <p class="note" key={network.id}>
+          <a class="tag" href={linkTo("networks", network.name)}>
+            {network.name}
+          </a>
+          {purposeOf(network)}.
+        </p>
+      ))}
       <Peers all={index.world.peers} />
     </>
   );
@@ -125,10 +141,15 @@ export function Network({ network, index }: { readonly network: NetworkView; rea
         rows={[
           ["Driver", `${network.driver}, ${network.isOfSwarm ? "the whole swarm's" : "this host's"}`],
           ["Addresses", network.subnets.map((subnet) => <code key={subnet}>{subnet}</code>)],
+          ["Purpose", purposeOf(network)],
           ["Traits", traits.join(", ")],
         ]}
       />
-      <h2>{members.length === 0 ? "Nobody is on it" : `${plural(members.length, "member")}`}</h2>
+      {members.length > 0 ? (
+        <h2>{plural(members.length, "member")}</h2>
+      ) : (
+        !purposeOf(network) && <h2>Nobody is on it</h2>
+      )}
       {members.length > 0 && (
         <table class="list">
           <thead>

@@ -50,7 +50,7 @@ export function Nodes({ index }: { readonly index: Index }) {
                   </td>
                   <td class="number spare">{node.cpus}</td>
                   <td class="number spare">{bytes(node.memoryBytes)}</td>
-                  <td class="spare">{node.version}</td>
+                  <td class="spare">{engineOf(node, index)}</td>
                 </tr>
               );
             })}
@@ -62,7 +62,7 @@ export function Nodes({ index }: { readonly index: Index }) {
   );
 }
 
-function NoNodes({ index }: { readonly index: Index }) {
+export function NoNodes({ index }: { readonly index: Index }) {
   if (index.world.host?.swarm === "active") {
     return <Empty>This node is a worker. Managers know the nodes: run the dashboard there.</Empty>;
   }
@@ -71,6 +71,13 @@ function NoNodes({ index }: { readonly index: Index }) {
       This host is in no swarm. <Command text="docker swarm init" />
     </Empty>
   );
+}
+
+function engineOf({ version, weftVersion }: NodeView, { nodes }: Index): string {
+  if (weftVersion !== undefined) return `Weft ${weftVersion || "0.5.0 or earlier"}`;
+  // dockerd and earlier releases, as managers, do not say which nodes run Weft.
+  const isKnown = nodes.some((node) => node.weftVersion !== undefined);
+  return version && `${isKnown ? "Docker" : "compatible with Docker"} ${version}`;
 }
 
 function roleOf({ isManager, isLeader }: NodeView): string {
@@ -102,7 +109,7 @@ export function Node({
           ["Role", roleOf(node)],
           ["Address", <code key="address">{node.address}</code>],
           ["Size", `${node.cpus} CPUs, ${bytes(node.memoryBytes)}`],
-          ["Engine", node.version],
+          ["Engine", engineOf(node, index)],
           [
             node.state === "ready" ? "" : "Last change",
             node.state === "ready" ? "" : `${duration(nowMs - node.changedMs)} ago`,

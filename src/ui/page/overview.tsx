@@ -54,7 +54,7 @@ export function headlineOf(problems: readonly Problem[]): string {
 /** The number of problems that are shown whole. More would push the nodes off the screen. */
 const shownAtOnce = 3;
 
-function Problems({ problems }: { readonly problems: readonly Problem[] }) {
+export function Problems({ problems }: { readonly problems: readonly Problem[] }) {
   if (problems.length === 0) return null;
   const more = problems.slice(shownAtOnce);
   return (
@@ -76,7 +76,11 @@ function Problems({ problems }: { readonly problems: readonly Problem[] }) {
   );
 }
 
-function Card({ problem: { severity, title, why: reason, advice, command, link } }: { readonly problem: Problem }) {
+export function Card({
+  problem: { severity, title, why: reason, advice, command, link },
+}: {
+  readonly problem: Problem;
+}) {
   return (
     <article class={`problem ${severity}`}>
       <h2>

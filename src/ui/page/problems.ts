@@ -43,7 +43,7 @@ export function findProblems(index: Index, nowMs: number): readonly Problem[] {
   return world.isReady ? found.sort((a, b) => Number(b.severity === "trouble") - Number(a.severity === "trouble")) : [];
 }
 
-function findingProblem({ code, severity, what, evidence, remedy, node, network }: Finding): Problem {
+export function findingProblem({ code, severity, what, evidence, remedy, node, network }: Finding): Problem {
   return {
     key: `${code} ${what}`,
     severity: severity === "error" ? "trouble" : "warning",

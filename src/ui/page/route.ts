@@ -7,6 +7,7 @@ export interface Route {
 
 export const pages = [
   "overview",
+  "map",
   "services",
   "routes",
   "nodes",

@@ -65,6 +65,7 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       await call("GET /weft/doctor/production", {});
       await call("GET /weft/doctor/path", { query: { from: "client", to: "web", port: 81 } });
       await call("GET /weft/tasks", { query: { usage: true } });
+      await call("GET /weft/links", {});
       await call("GET /weft/firewall", {});
       await call("GET /weft/encryption", {});
       await call("POST /weft/rotate-keys", {});

@@ -1,9 +1,11 @@
 // Tests a real dockerd (Debian's 20.10) that joins our swarm, to prove that we speak its protocols.
+
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withoutDebian } from "../../support/debian.ts";
 import { plugIn, withDockerd } from "../../support/dockerd.ts";
 import { eventually, withLab } from "../../support/lab.ts";
+import { linksOf } from "../../support/network-map.ts";
 
 const name = "wpeerdk";
 
@@ -25,6 +27,10 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
         const rows = await lab.ok(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}} {{.EngineVersion}}");
         return rows.split("\n").some((row) => row.startsWith(`${name} Ready 20.10.`));
       });
+      const { hosts, links } = await linksOf(lab);
+      const foreign = hosts.find((host) => host.name === name);
+      assert.match(foreign?.unchecked ?? "", /does not run Weft/);
+      assert.ok(links.every(({ from, to, state }) => state !== "ok" || (from !== foreign?.id && to !== foreign?.id)));
       await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "mixed");
       await lab.ok(1, "run", "-d", "--name", "ours", "--network", "mixed", "toolbox", "sleep", "1000");
       await lab.ok(2, "run", "-d", "--name", "ours2", "--network", "mixed", "toolbox", "sleep", "1000");

@@ -4,19 +4,21 @@ import assert from "node:assert/strict";
 import { readFile } from "node:fs/promises";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { packageVersion } from "../../../src/base/installation.ts";
 import { weftdIn } from "../../../src/base/weftd-process.ts";
 import { formSwarm } from "../../support/app-image.ts";
 import { openBrowser, openPage, startDashboard } from "../../support/browser.ts";
 import { withDockerd } from "../../support/dockerd.ts";
 import { eventually, type TestLab, withLab } from "../../support/lab.ts";
+import { testMap } from "../../support/network-map.ts";
 
 const image = "toolbox:latest";
 
 test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false : "needs root" }, async (t) => {
-  await withLab("wdashboard", 2, async (lab) => {
+  await withLab("wdashboard", 3, async (lab) => {
     await formSwarm(lab);
     await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "cloth");
-    await createService(lab, "web", 4, "httpd -f -p 80 -h /bin");
+    await createService(lab, "web", 4, "httpd -f -p 80 -h /bin", "--publish=8080:80");
     await createService(lab, "reader", 2, "while :; do wget -q -O /dev/null http://web/busybox; sleep 0.1; done");
     await lab.ok(2, "run", "-d", "--name", "guest", "--network", "cloth", image, "sleep", "1000");
 
@@ -28,17 +30,18 @@ test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false 
 
     await t.test("every task is there, on its node", async () => {
       await page.waitForFunction(() => document.querySelectorAll(".rack .cell.running").length === 6);
-      assert.equal(await page.locator(".rack .node").count(), 2);
+      assert.equal(await page.locator(".rack .node").count(), 3);
     });
 
-    await t.test("traffic of both hosts is reported", async () => {
+    await t.test("traffic of all hosts is reported", async () => {
       await page.waitForSelector(".traffic li a:text('web')");
       await page.getByRole("link", { name: "Nodes" }).click();
+      await page.getByText(`Weft ${packageVersion()}`).nth(2).waitFor();
       await page.waitForFunction(() => {
         const rates = [...document.querySelectorAll(".list tbody tr")].map(
           (row) => row.querySelector(".flow")?.textContent,
         );
-        return rates.length === 2 && rates.every((text) => text?.endsWith("B/s"));
+        return rates.length === 3 && rates.every((text) => text?.endsWith("B/s"));
       });
     });
 
@@ -49,11 +52,17 @@ test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false 
       assert.ok(Number(connections) > 0, connections ?? "");
     });
 
+    await testMap(t, { lab, page });
+
     await t.test("calls that network policy refuses are red", async () => {
+      await page.getByRole("link", { name: "Traffic" }).click();
       await lab.ok(1, "service", "update", "-d", "--label-add", "weft.allow.from=none", "web");
       const line = page.locator(".list tbody tr", { hasText: "reader calls→ web" });
       await line.getByText("refused by policy").waitFor();
       await page.locator(".loom path.refused").waitFor({ state: "attached" });
+      await page.getByRole("link", { name: "Map", exact: true }).click();
+      await page.locator(".connections .denied", { hasText: "reader → web:80" }).click();
+      await page.locator(".hops li.trouble", { hasText: "Network policy" }).waitFor();
       await lab.ok(1, "service", "update", "-d", "--label-rm", "weft.allow.from", "web");
     });
 
@@ -61,6 +70,7 @@ test("a real swarm in a real browser", { skip: process.getuid?.() === 0 ? false 
       await page.getByRole("link", { name: "Networks" }).click();
       const row = page.locator(".weave tbody tr", { hasText: `on ${lab.host(2).hostname}` });
       await row.locator(".knot").waitFor();
+      assert.doesNotMatch((await page.getByText("Nobody is on").textContent()) ?? "", /gwbridge|ingress/);
     });
 
     await t.test("a task that ends is gone from the page", async () => {
@@ -122,12 +132,20 @@ test("a dockerd's swarm in a real browser", { skip: process.getuid?.() === 0 ? f
     assert.equal(await page.locator(".traffic").count(), 0);
     await dockerd.ok("service", "rm", "web");
     await page.waitForFunction(() => document.querySelectorAll(".rack .cell").length === 0);
+    await page.getByRole("link", { name: "Map", exact: true }).click();
+    await page.getByText("links not checked").waitFor();
     assert.deepEqual(faults, []);
   });
 });
 
-async function createService(lab: TestLab, name: string, replicas: number, script: string): Promise<void> {
-  const options = ["--network", "cloth", "--replicas", String(replicas), "--stop-signal", "SIGKILL"];
+async function createService(
+  lab: TestLab,
+  name: string,
+  replicas: number,
+  script: string,
+  ...more: readonly string[]
+): Promise<void> {
+  const options = ["--network", "cloth", "--replicas", String(replicas), "--stop-signal", "SIGKILL", ...more];
   await lab.ok(
     1,
     "service",

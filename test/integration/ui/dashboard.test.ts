@@ -12,9 +12,10 @@ import type { DockerTask } from "../../../src/ui/docker.ts";
 import { readPage } from "../../../src/ui/mod.ts";
 import { openBrowser, openPage, startDashboard } from "../../support/browser.ts";
 import { type DockerWorld, largeSwarm, serveDocker, shop } from "../../support/docker-api.ts";
+import { withLinks } from "../../support/links-world.ts";
 import { stacksWorld } from "../../support/stacks-world.ts";
 
-const lists = ["/", "/services", "/nodes", "/networks", "/traffic", "/policy", "/containers"];
+const lists = ["/", "/map", "/services", "/nodes", "/networks", "/traffic", "/policy", "/containers"];
 
 let browser: Browser;
 before(async () => {
@@ -123,6 +124,7 @@ test("by keyboard alone", async () => {
   await page.keyboard.press("Tab");
   await page.keyboard.press("Tab");
   await page.keyboard.press("Tab");
+  await page.keyboard.press("Tab");
   assert.equal(await focused(), "Services");
   await page.keyboard.press("Enter");
   await page.waitForSelector("h1:text('Services')");
@@ -145,7 +147,7 @@ test("by keyboard alone", async () => {
 });
 
 test("every page is accessible, in light and dark, and fits a telephone", async (t) => {
-  await using dashboard = await serve(shop());
+  await using dashboard = await serve(withLinks(shop(), { "1-2": 0, "3-5": 1350 }));
   for (const colorScheme of ["light", "dark"] as const) {
     await using opened = await openPage(browser, dashboard.url, { colorScheme });
     for (const route of [...lists, "/services/shop", "/nodes/loom-1", "/networks/back", "/traffic/shop"]) {
@@ -227,6 +229,27 @@ test("50 services are drawn by stack, and only refusals are red", async () => {
   assert.deepEqual(await accessibilityFaults(page), []);
   await page.getByRole("link", { name: "team4", exact: true }).click();
   await page.waitForFunction(() => document.querySelectorAll(".loom path").length === 6);
+  assert.deepEqual(faults, []);
+});
+
+test("the map of 30 hosts and 100 projects names its problems, and only measures while it is shown", async () => {
+  const projects = Array.from({ length: 100 }, (_, at) => `team${at + 1}`);
+  await using dashboard = await serve(withLinks(stacksWorld(projects, 30), { "4-19": 0, "22-28": 1350 }));
+  await using opened = await openPage(browser, dashboard.url);
+  const { page, faults } = opened;
+  assert.ok(!dashboard.docker.asked.includes("/weft/links"));
+  await go(page, "/map");
+  await page.getByText("433 links ok").waitFor();
+  assert.deepEqual(await page.locator(".arc-label").allTextContents(), [
+    "loom-4 ↔ loom-19 ✕ Broken",
+    "loom-22 ↔ loom-28 ▲ MTU only 1350",
+  ]);
+  assert.equal(await page.locator(".map .cell").count(), 500);
+  assert.ok(await page.locator(".map-frame").evaluate((frame) => frame.scrollWidth <= frame.clientWidth));
+  await page.locator(".host", { hasText: "loom-19" }).click();
+  await page.waitForFunction(() => document.querySelectorAll(".host-links p").length === 29);
+  await page.getByLabel("Project").selectOption("team7");
+  await page.waitForFunction(() => document.querySelectorAll(".map .cell").length === 5);
   assert.deepEqual(faults, []);
 });
 

@@ -55,7 +55,7 @@ export interface OverlayDeps {
  * `join` and removed with the last `leave`. Both also publish or withdraw the endpoint's peer record.
  */
 export interface OverlayDriver extends Driver, AsyncDisposable {
-  readonly direct: Pick<DirectPaths, "report">;
+  readonly direct: Pick<DirectPaths, "report" | "workingHosts">;
   /** Sets all keys of encrypted networks. Existing tunnels change to them without a gap. */
   setKeys(keys: readonly EncryptionKey[]): void;
   encryption(): Promise<EncryptionReport>;

@@ -100,11 +100,13 @@ export class DirectNetwork {
     return this.#probed.includes(host);
   }
 
-  /** Reads from the kernel whether packets to the host take the direct path now. */
-  async isWorking(host: MacAddress): Promise<boolean> {
+  /** Reads from the kernel to which hosts packets take the direct path now. */
+  async workingHosts(): Promise<readonly NonNullable<Member["host"]>[]> {
+    if (this.#incoming === undefined) return [];
     const { kernel, layout } = this.#options;
     const elements = await kernel.nftCounters(layout.ns, { family: "bridge", name: nftTables.direct.name });
-    return elements.has(`${workingSet} ${host}`);
+    const hosts = [...this.#members.values()].flatMap(({ host }) => host ?? []);
+    return hosts.filter(({ mac }) => elements.has(`${workingSet} ${mac}`));
   }
 
   #connect(uplink: Uplink): void {

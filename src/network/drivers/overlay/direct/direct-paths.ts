@@ -138,10 +138,17 @@ export class DirectPaths implements AsyncDisposable {
     if (mac === undefined)
       return unused("the other host offers no direct path. If it runs this release, swap the containers to see why");
     if (!open.objects.isProbed(mac)) return unused(`two hosts have the hardware address ${mac}`);
-    if (await open.objects.isWorking(mac)) return { state: "used", reason: `probes on ${uplink.name} get replies` };
+    if ((await open.objects.workingHosts()).some((one) => one.mac === mac))
+      return { state: "used", reason: `probes on ${uplink.name} get replies` };
     return unused(
       "probes get no reply. The switch or hypervisor may check addresses, or track connections; or the other host routes to this one differently",
     );
+  }
+
+  /** The data path addresses of the hosts that some network reaches by the direct path now. */
+  async workingHosts(): Promise<ReadonlySet<IpAddress>> {
+    const hosts = await Promise.all(this.#networks.values().map(({ objects }) => objects.workingHosts()));
+    return new Set(hosts.flat().map(({ vtep }) => vtep));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -1,0 +1,43 @@
+import * as z from "zod";
+import { finding } from "./doctor.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const linkHost = namedObject("LinkHost", {
+  id: z.string().describe("The node's ID."),
+  name: z.string(),
+  address: z.string().describe("The address for overlay traffic; the node's own address if it is not checked."),
+  unchecked: z.string().nullable().describe("Why the node has not measured its links; null if it has."),
+});
+
+const hostLink = namedObject("HostLink", {
+  from: z.string().describe("A node's ID, like `to`. Each pair of nodes is listed once."),
+  to: z.string(),
+  state: z
+    .enum(["ok", "small-mtu", "broken", "unchecked"])
+    .describe("`ok`: probes from both ends come back. `small-mtu`: large ones get lost."),
+  paths: z
+    .array(z.enum(["vxlan", "direct", "ipsec", "wireguard", "wireguard-tcp", "relay"]))
+    .describe("How packets travel. `direct` and `ipsec` apply only to networks with those options."),
+  relay: z.string().nullable().describe("The name of the host that relays the WireGuard tunnel."),
+  encryption: z
+    .enum(["all", "some", "none"])
+    .nullable()
+    .describe("Which overlay networks are encrypted on this link; null if unknown, like the numbers."),
+  roundTripMs: z.number().nullable(),
+  mtuBytes: z.number().nullable().describe("The MTU for containers, up to that of the ingress network."),
+  bytesPerSecond: z.number().nullable().describe("The VXLAN traffic that both ends send, without ICMP."),
+  notes: z.array(z.string()).describe("What was not checked, and why."),
+  finding: z.number().nullable().describe("The index of the link's problem in `findings`."),
+});
+export type HostLink = JsonOf<typeof hostLink>;
+
+const linksReport = namedObject("LinksReport", {
+  hosts: z.array(linkHost),
+  links: z.array(hostLink),
+  findings: z.array(finding),
+});
+export type LinksReport = JsonOf<typeof linksReport>;
+
+export const linkOperations = {
+  "GET /weft/links": { summary: "Measure the links between all hosts of the swarm", response: linksReport },
+} satisfies Operations;

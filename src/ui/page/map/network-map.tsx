@@ -1,0 +1,148 @@
+import { useMemo, useState } from "preact/hooks";
+import type { DetailReply } from "../../model.ts";
+import { State } from "../components.tsx";
+import { useDetail } from "../details.tsx";
+import { duration, plural } from "../format.ts";
+import { connectionsWith, type Line } from "../lines.ts";
+import { NoNodes } from "../nodes.tsx";
+import { Problems } from "../overview.tsx";
+import { findingProblem, type Problem } from "../problems.ts";
+import { linkTo } from "../route.ts";
+import type { Index } from "../state.ts";
+import { deniedFlows, deniedPorts, noChoice } from "./choice.ts";
+import { Grid } from "./grid.tsx";
+import { HostLinks, useLinks } from "./links.tsx";
+import { PathPanel, Select } from "./path-panel.tsx";
+import { isDenied, portsOf, rowsOf } from "./rows.ts";
+import { linkTones, traceOfPort, traceOfReport } from "./trace.ts";
+
+/** Shows the hosts with their tasks, the overlays across them, and the links between them. */
+export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly nowMs: number }) {
+  const [stack, setStack] = useState("");
+  const [choice, choose] = useState(noChoice);
+  const measured = useLinks(index);
+  const rows = useMemo(() => rowsOf(index, stack), [index, stack]);
+  const ports = portsOf(index, stack);
+  const port = ports.find(({ key }) => key === choice.from);
+  const isPair = /^\w/.test(choice.from) && choice.to !== "";
+  const reply = useDetail(
+    "path",
+    isPair ? [choice.from, choice.to, choice.port].filter((part) => part !== "") : undefined,
+  );
+  if (index.nodes.length === 0)
+    return (
+      <>
+        <h1>Network map</h1>
+        <NoNodes index={index} />
+      </>
+    );
+
+  const report = measured?.value;
+  const data = { index, rows, links: report?.links ?? [] };
+  const trace =
+    port === undefined
+      ? reply?.value && traceOfReport(reply.value, data)
+      : traceOfPort({ port, entry: choice.to }, data);
+  const denied = rows.flatMap(({ connections }) => connections.filter(isDenied));
+  const stacks = [...new Set(index.services.flatMap((service) => service.stack || []))];
+  const notes =
+    measured?.error === undefined
+      ? [...new Set(data.links.flatMap((link) => link.notes))]
+      : [`The manager has not measured the links: ${measured.error}`];
+  const used = new Set(rows.flatMap(({ workloads }) => workloads.map(({ node }) => node)));
+  const nodes = index.nodes.filter(({ id }) => stack === "" || used.size === 0 || used.has(id) || id === choice.to);
+  const shared = { index, ports, trace, choice, choose };
+  const chooseStack = (name: string) => {
+    setStack(name);
+    choose(noChoice);
+  };
+  return (
+    <>
+      <div class="map-head">
+        <h1>
+          Network map <LinkCounts measured={measured} />
+          {denied.length > 0 && <State tone="trouble">{denied.length} denied by policy</State>}
+        </h1>
+        {(stacks.length > 1 || stack !== "") && (
+          <Select
+            value={stack}
+            options={[["", `all ${stacks.length}`], ...stacks.map((name) => [name, name] as const)]}
+            onChange={chooseStack}
+          >
+            Project
+          </Select>
+        )}
+      </div>
+      <div class="map-page">
+        <div class="map-frame">
+          <Grid {...shared} nodes={nodes} report={report} rows={rows} />
+        </div>
+        <div class="map-side">
+          <PathPanel {...shared} reply={reply} />
+          {report !== undefined && choice.host !== "" && <HostLinks id={choice.host} report={report} />}
+          {!isPair && (
+            <Problems
+              problems={[
+                ...(report?.findings ?? []).map(findingProblem),
+                ...denied.map((line) => denialProblem(line, nowMs)),
+              ]}
+            />
+          )}
+          {notes.map((note) => (
+            <p key={note} class="note">
+              {note}.
+            </p>
+          ))}
+          <p class="note">
+            Columns are hosts, and rows are overlay networks. Arcs are links, and get thicker with traffic. Click a host
+            to list its links.
+          </p>
+        </div>
+      </div>
+    </>
+  );
+}
+
+const countedStates = [
+  ["ok", "ok"],
+  ["broken", "broken"],
+  ["small-mtu", "with a small MTU"],
+  ["unchecked", "not checked"],
+] as const;
+
+function LinkCounts({ measured }: { readonly measured: DetailReply<"links"> | undefined }) {
+  if (measured === undefined) return <State tone="busy">measuring the links…</State>;
+  if (measured.value === undefined) return <State tone="off">links not checked</State>;
+  const byState = Map.groupBy(measured.value.links, ({ state }) => state);
+  return (
+    <>
+      {countedStates.map(([state, text]) => {
+        const count = byState.get(state)?.length ?? 0;
+        return (
+          count > 0 && (
+            <State key={state} tone={linkTones[state]}>
+              {plural(count, "link")} {text}
+            </State>
+          )
+        );
+      })}
+    </>
+  );
+}
+
+function denialProblem(line: Line, nowMs: number): Problem {
+  const flows = deniedFlows(line);
+  const labels = new Set(
+    flows.map(({ side }) => `weft.allow.${side} of ${(side === "to" ? line.from : line.to).name}`),
+  );
+  const count = plural(Math.round(connectionsWith(line, "refused")), "connection");
+  const age = duration(nowMs - Math.max(...flows.map(({ lastSeenMs }) => lastSeenMs)));
+  return {
+    key: line.key,
+    severity: "trouble",
+    title: `Policy denied ${line.from.name} → ${line.to.name}:${deniedPorts(line)}`,
+    why: `${[...labels].join(" and ")} denied ${count}, the last ${age} ago.`,
+    command: "",
+    link: linkTo("policy"),
+  };
+}

@@ -1,0 +1,80 @@
+// The map and `weft doctor --links` on three real hosts, with faults in the switch between them.
+import assert from "node:assert/strict";
+import type { TestContext } from "node:test";
+import type { Page } from "playwright-core";
+import type { LinksReport } from "../../src/api/mod.ts";
+import { doctor, must, onTheWire } from "./doctor.ts";
+import { eventually, type TestLab } from "./lab.ts";
+
+export async function linksOf(lab: TestLab): Promise<LinksReport> {
+  const { stdout, output } = await doctor(lab, 1, "--links", "--json");
+  assert.ok(stdout.startsWith("{"), output);
+  return JSON.parse(stdout) as LinksReport;
+}
+
+/** Needs the service `web` on all hosts with the published port 8080, its client `reader`, and `guest` on host2. */
+export async function testMap(
+  t: TestContext,
+  { lab, page }: { readonly lab: TestLab; readonly page: Page },
+): Promise<void> {
+  const open = (name: string) => page.getByRole("link", { name, exact: true }).click();
+  const shows = (selector: string, hasText: string | RegExp) => page.locator(selector, { hasText }).first().waitFor();
+  const vxlan = (from: number, to: number) =>
+    `ip saddr ${lab.host(from).address} ip daddr ${lab.host(to).address} udp dport 4789`;
+
+  await t.test("the map and weft doctor --links show working links with their traffic", async () => {
+    await open("Map");
+    await shows("h1", "3 links ok");
+    await shows(".arc-label.ok", /VXLAN.*not encrypted.*MTU 1450.* ms.*[kM]B\/s/);
+    const { code, output } = await doctor(lab, 1, "--links");
+    assert.equal(code, 0, output);
+    assert.match(output, /^host2 +host3 +ok +VXLAN +not encrypted +[\d.]+ ms +1450 /m);
+  });
+
+  await t.test("a cut link between two workers is red, and a packet's path ends there", async () => {
+    await onTheWire(lab, [vxlan(2, 3)], async () => {
+      const cutAt = performance.now();
+      await shows(".arc-label.broken", "host2 ↔ host3");
+      t.diagnostic(`a cut link is red after ${Math.round(performance.now() - cutAt)} ms`);
+      await shows(".problem", /between host2 and host3.*WEFT204/);
+      assert.deepEqual(
+        (await linksOf(lab)).links.map(({ state }) => state),
+        ["ok", "ok", "broken"],
+      );
+      await page.locator(".chip.published").nth(1).click();
+      await shows(".hops li.trouble", "on host3");
+      await shows(".hops li.good", "on host1");
+      await page.locator(".chip", { hasText: "guest" }).click();
+      await page.locator(".chip", { hasText: "web." }).last().click();
+      await shows(".hops li.trouble", "host2 → host3");
+      await open("Nodes");
+      await page.locator(".link-alert").click();
+    });
+    await shows("h1", "3 links ok");
+  });
+
+  await t.test("a small MTU is measured, and the advice repairs the link", async () => {
+    await onTheWire(
+      lab,
+      [vxlan(1, 3), vxlan(3, 1)].map((rule) => `${rule} ip length > 1400`),
+      async () => {
+        await shows(".arc-label.small-mtu", /host1 ↔ host3.*MTU only 1350/);
+        const line = (await linksOf(lab)).findings[0]?.commands?.[0]?.line ?? "";
+        for (const [own, other] of [
+          [1, 3],
+          [3, 1],
+        ] as const) {
+          await must(lab.inHost(own, "sh", "-c", line.replace(/OTHER_HOST|GATEWAY/g, lab.host(other).address)));
+        }
+        await shows(".arc-label.ok", /host1 ↔ host3.*MTU 1350/);
+      },
+    );
+  });
+
+  await t.test("no counters stay when nobody looks", async () => {
+    const hasCounters = async () => (await lab.inHost(2, "nft", "list", "tables")).stdout.includes("weft-doctor-links");
+    assert.ok(await hasCounters());
+    await open("Overview");
+    await eventually("the table is removed", async () => !(await hasCounters()));
+  });
+}
