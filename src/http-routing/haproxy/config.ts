@@ -8,7 +8,7 @@ import { checkEventLines, checkEventsSection } from "./check-events.ts";
 import { clientRules } from "./client-rules.ts";
 import { conditionalRules, escaped, type Lookup } from "./conditions.ts";
 import { type ConnectionLimits, connectionLimitRules, connectionTable } from "./connection-limits.ts";
-import { dropTrailers, forwardedRules, hasTlsRoutes, headerGuards, isHttps, trustedAcl } from "./forwarded.ts";
+import { connectionGuard, dropTrailers, forwardedRules, hasTlsRoutes, isHttps, trustedAcl } from "./forwarded.ts";
 import { healthCheckLines } from "./health-check.ts";
 import { chainRules } from "./middleware-rules.ts";
 import { ignoreHttpErrorsRule } from "./outage.ts";
@@ -310,7 +310,7 @@ function frontend(layout: Layout): string {
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   ${slowRequestRules(settings, { names: `${directory}/${files.names}`, slow: `${directory}/${files.slow}` }).join("\n  ")}
   ${safeMethodsRule}
-  ${[...headerGuards, ...forwardedRules(settings)].join("\n  ")}
+  ${[connectionGuard, ...forwardedRules(settings)].join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
   http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } ${isUsual}
   http-request allow if { var(txn.to),nbsrv gt 0 } !{ stopping } !${isFromPredecessor}

@@ -1,4 +1,4 @@
-import { aliasesOf } from "../header-names.ts";
+import { aliasesOf, spellingsOf } from "../header-names.ts";
 import { aclLines, word } from "./quote.ts";
 import type { ProxySettings } from "./settings.ts";
 import { isFromPredecessor } from "./successor.ts";
@@ -73,12 +73,9 @@ export function removeHeaders(pattern: string): string {
   return `http-request del-header ${word(`(?i)${pattern}`)} -m reg`;
 }
 
-/** The frontend's lines against indirect ways to change a header. Trusted proxies pass those on, so they apply to all. */
-export const headerGuards = [
-  removeHeaders(aliasesOf(forwardedHeaders)),
-  // A proxy inside the task would remove the headers that Connection names (RFC 9110 s7.6.1).
-  "http-request replace-value connection '(?i)^(?!(close|upgrade|te|http2-settings)$).+' keep-alive",
-];
+/** A proxy inside the task would remove the headers that Connection names (RFC 9110 s7.6.1). Trusted proxies pass that on. */
+export const connectionGuard =
+  "http-request replace-value connection '(?i)^(?!(close|upgrade|te|http2-settings)$).+' keep-alive";
 
 /** The default of backends, because some servers merge trailers into the headers, and no rule can read them. */
 export const dropTrailers = [".if version_atleast(3.2)", "option http-drop-request-trailers", ".endif"];
@@ -98,15 +95,16 @@ export function forwardedRules(settings: ProxySettings): readonly string[] {
   };
   if (trusted.length === 0) {
     return [
-      ...forwardedHeaders
-        .filter((name) => !Object.hasOwn(values, name))
-        .map((name) => `http-request del-header ${name}`),
-      ...Object.entries(values).map(([name, value]) => `http-request set-header ${name} ${value}`),
+      // Each `del-header` and `set-header` reads all headers, so one rule removes them all.
+      removeHeaders(`^(?:${forwardedHeaders.map(spellingsOf).join("|")})$`),
+      ...Object.entries(values).map(([name, value]) => `http-request add-header ${name} ${value}`),
     ];
   }
   const hasHeader = (name: string) => `{ req.hdr(${name}) -m len gt 0 }`;
   const others = "req.fhdr_cnt(x-forwarded-for)";
   return [
+    // Trusted proxies pass other spellings on.
+    removeHeaders(aliasesOf(forwardedHeaders)),
     ...forwardedHeaders.map((name) => `http-request del-header ${name} unless ${isTrusted}`),
     ...clientAddressRules(trusted),
     // Many applications read only one line of this header.
