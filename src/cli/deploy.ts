@@ -74,6 +74,7 @@ Services with data are rolled back only if they have failed, or time out with th
       selected,
       shouldPull: has("pull"),
       shouldPrune: has("prune"),
+      isDryRun: has("dry-run"),
     });
     const files = deploy.composeFilesOf(project.compose);
     await deployRelease({ api, given, whole, deployment, origin, files }, signal);

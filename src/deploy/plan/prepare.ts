@@ -1,4 +1,4 @@
-// Gathers what the planners need, and runs them. It changes nothing.
+// Gathers what the planners need, and runs them. It changes nothing in the swarm.
 
 import type { ResponseOf } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
@@ -6,6 +6,7 @@ import { observeContainers } from "../observe/containers.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import { observeSwarm } from "../observe/observe.ts";
 import type { Stack } from "../stack/model.ts";
+import { withAssets } from "./assets.ts";
 import { withAudit } from "./audit.ts";
 import { withImageVolumes } from "./image-volumes.ts";
 import { withPlacement } from "./placement.ts";
@@ -24,6 +25,7 @@ export interface PrepareOptions {
   readonly images?: Images;
   readonly shouldPull: boolean;
   readonly shouldPrune: boolean;
+  readonly isDryRun?: boolean;
 }
 
 export type PreparedDeployment = Awaited<ReturnType<typeof prepareDeployment>>;
@@ -45,9 +47,13 @@ export async function prepareDeployment(api: DockerApi, options: PrepareOptions)
     notes: [...options.stack.notes, ...imageNotes, ...noteFormerVolumes(options.stack, swarm)],
   };
   const whole = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
-  const { shouldPrune } = options;
+  const { shouldPrune, isDryRun = false } = options;
   const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services, shouldPrune })];
-  const stack = selectServices({ ...whole, refusals }, selected);
+  const stack = await withAssets(api, {
+    ...observed,
+    isDryRun,
+    stack: selectServices({ ...whole, refusals }, selected),
+  });
   const changes = planChanges({ stack, images, shouldPrune }, swarm);
   const unmounts = planUnmounts({ stack, changes }, observed).map(
     async (unmount): Promise<Unmount> => ({

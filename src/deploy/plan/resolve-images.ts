@@ -104,7 +104,7 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
   throw new EngineError("unavailable", `${problem}; nothing was changed. Without --pull, services keep their images`);
 }
 
-function imageOf(spec: ServiceSpec | undefined): ResolvedImage {
+export function imageOf(spec: ServiceSpec | undefined): ResolvedImage {
   const isLocal = getOwn(spec?.Labels, "weft.image") !== undefined;
   const { ContainerSpec: container, Placement: placement } = spec?.TaskTemplate ?? {};
   return { reference: container?.Image ?? "", platform: isLocal ? placement?.Platforms?.[0] : undefined };

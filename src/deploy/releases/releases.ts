@@ -16,6 +16,7 @@ import type { Finding } from "../compose/model.ts";
 import { volumeImagesOf } from "../folders/folder-users.ts";
 import type { StoredFile } from "../observe/docker-api.ts";
 import { findService, type SwarmState } from "../observe/observe.ts";
+import { assetsOf } from "../plan/asset-plan.ts";
 import type { Images, ResolvedImage } from "../plan/resolve-images.ts";
 import type { Unmount } from "../plan/unmounts.ts";
 import {
@@ -35,6 +36,8 @@ const maxRecordBytes = 64 * 1024 * 1024;
 export interface ReleaseContent {
   readonly stack: Pick<Stack, "name" | "services" | "inactive" | "networks" | "externals">;
   readonly images: readonly (readonly [service: string, ResolvedImage])[];
+  /** The images of `weft.assets`, which expire with the release. A rollback builds its own. */
+  readonly assetImages?: readonly string[];
 }
 
 const originSchema = z.object({ by: z.string(), commit: z.string(), note: z.string() });
@@ -111,7 +114,13 @@ export function encodeRelease(
     .flatMap(({ spec }) => mountsOf(spec.TaskTemplate))
     .flatMap((one) => contentImageOf(one) ?? []);
   const idsOf = (images: typeof local) =>
-    [...new Set([...images.map(([, { reference }]) => reference.replace(/.*@/, "")), ...folders])].join();
+    [
+      ...new Set([
+        ...images.map(([, { reference }]) => reference.replace(/.*@/, "")),
+        ...folders,
+        ...(content.assetImages ?? []),
+      ]),
+    ].join();
   return {
     Name: swarmName(name, `weft-release-${number}`),
     Labels: {
@@ -172,6 +181,9 @@ export function releaseContentOf(
       networks: unique([...(earlier?.networks ?? []), ...stack.networks], ({ Name }) => Name),
       externals: unique([...(earlier?.externals ?? []), ...stack.externals], ({ kind, name }) => `${kind} ${name}`),
     },
+    assetImages: stack.services
+      .flatMap(({ spec }) => mountsOf(spec.TaskTemplate))
+      .flatMap((one) => assetsOf(one)?.image ?? []),
     images: services.flatMap(({ name }) => {
       const { reference, platform, volumes } = images.get(name) ?? {};
       return reference === undefined ? [] : [[name, { reference, platform, volumes }] as const];
