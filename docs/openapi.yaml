@@ -691,6 +691,12 @@ paths:
             description: Only these services, with commas between their full names.
             type: string
         - in: query
+          name: requests
+          required: false
+          schema:
+            description: Instead, the HTTP proxies' lines about these services, and their errors, with the slot `proxy`. `tail` then also counts the lines about other services.
+            type: boolean
+        - in: query
           name: since
           required: false
           schema:

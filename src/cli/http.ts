@@ -77,7 +77,7 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
       },
       log: {
         value: "WHAT",
-        about: "errors or all: which requests appear in docker service logs weft-http (default errors)",
+        about: "errors or all: which requests appear in weft logs --requests (default errors)",
         takes: oneOf(...logLevels),
       },
       "traefik-labels": { about: "also read Traefik's labels, and keep the settings of the swarm's Traefik service" },

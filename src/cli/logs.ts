@@ -22,6 +22,7 @@ export const logsCommand: Command = {
   details: "Run it in the project directory, or anywhere with --project-name.",
   takes: [{ name: "SERVICE", about: "only these services (default: all)", isOptional: true, isRepeated: true }],
   options: {
+    requests: { about: "show the services' failed and slow HTTP requests instead" },
     follow: { short: "f", about: "print new lines until Ctrl-C" },
     tail: {
       short: "n",
@@ -47,7 +48,7 @@ export const logsCommand: Command = {
       services: (await swarmNamesOf(words, stack, signal)).join(),
       ...sinceParameter(value("since")),
       ...(has("since") && { removed: true }),
-      ...(Number.isInteger(tail) && { tail }),
+      ...(has("requests") ? { requests: true } : Number.isInteger(tail) && { tail }),
     };
     let width = 0;
     const prefixOf = ({ service, slot }: Line) =>
@@ -64,7 +65,9 @@ export const logsCommand: Command = {
     // The times are in UTC with nine digits, so their texts sort as they do.
     past.sort((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
     for (const line of past) width = Math.max(width, prefixOf(line).length);
-    for (const line of past) await write(line);
+    // The manager's tail of requests would count those of other stacks.
+    const shown = has("requests") && tail < past.length ? past.slice(past.length - tail) : past;
+    for (const line of shown) await write(line);
     if (!has("follow")) return 0;
 
     const printed = new Map(past.map(({ taskId, time }) => [taskId, time]));
@@ -97,5 +100,14 @@ async function swarmNamesOf(names: readonly string[], stack: string, signal: Abo
 /** As in `docker logs`, the lines keep their colours. */
 async function* readLines(query: Query, signal: AbortSignal): AsyncGenerator<Line> {
   const { reply } = await openWeft("GET /weft/logs", { query }, signal);
-  for await (const line of jsonLines(reply)) yield line as Line;
+  for await (const line of jsonLines(reply)) yield query.requests ? await asRequest(line as Line) : (line as Line);
+}
+
+async function asRequest(line: Line): Promise<Line> {
+  // Its parser would slow the start of every command.
+  const { formatLoggedRequest, parseLoggedRequest, proxySlot } = await import("../base/request-log.ts");
+  if (line.slot !== proxySlot)
+    throw new EngineError("unsupported", "this manager's release lacks --requests: run docker service logs weft-http");
+  const request = parseLoggedRequest(line.text);
+  return request === undefined ? line : { ...line, text: visible(formatLoggedRequest(request)) };
 }

@@ -58,6 +58,12 @@ export const deployOperations = {
     query: z.object({
       stack: z.string().describe("The stack's name."),
       services: z.string().optional().describe("Only these services, with commas between their full names."),
+      requests: z
+        .boolean()
+        .optional()
+        .describe(
+          "Instead, the HTTP proxies' lines about these services, and their errors, with the slot `proxy`. `tail` then also counts the lines about other services.",
+        ),
       since: z.string().optional().describe("Only lines since this time: RFC 3339 or Unix time."),
       tail: z.number().optional().describe("Only the last lines of all tasks together, sorted by time."),
       follow: z.boolean().optional().describe("Also stream new lines."),

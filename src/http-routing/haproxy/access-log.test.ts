@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatLoggedRequest, parseLoggedRequest } from "../../base/request-log.ts";
 import { eventually } from "../../base/testing-eventually.ts";
 import { hasNoHaproxy } from "./testing.ts";
 import { openSite, startSiteTask } from "./testing-site.ts";
@@ -32,7 +33,8 @@ for (const [label, logged] of [
       logged,
     );
     for (const line of lines) {
-      assert.ok(line.ms >= 1000);
+      const shown = formatLoggedRequest(parseLoggedRequest(JSON.stringify(line)) ?? assert.fail());
+      assert.match(shown, /^\S+Z [25]00 \d{4,} ms GET a\.example\/slow\/\S+ from 127\.0\.0\.1$/);
       assert.deepEqual([line.service, line.task, line.agent], ["web", task.address, headers["user-agent"]]);
     }
   });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../base/errors.ts";
 import type { ContainerSpec } from "../../engine/mod.ts";
+import { defaultSettings, proxyService } from "../../http-routing/mod.ts";
 import { ContainerSpec_Isolation } from "../../wire/gen/swarm_specs_pb.ts";
 import {
   Mount_BindOptions_Propagation,
@@ -162,6 +163,17 @@ test("the log driver: the service's, else the cluster's, else the daemon's", () 
     "json-file",
     { "max-size": "10m", "max-file": "2" },
   ]);
+});
+
+test("a proxy's log of errors has 30 MB, unless the host has its own limit", () => {
+  const optionsOf = (log: "errors" | "all", logOptions = {}) => {
+    const task = { ...testTask(), spec: proxyService({ ...defaultSettings, log }).task ?? assert.fail() };
+    return taskContainer(task, { node: testNode, defaults: { ...testDefaults, logOptions }, files: [] }).spec.host
+      .logOptions;
+  };
+  assert.deepEqual(optionsOf("errors"), { "max-size": "10m", "max-file": "3" });
+  assert.deepEqual(optionsOf("errors", { "max-size": "1g" }), { "max-size": "1g" });
+  assert.deepEqual(optionsOf("all"), {});
 });
 
 test("inspect shows the init that was requested, not what the daemon gives", () => {

@@ -19,7 +19,7 @@ import {
   withDefaultPrivileges,
   withDefaultUlimits,
 } from "../../engine/mod.ts";
-import { isProxyTask, withSupervisor } from "../../http-routing/mod.ts";
+import { isProxyTask, settingsOfProxy, withSupervisor } from "../../http-routing/mod.ts";
 import { localImageOfTask } from "../../swarm/state/local-image.ts";
 import { isOneOff } from "../../swarm/state/one-off.ts";
 import { taskHasPolicy } from "../../swarm/state/policy.ts";
@@ -63,7 +63,6 @@ export function taskContainer(
   const mounts = container.mounts.map((mount) => expandMount(mount, expand));
   const labels = labelsOf(task);
   const env = environmentOf(task, expand);
-  const log = task.spec?.logDriver ?? task.logDriver;
   const stopSeconds = container.stopGracePeriod && Math.ceil(durationMs(container.stopGracePeriod) / 1000);
   const hostname = expand(container.hostname);
   const host: ContainerSpec["host"] = {
@@ -103,7 +102,7 @@ export function taskContainer(
     tmpfs: {},
     ipcMode: defaults.ipcMode,
     utsMode: "",
-    ...logSettingsOf(log && { driver: log.name, options: log.options }, defaults),
+    ...logSettingsOfTask(task, defaults),
   };
   const spec: ContainerSpec = {
     image: localImageOfTask(task) ?? container.image,
@@ -186,6 +185,19 @@ export function environmentOf(task: Task, expand: (text: string) => string): rea
     ...containerToRun(task).env.map((variable) => expandValue(variable, expand)),
     ...[...resources].map(([kind, values]) => `DOCKER_RESOURCE_${kind.toUpperCase()}=${values.join(",")}`),
   ];
+}
+
+/** Any visitor can add lines to this log, although nobody has asked for it. */
+function hasErrorLog(task: Task): boolean {
+  return isProxyTask(task) && settingsOfProxy(task).log === "errors";
+}
+
+function logSettingsOfTask(task: Task, defaults: ContainerDefaults): ReturnType<typeof logSettingsOf> {
+  const log = task.spec?.logDriver ?? task.logDriver;
+  const settings = logSettingsOf(log && { driver: log.name, options: log.options }, defaults);
+  const isUnlimited = settings.logDriver === "json-file" && settings.logOptions?.["max-size"] === undefined;
+  if (!isUnlimited || !hasErrorLog(task)) return settings;
+  return { ...settings, logOptions: { "max-size": "10m", "max-file": "3", ...settings.logOptions } };
 }
 
 function containerToRun(task: Task): WireContainer {

@@ -1,8 +1,9 @@
-// A project that keeps its data on one node, and its requests on the node that receives them.
+// A project that keeps its data on one node, and its requests on the node that receives them or on one task.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../support/app-image.ts";
 import { idle, openProject } from "../../support/deploy.ts";
+import { weft as weftCommand } from "../../support/doctor.ts";
 import { requestFrom, untilProxiesRun, weft } from "../../support/http-routing.ts";
 import { eventually, withLab } from "../../support/lab.ts";
 import { runPrinted } from "../../support/remedies.ts";
@@ -69,6 +70,61 @@ test("a project does not cross the network without need", { timeout: 1_500_000 }
       await untilLocal("weft.http-affinity=node", 20);
       await untilLocal("weft.http-affinity=inherit", 10);
       await untilLocal("weft.affinity=node", 20);
+    });
+
+    const get = (path: string) =>
+      Promise.all(lab.hosts.map(({ address }) => requestFrom(lab, `http://${address}${path}`, "site.example")));
+    const release = async (name: string, labels: object) => {
+      await project.write({
+        Dockerfile: `FROM toolbox\nCOPY cgi-bin /www/cgi-bin\nCOPY ${name} /www/js`,
+        "cgi-bin/task": "#!/bin/sh\necho; hostname",
+        "cgi-bin/slow": "#!/bin/sh\nsleep 1.1; echo; echo late",
+        [`${name}/${name}.js`]: name,
+        [`${name}/main.js`]: name,
+      });
+      const site = {
+        ...idle,
+        image: "site",
+        build: ".",
+        command: "httpd -f -h /www",
+        labels: { "com.docker.lb.hosts": "site.example", "com.docker.lb.port": "80", ...labels },
+        deploy: { replicas: 2 },
+      };
+      await project.define({ site }, { "x-weft-defaults": 2027 });
+    };
+    const assertScripts = async (current: string, ...others: readonly string[]) => {
+      assert.deepEqual(await get("/js/main.js"), [`${current} 200`, `${current} 200`]);
+      for (const name of others) assert.deepEqual(await get(`/js/${name}.js`), [`${name} 200`, `${name} 200`]);
+    };
+
+    await t.test("with the defaults of 2027, a client has one task, and finds its slow request", async () => {
+      await release("one", {});
+      await project.deploy();
+      assert.equal(new Set((await get("/cgi-bin/task?[1-5]")).join("").match(/[0-9a-f]{12} 200/g)).size, 1);
+      await get("/cgi-bin/slow");
+      const { output } = await project.run(...weftCommand, "logs", "--requests", "--since=1h", "--tail=2", "site");
+      assert.match(output, /^(site\.proxy \| \S+ 200 \d{4,} ms GET site\.example\/cgi-bin\/slow .*\n?){2}$/);
+    });
+
+    await t.test("the tasks on standby serve the scripts of their release", async () => {
+      await release("two", {});
+      await project.deploy();
+      await assertScripts("two", "one");
+    });
+
+    await t.test("weft.assets keeps scripts without their tasks, also after a rollback", async () => {
+      for (const name of ["three", "four"]) {
+        await release(name, { "weft.assets": "/www/js", "weft.standby-assets": "false" });
+        assert.doesNotMatch(await project.deploy("--dry-run"), /dropped/);
+        await project.deploy();
+      }
+      await assertScripts("four", "two", "three");
+      assert.doesNotMatch(await project.deploy(), /update/);
+      const { code, output } = await project.run(...weftCommand, "rollback");
+      assert.equal(code, 0, output);
+      await assertScripts("three", "two", "four");
+      await release("five", { "weft.assets": "/missing" });
+      await project.fails(/nothing was changed:\n.*cannot keep the files of \/missing/);
     });
   });
 });
