@@ -23,7 +23,7 @@ interface AdministrationOptions extends Pick<HostOptions, "store" | "random" | "
 
 /** How long the removal of a node waits for its demotion to take effect. */
 const demotionTimeoutMs = 20_000;
-/** A running worker whose certificate has expired checks for a new one at least twice in this time. */
+/** How long a readmission waits for its node. */
 const returnTimeoutMs = 60_000;
 /** How long a read waits for the records after the start, once a leader is known. */
 const copyTimeoutMs = 12_000;

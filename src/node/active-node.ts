@@ -230,7 +230,9 @@ export class ActiveNode implements AsyncDisposable {
           this.#session = { ...this.#session, kind: "ended" };
           this.down.update(undefined);
           this.#unreachable.sessionEnded();
-          // Timers stop while a host is suspended, so the renewal may not have noticed.
+        },
+        onDenied: () => {
+          // An administrator may readmit this node at any moment.
           if (this.#renewal.isExpired) this.#renewal.refresh();
         },
         onAssignments: (message) => {

@@ -17,8 +17,8 @@ import { fetchReadmission } from "./readmission.ts";
 const forcedRenewalPauseMs = 500;
 const renewalRetryMs = 5000;
 const maxRenewalRetryMs = 3_600_000;
-/** No event says when a manager's clock has been set, or when a worker has been readmitted. */
-const maxUrgentRetryMs = 30_000;
+/** A manager's failure may come from its clock, and no event says when that has been set. */
+const maxManagerRetryMs = 30_000;
 /** The pause after a renewal that has not helped. It is a small part of the shortest life of a certificate. */
 const renewalGapMs = 300_000;
 /** The longest time between two checks, because timers stop while a host sleeps and ignore changes of the clock. */
@@ -78,7 +78,8 @@ export class Renewal {
 
   /** Whether managers no longer accept this node. */
   get isExpired(): boolean {
-    return this.#untilExpiryMs() < 0;
+    const [leaf] = parseBundle(this.#credentials.chainPem);
+    return leaf !== undefined && leaf.validToDate < this.#options.clock.wall();
   }
 
   /** Accepts a new trust bundle if our own certificate is valid under it (reference: swarm-control-plane 8.2). */
@@ -114,6 +115,7 @@ export class Renewal {
     const { signOwn, clock, log } = this.#options;
     const maxWaitMs = signOwn === undefined ? recheckMs : managerRecheckMs;
 
+    const maxRetryMs = signOwn === undefined ? maxRenewalRetryMs : maxManagerRetryMs;
     let retries = 0;
     for (;;) {
       const waitMs = this.#untilDueMs();
@@ -132,20 +134,10 @@ export class Renewal {
         if (signal.aborted) return;
         log.warn("cannot renew the certificate, trying again", { error });
         await this.#replaceUntimely(signal);
-        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: this.#maxRetryMs() }, retries++);
+        const pauseMs = backoffMs({ firstMs: renewalRetryMs, maxMs: maxRetryMs }, retries++);
         await this.#wakeup.waitAtMost(pauseMs, clock, signal);
       }
     }
-  }
-
-  #untilExpiryMs(): number {
-    const [leaf] = parseBundle(this.#credentials.chainPem);
-    return (leaf?.validToDate.getTime() ?? Number.POSITIVE_INFINITY) - this.#options.clock.wall().getTime();
-  }
-
-  #maxRetryMs(): number {
-    if (this.#options.signOwn !== undefined) return maxUrgentRetryMs;
-    return Math.max(maxUrgentRetryMs, Math.min(maxRenewalRetryMs, this.#untilExpiryMs()));
   }
 
   /** With a clock that is weeks ahead, each new certificate is due at once, and each renewal ends the session. */

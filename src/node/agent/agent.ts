@@ -56,6 +56,8 @@ export interface AgentListener {
   onSession(message: SessionMessage): void;
   /** Called when no session is registered any more. */
   onSessionEnd(): void;
+  /** Called each time that a manager denies this node a session. */
+  onDenied?(): void;
   /** Called when a manager has found that another host runs as this node. The agent opens no more sessions. */
   onCopy?(evidence: string): void;
   onAssignments(message: AssignmentsMessage): void;
@@ -138,6 +140,7 @@ export class Agent {
         } catch (error) {
           if (signal.aborted) return;
           this.lastError = error;
+          if (error instanceof ConnectError && error.code === Code.PermissionDenied) listener.onDenied?.();
           if (error instanceof ConnectError && error.code === Code.AlreadyExists && listener.onCopy !== undefined) {
             this.#leaving ??= Promise.withResolvers<void>();
             listener.onCopy(error.rawMessage);

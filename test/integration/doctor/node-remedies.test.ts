@@ -152,6 +152,8 @@ test("the doctor's advice for nodes keeps their data", { timeout: 900_000 }, asy
       await t.test("a worker that was off until its certificate expired is readmitted with its rows", async () => {
         await fillDiskTo(0.1);
         await weftOk(lab, "backups", "disable");
+        // A new leader waits for 24 heartbeats before it calls a node down.
+        await docker("swarm update --dispatcher-heartbeat 1s");
         for (const host of [2, 1]) {
           setClock(lab.host(host), "+100d");
           await restart(lab, host, { environment: fakeTimeOf(lab.host(host)) });
