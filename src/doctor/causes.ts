@@ -129,7 +129,7 @@ export const causes = {
   WEFT905: "two tasks of a service can write to the same files",
   WEFT906: "the swarm makes no backups",
   WEFT907: "some data cannot be backed up where it is",
-  WEFT920: "a release can lose requests",
+  WEFT920: "a release can delay or lose requests",
 } as const;
 
 export type CauseCode = keyof typeof causes;

@@ -63,3 +63,16 @@ test("backups must be on, and services whose volumes they leave out are named", 
     "they are on, but not for volume data of service plain",
   ]);
 });
+
+test("a wait in a release is reported until a label accepts it", () => {
+  const route = { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" };
+  const findingOf = (more: object) => {
+    const labels = { ...route, "weft.resolve": "always", "weft.http.drain": "30s", ...more };
+    const mode = { case: "replicated", value: { replicas: 1n } } as const;
+    const services = [create(ServiceSchema, { spec: { annotations: { name: "web", labels }, mode } })];
+    const { findings } = checkProduction({ node: "a", containers: [], swarm: { nodes: [], tasks: [], services } });
+    return findings.find(({ code }) => code === "WEFT920");
+  };
+  assert.match(JSON.stringify(findingOf({})), /web: requests wait.*weft.http.hold: 2m/);
+  assert.equal(findingOf({ "weft.http.hold": "2m" }), undefined);
+});

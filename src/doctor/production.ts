@@ -2,6 +2,7 @@
 // on request.
 
 import { sizeOf, tryParseCidr } from "../base/ip.ts";
+import { readLabel } from "../base/labels/read.ts";
 import { type ContainerRecord, parseLogLimits } from "../engine/mod.ts";
 import { describeData, isUnsaved } from "../problems/mod.ts";
 import {
@@ -132,23 +133,19 @@ function checkWriters({ services }: SwarmObjects): Result {
 
 function checkReleases({ services, tasks }: SwarmObjects): Result {
   const byService = Map.groupBy(tasks, ({ serviceId }) => serviceId);
-  const predictions = services.flatMap(({ id, spec }) =>
-    (spec === undefined ? [] : forecastRelease(spec, byService.get(id) ?? [])).map((one) => ({
-      ...one,
-      text: `${spec?.annotations?.name}: ${one.text}`,
-    })),
-  );
-  const { losses = [], waits = [] } = Object.groupBy(predictions, (one) => (one.losesRequests ? "losses" : "waits"));
-  const textsOf = (some: typeof predictions) => some.slice(0, maxNamed).map(({ text }) => text);
-  const problem = cause("WEFT920", "warning", {
-    what: "visitors of some services can get errors during a release",
-    evidence: textsOf(losses),
-    remedy: "add these lines to the Compose files, and deploy them",
+  const risks = services.flatMap(({ id, spec }) => {
+    const acceptsWaits = readLabel(spec?.annotations?.labels, "weft.http.hold") !== undefined;
+    return (spec === undefined ? [] : forecastRelease(spec, byService.get(id) ?? []))
+      .filter(({ losesRequests }) => losesRequests || !acceptsWaits)
+      .map(({ text }) => `${spec?.annotations?.name}: ${text}`);
   });
-  const detail = [`${losses.length} risks for HTTP routes; published ports were not checked`, ...textsOf(waits)].join(
-    ". ",
-  );
-  return { detail, problem: losses.length > 0 ? problem : undefined };
+  const problem = cause("WEFT920", "warning", {
+    what: "visitors of some services wait or get errors during a release",
+    evidence: risks.slice(0, maxNamed),
+    remedy: "change the Compose files, and deploy them; to accept a wait, add under deploy.labels: weft.http.hold: 2m",
+  });
+  const detail = `${risks.length} risks for HTTP routes; published ports were not checked`;
+  return { detail, problem: risks.length > 0 ? problem : undefined };
 }
 
 function checkVolumes({ services }: SwarmObjects): Result {
