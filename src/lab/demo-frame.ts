@@ -1,4 +1,5 @@
 // All demos have this in common: a lab that starts afresh, and at the end a way to go on.
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { systemClock } from "../base/clock.ts";
 import { messageOf } from "../base/errors.ts";
@@ -76,6 +77,11 @@ function printPages(pages: readonly DemoPage[], print: Print): void {
   print("In a browser on this machine:");
   print("");
   for (const { url, what } of pages) print(`  ${url.padEnd(widest)}  ${what}`);
+  if (["/.dockerenv", "/run/.containerenv"].some((path) => existsSync(path))) {
+    print(
+      "\nThis seems to be a container. A browser outside of it reaches these pages only if it was started with --network host, on Linux.",
+    );
+  }
   const tunnels = pages.map(({ url }) => {
     const { hostname: address, port } = new URL(url);
     return `-L ${port}:${address}:${port}`;
