@@ -14,7 +14,7 @@ import { tunnelsOf, untilPath } from "../../support/underlay.ts";
 const directory = fileURLToPath(new URL("../../old-data/", import.meta.url));
 export const roots = readdirSync(directory).filter((name) => name.endsWith(".tar.xz"));
 /** The first tier opens only this one. */
-export const lastReleaseRoot = "7028c83.tar.xz";
+export const lastReleaseRoot = "3347a47.tar.xz";
 const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
 const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
 const withoutBackups = [...withoutLocks, "f465482.tar.xz", "ea60346.tar.xz", "c437c22.tar.xz"];

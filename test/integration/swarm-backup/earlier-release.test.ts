@@ -6,14 +6,16 @@ import { unpackRelease } from "../../support/earlier-release.ts";
 import { assertRefused, weftOk, weftOn } from "../../support/edge.ts";
 import { eventually, restart, succeeds, type TestLab, withLab } from "../../support/lab.ts";
 
-test("a repository of release 0.4.0 is recovered, and takes further backups", { timeout: 900_000 }, async () => {
-  using tree = await unpackRelease("7028c83f");
-  process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
-  // The lab's usual data roots are copies of one that this release has written.
-  await withLab("woldrepo", 2, recoverOnThisRelease, { prepare: async () => {} });
-});
+for (const [release, commit] of Object.entries({ "0.4.0": "7028c83f", "0.5.0": "3347a47b" })) {
+  test(`a repository of release ${release} is recovered, and takes further backups`, { timeout: 900_000 }, async () => {
+    using tree = await unpackRelease(commit);
+    process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
+    // The lab's usual data roots are copies of one that this release has written.
+    await withLab("woldrepo", 2, (lab) => recoverOnThisRelease(lab, release), { prepare: async () => {} });
+  });
+}
 
-async function recoverOnThisRelease(lab: TestLab): Promise<void> {
+async function recoverOnThisRelease(lab: TestLab, release: string): Promise<void> {
   await using storage = await openLabStorage("rest", lab);
   await using project = await openProject(lab, "shop");
   await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address);
@@ -23,20 +25,22 @@ async function recoverOnThisRelease(lab: TestLab): Promise<void> {
   const logs = ["--name=web", `--mount=type=bind,src=${lab.lab.dataDirectory}/shop,dst=/logs`];
   await lab.ok(1, "service", "create", "-q", "--init", "--no-resolve-image", ...logs, "toolbox", "sleep", "10000");
   const passwordFile = await enableBackups(lab, storage);
-  await assertRefused(project.tryDeploy("--backup"), /needs a newer manager/);
+  if (release === "0.4.0") await assertRefused(project.tryDeploy("--backup"), /needs a newer manager/);
   await weftOk(lab, "backups", "run");
   await lab.powerOff(1);
 
   await restart(lab, 2, { environment: { WEFTD_PROGRAM: "" } });
   const options = ["--advertise-addr", lab.host(2).address, "--password-file", passwordFile];
-  const output = await succeeds("recover", () =>
-    weftWith(storage, lab.host(2), "backups", "recover", storage.location, ...options),
-  );
-  assert.match(output, /host path \S+\/shop of service web was not backed up, and comes back empty/);
+  const recovery = await weftWith(storage, lab.host(2), "backups", "recover", storage.location, ...options);
   const running = (name: string) =>
     eventually(`${name} runs`, async () => (await lab.ok(2, "ps", "-qf", `name=${name}`)) || false);
-  await running("web");
+  assert.equal(recovery.code, release === "0.4.0" ? 0 : 1, recovery.output);
+  if (release === "0.4.0") {
+    assert.match(recovery.stdout, /host path \S+\/shop of service web was not backed up, and comes back empty/);
+    await running("web");
+  } else assert.match(recovery.output, /weft volume accept/);
   await succeeds("accept", () => weftOn(lab, 2, "volume", "accept", "web"));
+  await running("web");
   const id = await running("shop_db");
   assert.equal(await lab.ok(2, "exec", id, "cat", "/data/file"), "orders");
   for (const verb of ["enable", "run", "verify"]) await succeeds(verb, () => weftOn(lab, 2, "backups", verb));
