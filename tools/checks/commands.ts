@@ -6,7 +6,8 @@ import type { Project } from "typescript/unstable/sync";
 import { commandProblems, type Text, unknownValue } from "./command-line.ts";
 
 /** Tests and the changelog name commands that are wrong on purpose, and the generated pages repeat the sources. */
-const exempt = /\/gen\/|\.test\.ts$|\/(testing|fake)[\w-]*\.ts$|^CHANGELOG|^docs\/(commands|api|data-plane)\.md$/;
+const exempt =
+  /\/gen\/|\.test\.ts$|\/(testing|fake)[\w-]*\.ts$|^CHANGELOG|^docs\/(commands|api|data-plane|protocols\/chains)\.md$/;
 
 /** Inputs of key derivations, a note in images, and a command line that the manual shows as refused. */
 const notCommands = /^weft (underlay probe 1|egress |source |take-over --back --finish)/;

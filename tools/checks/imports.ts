@@ -117,7 +117,7 @@ const folders: Readonly<Record<string, readonly string[]>> = {
   node: ["images", "volumes", "underlay", "agent", "tasks", "peers"],
   edge: ["forward", "peers", "floating", "proxy-addresses"],
   "take-over": ["swarm", "formats"],
-  swarm: ["calls", "http-proxies", "records", "volumes", "resources", "templates", "state", "ca", "tokens"],
+  swarm: ["http-proxies", "calls", "records", "volumes", "resources", "templates", "state", "ca", "tokens"],
 };
 function moduleOf(path: string): string | undefined {
   const [top, module] = path.split("/");

@@ -1,4 +1,4 @@
-// What `weft init` can tell about a project's services from its files.
+// Reads the facts about a project's services that `weft init` needs.
 import { readFileSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import * as z from "zod";
