@@ -11,4 +11,4 @@ export * from "./model.ts";
 export { taskErrorKind } from "./task-error.ts";
 export { endedWithHost, hasOutsideCause, stoppedByUser } from "./task-messages.ts";
 export { countTasks, groupTasks, type PlacedTask, type TaskCondition, type TasksByService } from "./tasks.ts";
-export { blueGreenRollback, type ComparedPage, slowestStartOf, trialVerdictOf } from "./trial.ts";
+export { blueGreenRollback, type ComparedPage, rollingInstead, slowestStartOf, trialVerdictOf } from "./trial.ts";

@@ -15,6 +15,8 @@ type TrialVerdict = { readonly kind: "passed" | "waiting" } | { readonly kind: "
 
 /** The beginning of a service's update message after the leader has gone back. The reason follows. */
 export const blueGreenRollback = "blue-green update rolled back";
+/** The same for an update that has become a rolling one. */
+export const rollingInstead = "rolling update instead of a blue-green one, because two sets of tasks do not fit";
 
 /** An application may respond with 503 while it loads. After this time, that counts as a maintenance page. */
 const warmUpMs = 30_000;

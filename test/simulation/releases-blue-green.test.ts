@@ -87,6 +87,16 @@ test("a drain stops standby tasks, and a rollback starts only those that are mis
   assert.deepEqual([running(), reached()], ["a a", "a b a"]);
 });
 
+test("a standby task that crashes is not replaced, and does not fail a later rollback", async () => {
+  const { swarm, running, reached, rollback, pass } = await open(["a", "b"]);
+  await swarm.setTask(swarm.running(web).find((task) => imageOf(task) === "a") ?? assert.fail(), TaskState.FAILED);
+  await pass(10);
+  assert.equal(running(), "a b b");
+  await rollback();
+  await pass(5);
+  assert.deepEqual([running(), reached()], ["a a", "a b a"]);
+});
+
 test("scaling adds tasks of the new release, and removes those of both", async () => {
   const { swarm, running, pass } = await open(["a", "b"]);
   for (const [replicas, expected] of [

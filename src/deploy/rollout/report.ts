@@ -3,6 +3,7 @@
 import type { FlowsReport } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
 import { readyPortLabel } from "../../base/ready-port.ts";
+import { blueGreenRollback, rollingInstead } from "../../problems/mod.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import { lastLogLines } from "../observe/task-log.ts";
 import { type FailedCheck, taskProbes } from "../observe/task-probes.ts";
@@ -24,12 +25,13 @@ export function progressReporter(report: (line: string) => void) {
   return ({ plan, phase, progress }: Rollout, seen: Observation) => {
     for (const one of progress) {
       const { name, status, watchMs, reason } = one;
-      const { closedPort, failedCheck } = seen.services.get(name) ?? {};
+      const { closedPort, failedCheck, service } = seen.services.get(name) ?? {};
       const step = plan.steps.find((each) => each.name === name);
       const text = step && isScheduled(step.spec) ? "scheduled" : describe(one);
       const isQuiet = !step?.isChanged && status === "passed" && !texts.has(name);
       if (!isQuiet && texts.get(name) !== text) report(`${name}: ${text}`);
       texts.set(name, text);
+      if (service?.updateMessage.startsWith(rollingInstead)) noteOnce(`${name}: warning: ${rollingInstead}`);
       if (failedCheck) noteOnce(`${name}: its health check fails so far, with ${failedCheck}`);
       if (reason === "not-listening" && phase.kind !== "undoing")
         noteOnce(`${name}: to keep clients away, add a healthcheck or the label ${readyPortLabel}=${closedPort}`);
@@ -39,7 +41,10 @@ export function progressReporter(report: (line: string) => void) {
 }
 
 /** The lines that explain a failure: the task's log, its health check, and the connections that a policy has refused. */
-export async function describeFailure(api: DockerApi, { name, text, task: shown }: Progress, { state }: Observation) {
+export async function describeFailure(api: DockerApi, failure: Progress, { state, services }: Observation) {
+  const { name, text } = failure;
+  // The leader has stopped the tasks whose pages failed, and they are the newest.
+  const shown = failure.task ?? (text.startsWith(blueGreenRollback) ? services.get(name)?.tasks[0] : undefined);
   const task = state.tasks.find(({ ID }) => ID === shown?.task.id);
   const heading = `${name} failed: ${text}`;
   if (task?.NodeID === undefined || task.Status.State === "rejected") return [heading];

@@ -1,4 +1,5 @@
 // How the leader finds by itself that the tasks of an update have failed, and rolls it back.
+
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { deployLockName, lockExpiryMs } from "../../base/deploy-lock.ts";
 import { parseReleaseProgress } from "../../base/release-record.ts";
@@ -9,6 +10,7 @@ import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
 import { stackOf } from "../../swarm/state/releases.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { isOwn } from "../orchestrator/update.ts";
 import { updateService } from "./service-writes.ts";
 
 /** A failure that comes later than this after the end of an update is left to the operator. */
@@ -50,9 +52,7 @@ export function failureOf(objects: ObjectStore, { service, servers }: Subject): 
   const harmless = objects
     .tasksOf("service", service.id)
     .filter(
-      ({ specVersion, status }) =>
-        specVersion?.index !== service.specVersion?.index ||
-        (status?.state === TaskState.COMPLETE && !servers.has(service.id)),
+      (task) => !isOwn({ service }, task) || (task.status?.state === TaskState.COMPLETE && !servers.has(service.id)),
     );
   const evidence = { ...evidenceIn(objects, service), ignored: new Set(harmless.map(({ id }) => id)) };
   const { state, reason, crashes, text } = conditionOf(evidence, objects.nowMs);

@@ -8,8 +8,10 @@
 // The service stores the ids of the previous release's tasks, and the time of the switch. Nodes give these tasks all
 // traffic in the trial, and none after it. update.ts creates the new tasks, and control/blue-green-checks.ts decides
 // whether they work. A rollback is a change of the spec like any other, whose tasks happen to run already.
+
 import { create } from "@bufbuild/protobuf";
 import { timestampFromMs, timestampMs } from "@bufbuild/protobuf/wkt";
+import { rollingInstead } from "../../problems/mod.ts";
 import { awaitsSwitch, isPrevious, isStandby } from "../../swarm/state/blue-green.ts";
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { type Task, type WeftBlueGreen, WeftBlueGreenSchema } from "../../wire/gen/swarm_objects_pb.ts";
@@ -78,7 +80,7 @@ export function planRollingInstead(view: ServiceView, reason: string): Plan {
   if (stoppingTasks(view).length > 0) return nothing;
   const steps = [endTrial(view), ...desire(view.tasks.filter(isUnplaced), TaskState.REMOVE)];
   const { updateStatus } = view.service;
-  const message = `rolling update in progress, because two sets of tasks do not fit: ${reason}`;
+  const message = `${rollingInstead}: ${reason}`;
   if (updateStatus !== undefined) steps.push({ kind: "status", status: { ...updateStatus, message } });
   return { steps, recheckMs: undefined };
 }

@@ -83,7 +83,7 @@ function isSlotDirty(view: ServiceView, slot: Slot): boolean {
 }
 
 /** Whether the task was created since this update or rollback was requested. */
-export function isOwn({ service }: ServiceView, task: Task): boolean {
+export function isOwn({ service }: Pick<ServiceView, "service">, task: Task): boolean {
   const version = service.specVersion?.index;
   if (version === undefined || task.specVersion?.index !== version) return false;
   // A rollback returns to a version that already had tasks, so older tasks of the version do not count.

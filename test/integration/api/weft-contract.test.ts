@@ -172,7 +172,9 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         body: {
           removed: [],
           networks: [],
-          services: [{ Name: "a b", TaskTemplate: { ContainerSpec: { Image: "a" } } }],
+          services: [
+            { Name: "a b", Labels: { "weft.blue-green": "5m" }, TaskTemplate: { ContainerSpec: { Image: "a" } } },
+          ],
         },
       });
       await call("GET /weft/deploy/adoption", {});
