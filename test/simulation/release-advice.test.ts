@@ -49,6 +49,7 @@ const shapes = {
   "one replica": {},
   "three replicas": { scale: 3 },
   "a container name": { container_name: "web" },
+  "the order stop-first": {},
   "a volume": { volumes: [{ type: "volume", source: "files", target: "/files" }] },
   "a host path": { volumes: [{ type: "bind", source: "/srv/files", target: "/files" }] },
 };
@@ -57,6 +58,7 @@ for (const [title, shape] of Object.entries(shapes)) {
   for (const command of ["weft deploy", "docker stack deploy"]) {
     test(`each advice helps a service of ${command} with ${title}`, async () => {
       const deploy = { labels: { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" }, update_config: {} };
+      if (title === "the order stop-first") Object.assign(deploy.update_config, { order: "stop-first" });
       const project = {
         "x-weft-defaults": 2027,
         services: { web: { ...shape, deploy } },

@@ -35,6 +35,17 @@ test("each routed service waits for its port and drains for 30 s, unless the fil
   assert.deepEqual(labelOf(project, "weft.http.drain"), ["30s", "2s", undefined]);
 });
 
+test("from 2027 on, a routed service does not stop first for its container's name alone", () => {
+  const web = { container_name: "web", labels: { "com.docker.lb.hosts": "a.example", "com.docker.lb.port": "80" } };
+  const wiki = { ...web, container_name: "wiki", volumes: [{ type: "bind", source: "/srv/wiki", target: "/data" }] };
+  const ordersOf = (top: object) =>
+    stackOf({ ...top, services: { web, wiki, bot: { container_name: "bot" } } }).services.map(
+      ({ spec }) => spec.UpdateConfig?.["Order"],
+    );
+  assert.deepEqual(ordersOf({}), ["stop-first", "stop-first", "stop-first"]);
+  assert.deepEqual(ordersOf(year), ["start-first", "stop-first", "stop-first"]);
+});
+
 test("data stays together from 2027 on, unless the file chooses nodes", () => {
   const services = { db: {}, standby: { deploy: { placement: { constraints: ["node.hostname==b"] } } } };
   const groupsOf = (top: object) => labelOf({ ...top, services }, "weft.volumes.group");

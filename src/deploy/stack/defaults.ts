@@ -65,6 +65,15 @@ function choosesNodes({ project, service }: ServiceFacts): boolean {
   return project.volumePlacement !== undefined || service.deploy?.placement?.constraints !== undefined;
 }
 
+/** Many files name every container for convenience. From 2027 on, that does not make a routed service stop first. */
+export function hasExclusiveName({
+  project,
+  service,
+  isRouted,
+}: Pick<ServiceFacts, "project" | "service" | "isRouted">): boolean {
+  return service.container_name !== undefined && !(isRouted && project.defaultsYear !== undefined);
+}
+
 /** Whether an unset variable or a vanishing host name needs a confirmation, as it does from 2027 on. */
 export function confirmsLosses({ services }: Stack): boolean {
   return services.some(({ spec }) => "weft.defaults" in spec.Labels);

@@ -2,7 +2,7 @@ import { isFeatureLabel, readLabel } from "../../base/labels/read.ts";
 import { routePortOf } from "../../base/labels/route-port.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { translateContainer, withOwnName } from "./container.ts";
-import { defaultLabelsOf } from "./defaults.ts";
+import { defaultLabelsOf, hasExclusiveName } from "./defaults.ts";
 import { translateFiles } from "./files.ts";
 import { hostAccessKeysOf, isHostAccessLabel, translateHostAccess } from "./host-access.ts";
 import {
@@ -87,6 +87,9 @@ function translateService(
   const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
   const image = imageOf(named, project);
   const volumes = translateVolumeUse({ service, mounts, isJob: isJob({ Mode }) }, translation);
+  const published = Ports.flatMap(({ Protocol, TargetPort }) => (Protocol === "tcp" ? TargetPort : []));
+  const routePort = isJob({ Mode }) ? undefined : routePortOf(labels, published);
+  const isRouted = routePort !== undefined;
   // Two tasks must not have the same data, device, port, name, address or place at once. Others are replaced without a gap.
   const isExclusive =
     mounts.some(
@@ -95,7 +98,7 @@ function translateService(
     Ports.some(({ PublishMode }) => PublishMode === "host") ||
     (service.devices ?? []).length > 0 ||
     service.network_mode === "host" ||
-    service.container_name !== undefined ||
+    hasExclusiveName({ project, service, isRouted }) ||
     Object.keys(labels).some((label) => label.startsWith("weft.slot-ip.")) ||
     deploy.placement?.max_replicas_per_node !== undefined;
   const order = isExclusive ? "stop-first" : "start-first";
@@ -104,15 +107,13 @@ function translateService(
     UpdateConfig: { ...updateConfigOf(deploy.update_config, order), ...enforced },
     RollbackConfig: { ...updateConfigOf(deploy.rollback_config, order), ...enforced },
   };
-  const published = Ports.flatMap(({ Protocol, TargetPort }) => (Protocol === "tcp" ? TargetPort : []));
-  const routePort = isJob({ Mode }) ? undefined : routePortOf(labels, published);
   const defaults = defaultLabelsOf({
     project,
     service,
     labels: { ...volumes.labels, ...labels },
     isJob: isJob({ Mode }),
     isAwaited,
-    isRouted: routePort !== undefined,
+    isRouted,
     servedPort: translation.hasProxies ? routePort : undefined,
   });
   const spec = {
