@@ -6,6 +6,8 @@ export const releaseLabels = {
   number: "weft.release",
   /** Set when the rollout has succeeded. */
   deployed: "weft.release.deployed",
+  /** Set when the leader has gone back from one of its services after that. */
+  rolledBack: "weft.release.rolled-back",
   /** The ids of the manager's images that the release needs, and of those that were built. */
   images: "weft.release.images",
   built: "weft.release.built",
@@ -49,7 +51,14 @@ const keptReleases = 5;
 /** Undefined for the labels of another config. */
 export function parseReleaseLabels(labels: Readonly<Record<string, string>>) {
   const number = Number(labels[releaseLabels.number]);
-  return Number.isSafeInteger(number) ? { number, isDeployed: labels[releaseLabels.deployed] === "true" } : undefined;
+  const isDeployed = labels[releaseLabels.deployed] === "true";
+  const isRolledBack = labels[releaseLabels.rolledBack] === "true";
+  return Number.isSafeInteger(number) ? { number, isDeployed, isRolledBack } : undefined;
+}
+
+/** Whether a rollback may choose the release without being given its number. */
+export function hasSucceeded(release: { readonly isDeployed: boolean; readonly isRolledBack: boolean }): boolean {
+  return release.isDeployed && !release.isRolledBack;
 }
 
 /** Undefined if the data is damaged or too large. */

@@ -121,7 +121,7 @@ export interface ContainerView extends ContainerFacts {
 /** A line of `weft releases`. */
 export interface ReleaseView {
   readonly number: number;
-  readonly state: "current" | "earlier" | "incomplete";
+  readonly state: "current" | "earlier" | "incomplete" | "rolled back";
   readonly createdAt: string;
   readonly by: string;
   readonly commit: string;

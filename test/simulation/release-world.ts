@@ -20,6 +20,7 @@ import {
   type Stack,
 } from "../../src/deploy/mod.ts";
 import { planChanges } from "../../src/deploy/plan/plan.ts";
+import { releasesIn } from "../../src/deploy/releases/releases.ts";
 import { rollBackAbandoned } from "../../src/manager/control/abandoned-releases.ts";
 import { type ComparePages, checkBlueGreenUpdates } from "../../src/manager/control/blue-green-checks.ts";
 import { createConfig, updateData } from "../../src/manager/control/data-writes.ts";
@@ -141,6 +142,10 @@ export class ReleaseWorld {
     const missing = this.swarm.running("shop_web").length === 0 ? "no-task" : "not-ready";
     const faultCode = this.serving("shop_web").length > 0 ? "" : missing;
     return host ? [{ route: `${host}/`, service: "shop_web", checkedBy: 2, fault: faultCode, faultCode } as const] : [];
+  }
+
+  releases() {
+    return releasesIn(this.swarm.objects.list("config").map(configJson), "shop");
   }
 
   /** Runs the command to its end, while time passes. */
@@ -342,6 +347,10 @@ function withPortStatus(task: Task): Task {
 }
 
 function configJson({ id, meta, spec }: Config) {
-  const Spec = { Name: id, Labels: spec?.annotations?.labels, Data: Buffer.from(spec?.data ?? []).toString("base64") };
+  const Spec = {
+    Name: id,
+    Labels: spec?.annotations?.labels ?? {},
+    Data: Buffer.from(spec?.data ?? []).toString("base64"),
+  };
   return { ID: id, Version: { Index: Number(meta?.version?.index) }, Spec };
 }

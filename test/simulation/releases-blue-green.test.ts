@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serviceStatus } from "../../src/api/shapes/service.ts";
+import { chooseRelease, summarizeReleases } from "../../src/deploy/mod.ts";
 import { stackOf } from "../../src/deploy/testing.ts";
 import { rollBack } from "../../src/manager/control/failed-updates.ts";
-import { blueGreenNotes } from "../../src/manager/mod.ts";
+import { blueGreenNotes, blueGreenWarnings } from "../../src/manager/mod.ts";
 import { imageOf, newNode } from "../../src/manager/orchestrator/testing.ts";
 import { withImage, withReplicas } from "../../src/manager/orchestrator/testing-specs.ts";
 import { NodeSpec_Availability } from "../../src/wire/gen/swarm_specs_pb.ts";
@@ -21,8 +22,8 @@ const web = "shop_web";
 async function open(images: readonly string[], { seed = 1, settings = {} } = {}) {
   const world = await ReleaseWorld.open(seed, new Map(Object.entries(programs)));
   const { swarm } = world;
-  const deploy = (image: string) => {
-    const service = { image, healthcheck, deploy: { replicas: 2, labels, ...settings } };
+  const deploy = (image: string, more = {}) => {
+    const service = { image, healthcheck, deploy: { replicas: 2, labels, ...settings }, ...more };
     return world.deploy(stackOf({ "x-weft-defaults": 2027, services: { web: service } }));
   };
   for (const image of images) assert.ok((await deploy(image)).isRunning, world.lines.join("\n"));
@@ -41,6 +42,8 @@ async function open(images: readonly string[], { seed = 1, settings = {} } = {})
       blueGreenNotes(swarm.service(web).spec ?? assert.fail(), swarm.objects.list("node"))
         .map(({ text }) => text)
         .join(),
+    crash: (image: string) =>
+      swarm.setTask(swarm.running(web).find((task) => imageOf(task) === image) ?? assert.fail(), TaskState.FAILED),
     rollback: () => swarm.objects.write((draft) => rollBack(draft, swarm.service(web), "manually requested rollback")),
     async pass(seconds: number) {
       for (let left = seconds; left > 0; left--) await world.pass(1);
@@ -88,13 +91,46 @@ test("a drain stops standby tasks, and a rollback starts only those that are mis
 });
 
 test("a standby task that crashes is not replaced, and does not fail a later rollback", async () => {
-  const { swarm, running, reached, rollback, pass } = await open(["a", "b"]);
-  await swarm.setTask(swarm.running(web).find((task) => imageOf(task) === "a") ?? assert.fail(), TaskState.FAILED);
+  const { crash, running, reached, rollback, pass } = await open(["a", "b"]);
+  await crash("a");
   await pass(10);
   assert.equal(running(), "a b b");
   await rollback();
   await pass(5);
   assert.deepEqual([running(), reached()], ["a a", "a b a"]);
+});
+
+test("a release that the leader has gone back from is listed so, and a rollback skips it", async () => {
+  const { world, swarm, deploy, crash, pass, reached } = await open(["a", "b"]);
+  const states = () => summarizeReleases(world.releases()).map(({ state }) => state);
+  await crash("b");
+  await pass(5);
+  assert.deepEqual(states(), ["rolled back", "current"]);
+  await deploy("c");
+  assert.deepEqual(
+    [undefined, 2].map((number) => chooseRelease(world.releases(), number).number),
+    [1, 2],
+  );
+  // This update belongs to no release.
+  await swarm.updateService(web, withImage("b"));
+  await pass(20);
+  await crash("b");
+  await pass(5);
+  assert.deepEqual([reached(), states()], ["a b a c b c", ["current", "rolled back", "earlier"]]);
+});
+
+test("a crash after the deployment does not undo a new password or mount", async () => {
+  const settings = { update_config: { order: "start-first" } };
+  for (const change of [
+    { labels: { "weft.http.users": "a:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" } },
+    { volumes: [{ type: "bind", source: "/srv/uploads", target: "/uploads" }] },
+  ]) {
+    const { deploy, crash, pass, reached, running } = await open(["a"], { settings });
+    await deploy("b", change);
+    await crash("b");
+    await pass(20);
+    assert.deepEqual([reached(), running()], ["a b", "a a b b"]);
+  }
 });
 
 test("scaling adds tasks of the new release, and removes those of both", async () => {
@@ -128,10 +164,11 @@ test("with a node of 0.5.0, the update is a rolling one, as the plan says", asyn
   assert.deepEqual([running(), reached()], ["b b", "a a+b b"]);
 });
 
-test("the plan names a setting that rules out two sets, until its advice is followed", async () => {
+test("the plan names a setting that rules out two sets, and the year's label causes no warning", async () => {
   const placement = { max_replicas_per_node: 1 };
   const limited = await open(["a", "b"], { settings: { placement } });
-  assert.match(limited.notes(), /limits its replicas per node.*weft.blue-green=off/);
+  assert.match(limited.notes(), /limits its replicas per node/);
+  assert.deepEqual(blueGreenWarnings(limited.swarm.service(web).spec, []), []);
   assert.equal(limited.running(), "b b");
   const accepted = await open(["a"], { settings: { placement, labels: { ...labels, "weft.blue-green": "off" } } });
   assert.equal(accepted.notes(), "");

@@ -7,6 +7,7 @@ import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
 import {
   decodeRelease,
+  hasSucceeded,
   parseReleaseLabels,
   parseReleaseProgress,
   type ReleaseProgress,
@@ -60,6 +61,7 @@ export interface Release {
   readonly number: number;
   readonly createdAt: string;
   readonly isDeployed: boolean;
+  readonly isRolledBack: boolean;
   readonly origin: Origin;
   /** Undefined if this version of Weft cannot read it. */
   readonly content: ReleaseContent | undefined;
@@ -91,10 +93,11 @@ export function releasesIn(configs: readonly StoredFile[], stack: string): reado
 
 /** The newest comes first. The contents are left out, because they have the services' variables. */
 export function summarizeReleases(releases: readonly Release[]) {
-  const current = releases.findLast(({ isDeployed }) => isDeployed);
+  const current = releases.findLast(hasSucceeded);
   return releases.toReversed().map((release) => {
-    const { number, createdAt, isDeployed, origin } = release;
-    const state = release === current ? "current" : isDeployed ? "earlier" : "incomplete";
+    const { number, createdAt, isDeployed, isRolledBack, origin } = release;
+    const state =
+      release === current ? "current" : isRolledBack ? "rolled back" : isDeployed ? "earlier" : "incomplete";
     return { number, state, createdAt, ...origin } as const;
   });
 }
@@ -192,7 +195,7 @@ export function releaseContentOf(
 }
 
 /**
- * Without a number it is the last release that was deployed before the newest one.
+ * Without a number it is the last release that has succeeded before the newest one.
  * @throws {EngineError} if there is none.
  */
 export function chooseRelease(
@@ -200,7 +203,9 @@ export function chooseRelease(
   number: number | undefined,
 ): Release & { readonly content: ReleaseContent } {
   const usable = releases.filter(({ isDeployed, content }) => isDeployed && content !== undefined);
-  const found = usable.findLast((one) => (number === undefined ? one !== releases.at(-1) : one.number === number));
+  const found = usable.findLast((one) =>
+    number === undefined ? one !== releases.at(-1) && hasSucceeded(one) : one.number === number,
+  );
   if (found?.content !== undefined) return { ...found, content: found.content };
   const missing = number === undefined ? "there is no earlier release" : `there is no complete release ${number}`;
   const known =

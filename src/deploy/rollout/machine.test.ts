@@ -266,6 +266,11 @@ const cases: Readonly<Record<string, readonly (readonly [RegExp, ...Parameters<t
     [/leave db.* \| db: db\/: .* 503$/, { db: { data: "same image", route: { status: 503 } }, web: errors }],
     [/nothing was rolled back$/, { job: { tasks: "failed", spec: { Mode: { GlobalJob: {} } } } }],
     [/nothing was rolled back$/, { job: { tasks: "failed", was: { isOneShot: true } } }],
+    [
+      /the manager has rolled back only web;/,
+      { web: { update: "rollback_completed" }, worker: {} },
+      { shouldRollBack: false },
+    ],
     [/last release .* Bring it back with: docker/, { web: { tasks: "failed" } }, { shouldRollBack: false }],
     [
       /Unless .* --no-jobs 7$/,

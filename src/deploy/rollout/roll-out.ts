@@ -3,6 +3,7 @@
 import { type Clock, systemClock } from "../../base/clock.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { visible } from "../../base/foreign-text.ts";
+import { hasSucceeded } from "../../base/release-record.ts";
 import { withOverwrite } from "../folders/folder-users.ts";
 import { differences } from "../observe/differences.ts";
 import type { Service } from "../observe/docker-api.ts";
@@ -99,7 +100,7 @@ async function openRun(options: RollOutOptions & { readonly clock: Clock }) {
     ({ name, isWorking }) => release && isWorking && options.stack.inactive.includes(name),
   );
   const steps = [...planned.steps, ...others.map(({ spec }) => awaitedStep(spec))];
-  const lastRelease = releases.findLast(({ isDeployed }) => isDeployed)?.number;
+  const lastRelease = releases.findLast(hasSucceeded)?.number;
   const maxWatchMs = release ? longWatchMs : shortWatchMs;
   const plan = { ...planned, stack, steps, lastRelease, timeoutMs, shouldRollBack, maxWatchMs };
   const start = startRollout(plan, continued, observer.first.nowMs);

@@ -31,7 +31,7 @@ export function verdictOf(rollout: Rollout, seen: Observation): Verdict {
     const stuck = new Map([...problems.map(({ name, text }) => [name, text] as const), ...seen.refusals]);
     const outcome = plan.shouldRollBack
       ? describeUndo(undos, stuck)
-      : "nothing was rolled back; weft rollback returns to the last release";
+      : `${describeManagerUndo(rollout, seen)}; weft rollback returns to the last release`;
     const where =
       failure.status === "unserved"
         ? `these routes; ${outcome}:${listRoutes([failure])}`
@@ -80,6 +80,12 @@ function describeUndo(undos: readonly Undo[], stuck: ReadonlyMap<string, string>
   const left = undos.flatMap(({ kind, name }) => (kind === "leave" ? name : []));
   if (left.length === undos.length) return "nothing was rolled back";
   return left.length === 0 ? "it was rolled back" : `it was rolled back, except for ${left.join(", ")}`;
+}
+
+/** `--no-rollback` binds only the command. The leader still follows `weft.blue-green` and `failure_action`. */
+function describeManagerUndo({ applied }: Rollout, { services }: Observation): string {
+  const names = applied.flatMap(({ name }) => (services.get(name)?.service.update.startsWith("rollback") ? name : []));
+  return names.length === 0 ? "nothing was rolled back" : `the manager has rolled back only ${names.join(", ")}`;
 }
 
 /** Names a service that a failed deployment leaves impaired, with the command that brings it back. */

@@ -1,5 +1,5 @@
 import { timestampMs } from "@bufbuild/protobuf/wkt";
-import { parseReleaseLabels, parseReleaseProgress } from "../../base/release-record.ts";
+import { hasSucceeded, parseReleaseLabels, parseReleaseProgress } from "../../base/release-record.ts";
 import { stackOf } from "../../swarm/mod.ts";
 import type { Config, Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { advise, joinRemedies, type Remedy, run } from "../remedy.ts";
@@ -26,12 +26,12 @@ export function recentReleases(
   return (service, failure) => {
     const stack = stacks.get(service);
     const [newest, ...earlier] = (byStack.get(stack) ?? []).flatMap(releaseOf).sort((a, b) => b.number - a.number);
-    const target = earlier.find(({ isDeployed }) => isDeployed);
+    const target = earlier.find(hasSucceeded);
     if (stack === undefined || newest === undefined || target === undefined) return failure;
     const { hasFailed, begun } = newest.progress ?? {};
     if ((hasFailed && !begun?.includes(service)) || nowMs - newest.changedMs > recentMs) return failure;
     const minutes = Math.max(1, Math.round((nowMs - newest.changedMs) / 60_000));
-    const outcome = hasFailed ? "failed" : newest.isDeployed ? "was deployed" : "was begun";
+    const outcome = hasFailed || newest.isRolledBack ? "failed" : newest.isDeployed ? "was deployed" : "was begun";
     const event = `release ${newest.number} of ${stack} ${outcome} ${minutes} min ago`;
     // The deployment may have left the service in place for this reason.
     const caution = hasFailed ? ", unless it has upgraded its files" : "";

@@ -2,11 +2,11 @@
 
 import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { deployLockName, lockExpiryMs } from "../../base/deploy-lock.ts";
-import { parseReleaseProgress } from "../../base/release-record.ts";
+import { parseReleaseLabels, parseReleaseProgress, releaseLabels } from "../../base/release-record.ts";
 import { conditionOf, describeEnd, isExcused, maxLoadingMs } from "../../problems/mod.ts";
 import { reportsReadiness } from "../../swarm/service-labels.ts";
 import { evidenceIn } from "../../swarm/state/conditions.ts";
-import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
+import { type Draft, madeIn, type ObjectStore, type View } from "../../swarm/state/objects.ts";
 import { stackOf } from "../../swarm/state/releases.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
@@ -81,6 +81,17 @@ function startingUntilMs(objects: ObjectStore, { service, servers }: Subject): n
   if (shown === undefined || crashes.length > 0 || hasExited || evidence.service.mode.endsWith("-job")) return 0;
   if (reason !== "running") return reason === "starting" ? objects.nowMs : 0;
   return shown.task.sinceMs + (servers.has(service.id) && !reportsReadiness(service.spec) ? maxLoadingMs : 0);
+}
+
+/** Marks the releases that were completed while the service had the spec that has failed. */
+export function markReleases(draft: Draft, failed: Service): void {
+  for (const config of draft.list("config")) {
+    const { spec } = config;
+    if (stackOf(config) !== stackOf(failed) || madeIn(config) < madeIn(failed)) continue;
+    if (spec?.annotations === undefined || !parseReleaseLabels(spec.annotations.labels)?.isDeployed) continue;
+    const labels = { ...spec.annotations.labels, [releaseLabels.rolledBack]: "true" };
+    draft.put("config", { ...config, spec: { ...spec, annotations: { ...spec.annotations, labels } } });
+  }
 }
 
 /** @throws {ConnectError} if the previous spec is refused, as it would be for `docker service rollback`. */

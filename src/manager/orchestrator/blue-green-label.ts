@@ -15,18 +15,22 @@ export function standbyMsOf({ service: { spec }, nodes }: ServiceView): number |
   return spec && standbyMs && blockerOf(spec, nodes()) === undefined ? standbyMs : undefined;
 }
 
-/** Says what happens instead, if the service has the label and it does not apply. */
 export function blueGreenWarnings(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly string[] {
-  const blocker = spec && requestedMs(spec) && blockerOf(spec, nodes);
-  const instead = "its tasks are replaced in turn, and get visitors before their pages are checked";
-  return blocker ? [`no blue-green update, because ${blocker}: ${instead}; weft.blue-green=off accepts that`] : [];
+  return (spec ? blueGreenNotes(spec, nodes) : []).flatMap(({ text, isWarning }) => (isWarning ? text : []));
 }
 
-/** The same for a deployment's plan, which also names what only the scheduler can decide. */
+/** Says what happens instead, if the service has the label and it may not apply. */
 export function blueGreenNotes(spec: ServiceSpec, nodes: readonly Node[]) {
-  const warnings = blueGreenWarnings(spec, nodes).map((text) => ({ text, isWarning: true }));
+  if (!requestedMs(spec)) return [];
+  const blocker = blockerOf(spec, nodes);
+  if (blocker !== undefined) {
+    // A year of defaults gives the label to every routed service, so there it is no mistake.
+    const isWarning = readLabel(spec.annotations?.labels, "weft.defaults") === undefined;
+    const text = `no blue-green update, because ${blocker}: its tasks are replaced in turn, and get visitors before their pages are checked`;
+    return [{ text: isWarning ? `${text}; weft.blue-green=off accepts that` : text, isWarning }];
+  }
   const { nanoCpus, memoryBytes, generic } = spec.task?.resources?.reservations ?? {};
-  if (warnings.length > 0 || !requestedMs(spec) || !(nanoCpus || memoryBytes || generic?.length)) return warnings;
+  if (!(nanoCpus || memoryBytes || generic?.length)) return [];
   const text = "if the nodes cannot reserve its resources twice, it gets a rolling update instead of a blue-green one";
   return [{ text, isWarning: false }];
 }

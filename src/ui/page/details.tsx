@@ -13,6 +13,7 @@ const releaseTones: Readonly<Record<ReleaseView["state"], Tone>> = {
   current: "good",
   earlier: "off",
   incomplete: "warning",
+  "rolled back": "warning",
 };
 
 /** Reads a detail again and again while its component is shown. Undefined without names, and until their first reply. */
@@ -96,7 +97,7 @@ export function Releases({ stack, nowMs }: { readonly stack: string; readonly no
           ))}
         </tbody>
       </table>
-      {releases.slice(1).some(({ state }) => state !== "incomplete") && (
+      {releases.slice(1).some(({ state }) => state === "current" || state === "earlier") && (
         <p>
           <Command text={shell`weft rollback -p ${stack}`} />
         </p>
