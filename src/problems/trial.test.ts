@@ -7,6 +7,8 @@ test("a front page that has become worse gets its time, and only a maintenance p
   const cases = [
     [200, 500, 10, "failed"],
     [404, 500, 10, "failed"],
+    [200, 404, 10, "failed"],
+    [302, 400, 10, "failed"],
     [503, 500, 10, "failed"],
     [200, 504, 120, "failed"],
     [200, 0, 120, "failed"],
@@ -22,7 +24,10 @@ test("a front page that has become worse gets its time, and only a maintenance p
 test("a front page that is no worse passes at once", () => {
   for (const [previousStatus, status] of [
     [200, 200],
-    [200, 404],
+    [200, 401],
+    [200, 403],
+    [400, 404],
+    [0, 404],
     [500, 500],
     [500, 503],
     [0, 500],

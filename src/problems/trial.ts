@@ -1,5 +1,5 @@
 // Decides whether the new tasks of a blue-green update may get visitors.
-import { type Evidence, gracePeriodsMs, isWorse, maxLoadingMs, routeConditionOf } from "./condition.ts";
+import { type Condition, type Evidence, gracePeriodsMs, isWorse, maxLoadingMs, routeConditionOf } from "./condition.ts";
 import type { RouteFacts } from "./model.ts";
 
 /** The statuses of a route's front page. 0 stands for a task that accepts no connection. */
@@ -18,6 +18,8 @@ export const blueGreenRollback = "blue-green update rolled back";
 /** The same for an update that has become a rolling one. */
 export const rollingInstead = "rolling update instead of a blue-green one, because two sets of tasks do not fit";
 
+/** These follow from a rejected host name or an empty build. Other 4xx statuses may come from a new sign-in or limit. */
+const missingPageStatuses = [400, 404];
 /** An application may respond with 503 while it loads. After this time, that counts as a maintenance page. */
 const warmUpMs = 30_000;
 /** A longer start period of the health check replaces this. */
@@ -39,15 +41,24 @@ export function slowestStartOf({ service, tasks }: Evidence) {
 /** @param elapsedMs for how long all new tasks have run. */
 export function trialVerdictOf(pages: readonly ComparedPage[], elapsedMs: number): TrialVerdict {
   let isWaiting = false;
-  for (const { route, status, previousStatus } of pages) {
-    const now = factsOf(route, status);
-    const fault = routeConditionOf(now);
-    if (fault === undefined || !isWorse(now, factsOf(route, previousStatus))) continue;
+  for (const fault of pages.flatMap((page) => newFaultOf(page) ?? [])) {
     if (fault.reason === "maintenance") isWaiting ||= elapsedMs < warmUpMs;
     else if (elapsedMs < Math.min(gracePeriodsMs.get(fault.reason) ?? 0, maxLoadingMs)) isWaiting = true;
     else return { kind: "failed", text: fault.text };
   }
   return { kind: isWaiting ? "waiting" : "passed" };
+}
+
+function newFaultOf({ route, status, previousStatus }: ComparedPage): Pick<Condition, "reason" | "text"> | undefined {
+  if (missingPageStatuses.includes(status) && previousStatus >= 200 && previousStatus < 400) {
+    const advice = "if that is intended, deploy once with the label weft.blue-green=off";
+    return {
+      reason: "page-fails",
+      text: `${route}: its front page has status ${status}, and had ${previousStatus}; ${advice}`,
+    };
+  }
+  const now = factsOf(route, status);
+  return isWorse(now, factsOf(route, previousStatus)) ? routeConditionOf(now) : undefined;
 }
 
 function factsOf(route: string, status: number): RouteFacts {

@@ -20,7 +20,10 @@ const web = "shop_web";
 
 /** Deploys these images in turn, with two replicas. */
 async function open(images: readonly string[], { seed = 1, settings = {} } = {}) {
-  const world = await ReleaseWorld.open(seed, new Map(Object.entries(programs)));
+  const world = await ReleaseWorld.open(
+    seed,
+    new Map(Object.entries({ ...programs, empty: { ...sound, frontPage: 404 } })),
+  );
   const { swarm } = world;
   const deploy = (image: string, more = {}) => {
     const service = { image, healthcheck, deploy: { replicas: 2, labels, ...settings }, ...more };
@@ -131,6 +134,13 @@ test("a crash after the deployment does not undo a new password or mount", async
     await pass(20);
     assert.deepEqual([reached(), running()], ["a b", "a a b b"]);
   }
+});
+
+test("a release without the front page reaches nobody, until the advice is followed", async () => {
+  const { world, deploy, reached } = await open(["a"]);
+  assert.deepEqual([(await deploy("empty")).exit, reached()], [1, "a"]);
+  assert.match(world.lines.join(), /status 404, and had 200; .* weft.blue-green=off/);
+  assert.equal((await deploy("empty", { labels: { "weft.blue-green": "off" } })).exit, 0);
 });
 
 test("scaling adds tasks of the new release, and removes those of both", async () => {
