@@ -75,6 +75,8 @@ export interface DnsServerOptions {
   readonly filter?: QueryFilter;
   /** Whether the user or the host has set `ndots` above 0, so that clients try their search domains first. */
   searchesFirst(): boolean;
+  /** The search domains that the resolver tries itself for an unknown name without a dot. */
+  fallbackDomains?(): readonly string[];
 }
 
 /**

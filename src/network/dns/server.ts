@@ -30,6 +30,7 @@ import type { DnsServer, DnsServerOptions, Upstream } from "./dns.ts";
 import { queryOverTcp, queryOverUdp } from "./exchange.ts";
 import { Forwarder, type Transport } from "./forwarder.ts";
 import { answerLocally } from "./resolver.ts";
+import { isShortName, searchDomains } from "./search.ts";
 import { type AnswerStream, StreamClients } from "./stream-clients.ts";
 
 export interface DnsServerDeps {
@@ -172,7 +173,7 @@ class Resolver implements DnsServer {
     try {
       const local = this.#answerLocally(query, limit);
       if (local !== undefined) return this.#counted(local, "internal");
-      const cached = this.#answerFromCache(query, transport);
+      const cached = this.#domainsFor(query).length > 0 ? undefined : this.#answerFromCache(query, transport);
       if (cached instanceof Uint8Array) return this.#counted(cached, "external");
       if (cached === undefined && this.#forwarded.size >= maxForwarded)
         return this.#counted(this.#refuseBusy(query), "external");
@@ -230,10 +231,30 @@ class Resolver implements DnsServer {
     });
     this.#forwarded.add(stop);
     try {
-      return await Promise.race([local.promise, this.#queryUpstreams(query, transport, limit, stop.signal)]);
+      return await Promise.race([local.promise, this.#search(query, transport, limit, stop.signal)]);
     } finally {
       this.#forwarded.delete(stop);
     }
+  }
+
+  #domainsFor(query: Query): readonly string[] {
+    return isShortName(query) ? (this.#options.fallbackDomains?.() ?? []) : [];
+  }
+
+  #search(query: Query, transport: Transport, limit: number, signal: AbortSignal): Promise<Uint8Array> {
+    const domains = this.#domainsFor(query);
+    if (domains.length === 0) return this.#queryUpstreams(query, transport, limit, signal);
+    return searchDomains(query, {
+      domains,
+      limitBytes: limit,
+      forward: async (one) =>
+        (await this.#answerFromCache(one, transport)) ?? this.#queryUpstreams(one, transport, limit, signal),
+      probe: (one) => this.#forwarder.forward(one, this.#upstreams(), transport, signal),
+    }).catch((error: unknown) => this.#fail(query, error));
+  }
+
+  #upstreams(): readonly Upstream[] {
+    return this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));
   }
 
   /** Answers from the local names. While names may be missing, no name is denied. */
@@ -256,7 +277,7 @@ class Resolver implements DnsServer {
       // No rule has a name that is no host name.
       const name = query.name ?? "?";
       if (filter?.mayForward(name) === false) return encodeEmpty(query, rcode.nameError);
-      const upstreams = this.#options.upstreams().filter((upstream) => !this.#isOurs(upstream));
+      const upstreams = this.#upstreams();
       const scope = this.#cacheScope(transport);
       const answer = await this.#forwarder.forward(query, upstreams, transport, signal);
       if (answer === "failed") return encodeEmpty(query, rcode.serverFailure);

@@ -22,6 +22,7 @@ export interface ContainerFiles {
   /** The upstream servers. The container's namespace is for servers that are asked from inside it. */
   upstreams(namespacePath: string): readonly Upstream[];
   readonly searchesFirst: boolean;
+  readonly fallbackDomains: readonly string[];
 }
 
 export interface ContainerFilesDeps {
@@ -82,6 +83,7 @@ function privateModeFiles(options: {
           from: from === "host" ? ("host" as const) : { path: namespacePath },
         })),
     searchesFirst: resolv.searchesFirst,
+    fallbackDomains: resolv.fallbackDomains,
   };
 }
 
@@ -107,6 +109,7 @@ function hostModeFiles(options: {
       : resolvConf,
     upstreams: () => [],
     searchesFirst: false,
+    fallbackDomains: [],
   };
 }
 

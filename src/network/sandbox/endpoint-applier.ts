@@ -99,6 +99,7 @@ export class EndpointApplier implements Disposable {
       const joining = join(plain).then(() => join(publishing));
       live.upstreams = files.upstreams(live.path);
       live.searchesFirst = files.searchesFirst;
+      live.fallbackDomains = files.fallbackDomains;
       await Promise.all([joining, settleResolver(this.#deps, { live, attached: next }, signal)]);
       // For a new sandbox, a setting for a link that does not exist is a mistake, and fails.
       const hasLink = isNew ? () => true : this.#linksOf(live);
@@ -150,6 +151,7 @@ export class EndpointApplier implements Disposable {
     });
     live.upstreams = files.upstreams(live.path);
     live.searchesFirst = files.searchesFirst;
+    live.fallbackDomains = files.fallbackDomains;
     rewriteResolvConf(live.request.filesDirectory, files);
   }
 

@@ -16,6 +16,7 @@ export interface LiveSandbox {
   dns: DnsServer | undefined;
   upstreams: readonly Upstream[];
   searchesFirst: boolean;
+  fallbackDomains: readonly string[];
   /** The endpoints as the kernel has them. */
   readonly applied: Map<string, Endpoint>;
   /** Attachments from the manager that have not been released. */
@@ -35,6 +36,7 @@ export function newLiveSandbox({ request, kind, path }: Pick<LiveSandbox, "reque
     dns: undefined,
     upstreams: [],
     searchesFirst: false,
+    fallbackDomains: [],
     applied: new Map(),
     attachments: new Set(),
     fresh: new Set(),

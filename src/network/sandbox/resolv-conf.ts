@@ -9,6 +9,8 @@ interface ResolvPlan {
   readonly upstreams: readonly (NameServer & { readonly from: "host" | "container"; readonly timeoutMs?: number })[];
   /** Whether the embedded resolver's clients try their search domains before a name without a dot. */
   readonly searchesFirst: boolean;
+  /** The search domains that our own `ndots:0` hides from musl. */
+  readonly fallbackDomains: readonly string[];
 }
 
 export interface ResolvInput {
@@ -64,6 +66,7 @@ export function embeddedResolvConf(input: ResolvInput): ResolvPlan {
     }),
     upstreams: withTimeouts(upstreams, options),
     searchesFirst,
+    fallbackDomains: ndotsConfigured ? [] : others,
   };
 }
 
@@ -109,6 +112,7 @@ export function plainResolvConf(input: ResolvInput): ResolvPlan {
     }),
     upstreams: [],
     searchesFirst: false,
+    fallbackDomains: [],
   };
 }
 

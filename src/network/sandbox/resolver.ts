@@ -52,6 +52,7 @@ export async function settleResolver(
         learn: (name, addresses) => policy.learn(live.id, name, addresses),
       },
       searchesFirst: () => live.searchesFirst,
+      fallbackDomains: () => live.fallbackDomains,
     },
     signal,
   );

@@ -23,7 +23,7 @@ const maxLabelSize = 63;
 /** A query has few records besides OPT and a signature. A query with more is refused instead of parsed. */
 const maxQueryRecords = 16;
 
-export const recordType = { A: 1, PTR: 12, MX: 15, AAAA: 28, SRV: 33, OPT: 41 } as const;
+export const recordType = { A: 1, CNAME: 5, PTR: 12, MX: 15, AAAA: 28, SRV: 33, OPT: 41 } as const;
 export const rcode = {
   noError: 0,
   formatError: 1,
@@ -168,7 +168,7 @@ export function encodeRefusal(bytes: Uint8Array, code: Rcode): Uint8Array {
   return out;
 }
 
-const fixedRecordSize = 12;
+export const fixedRecordSize = 12;
 
 /**
  * Encodes one A or AAAA record for each address. All addresses must be of `family`. Records beyond `limitBytes` are
@@ -278,7 +278,7 @@ export function encodeServices(
   return out;
 }
 
-function encodeName(name: string): Uint8Array | undefined {
+export function encodeName(name: string): Uint8Array | undefined {
   const labels = name.split(".").map((label) => Buffer.from(label, "utf8"));
   if (labels.some((label) => label.length === 0 || label.length > maxLabelSize)) return undefined;
   const out = Buffer.concat([...labels.flatMap((label) => [Uint8Array.of(label.length), label]), Uint8Array.of(0)]);
@@ -289,7 +289,7 @@ function encodeName(name: string): Uint8Array | undefined {
  * Writes the beginning of a record. Its NAME is a pointer (c0 0c) to the question's name, which is directly after the
  * header.
  */
-function writeRecordHead(
+export function writeRecordHead(
   out: Uint8Array,
   offset: number,
   record: { readonly type: number; readonly ttlSeconds: number; readonly dataSize: number },

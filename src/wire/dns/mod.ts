@@ -3,6 +3,7 @@
  * from that query, and checks whether an upstream's answer belongs to a question. It is pure and knows no names.
  */
 export * from "./address-answer.ts";
+export * from "./alias.ts";
 export * from "./codec.ts";
 export * from "./question.ts";
 export * from "./resolved-addresses.ts";

@@ -2,7 +2,6 @@ import { DecodeError } from "../../base/errors.ts";
 import { type IpAddress, ipFromBytes } from "../../base/ip.ts";
 import { headerSize, type Query, recordType, skipName } from "./codec.ts";
 
-const cnameType = 5;
 const addressBytes = new Map<number, number>([
   [recordType.A, 4],
   [recordType.AAAA, 16],
@@ -19,7 +18,7 @@ export function resolvedAddresses(query: Query, response: Uint8Array): readonly 
   try {
     const records = readRecords(query, response);
     if (records.length === 0) return undefined;
-    const aliases = new Map(records.filter(({ type }) => type === cnameType).map(({ name, at }) => [name, at]));
+    const aliases = new Map(records.filter(({ type }) => type === recordType.CNAME).map(({ name, at }) => [name, at]));
     let name = readName(response, headerSize);
     for (let at = aliases.get(name); at !== undefined; at = aliases.get(name)) {
       aliases.delete(name);
