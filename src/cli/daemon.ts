@@ -11,7 +11,7 @@ import { parseJsonObject } from "../base/json.ts";
 import { chooseManager, type ManagerInfo } from "./choose-manager.ts";
 import type { Environment } from "./context.ts";
 import { type Endpoint, endpointOf } from "./endpoint.ts";
-import { withSharedLogins } from "./ssh-sharing.ts";
+import { forwardDaemonSocket, withSharedLogins } from "./ssh-sharing.ts";
 
 export const responseTimeoutMs = 30_000;
 /** How long weftd may take to restart. A host with many containers can need this long. */
@@ -92,6 +92,10 @@ async function forgettingLogin<Result>(environment: Environment, request: Promis
 /** The environment in which the docker command uses the same manager and the same login as this process. */
 export async function dockerEnvironment(environment: Environment, signal: AbortSignal): Promise<Environment> {
   const { name } = await reach({ path: "/build" }, environment, signal);
+  const idAt = async (at: Environment) => ((await callDaemon("/info", at, signal)) as { ID: string }).ID;
+  const isSameDaemon = async (path: string) =>
+    (await idAt({ DOCKER_HOST: `unix://${path}` })) === (await idAt(environment));
+  if (name.startsWith("ssh://")) await forwardDaemonSocket(new URL(name), isSameDaemon);
   const other = name !== endpointOf(environment).name && { DOCKER_HOST: name, DOCKER_CONTEXT: undefined };
   return withSharedLogins({ ...environment, ...other });
 }
