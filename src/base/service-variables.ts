@@ -1,7 +1,7 @@
 import { getOwn, setOwn } from "./records.ts";
 
-/** The variables that systemd sets for a unit's main process: sd_notify(3), sd_listen_fds(3), sd_watchdog_enabled(3). */
-const mainProcessOnly = /^(NOTIFY_SOCKET$|LISTEN_|WATCHDOG_)/;
+/** The variables for a unit's main process: those of sd_notify(3), sd_listen_fds(3), sd_watchdog_enabled(3) and our unit. */
+const mainProcessOnly = /^(NOTIFY_SOCKET$|LISTEN_|WATCHDOG_|WEFTD_SHUTDOWN_SOCKET$)/;
 
 const taken: Record<string, string | undefined> = {};
 

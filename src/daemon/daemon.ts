@@ -10,6 +10,7 @@ import {
 } from "../api/mod.ts";
 import { installRestored } from "../backup/mod.ts";
 import { type Meter, noMeter } from "../base/meter.ts";
+import { serviceVariables } from "../base/service-variables.ts";
 import { cgroupFacts } from "../engine/mod.ts";
 import { Plugins, pluginDirectories } from "../network/mod.ts";
 import { engineId, sealKey } from "../store/mod.ts";
@@ -20,12 +21,13 @@ import { closeToOthers, ensureWritable } from "./directories.ts";
 import { DiskReserve } from "./disk-reserve.ts";
 import { publishEvents } from "./events.ts";
 import { gatherHostFacts } from "./host-facts.ts";
+import { HostShutdown } from "./host-shutdown.ts";
 import type { DaemonOptions } from "./modules/context.ts";
 import { type OpenedModules, openModules } from "./modules.ts";
 import { claimPidFile } from "./pid-file.ts";
 import { reloadAttributes } from "./reload-event.ts";
 import { monitorStalls } from "./stalls/monitor.ts";
-import { moveTasks, stopContainers } from "./stop-containers.ts";
+import { stopContainers } from "./stop-containers.ts";
 
 /**
  * The running daemon. Closing it stops the API, then the containers unless live restore is on, and then the modules in
@@ -81,15 +83,15 @@ export async function openDaemon(options: DaemonOptions, signal: AbortSignal): P
   const modules = stack.use(await openModules({ ...options, ...identity, ...later, meter }, signal));
   stack.use(publishEvents(modules, events, clock));
   const host = await gatherHostFacts({ id, ...modules.runtime });
+  const shutdown = stack.use(new HostShutdown(modules, options));
+  const shutdownSocket = serviceVariables()["WEFTD_SHUTDOWN_SOCKET"];
+  if (shutdownSocket) await shutdown.listen(shutdownSocket);
   // A daemon that could not listen must not stop the containers.
   const serving = { begun: false };
   stack.defer(async () => {
     if (!serving.begun) return;
     const ending = (await options.isLastStop()) ? "host" : "daemon";
-    if (ending === "host") {
-      await modules.edge.leave();
-      await moveTasks(modules.swarm, options);
-    }
+    if (ending === "host") await shutdown.moveTasks();
     await stopContainers(modules, ending, options);
   });
   const onResponse = metrics && { onResponse: metrics.answered };

@@ -4,27 +4,14 @@ import type { DaemonOptions } from "./modules/context.ts";
 import { sendServiceStatus } from "./service-manager.ts";
 
 /** The value of TimeoutStopSec in tools/package/systemd/weftd.service. */
-const serviceStopSeconds = 60;
+export const serviceStopSeconds = 60;
 const graceSeconds = 5;
-/** docs/services.md states this time. */
-const moveSeconds = 60;
 /** A task of `weft deploy` may finish its requests for so long before it gets its stop signal. */
 const drainSeconds = 30;
 
 interface Workloads {
   readonly containers: Pick<HostContainers, "list" | "stopAll">;
   readonly swarm: Pick<OpenSwarm, "stopTasks">;
-}
-
-/** Gives the leader a limited time to replace this host's tasks before the host shuts down. */
-export async function moveTasks(
-  swarm: Pick<OpenSwarm, "announceShutdown">,
-  { clock, log }: Pick<DaemonOptions, "clock" | "log">,
-): Promise<void> {
-  sendServiceStatus(`EXTEND_TIMEOUT_USEC=${(moveSeconds + serviceStopSeconds) * 1e6}`, log);
-  await swarm.announceShutdown(clock.timeout(moveSeconds * 1000)).catch((error: unknown) => {
-    log.warn("cannot move all tasks to other nodes before the shutdown", { error });
-  });
 }
 
 /**

@@ -102,7 +102,7 @@ export { withLinkNames } from "./lifecycle/links.ts";
 export { mergeProcess } from "./lifecycle/merge.ts";
 export { pointOf as mountPointOf, refusePrivateDataRoot } from "./lifecycle/mounts.ts";
 export { containerCodec } from "./lifecycle/record.ts";
-export { userLabelsOf } from "./lifecycle/sandbox-request.ts";
+export { mayControlNetwork, userLabelsOf } from "./lifecycle/sandbox-request.ts";
 export { detailsText } from "./logs/attributes.ts";
 export { logDrivers, parseLogLimits } from "./logs/limits.ts";
 export type * from "./model.ts";

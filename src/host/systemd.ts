@@ -10,6 +10,8 @@ import { isAlive, run } from "./process.ts";
 export const serviceUnit = "weftd.service";
 /** The unit for Docker's socket. A condition in it keeps it inactive while Weft does not have Docker's names. */
 export const dockerSocketUnit = "weftd-docker.socket";
+/** It starts and stops with `serviceUnit`. */
+const shutdownUnit = "weftd-shutdown.service";
 export const weftUnits = ["weftd.socket", dockerSocketUnit, serviceUnit];
 
 export function hasSystemd(): boolean {
@@ -97,7 +99,7 @@ async function restoreStopSignal(): Promise<void> {
 export async function listDependents(names: readonly string[]): Promise<readonly string[]> {
   const relations = "RequiredBy,RequisiteOf,BoundBy,ConsistsOf,WantedBy,Before";
   const related = (await showProperty(relations, names)).filter((name) => name.endsWith(".service"));
-  const others = [...new Set(related)].filter((name) => !names.includes(name) && name !== serviceUnit);
+  const others = [...new Set(related)].filter((name) => ![...names, serviceUnit, shutdownUnit].includes(name));
   if (others.length === 0) return [];
   const states = await showProperty("ActiveState", others);
   return others.filter((_, at) => states[at] === "active");

@@ -36,6 +36,8 @@ export interface OpenSwarm extends Swarm {
   releaseTasks(): void;
   /** Stops this node's service tasks because the host shuts down. Their manager replaces them. */
   stopTasks(signal: AbortSignal): Promise<void>;
+  /** The same for those of these tasks that the leader does not move. It may overlap with `announceShutdown`. */
+  stopStayingTasks(ids: ReadonlySet<string>, signal: AbortSignal): Promise<void>;
   /** Comes before `stopTasks`. Resolves when the tasks that can run on other nodes do so. */
   announceShutdown(signal: AbortSignal): Promise<void>;
 }

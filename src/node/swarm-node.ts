@@ -342,6 +342,14 @@ export class SwarmNode implements Swarm {
     this.#member.runtime.node?.tasks.release();
   }
 
+  async stopStayingTasks(ids: ReadonlySet<string>, signal: AbortSignal): Promise<void> {
+    const { node } = this.#member.runtime;
+    await node?.tasks.stopBeforeHost(
+      node.agent.stayingTasks.filter((id) => ids.has(id)),
+      signal,
+    );
+  }
+
   async stopTasks(signal: AbortSignal): Promise<void> {
     await this.#member.runtime.node?.tasks.stopWithHost(signal);
   }

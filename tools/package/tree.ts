@@ -22,7 +22,7 @@ const commands = [
 
 /** The files of the checkout that have the same path below /usr/lib/weft. */
 const libraryFiles = [
-  ...["weft", "weftd", "node.sh", "environment.sh"].map((name) => `tools/package/${name}`),
+  ...["weft", "weftd", "node.sh", "environment.sh", "await-tasks"].map((name) => `tools/package/${name}`),
   "tools/rootfs",
   "package.json",
 ];
@@ -33,6 +33,7 @@ const placedFiles = [
   ["check-successor", "usr/lib/weft/tools/package/check-successor"],
   ["uninstall", "usr/lib/weft/uninstall"],
   ["systemd/weftd.service", "usr/lib/systemd/system/weftd.service"],
+  ["systemd/weftd-shutdown.service", "usr/lib/systemd/system/weftd-shutdown.service"],
   ["systemd/weftd.socket", "usr/lib/systemd/system/weftd.socket"],
   ["systemd/weftd-docker.socket", "usr/lib/systemd/system/weftd-docker.socket"],
   ["systemd/weft-generator", "usr/lib/systemd/system-generators/weft-generator"],

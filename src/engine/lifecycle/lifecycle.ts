@@ -1,7 +1,8 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import { KeyedMutex } from "../../base/async.ts";
+import { KeyedMutex, withSignal } from "../../base/async.ts";
 import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError } from "../../base/errors.ts";
+import { valueFor } from "../../base/groups.ts";
 import { newHexId } from "../../base/ids.ts";
 import type { ContainerRecord } from "../model.ts";
 import { sigkill } from "../signals.ts";
@@ -28,6 +29,8 @@ export class Lifecycle {
   readonly #context: LifecycleContext;
   readonly #mutex = new KeyedMutex();
   readonly #policyStarts: PolicyStarts;
+  /** The stops that `stopAll` has under way. A second signal makes some databases exit without saving. */
+  readonly #finalStops = new Map<LiveContainer, Promise<void>>();
   /** Resolves when recovery is complete and containers may start. */
   readonly #ready = Promise.withResolvers<unknown>();
 
@@ -247,7 +250,9 @@ export class Lifecycle {
       this.#context.directory.all().map(async (container) => {
         if (!container.isRunning || isKept(container.record)) return;
         try {
-          await this.stopping.stop(container, {}, signal);
+          const stop = () =>
+            this.stopping.stop(container, {}, signal).finally(() => this.#finalStops.delete(container));
+          await withSignal(valueFor(this.#finalStops, container, stop), signal);
         } catch (error) {
           this.#context.log.warn("cannot stop a container", { container: container.id, error });
         }

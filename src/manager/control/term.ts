@@ -17,7 +17,7 @@ import { Allocator } from "../allocator/allocator.ts";
 import { allocateNodes, nodesTouched } from "../allocator/attachments.ts";
 import { PortPointers } from "../allocator/ports.ts";
 import { Dispatcher } from "../dispatcher/dispatcher.ts";
-import { hasMovingTasks } from "../orchestrator/host-shutdown.ts";
+import { hasMovingTasks, stayingTasks } from "../orchestrator/host-shutdown.ts";
 import { Orchestrator } from "../orchestrator/orchestrator.ts";
 import { keepReturnedTasks } from "../orchestrator/returned-tasks.ts";
 import { skipMissedRuns } from "../orchestrator/schedules.ts";
@@ -94,6 +94,7 @@ export class Term implements LeaderDependencies, Disposable {
         isLocked: isLockedWithTasks,
         onReturn: keepReturnedTasks,
         hasMovingTasks: (nodeId) => hasMovingTasks(options.objects, nodeId),
+        stayingTasks: (nodeId) => stayingTasks(options.objects, nodeId),
       }),
     );
     this.orchestrator = this.#resources.use(new Orchestrator(options));

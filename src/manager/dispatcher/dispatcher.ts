@@ -96,6 +96,8 @@ interface DispatcherOptions extends LockedManagersOptions {
   readonly onReturn?: (draft: Draft, nodeId: string) => void;
   /** Whether a node whose host shuts down should wait for the replacement of its tasks. */
   readonly hasMovingTasks?: (nodeId: string) => boolean;
+  /** The ids of such a node's tasks that are not replaced. */
+  readonly stayingTasks?: (nodeId: string) => readonly string[];
   /** The directory of the tunnels between hosts, which each message to a Weft node repeats. */
   readonly underlay?: { readonly directory: UnderlayDirectory; readonly changed: Pick<Hub<void>, "listen"> };
   /** Whether a silent node's host still runs. Without it only silence counts. */
@@ -376,7 +378,7 @@ export class Dispatcher implements Disposable {
    * (T8).
    */
   #message({ id: sessionId, caller: { nodeId, isOurs } }: NodeSession, keys: readonly EncryptionKey[]): SessionMessage {
-    const { objects, managers, underlay, hasMovingTasks } = this.#options;
+    const { objects, managers, underlay, hasMovingTasks, stayingTasks } = this.#options;
     const node = objects.get("node", nodeId);
     if (node === undefined) throw notRegistered();
     const cluster = objects.cluster();
@@ -390,6 +392,7 @@ export class Dispatcher implements Disposable {
       weftManagers: isOurs,
       weftCalls: isOurs,
       weftDelaysShutdown: isOurs && (!isShuttingDown(node) || hasMovingTasks?.(nodeId) === true),
+      weftStayingTasks: isShuttingDown(node) ? [...(stayingTasks?.(nodeId) ?? [])] : [],
       ...(isOurs && underlay !== undefined && { weftUnderlay: underlay.directory }),
       weftUnreachable: isOurs ? this.#unreachable.filter((address) => address !== own) : [],
       weftDown: isOurs ? [...this.#down] : [],

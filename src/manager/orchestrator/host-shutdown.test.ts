@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { endedWithHost } from "../../problems/mod.ts";
 import { unknownFailure } from "../../swarm/state/shutting-down.ts";
 import { NodeStatus_State, TaskState, UpdateConfig_UpdateOrder } from "../../wire/gen/swarm_types_pb.ts";
-import { hasMovingTasks } from "./host-shutdown.ts";
+import { hasMovingTasks, stayingTasks } from "./host-shutdown.ts";
 import { isRunning } from "./slots.ts";
 import type { ServiceWorld } from "./testing.ts";
 import { nodes, openSwarm } from "./testing-volumes.ts";
@@ -23,6 +23,7 @@ async function shutDown(world: ServiceWorld, id: string): Promise<void> {
   await announce(world, id);
   while (hasMovingTasks(world.objects, id)) assert.ok(await world.step(), "the host waits for nothing");
   for (const task of world.objects.tasksOf("node", id).filter(isRunning)) {
+    assert.ok(stayingTasks(world.objects, id).includes(task.id));
     await world.setTask(task, TaskState.FAILED, endedWithHost);
   }
 }
@@ -56,6 +57,7 @@ for (const [name, order, counts] of [
     const status = { ...successor.status, err: "not listening on port 80 yet" };
     await world.objects.write((draft) => draft.put("task", { ...successor, status }));
     assert.ok(hasMovingTasks(world.objects, "n3"));
+    assert.deepEqual(stayingTasks(world.objects, "n3"), []);
     await world.setTask(successor, TaskState.RUNNING);
     await world.settle();
     assert.ok(!hasMovingTasks(world.objects, "n3"));

@@ -25,19 +25,32 @@ export function leavesAtShutdown(view: View, task: Task): boolean {
   return view.list("node").some((node) => filters.fits(new NodeLoad(node, view)));
 }
 
+/** The ids of the tasks that stop with their host. */
+export function stayingTasks(view: ObjectStore, nodeId: string): readonly string[] {
+  const moving = new Set(movingTasks(view, nodeId).map(({ id }) => id));
+  return view
+    .tasksOf("node", nodeId)
+    .filter((task) => isLive(task) && !moving.has(task.id))
+    .map(({ id }) => id);
+}
+
 /** Whether a host that shuts down has a reason to wait. */
 export function hasMovingTasks(view: ObjectStore, nodeId: string): boolean {
+  return movingTasks(view, nodeId).length > 0;
+}
+
+function movingTasks(view: ObjectStore, nodeId: string): readonly Task[] {
   const ids = new Set(view.tasksOf("node", nodeId).map(({ serviceId }) => serviceId));
   return [...ids]
     .flatMap((id) => view.get("service", id) ?? [])
-    .some((service) =>
-      slotsOf({ tasks: view.tasksOf("service", service.id) }).some((slot) => {
+    .flatMap((service) =>
+      slotsOf({ tasks: view.tasksOf("service", service.id) }).flatMap((slot) => {
         const leaving = slot.tasks.filter((task) => task.nodeId === nodeId && leavesAtShutdown(view, task));
-        if (leaving.length === 0) return false;
+        if (leaving.length === 0) return [];
         const elsewhere = slot.tasks.filter((task) => task.nodeId !== nodeId);
         const successor = slotConditionOf(evidenceIn(view, service, elsewhere), view.nowMs);
         const canStart = successor?.reason !== "blocked" && successor?.state !== "failing";
-        return leaving.some((task) => isMoving(task, { slot, canStart }));
+        return leaving.filter((task) => isMoving(task, { slot, canStart }));
       }),
     );
 }

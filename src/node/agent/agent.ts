@@ -108,6 +108,7 @@ export class Agent {
   #isShuttingDown = false;
   /** Whether the last manager wanted this host to wait before it shuts down. dockerd never does. */
   #delaysShutdown = false;
+  #stayingTasks: readonly string[] = [];
   readonly #sessionChanged = new Condition();
   /** Why there is no session; undefined when there is one. */
   lastError: unknown;
@@ -260,6 +261,11 @@ export class Agent {
     }
   }
 
+  /** After `announceShutdown`: the ids of the tasks that the leader does not move. */
+  get stayingTasks(): readonly string[] {
+    return this.#stayingTasks;
+  }
+
   #describe(): NodeDescription {
     return { ...this.#options.describe(), weftShuttingDown: this.#isShuttingDown };
   }
@@ -306,6 +312,7 @@ export class Agent {
           if (!isRegistered()) remotes.observe(peer, "good");
           listener.onSession(message);
           this.#delaysShutdown = message.weftDelaysShutdown;
+          this.#stayingTasks = message.weftStayingTasks;
           this.#sessionChanged.notify();
           if (isRegistered()) continue;
           expectHeartbeat(0);

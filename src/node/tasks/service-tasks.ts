@@ -163,6 +163,11 @@ export class ServiceTasks {
     await withSignal(Promise.all([...this.#runners.values()].map((runner) => runner.stopWithHost())), signal);
   }
 
+  /** Stops some tasks as `stopWithHost` does. The others go on following the manager. */
+  async stopBeforeHost(ids: readonly string[], signal: AbortSignal): Promise<void> {
+    await withSignal(Promise.all(ids.flatMap((id) => this.#runners.get(id)?.stopWithHost() ?? [])), signal);
+  }
+
   /** Leaves the tasks as they are, for the next weftd. */
   release(): void {
     this.#released.abort(new Error("weftd is stopping"));
