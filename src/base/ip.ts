@@ -271,3 +271,8 @@ const privateRanges = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.
 export function isPrivate(address: IpAddress): boolean {
   return privateRanges.some((range) => contains(range, address));
 }
+
+/** The likely range of the private network that an IPv4 address is in. A host in a cloud sees only its own subnet of it. */
+export function surroundingRange(address: IpAddress): Cidr {
+  return networkOf({ address, prefix: 16 });
+}

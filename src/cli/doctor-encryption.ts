@@ -1,13 +1,14 @@
-import type { EncryptionResponse, EncryptionResponsePeer, Finding } from "../api/mod.ts";
+import type { EncryptionResponse, EncryptionResponsePeer, Finding, FirewallReport } from "../api/mod.ts";
 
 type Network = EncryptionResponse["networks"][number];
 
 /** The output of `weft doctor encryption`. Pure. */
 export function formatEncryption(
-  response: EncryptionResponse,
+  response: EncryptionResponse & { readonly tunnels?: FirewallReport["tunnels"] },
   problems: readonly Pick<Finding, "what" | "remedy">[],
 ): string {
   const lines = [
+    ...tunnelLines(response.tunnels),
     `kernel: ${response.fault === null ? "can encrypt" : `cannot encrypt: ${response.fault}`}`,
     keysLine(response),
     ...response.networks.flatMap(formatNetwork),
@@ -16,6 +17,18 @@ export function formatEncryption(
   lines.push("", problems.length === 0 ? "Nothing is wrong." : counted(problems.length));
   for (const { what, remedy } of problems) lines.push(`  ${what}`, `    -> ${remedy}`);
   return `${lines.join("\n")}\n`;
+}
+
+function tunnelLines(tunnels: FirewallReport["tunnels"]): readonly string[] {
+  if (tunnels === undefined) return [];
+  const { fault, isClosed, peers } = tunnels;
+  const state = isClosed ? "encrypt all overlay traffic between hosts" : "encrypt overlay traffic only to these hosts";
+  return [
+    `WireGuard tunnels ${fault === "" ? state : `do not work: ${fault}`}`,
+    ...peers.map(({ name, path }) => `  ${name}  ${path === "none" ? "no path" : `encrypted, ${path}`}`),
+    "",
+    "IPsec, which only networks with the option encrypted need:",
+  ];
 }
 
 function keysLine({ keyTags, keysAgeS }: EncryptionResponse): string {

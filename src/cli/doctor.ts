@@ -22,7 +22,7 @@ command sends packets from A to B and back, and connects to each TCP port that B
 found no problem but could not send packets, or could not check a link.`,
     takes: [
       { name: "A", about: "the source container", isOptional: true, requires: ["B"] },
-      { name: "B", about: "the container that it cannot reach", isOptional: true },
+      { name: "B", about: "the container that it cannot reach, or the address of a server", isOptional: true },
     ],
     options: {
       port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, ignoredWithout: ["A", "B"] },
@@ -68,8 +68,9 @@ found no problem but could not send packets, or could not check a link.`,
       const query = { check: ["swarm", "nodes", "encryption"] };
       const { findings } = await callWeft("GET /weft/doctor", { query }, signal);
       const now = await callWeft("GET /weft/encryption", {}, signal);
+      const { tunnels } = await callWeft("GET /weft/firewall", {}, signal);
       const problems = findings.filter(isAboutEncryption);
-      print(formatEncryption(now, problems), { ...now, problems }, has("json"));
+      print(formatEncryption({ ...now, tunnels }, problems), { ...now, tunnels, problems }, has("json"));
       return problems.length === 0 ? 0 : 1;
     },
   },

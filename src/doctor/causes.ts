@@ -33,7 +33,7 @@ export const causes = {
   WEFT302: "IP forwarding is off",
   WEFT303: "the host's firewall drops packets within a bridge",
   WEFT304: "another firewall drops containers' traffic",
-  WEFT305: "a network's subnet overlaps a route of the host",
+  WEFT305: "a network's subnet overlaps a route of the host, or hides a server",
   WEFT306: "the connection tracking table is nearly full",
   WEFT308: "the neighbour (ARP) table is nearly full",
   WEFT309: "a container has no source ports left",
@@ -129,6 +129,8 @@ export const causes = {
   WEFT905: "two tasks of a service can write to the same files",
   WEFT906: "the swarm makes no backups",
   WEFT907: "some data cannot be backed up where it is",
+  WEFT908: "overlay traffic leaves from a public address unencrypted",
+  WEFT909: "the VXLAN port is open at a public address",
   WEFT920: "a release can delay or lose requests",
 } as const;
 

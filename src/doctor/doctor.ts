@@ -131,8 +131,8 @@ export function openDoctor(options: DoctorOptions): Doctor {
     return [...(await examineSwarm(cheap, options, signal)), ...lastCostly.outcomes];
   };
   return {
-    examinePath: (request, signal) => examinePath(request, { handlers, swarm, clock, policy: options.policy }, signal),
     examineLinks: (signal) => examineLinks(swarm, signal),
+    examinePath: (request, signal) => examinePath(request, { ...options, handlers }, signal),
     handlers,
     surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
     surveyRoutes: async (signal) => surveyOfSwarm(await examineSwarm(costly, options, signal)),
@@ -187,7 +187,12 @@ export function openDoctor(options: DoctorOptions): Doctor {
               backupMode: (await swarm.control().backups())?.settings.mode,
             }
           : undefined;
-      const facts = { node: options.node, containers: options.containers.list(), swarm: objects };
+      const addresses = options.kernel
+        .links("host")
+        .filter(({ isOurs }) => !isOurs)
+        .flatMap((link) => link.addresses.map(({ address }) => ({ link: link.name, address })));
+      const network = { ...(await readHost(sources, signal)), addresses };
+      const facts = { node: options.node, containers: options.containers.list(), network, swarm: objects };
       return reportSince(startedMs, checkProduction(facts));
     },
   };

@@ -16,8 +16,9 @@ import {
   stackOf,
 } from "../swarm/mod.ts";
 import { NodeRole } from "../wire/gen/swarm_types_pb.ts";
-import { type Cause, cause } from "./host/check.ts";
+import { cause } from "./host/check.ts";
 import type { Check, DoctorReport } from "./model.ts";
+import { checkNetwork, type NetworkFacts, type Result } from "./production-network.ts";
 import { advise, joinRemedies, run } from "./remedy.ts";
 import { unsavedSubjectOf } from "./swarm/data.ts";
 import { keepingRemedyOf, savingRemedyOf } from "./swarm/saving-remedies.ts";
@@ -26,6 +27,7 @@ import type { SwarmObjects } from "./swarm/workloads.ts";
 export interface ProductionFacts {
   readonly node: string;
   readonly containers: readonly Pick<ContainerRecord, "name" | "spec">[];
+  readonly network?: NetworkFacts;
   /** Undefined unless this host is a manager with a leader. */
   readonly swarm: SwarmFacts | undefined;
 }
@@ -33,11 +35,6 @@ export interface ProductionFacts {
 interface SwarmFacts extends SwarmObjects, Partial<Inventory> {
   /** Undefined if backups were never enabled. */
   readonly backupMode?: BackupSettings["mode"] | undefined;
-}
-
-interface Result {
-  readonly detail: string;
-  readonly problem: Cause | undefined;
 }
 
 /** An update with `start-first` needs a second address for each task that it replaces. */
@@ -48,6 +45,7 @@ const maxNamed = 10;
 export function checkProduction({
   node,
   containers,
+  network,
   swarm,
 }: ProductionFacts): Pick<DoctorReport, "findings" | "checks"> {
   const results: readonly (readonly [string, Result | string])[] = [
@@ -61,6 +59,7 @@ export function checkProduction({
       releases: checkReleases,
     }).map(([name, check]) => [name, swarm === undefined ? "run this on a manager" : check(swarm)] as const),
     ["backups", swarm ? checkBackups(swarm) : "run this on a manager; without a swarm, see weft backup --list FILE"],
+    ...(network === undefined ? [] : checkNetwork(network)),
     ["open ports", "see weft firewall, and your provider's firewall"],
   ];
   return {

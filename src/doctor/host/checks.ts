@@ -206,7 +206,7 @@ export const hostChecks: readonly HostCheck[] = [
       // Without encrypted networks nothing is wrong if the host cannot encrypt. Both lists are needed, because a host
       // that cannot encrypt has no such network in its report.
       const isWanted = now.encryption.networks.length > 0 || now.networks.some(({ isEncrypted }) => isEncrypted);
-      if (!isWanted && !isRequested) return [];
+      if (!isWanted && (!isRequested || now.underlay?.isClosed)) return [];
       return findEncryptionProblems(now.encryption, before.encryption);
     },
   },

@@ -22,7 +22,7 @@ export const networkChecks: readonly HostCheck[] = [
               cause("WEFT305", "warning", {
                 what: `containers of network "${name}" cannot reach hosts behind ${link}, because the subnets overlap`,
                 evidence: [`subnet ${formatCidr(subnet)}`, `route to ${formatCidr(destination)} by ${link}`],
-                remedy: `create the network again with another subnet: docker network create --subnet …; the flag --default-address-pool changes the automatic choice`,
+                remedy: `create the network again with another subnet: docker network create --subnet …; ${driver === "overlay" ? "a new swarm's --default-addr-pool" : "the flag --default-address-pool"} changes the automatic choice`,
                 network: name,
               }),
             ),

@@ -1,5 +1,7 @@
 import type { Clock } from "../../base/clock.ts";
 import { EngineError, hasCode, messageOf } from "../../base/errors.ts";
+import { type IpAddress, tryParseIp } from "../../base/ip.ts";
+import type { Networks } from "../../network/mod.ts";
 import type { PolicyControl } from "../../policy/mod.ts";
 import { type NodeClient, type NodeHandlers, nodeClient, provide, type Swarm } from "../../swarm/mod.ts";
 import { DoctorCalls } from "../../wire/gen/node_doctor_pb.ts";
@@ -8,6 +10,7 @@ import type { PathReport } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
 import { differences } from "./check-names.ts";
 import { diagnosePath, sharedNetwork } from "./diagnose.ts";
+import { findHidingNetwork } from "./hidden-address.ts";
 import { descriptionSchema, listeningSchema, type Received, reachSchema, receivedSchema } from "./responses.ts";
 import type { End, Path, PortVerdict } from "./step.ts";
 
@@ -15,6 +18,7 @@ export interface ExamineOptions {
   readonly handlers: NodeHandlers<typeof DoctorCalls>;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient">;
   readonly clock: Clock;
+  readonly networks: Pick<Networks, "list">;
   readonly policy: Pick<PolicyControl, "check">;
 }
 
@@ -43,8 +47,10 @@ export async function examinePath(
 ): Promise<PathReport> {
   const { clock } = options;
   const startedMs = clock.now();
-  const [a, b] = await Promise.all([from, to].map((term) => find(term, options, signal)));
-  if (a === undefined || b === undefined) throw new TypeError("both were looked for");
+  const [a, b] = await Promise.all([find(from, options, signal), findTarget(to, options, signal)]);
+  if (typeof b === "string") {
+    return { ...(await examineAddress(a.end, b, options)), tookMs: Math.round(clock.now() - startedMs) };
+  }
   const seen = { from: a.end, to: b.end, shared: sharedNetwork(a.end.container, b.end.container) };
   const verdicts = await policyVerdicts(seen, port, options);
   const [attempt, shared] = await Promise.all([
@@ -68,6 +74,41 @@ export async function examinePath(
     findings,
     checks,
     untried: "fault" in attempt ? attempt.fault : null,
+  };
+}
+
+async function findTarget(term: string, options: ExamineOptions, signal: AbortSignal): Promise<Found | IpAddress> {
+  try {
+    return await find(term, options, signal);
+  } catch (error) {
+    const address = tryParseIp(term);
+    if (address === undefined || !hasCode(error, "not-found")) throw error;
+    return address;
+  }
+}
+
+async function examineAddress(
+  { container, node }: End,
+  address: IpAddress,
+  { networks }: ExamineOptions,
+): Promise<Omit<PathReport, "tookMs">> {
+  const all = await networks.list();
+  const found = findHidingNetwork(
+    address,
+    all.filter(({ id }) => container.endpoints.some(({ network }) => network === id)),
+  );
+  // A container's description leaves ingress out.
+  const ingress = findHidingNetwork(
+    address,
+    all.filter(({ spec }) => spec.ingress),
+  );
+  const problem = found ?? (ingress && { ...ingress, what: `${ingress.what} from tasks with published ports` });
+  return {
+    from: { container: container.name, node },
+    to: { container: address, node: "outside" },
+    findings: problem === undefined ? [] : [{ ...problem, node }],
+    checks: [],
+    untried: "an address is only compared with the subnets of the container's overlay networks",
   };
 }
 
