@@ -4,6 +4,8 @@ import { printLine } from "./output.ts";
 export interface Prompt extends Disposable {
   /** The answer without surrounding spaces; undefined at the end of the input. */
   ask(question: string): Promise<string | undefined>;
+  /** Whether the user answers yes. */
+  agrees(question: string): Promise<boolean>;
   /** @throws {Error} unless the user answers yes. */
   confirm(question: string, advice?: string): Promise<void>;
 }
@@ -18,10 +20,12 @@ export function openPrompt(signal: AbortSignal): Prompt {
     if (!process.stdin.isTTY) printLine(value ?? "");
     return value?.trim();
   };
+  const agrees = async (question: string) => /^y(es)?$/i.test((await ask(`${question} [y/N]`)) ?? "");
   return {
     ask,
+    agrees,
     async confirm(question, advice = "to apply the plan, answer y or add --yes") {
-      if (!/^y(es)?$/i.test((await ask(`${question} [y/N]`)) ?? "")) throw new Error(`nothing was changed; ${advice}`);
+      if (!(await agrees(question))) throw new Error(`nothing was changed; ${advice}`);
     },
     [Symbol.dispose]: () => reader.close(),
   };

@@ -1,8 +1,9 @@
 import { systemClock } from "../base/clock.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { familyOf, tryParseCidr } from "../base/ip.ts";
 import * as setup from "../setup/mod.ts";
 import type { Command, ParsedArguments } from "./command.ts";
-import { confirm } from "./confirm.ts";
+import { confirm, openPrompt } from "./confirm.ts";
 import { responseOf, responseTimeoutMs, sendToEndpoint } from "./daemon.ts";
 import { formatFinding } from "./doctor-report.ts";
 import { sshEndpoint } from "./endpoint.ts";
@@ -41,7 +42,15 @@ For an existing swarm, name one of its managers first. Users other than root nee
     ca: { value: "URL", about: "get the certificates from this ACME server", requires: ["email"] },
     "ca-root": { value: "FILE", about: "the root certificate for connecting to it", requires: ["ca"] },
     packages: { value: "DIRECTORY", about: "the files of a release, or of 'weft package' (default dist)" },
-    reinstall: { about: "also upgrade hosts that have the packages' version, as for a new build" },
+    reinstall: {
+      about: "also upgrade hosts that have the packages' version, as for a new build, or whose weftd does not run",
+    },
+    "default-addr-pool": {
+      value: "CIDR",
+      about: "the range of a new swarm's overlay networks (default: one away from the hosts' networks)",
+      takes: { expected: "an IPv4 range of /22 or larger, such as 10.84.0.0/14", fits: isPool },
+    },
+    "obey-firewall": { about: "make published ports obey the hosts' input rules, such as ufw's" },
     ...contextOption,
     "dry-run": { about: "show the plan; change nothing" },
     json: { about: "print JSON", requires: ["dry-run"] },
@@ -50,6 +59,11 @@ For an existing swarm, name one of its managers first. Users other than root nee
   example: "weft setup root@a root@b root@c --email me@example.com",
   run: (given, signal) => runSetup(given, withTermination(signal)),
 };
+
+function isPool(text: string): boolean {
+  const pool = tryParseCidr(text);
+  return pool !== undefined && familyOf(pool.address) === 4 && pool.prefix <= 22;
+}
 
 async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<number> {
   const {
@@ -60,21 +74,37 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   const [first, others] = [setup.parseTarget(firstWord), otherWords.map(setup.parseTarget)];
   const packages = value("packages") ?? "dist";
   await setup.checkPackages(packages);
-  const wanted = { http: has("email") ? await settingsOf(given) : undefined, shouldReinstall: has("reinstall") };
+  const shouldReinstall = has("reinstall");
+  const pool = tryParseCidr(value("default-addr-pool") ?? "");
+  const wanted = { http: has("email") ? await settingsOf(given) : undefined, shouldReinstall, pool };
   const context = await observeContext([first, ...others], value("context"));
 
   await using connections = new AsyncDisposableStack();
   const manager = connections.use(await openRemote(first, signal));
-  const firstHost = await setup.observeHost(manager, packages);
-  const remotes = new Map([[firstHost, manager]]);
+  const logins = [manager];
   // The logins follow each other, because ssh may ask about each host's key.
-  for (const target of others) {
-    const remote = connections.use(await openRemote(target, signal));
-    remotes.set(await setup.observeHost(remote, packages), remote);
+  for (const target of others) logins.push(connections.use(await openRemote(target, signal)));
+  const common = { manager, packages, shouldReinstall, clock: systemClock, report: printLine };
+  let remotes = await setup.observeHosts(logins, packages);
+  const repairs = shouldReinstall ? setup.planRepairs([...remotes.keys()]) : [];
+  if (repairs.length > 0) {
+    printPlan({ rows: repairs.map(setup.describeStep), notes: ["The rest is planned when weftd runs."] }, given);
+    if (has("dry-run")) return 0;
+    if (!has("yes")) await confirm("Continue?", signal);
+    await setup
+      .applySteps(repairs, { ...common, remotes, onStep: stepPrinter(repairs) }, signal)
+      .catch((cause: unknown) => {
+        throw stopped(cause, signal);
+      });
+    remotes = await setup.observeHosts(logins, packages);
   }
-  const swarm = await setup.observeSwarm(manager, firstHost);
-  const { steps, notes, warnings, managers } = setup.planSetup({ hosts: [...remotes.keys()], swarm }, wanted);
-  if (swarm === undefined) checkUnused(context);
+  const hosts = [...remotes.keys()];
+  const observed = { hosts, swarm: hosts[0] && (await setup.observeSwarm(manager, hosts[0])) };
+  const obeyingHosts = has("obey-firewall")
+    ? hosts
+    : await offerFirewall(setup.findBypassedFirewalls(observed), given, signal);
+  const { steps, notes, warnings, managers } = setup.planSetup(observed, { ...wanted, obeyingHosts });
+  if (observed.swarm === undefined) checkUnused(context);
 
   const rows = steps.map(setup.describeStep);
   const contextChange = describeChange(context, managers);
@@ -84,27 +114,43 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   if (has("dry-run")) return 0;
   if (rows.length > 0 && !has("yes")) await confirm("Continue?", signal);
 
-  const options = { remotes, manager, packages, clock: systemClock, report: printLine };
+  const options = { ...common, remotes };
   try {
-    const onStep = (step: setup.Step) =>
-      printLine(`[${steps.indexOf(step) + 1}/${steps.length}] ${setup.describeStep(step).join(": ")}`);
-    await setup.applySteps(steps, { ...options, onStep }, signal);
+    await setup.applySteps(steps, { ...options, onStep: stepPrinter(steps) }, signal);
     if (contextChange !== undefined) {
       await saveContext(context, { id: (await manager.call<{ ID: string }>("/swarm")).ID, managers });
     }
-    await runDoctor([...remotes.values()], options, signal);
+    await runDoctor(logins, options, signal);
     if (has("email")) await setup.awaitProxies(options, signal);
   } catch (cause) {
-    const reason = signal.aborted ? "interrupted" : messageOf(cause);
-    throw new Error(`${reason}\nSetup has stopped. When the cause is removed, run the same command again.`, {
-      cause,
-    });
+    throw stopped(cause, signal);
   }
-  if (has("email")) await Promise.all(remotes.values().map(checkWebPorts));
+  if (has("email")) await Promise.all(remotes.entries().map(checkWebPorts));
   const incomplete = await setup.findIncompleteServices(manager);
   for (const problem of [...warnings, ...incomplete, ...(await findClientProblems(context, signal))]) warn(problem);
   printLine(`The swarm is ready. Run '${variableFor(context)}weft deploy' in a Compose project.`);
   return 0;
+}
+
+function stopped(cause: unknown, signal: AbortSignal): Error {
+  const reason = signal.aborted ? "interrupted" : messageOf(cause);
+  return new Error(`${reason}\nSetup has stopped. When the cause is removed, run the same command again.`, { cause });
+}
+
+function stepPrinter(steps: readonly setup.Step[]): (step: setup.Step) => void {
+  return (step) => printLine(`[${steps.indexOf(step) + 1}/${steps.length}] ${setup.describeStep(step).join(": ")}`);
+}
+
+/** Asks only at a terminal, because a script's answer is meant for the plan. @returns the hosts, if the user agrees. */
+async function offerFirewall(
+  hosts: readonly setup.Host[],
+  { has }: ParsedArguments,
+  signal: AbortSignal,
+): Promise<readonly setup.Host[]> {
+  if (hosts.length === 0 || !process.stdin.isTTY || has("yes") || has("dry-run")) return [];
+  printLine(`As in Docker, published ports bypass the firewall of ${hosts.map(({ name }) => name).join(", ")}.`);
+  using prompt = openPrompt(signal);
+  return (await prompt.agrees("Make them obey it? You must then allow each one there, also 80 and 443.")) ? hosts : [];
 }
 
 async function openRemote(target: setup.Target, signal: AbortSignal): Promise<setup.Remote & AsyncDisposable> {
@@ -146,10 +192,9 @@ async function runDoctor(remotes: readonly setup.Remote[], options: setup.Health
   }
 }
 
-async function checkWebPorts(remote: setup.Remote): Promise<void> {
-  const closed = (await setup.findClosedWebPorts(remote)).map((port) => `${port}/tcp`).join(" and ");
-  if (closed === "") return;
-  warn(
-    `this computer does not reach ${remote.target.name} on ${closed}: if it serves visitors, allow ${closed} from anywhere in your provider's firewall`,
-  );
+async function checkWebPorts([{ name, firewall }, remote]: readonly [setup.Host, setup.Remote]): Promise<void> {
+  const closed = (await setup.findClosedWebPorts(remote)).map((port) => `${port}/tcp`);
+  if (closed.length === 0) return;
+  const advice = setup.webPortsAdvice(closed, firewall);
+  warn(`this computer does not reach ${name} on ${closed.join(" and ")}: if it serves visitors, ${advice}`);
 }

@@ -57,7 +57,7 @@ function privateAddressesOf(host: Host, hosts: readonly Host[]): Host["addresses
   );
 }
 
-function linkTowards({ routes }: Host, address: IpAddress, minPrefix: number): string | undefined {
+export function linkTowards({ routes }: Host, address: IpAddress, minPrefix: number): string | undefined {
   return routes
     .filter(({ destination }) => destination.prefix >= minPrefix && contains(destination, address))
     .toSorted((one, other) => other.destination.prefix - one.destination.prefix)[0]?.link;

@@ -44,7 +44,7 @@ const healthy = {
 };
 
 /** Upgrades two hosts, whose API gives these responses before and after the first installation. */
-async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
+async function upgrade(before: object, after: object, { versionOfA = "0.9.0", shouldReinstall = false } = {}) {
   using packages = mkdtempDisposableSync(join(tmpdir(), "weft-setup-"));
   for (const name of ["install.sh", "SHA256SUMS", "weft_0.10.0_amd64.deb"])
     writeFileSync(join(packages.path, name), "");
@@ -53,6 +53,7 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
   const remoteOf = (target: Host): Remote => ({
     target,
     sshHost: "",
+    sshPort: 22,
     start: () => assert.fail(),
     async run(script) {
       if (script.includes("MainPID")) return "MainPID" in after ? "7" : `${installed.length}`;
@@ -65,6 +66,7 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
   const hosts = ["a", "b"].map(
     (name): Host => ({
       ...bareHost(name, []),
+      installedAtS: name === "a" ? 1 : 2,
       engine: { kind: "running", version: name === "a" ? versionOfA : "0.9.0", swarm },
     }),
   );
@@ -84,6 +86,7 @@ async function upgrade(before: object, after: object, versionOfA = "0.9.0") {
       manager: remoteOf(bareHost("a", [])),
       packages: packages.path,
       clock,
+      shouldReinstall,
       onStep: () => {},
       report: (line) => reported.push(line),
     },
@@ -133,12 +136,12 @@ test("a service that lacked one task must not lose another", async () => {
 });
 
 test("a second run does not go on while the service that stopped the first lacks tasks", async () => {
-  assert.deepEqual((await upgrade(services(1), services(1), "0.10.0")).installed, []);
+  assert.deepEqual((await upgrade(services(1), services(1), { versionOfA: "0.10.0" })).installed, []);
 });
 
 test("a command that has run to its end does not stop a second run, but a server that ends stops the first", async () => {
   const finished = { ...services(1), ...tasks("complete") };
-  assert.deepEqual((await upgrade(finished, finished, "0.10.0")).installed, ["a", "b"]);
+  assert.deepEqual((await upgrade(finished, finished, { versionOfA: "0.10.0" })).installed, ["a", "b"]);
   assert.deepEqual((await upgrade({}, finished)).installed, ["a"]);
 });
 
@@ -146,4 +149,15 @@ test("an upgrade names the containers that have exited, and stops if weftd is th
   const { reported } = await upgrade({ "/containers/json": [{ Id: "c1" }] }, {});
   assert.equal(reported[0], "a: weftd has restarted; these containers exited meanwhile: c1");
   assert.match((await upgrade({}, { MainPID: "unchanged" })).error, /^a: weftd has not restarted/);
+});
+
+test("after a bad build, --reinstall begins with the host that has it, and goes on only if that helps", async () => {
+  const reinstall = async (before: object, after: object) =>
+    (await upgrade(before, after, { versionOfA: "0.10.0", shouldReinstall: true })).installed;
+  for (const broken of [doctor("WEFT204"), services(1)]) {
+    assert.deepEqual(await reinstall(broken, {}), ["b", "a"]);
+    assert.deepEqual(await reinstall(broken, broken), ["b"]);
+  }
+  const away = nodes("down", "unreachable")["/nodes"].map((node) => ({ ...node, ID: "other" }));
+  assert.deepEqual(await reinstall({ "/nodes": [...healthy["/nodes"], ...away] }, {}), []);
 });

@@ -1,29 +1,53 @@
 import { assertNever, EngineError, invariant, messageOf } from "../base/errors.ts";
 import { visible } from "../base/foreign-text.ts";
+import { formatCidr } from "../base/ip.ts";
 import { quoteForShell } from "../base/ssh.ts";
 import { listenAddressOf } from "./addresses.ts";
 import { checkAuthority } from "./authority.ts";
-import { awaitHealthy, type HealthOptions, readServices } from "./health.ts";
+import { dataPathOnlyLabel } from "./data-path.ts";
+import { awaitHealthy, awaitMembership, type HealthOptions, readServices } from "./health.ts";
 import type { Host, PackageFile, Remote, Step, SwarmNode } from "./model.ts";
 import { daemonJsonPath, observeDaemon } from "./observe.ts";
 import { installPackage } from "./packages.ts";
 import { checkPorts } from "./ports.ts";
+import { labelCommand } from "./public-address.ts";
 
 export interface ApplyOptions extends Pick<HealthOptions, "manager" | "clock" | "report"> {
   readonly remotes: ReadonlyMap<Host, Remote>;
   /** The directory with the packages. */
   readonly packages: string;
+  readonly shouldReinstall: boolean;
   /** Called before each step. */
   readonly onStep: (step: Step) => void;
 }
 
 /** Applies one step at a time, and stops at the first that fails. */
 export async function applySteps(steps: readonly Step[], options: ApplyOptions, signal: AbortSignal): Promise<void> {
-  if (steps.some(({ kind }) => kind === "upgrade")) await checkBeforeUpgrades(options, signal);
-  for (const step of steps) {
+  const pending = new Set(steps);
+  const apply = async (step: Step) => {
+    pending.delete(step);
     options.onStep(step);
     await applyStep(step, options, signal);
+  };
+  const [latest] = steps
+    .filter(({ kind }) => kind === "upgrade")
+    .toSorted((a, b) => b.host.installedAtS - a.host.installedAtS);
+  if (latest !== undefined) {
+    await checkBeforeUpgrades(options, signal).catch(async (error: unknown) => {
+      // An earlier run has stopped at the host that got a bad build. Only that host may get another one now.
+      if (!options.shouldReinstall || !(await areOtherManagersReachable(latest.host, options.manager))) throw error;
+      await apply(latest);
+      await checkBeforeUpgrades(options, signal);
+    });
   }
+  for (const step of pending) await apply(step);
+}
+
+async function areOtherManagersReachable({ engine }: Host, manager: Remote): Promise<boolean> {
+  if (engine.kind !== "running" || engine.swarm.LocalNodeState === "inactive") return true;
+  return (await manager.call<readonly SwarmNode[]>("/nodes"))
+    .filter(({ ID, Spec }) => Spec.Role === "manager" && ID !== engine.swarm.NodeID)
+    .every(({ ManagerStatus }) => ManagerStatus?.Reachability === "reachable");
 }
 
 /** Keeps a second run from passing the host at which the first has stopped. */
@@ -52,30 +76,45 @@ async function applyStep(step: Step, options: ApplyOptions, signal: AbortSignal)
   };
   const { host } = step;
   const remote = remoteOf(host);
+  const addLabel = async (label: string) =>
+    await manager.run(labelCommand((await observeDaemon(remote)).swarm.NodeID, label));
   switch (step.kind) {
     case "upgrade":
       return await upgrade(remote, { ...options, file: host.package }, signal);
     case "rotate-logs":
+    case "obey-firewall":
       return await writeDaemonJson(remote, step.daemonJson);
     case "install":
       return await installPackage(remote, packages, host.package);
+    case "repair":
+      // A weftd that fails again and again would keep the package's scripts waiting, and use up its start limit.
+      await remote.run("systemctl --quiet is-active weftd || systemctl stop --job-mode=ignore-dependencies weftd");
+      await installPackage(remote, packages, host.package);
+      await remote.run("systemctl reset-failed 'weftd*'; weft up");
+      return await awaitMembership(remote, options.clock, signal);
+    case "check-authority":
+      return await checkAuthority(remote, step.settings);
+    case "add-label":
+      return await addLabel(step.label);
     case "grant-access":
       return await remote.run(`usermod -aG docker -- ${quoteForShell(step.user)}`);
     case "check-ports":
       return await checkPorts(step, remoteOf);
     case "init":
-      return await remote.call("/swarm/init", {
+      await remote.call("/swarm/init", {
         ListenAddr: listenAddressOf(host, step.address),
         AdvertiseAddr: step.address,
+        DefaultAddrPool: [formatCidr(step.pool)],
       });
+      return step.isDataPathOnly && (await addLabel(`${dataPathOnlyLabel}=true`));
     case "enable-tunnels":
       return await remote.call("/weft/underlay/enable", {});
     case "promote":
       return await manager.run(`docker node promote -- ${quoteForShell(step.nodeId)}`);
     case "join":
-      return await join(remote, { ...step, manager });
+      await join(remote, { ...step, manager });
+      return step.isDataPathOnly && (await addLabel(`${dataPathOnlyLabel}=true`));
     case "enable-http":
-      await checkAuthority(remote, step.settings);
       return await remote.call("/weft/http/enable", { ...step.settings, wait: true });
     default:
       return assertNever(step);

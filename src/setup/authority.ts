@@ -18,8 +18,8 @@ export async function checkAuthority(
   manager: Pick<Remote, "run" | "call">,
   { authority }: HttpSettings,
 ): Promise<void> {
-  const { directoryUrl = "", rootPem } = authority ?? {};
-  if (!/^https?:/.test(directoryUrl) || (await manager.call<{ HttpsProxy?: string }>("/info")).HttpsProxy) return;
+  const { directoryUrl, rootPem } = authority ?? {};
+  if ((await manager.call<{ HttpsProxy?: string }>("/info")).HttpsProxy) return;
   try {
     await manager.run(
       `${packagedNode} --use-system-ca -e ${quoteForShell(readDirectory)}`,

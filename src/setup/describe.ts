@@ -1,4 +1,5 @@
 import { assertNever } from "../base/errors.ts";
+import { formatCidr } from "../base/ip.ts";
 import type { Step } from "./model.ts";
 
 /** A row of the plan: what changes, and how. Pure. */
@@ -9,6 +10,14 @@ export function describeStep(step: Step): readonly [string, string] {
       return [name, `upgrade from ${step.from} with ${file.name}`];
     case "rotate-logs":
       return [name, "set log rotation"];
+    case "obey-firewall":
+      return [name, "make published ports obey the firewall"];
+    case "repair":
+      return [name, `reinstall ${file.name}, and start weftd`];
+    case "check-authority":
+      return [name, "check the ACME server"];
+    case "add-label":
+      return [name, `add the label ${step.label}`];
     case "install":
       return [name, `install ${file.name}`];
     case "grant-access":
@@ -16,7 +25,7 @@ export function describeStep(step: Step): readonly [string, string] {
     case "check-ports":
       return ["swarm", "check the ports between the hosts"];
     case "init":
-      return [name, `create the swarm ${describeAddress(step)}`];
+      return [name, `create the swarm ${describeAddress(step)}, with its networks in ${formatCidr(step.pool)}`];
     case "enable-tunnels":
       return ["swarm", "enable WireGuard tunnels, because the addresses are public"];
     case "promote":
@@ -30,7 +39,8 @@ export function describeStep(step: Step): readonly [string, string] {
   }
 }
 
-function describeAddress({ host, address }: Extract<Step, { kind: "init" | "join" }>): string {
+function describeAddress({ host, address, isDataPathOnly }: Extract<Step, { kind: "init" | "join" }>): string {
   if (address === undefined) return "from behind NAT";
-  return `at ${address} (${host.addresses.find((one) => one.address === address)?.link ?? "not on this host: NAT must lead to it"})`;
+  const link = host.addresses.find((one) => one.address === address)?.link ?? "not on this host: NAT must lead to it";
+  return `at ${address} (${isDataPathOnly ? "overlays only on " : ""}${link})`;
 }

@@ -1,5 +1,5 @@
 // The ports that a swarm needs (docs/install.md), and the firewall rules that open them. Pure.
-import { defaultPorts, type Member, type SwarmPorts } from "./model.ts";
+import { defaultPorts, type Host, type Member, type SwarmPorts } from "./model.ts";
 
 /** The ports on which the other nodes must reach this one, such as `2377/tcp`. */
 export function portsOf({ role, address, node }: Member, { vxlan, tunnels }: SwarmPorts): readonly string[] {
@@ -49,4 +49,15 @@ export function describeBlocked(
           "firewall-cmd --reload",
         ];
   return [`${problem} Run there:`, ...commands].join("\n    ");
+}
+
+/** The advice for ports of HTTP routing that are closed, such as `80/tcp`. */
+export function webPortsAdvice(ports: readonly string[], firewall: Host["firewall"]): string {
+  const advice = `allow ${ports.join(" and ")} from anywhere in your provider's firewall`;
+  if (firewall === undefined) return advice;
+  const commands =
+    firewall === "ufw"
+      ? ports.map((port) => `ufw allow ${port}`)
+      : [...ports.map((port) => `firewall-cmd --permanent --add-port=${port}`), "firewall-cmd --reload"];
+  return `${advice}. If its published ports obey ${firewall}, run there: ${commands.join("; ")}`;
 }

@@ -56,6 +56,14 @@ export function awaitHealthy(remote: Remote, options: HealthOptions, signal: Abo
   );
 }
 
+/** Gives a weftd that has just started time to find its swarm. If it does not, the next plan says what to do. */
+export async function awaitMembership(remote: Remote, clock: Clock, signal: AbortSignal): Promise<void> {
+  const deadline = clock.now() + timeoutMs;
+  while ((await observeDaemon(remote)).swarm.LocalNodeState === "pending" && clock.now() < deadline) {
+    await clock.sleep(500, signal);
+  }
+}
+
 /** The tasks of each service, apart from jobs. */
 export async function readServices(manager: Remote): Promise<ReadonlyMap<string, Service["ServiceStatus"]>> {
   const all = await manager.call<readonly Service[]>("/services?status=true");

@@ -4,12 +4,14 @@
  * install script and the API.
  */
 export { applySteps } from "./apply.ts";
+export { findBypassedFirewalls } from "./daemon-settings.ts";
 export { describeStep } from "./describe.ts";
+export { webPortsAdvice } from "./firewall-rules.ts";
 export { awaitHealthy, awaitProxies, findIncompleteServices, type HealthOptions } from "./health.ts";
-export type { Remote, Step } from "./model.ts";
-export { observeHost, observeSwarm } from "./observe.ts";
+export type { Host, Remote, Step } from "./model.ts";
+export { observeHosts, observeSwarm } from "./observe.ts";
 export { checkPackages } from "./packages.ts";
-export { planSetup } from "./plan.ts";
+export { planRepairs, planSetup } from "./plan.ts";
 export { findClosedWebPorts } from "./ports.ts";
 export { openSsh } from "./ssh.ts";
 export { parseTarget, type Target } from "./target.ts";

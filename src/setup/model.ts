@@ -7,6 +7,7 @@ export interface Remote {
   readonly target: Target;
   /** The name or address that ssh connects to, after its configuration. */
   readonly sshHost: string;
+  readonly sshPort: number;
   /** Runs a shell script, and returns its output. Other users of the host can see the script, but not the input. */
   run(script: string, input?: string | Readable): Promise<string>;
   /** Resolves when the script has printed something. Disposing closes its input, and waits for its end. */
@@ -42,6 +43,9 @@ export interface Host extends Target {
   readonly userWithoutAccess: string | undefined;
   /** The source address of the default route comes first. */
   readonly addresses: readonly { readonly link: string; readonly address: IpAddress }[];
+  readonly publicIpv6: IpAddress | undefined;
+  /** The address by which the user's computer reaches it, if that is known. */
+  readonly loginAddress: IpAddress | undefined;
   readonly routes: readonly { readonly link: string; readonly destination: Cidr }[];
   readonly listeningPorts: readonly number[];
   readonly firewall: "ufw" | "firewalld" | undefined;
@@ -49,6 +53,10 @@ export interface Host extends Target {
   readonly daemonJson: string;
   /** Whether weftd's command line has a log driver or log options. */
   readonly hasLogFlags: boolean;
+  /** Whether it has `--published-ports-obey-input`. */
+  readonly hasObeyFlag: boolean;
+  /** When its package was installed, in seconds since 1970; 0 if it has none. */
+  readonly installedAtS: number;
 }
 
 export type Role = "manager" | "worker";
@@ -56,7 +64,7 @@ export type Role = "manager" | "worker";
 /** An element of `GET /nodes`. */
 export interface SwarmNode {
   readonly ID: string;
-  readonly Spec: { readonly Role: Role };
+  readonly Spec: { readonly Role: Role; readonly Labels?: Readonly<Record<string, string>> };
   readonly Description?: { readonly Hostname?: string };
   readonly Status: { readonly State: string; readonly Addr?: string };
   readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string; readonly Addr: string };
@@ -101,8 +109,8 @@ export interface HttpSettings {
 /** `host` is the one that changes. For changes of the swarm it is the first. */
 export type Step = { readonly host: Host } & (
   | { readonly kind: "upgrade"; readonly from: string }
-  | { readonly kind: "rotate-logs"; readonly daemonJson: string }
-  | { readonly kind: "install" }
+  | { readonly kind: "rotate-logs" | "obey-firewall"; readonly daemonJson: string }
+  | { readonly kind: "install" | "repair" }
   | { readonly kind: "grant-access"; readonly user: string }
   | {
       readonly kind: "check-ports";
@@ -111,9 +119,20 @@ export type Step = { readonly host: Host } & (
       /** The ports that the swarm uses before this run. */
       readonly present: SwarmPorts | undefined;
     }
-  | { readonly kind: "init"; readonly address: IpAddress | undefined }
+  | {
+      readonly kind: "init";
+      readonly address: IpAddress | undefined;
+      readonly pool: Cidr;
+      readonly isDataPathOnly: boolean;
+    }
   | { readonly kind: "enable-tunnels" }
   | { readonly kind: "promote"; readonly nodeId: string }
-  | { readonly kind: "join"; readonly role: Role; readonly address: IpAddress | undefined }
-  | { readonly kind: "enable-http"; readonly settings: HttpSettings }
+  | {
+      readonly kind: "join";
+      readonly role: Role;
+      readonly address: IpAddress | undefined;
+      readonly isDataPathOnly: boolean;
+    }
+  | { readonly kind: "add-label"; readonly label: string }
+  | { readonly kind: "check-authority" | "enable-http"; readonly settings: HttpSettings }
 );

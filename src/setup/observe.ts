@@ -1,6 +1,6 @@
 import type { UnderlayStatus } from "../api/contract/mod.ts";
 import { visible } from "../base/foreign-text.ts";
-import { tryParseCidr, tryParseIp } from "../base/ip.ts";
+import { isPrivate, tryParseCidr, tryParseIp } from "../base/ip.ts";
 import {
   defaultPorts,
   type Engine,
@@ -11,6 +11,7 @@ import {
   type SwarmNode,
 } from "./model.ts";
 import { choosePackage, installLock } from "./packages.ts";
+import { findLoginAddress } from "./public-address.ts";
 
 export const proxyService = "weft-http";
 export const daemonJsonPath = "/etc/docker/daemon.json";
@@ -31,18 +32,29 @@ elif [ -n "$(ls -A /var/lib/weft 2>/dev/null | grep -vx lost+found)" ]; then ech
 fi
 [ -z "$SUDO_USER" ] || id -nG "$SUDO_USER" | grep -Eq "(^| )docker( |$)" || echo "user $SUDO_USER"
 ip -o -4 address show up scope global | sed "s/^/address /"
+ip -o -6 address show up scope global -temporary -deprecated | sed "s/^/address /"
 ip -o -4 route show table all type unicast | sed "s/^/route /"
 ss -Hltn | sed "s/^/listener /"
 if ufw status 2>/dev/null | grep -q "^Status: active"; then echo firewall ufw; fi
 if systemctl --quiet is-active firewalld.service; then echo firewall firewalld; fi
-if grep -Eqrs "^[^#]*--log-(driver|opt)" /etc/default/weft /etc/systemd/system/weftd.service.d; then echo flags log; fi`;
+has_flag() { grep -Eqrs "^[^#]*--$1" /etc/default/weft /etc/systemd/system/weftd.service.d; }
+if has_flag "log-(driver|opt)"; then echo flags log; fi
+if has_flag published-ports-obey-input; then echo flags obey; fi
+echo installed $(stat -c %Z /usr/lib/weft/package.json 2>/dev/null)`;
 
 /** @param packages the directory with the packages. */
-export async function observeHost(remote: Remote, packages: string): Promise<Host> {
+export async function observeHosts(remotes: readonly Remote[], packages: string): Promise<ReadonlyMap<Host, Remote>> {
+  const hosts = new Map<Host, Remote>();
+  for (const remote of remotes) hosts.set(await observeHost(remote, packages), remote);
+  return hosts;
+}
+
+async function observeHost(remote: Remote, packages: string): Promise<Host> {
   const { engineKind, ...facts } = parseFacts(await remote.run(factsScript));
   return {
     ...remote.target,
     ...facts,
+    loginAddress: await findLoginAddress(remote),
     engine: engineKind === "running" ? await observeDaemon(remote) : { kind: engineKind },
     package: await choosePackage(remote, packages),
     daemonJson: await remote.run(`[ ! -e ${daemonJsonPath} ] || cat ${daemonJsonPath}`),
@@ -68,6 +80,9 @@ export function parseFacts(output: string) {
         return address === undefined ? [] : { link, address };
       })
       .toSorted((one, other) => rankOf(one) - rankOf(other)),
+    publicIpv6: all(/^address \d+: (\S+)\s+inet6 ([\da-f:]+)/gm)
+      .flatMap(([link, text = ""]) => (link === defaultLink ? (tryParseIp(text) ?? []) : []))
+      .find((address) => !isPrivate(address)),
     routes: all(/^route (\S+) .*?\bdev (\S+)/gm).flatMap(([text = "", link = ""]) => {
       const destination = tryParseCidr(text === "default" ? "0.0.0.0/0" : text) ?? tryParseCidr(`${text}/32`);
       return destination === undefined ? [] : { link, destination };
@@ -75,6 +90,8 @@ export function parseFacts(output: string) {
     listeningPorts: all(/^listener (?:\S+ +){3}\S+:(\d+) /gm).map(([port]) => Number(port)),
     firewall: oneOf("firewall", ["ufw", "firewalld"]),
     hasLogFlags: oneOf("flags", ["log"]) !== undefined,
+    hasObeyFlag: oneOf("flags", ["obey"]) !== undefined,
+    installedAtS: Number(/^installed (\d+)/m.exec(output)?.[1] ?? 0),
   };
 }
 

@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
+import { parseIp } from "../base/ip.ts";
+import { findBypassedFirewalls } from "./daemon-settings.ts";
+import { describeStep } from "./describe.ts";
 import type { Engine, Host, Membership, Role, Step, Swarm, SwarmNode } from "./model.ts";
-import { planSetup } from "./plan.ts";
+import { planSetup, type Wanted } from "./plan.ts";
 import type { Observed } from "./refusals.ts";
 import { bareHost } from "./testing.ts";
 
@@ -19,6 +22,11 @@ const running = (swarm: Partial<Membership> = {}, version = "0.10.0"): Engine =>
   version,
   swarm: { ...outside, ...swarm },
 });
+
+function describePlan(world: Observed, more: Partial<Wanted> = {}): string {
+  const { steps, notes, warnings } = planSetup(world, { ...wanted, ...more });
+  return [...steps.map((step) => describeStep(step).join(" ")), ...notes, ...warnings].join("\n");
+}
 
 function bare(count: number, network = "10.0.0"): Observed {
   const hosts = Array.from({ length: count }, (_, at) => bareHost(`h${at + 1}`, [`eth0 ${network}.${at + 1}/24`]));
@@ -50,7 +58,8 @@ function apply(world: Observed, step: Step): Observed {
     case "init":
     case "join": {
       assert.deepEqual(engine, running());
-      const node = nodeOf(name, step.kind === "init" ? "manager" : step.role, step.address);
+      const plain = nodeOf(name, step.kind === "init" ? "manager" : step.role, step.address);
+      const node = { ...plain, Spec: { ...plain.Spec, Labels: { "weft.data-path-only": `${step.isDataPathOnly}` } } };
       const joined = running({ LocalNodeState: "active", NodeID: name, NodeAddr: step.address ?? "" });
       return { ...withHost(world, name, { engine: joined }), swarm: { ...swarm, nodes: [...swarm.nodes, node] } };
     }
@@ -153,9 +162,62 @@ test("nodes that are not named get no certificates' keys, and running nodes no t
   assert.match(planSetup({ ...withoutTunnels, hosts: hosts.slice(0, 2) }, wanted).warnings.join(), /unencrypted/);
 });
 
-test("every run warns of a public VXLAN port", () => {
-  const world = run({ hosts: [bareHost("h1", ["eth0 203.0.113.1/24", "eth1 10.0.0.1/24"])], swarm: undefined });
-  assert.match(planSetup(world, wanted).warnings.join(), /4789\/udp at the public address of h1/);
+test("new swarms close the public VXLAN port, and every run for an older one warns of it", () => {
+  const hosts = [1, 2].map((n) => bareHost(`h${n}`, [`eth0 203.0.113.${n}/24`, `eth1 10.0.0.${n}/24`]));
+  const world = run({ hosts, swarm: undefined }, { count: 1 });
+  assert.match(
+    describePlan(world),
+    /h2 join as a worker at 10.0.0.2 \(overlays only on eth1\)\n[^\n]*not applied[^\n]*$/,
+  );
+  const older = { ...world, swarm: world.swarm && { ...world.swarm, nodes: [nodeOf("h1", "manager", "10.0.0.1")] } };
+  assert.match(describePlan(older), /\(eth1\)\n.*4789\/udp at the public address of h1, h2/s);
+});
+
+for (const [address, routes, pool] of [
+  ["10.0.101.5/24", [], "10.84.0.0/14"],
+  ["10.85.3.5/24", [], "10.56.0.0/14"],
+  ["10.0.0.5/32", ["10.0.0.0/8"], "172.24.0.0/14"],
+  ["192.168.1.5/24", ["0.0.0.0/1", "10.84.7.0/24"], "10.56.0.0/14"],
+  ["10.84.0.5/24", ["10.0.0.0/8", "172.16.0.0/12"], "10.56.0.0/14"],
+] as const) {
+  test(`a host at ${address} with routes to [${routes}] gets the pool ${pool}`, () => {
+    const host = bareHost(
+      "h1",
+      [`eth0 ${address}`],
+      routes.map((route) => `${route} dev eth0`),
+    );
+    assert.match(describePlan({ hosts: [host], swarm: undefined }), new RegExp(`networks in ${pool}`));
+  });
+}
+
+test("a new host behind NAT gets the public address of its login, and a node only the advice", () => {
+  const loginAt = (text: string, world = bare(1)) =>
+    withHost(world, "h1", { loginAddress: parseIp(text), publicIpv6: parseIp("2001:db8::1") });
+  assert.match(describePlan(loginAt("192.0.2.1")), /^h1 add the label weft.public-address=192.0.2.1,2001:db8::1$/m);
+  assert.match(describePlan(loginAt("192.0.2.1", run(bare(1)))), /^If visitors reach h1 at 192.0.2.1, run: docker/);
+  for (const world of [loginAt("10.0.0.1"), loginAt("127.0.0.1"), loginAt("192.0.2.1", bare(1, "203.0.113"))]) {
+    assert.doesNotMatch(describePlan(world), /public-address/);
+  }
+});
+
+test("ports obey a firewall on request, and the host keeps its other settings", () => {
+  const world = withHost(bare(2), "h2", { firewall: "ufw", daemonJson: '{"debug":true}' });
+  assert.doesNotMatch(describePlan(world), /obey/);
+  const { steps } = planSetup(world, { ...wanted, obeyingHosts: findBypassedFirewalls(world) });
+  const files = steps.flatMap((step) => (step.kind === "obey-firewall" ? step.daemonJson : []));
+  assert.deepEqual(
+    files.map((text) => Object.keys(JSON.parse(text))),
+    [["debug", "log-opts", "published-ports-obey-input"]],
+  );
+  for (const own of [{ hasObeyFlag: true }, { daemonJson: '{"published-ports-obey-input":false}' }]) {
+    assert.deepEqual(findBypassedFirewalls(withHost(world, "h2", own)), []);
+  }
+});
+
+test("--ca is tried before the second host changes, and refused at once if it is no https address", () => {
+  const plan = (directoryUrl: string) => describePlan(bare(2), { http: { authority: { directoryUrl } } });
+  assert.match(plan("https://ca.test/dir"), /^h1 set log rotation\nh1 install .*\nh1 check the ACME server\n/);
+  for (const wrong of ["ca.test/dir", "http://ca.test/dir"]) assert.throws(() => plan(wrong), /expected the https/);
 });
 
 test("a third host warns if the named ones cannot make three managers", () => {

@@ -1,9 +1,11 @@
 // Plans what is missing. The order of the steps lets a later run finish the same swarm after any of them. Pure.
-import { EngineError, invariant } from "../base/errors.ts";
+import { invariant } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
-import { type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
-import { parseJsonObject } from "../base/json.ts";
+import { type Cidr, type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
+import { chooseAddressPool } from "./address-pool.ts";
 import { chooseAddresses, publicAddressOf, swarmAddressOf } from "./addresses.ts";
+import { planSettings } from "./daemon-settings.ts";
+import { isDataPathOnly } from "./data-path.ts";
 import {
   defaultPorts,
   type Host,
@@ -13,13 +15,18 @@ import {
   type Step,
   type SwarmPorts,
 } from "./model.ts";
-import { compareVersions, nodeOf, type Observed, refusalOf } from "./refusals.ts";
+import { planPublicAddresses } from "./public-address.ts";
+import { compareVersions, nodeOf, type Observed, refusal, refusalOf } from "./refusals.ts";
 
 export interface Wanted {
   /** Undefined leaves HTTP routing as it is. */
   readonly http: HttpSettings | undefined;
   /** Whether packages of the installed version count as newer. */
   readonly shouldReinstall: boolean;
+  /** The hosts whose published ports should obey their firewall. */
+  readonly obeyingHosts?: readonly Host[];
+  /** The range of a new swarm's overlay networks, if the user has chosen it. */
+  readonly pool?: Cidr | undefined;
 }
 
 export interface Plan {
@@ -32,10 +39,14 @@ export interface Plan {
 }
 
 const managerCount = 3;
-const logOptions = { "max-size": "10m", "max-file": "3" };
+
+/** A host without a running weftd cannot be observed, so `--reinstall` applies these steps before it plans the rest. */
+export function planRepairs(hosts: readonly Host[]): readonly Step[] {
+  return hosts.filter(({ engine }) => engine.kind === "stopped").map((host) => ({ kind: "repair", host }));
+}
 
 /** @throws {EngineError} `conflict` with each host that cannot be set up. */
-export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted): Plan {
+export function planSetup(observed: Observed, { http, shouldReinstall, obeyingHosts = [], pool }: Wanted): Plan {
   const { hosts, swarm } = observed;
   const [first] = hosts;
   invariant(first !== undefined, "setup needs a host");
@@ -51,20 +62,43 @@ export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted)
   const tunnels = swarm?.ports.tunnels ?? (needsTunnels(address, members) ? defaultPorts.tunnels : undefined);
   const ports = { vxlan: swarm?.ports.vxlan ?? defaultPorts.vxlan, tunnels };
 
+  // Tunnels close the VXLAN port themselves.
+  const restricted = members.filter((member) => tunnels === undefined && isDataPathOnly(member, members));
+  const isRestricted = (host: Host) => restricted.some((member) => member.host === host);
+
   const upgrades = planUpgrades(observed, { shouldReinstall });
-  const steps = [...upgrades, ...newHosts.flatMap(planInstall)];
+  const hasOwnAuthority =
+    swarm?.httpRouting !== "with-certificates" && URL.canParse(http?.authority?.directoryUrl ?? "");
+  const steps = [...upgrades];
+  for (const host of hosts) {
+    steps.push(...planSettings(host, { isNew: newHosts.includes(host), obeysFirewall: obeyingHosts.includes(host) }));
+    if (host.engine.kind === "none") steps.push({ kind: "install", host });
+    // The check needs the Node of the package.
+    if (host === first && http && hasOwnAuthority) steps.push({ kind: "check-authority", host, settings: http });
+  }
   const managers = hosts.filter((host) => members.some((member) => member.host === host && member.role === "manager"));
   for (const host of managers) {
     if (host.userWithoutAccess !== undefined) steps.push({ kind: "grant-access", host, user: host.userWithoutAccess });
   }
   if (newHosts.length > 0 && members.length > 1)
     steps.push({ kind: "check-ports", host: first, members, ports, present: swarm?.ports });
-  if (swarm === undefined) steps.push({ kind: "init", host: first, address });
+  if (swarm === undefined)
+    steps.push({
+      kind: "init",
+      host: first,
+      address,
+      pool: pool ?? chooseAddressPool(hosts),
+      isDataPathOnly: isRestricted(first),
+    });
   if (tunnels !== swarm?.ports.tunnels) steps.push({ kind: "enable-tunnels", host: first });
-  steps.push(...members.filter(({ host }) => host !== first).flatMap(planMembership));
+  steps.push(...members.filter(({ host }) => host !== first).flatMap((member) => planMembership(member, isRestricted)));
+  const labels = planPublicAddresses(members);
+  steps.push(...labels.steps);
 
   const unnamed = namesOf(members.filter(({ host }) => host === undefined));
   const notes = upgrades.length > 0 && unnamed !== "" ? [`Not named, and so not upgraded: ${unnamed}.`] : [];
+  notes.push(...labels.notes);
+  if (pool !== undefined && swarm !== undefined) notes.push("The swarm exists, so --default-addr-pool is not applied.");
   if (http !== undefined && swarm?.httpRouting === "with-certificates") {
     notes.push(
       "HTTP routing is enabled already, so --email and --ca are not applied. 'weft http enable' changes them.",
@@ -75,15 +109,18 @@ export function planSetup(observed: Observed, { http, shouldReinstall }: Wanted)
         `HTTP routing would give the certificates' keys to ${unnamed}: name them too, or leave out --email`,
       );
     }
-    checkEmail(http);
+    checkHttpSettings(http);
     steps.push({ kind: "enable-http", host: first, settings: http });
   }
   return { steps, notes, managers: managers.map(({ url }) => url), warnings: warningsOf(members, ports) };
 }
 
-function checkEmail({ authority }: HttpSettings): void {
+function checkHttpSettings({ authority }: HttpSettings): void {
   const { email = "", directoryUrl = "staging" } = authority ?? {};
-  const isLetsEncrypt = /^staging$|\.letsencrypt\.org\//.test(directoryUrl);
+  if (!/^(production|staging)$/.test(directoryUrl) && URL.parse(directoryUrl)?.protocol !== "https:") {
+    throw refusal(`--ca is "${directoryUrl}": expected the https:// address of an ACME directory`);
+  }
+  const isLetsEncrypt = /^(production|staging)$|\.letsencrypt\.org\//.test(directoryUrl);
   if (!isLetsEncrypt || !/@example\.(com|net|org)$|\.(example|invalid|local|localhost|test)$/i.test(email)) return;
   throw refusal(`Let's Encrypt rejects the address ${email}: give your own with --email`);
 }
@@ -99,9 +136,19 @@ function needsTunnels(address: IpAddress | undefined, members: readonly Member[]
   );
 }
 
+function hasPublicVxlan(member: Member, members: readonly Member[]): boolean {
+  const { host, address } = member;
+  if (host === undefined) return false;
+  const link = host.addresses.find((one) => one.address === address)?.link;
+  const addresses = host.addresses.filter((one) => one.link === link || !isDataPathOnly(member, members));
+  return publicAddressOf({ ...host, addresses }) !== undefined;
+}
+
 function warningsOf(members: readonly Member[], { vxlan, tunnels }: SwarmPorts): readonly string[] {
   const warnings = [];
-  const exposed = members.filter(({ host }) => host && host.firewall === undefined && publicAddressOf(host));
+  const exposed = members
+    .filter(({ host }) => host && host.firewall === undefined)
+    .filter((member) => hasPublicVxlan(member, members));
   if (tunnels === undefined && exposed.length > 0) {
     warnings.push(
       `whoever reaches ${vxlan}/udp at the public address of ${namesOf(exposed)} can send packets to containers. Unless your firewall allows that port only for the nodes, run: weft underlay enable`,
@@ -116,10 +163,6 @@ function warningsOf(members: readonly Member[], { vxlan, tunnels }: SwarmPorts):
     );
   }
   return warnings;
-}
-
-function refusal(...reasons: readonly string[]): EngineError {
-  return new EngineError("conflict", ["cannot set up these hosts, and nothing was changed:", ...reasons].join("\n  "));
 }
 
 function namesOf(all: readonly { readonly name: string }[]): string {
@@ -181,9 +224,13 @@ function withManagers(members: readonly Member[]): readonly Member[] {
   return members.map((member) => (chosen.includes(member) ? { ...member, role: "manager" } : member));
 }
 
-function planMembership({ host, node, role, address }: Member): readonly Step[] {
+function planMembership({ host, node, role, address }: Member, isRestricted: (host: Host) => boolean): readonly Step[] {
   if (host === undefined || node?.Spec.Role === role) return [];
-  return [node === undefined ? { kind: "join", host, role, address } : { kind: "promote", host, nodeId: node.ID }];
+  return [
+    node === undefined
+      ? { kind: "join", host, role, address, isDataPathOnly: isRestricted(host) }
+      : { kind: "promote", host, nodeId: node.ID },
+  ];
 }
 
 /** Managers come first. The leader is the last of them, so that it changes only once. */
@@ -200,28 +247,4 @@ function planUpgrades({ hosts, swarm }: Observed, { shouldReinstall }: Pick<Want
       const isDue = shouldReinstall || compareVersions(engine.version, host.package.version) < 0;
       return isDue ? { kind: "upgrade", host, from: engine.version } : [];
     });
-}
-
-function planInstall(host: Host): readonly Step[] {
-  const settings = settingsOf(host);
-  const steps: Step[] = [];
-  if (
-    !host.hasLogFlags &&
-    settings["log-opts"] === undefined &&
-    (settings["log-driver"] ?? "json-file") === "json-file"
-  ) {
-    const daemonJson = `${JSON.stringify({ ...settings, "log-opts": logOptions }, undefined, 2)}\n`;
-    steps.push({ kind: "rotate-logs", host, daemonJson });
-  }
-  if (host.engine.kind === "none") steps.push({ kind: "install", host });
-  return steps;
-}
-
-function settingsOf({ name, daemonJson }: Host): Readonly<Record<string, unknown>> {
-  try {
-    return parseJsonObject(daemonJson.trim() || "{}");
-  } catch {
-    // The parser's message would quote the file, which may have passwords.
-    throw refusal(`${name} has an /etc/docker/daemon.json that is not a JSON object: correct or delete it`);
-  }
 }

@@ -6,7 +6,8 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { messageOf } from "../base/errors.ts";
 
-const timeoutMs = 5000;
+/** If both ends of an idle WireGuard VPN begin a handshake at once, they succeed only with the next, 5 s later. */
+const timeoutMs = 12_000;
 const resendMs = 250;
 /** A client that has lost its network does not close the input. */
 const maxListenMs = 60_000;

@@ -1,4 +1,5 @@
 // Finds the hosts that setup must leave alone. Pure.
+import { EngineError } from "../base/errors.ts";
 import { isPrivate } from "../base/ip.ts";
 import { hasIpv4 } from "./addresses.ts";
 import { defaultPorts, type Engine, type Host, type Swarm, type SwarmNode } from "./model.ts";
@@ -6,7 +7,7 @@ import { defaultPorts, type Engine, type Host, type Swarm, type SwarmNode } from
 const engineRefusals: Readonly<Record<Exclude<Engine["kind"], "none" | "running">, string>> = {
   docker:
     "has Docker. To keep its containers, run install.sh and 'weft take-over' there (docs/from-docker.md); otherwise remove Docker",
-  stopped: "has Weft, but weftd does not run: run 'weft up' there",
+  stopped: "has Weft, but weftd does not run: run 'weft up' there, or add --reinstall to replace its package",
   unpackaged: "runs a weftd from npm or a checkout: run 'weft down --all' and install.sh there",
   uninstalled: "has the data of an earlier installation: run install.sh there to use it, or delete /var/lib/weft",
 };
@@ -76,4 +77,8 @@ function membershipRefusalOf(host: Host, { hosts: [first], swarm }: Observed): s
   if (isManager)
     return `manages a swarm that ${first?.name} does not. To work on that swarm, name ${host.name} first; otherwise leave it out`;
   return `is a worker of a swarm that ${first?.name} does not manage. To work on that swarm, name one of its managers first; otherwise run 'docker swarm leave' there, which ends its tasks`;
+}
+
+export function refusal(...reasons: readonly string[]): EngineError {
+  return new EngineError("conflict", ["cannot set up these hosts, and nothing was changed:", ...reasons].join("\n  "));
 }

@@ -70,6 +70,7 @@ export async function openSsh(target: Target, signal: AbortSignal): Promise<Ssh>
   return {
     target,
     sshHost,
+    sshPort: Number(/^port (\d+)/m.exec(configuration)?.[1]),
     apiArguments: asRoot("exec docker system dial-stdio"),
     run: (script, input) => ssh(asRoot(script), input),
     async start(script) {

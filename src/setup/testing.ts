@@ -19,6 +19,7 @@ export function bareHost(target: string, addresses: readonly string[], routes: r
   return {
     ...parseTarget(target),
     ...parseFacts([`boot ${target}`, `hostname ${target}`, ...lines, ...others, ""].join("\n")),
+    loginAddress: undefined,
     engine: { kind: "none" },
     package: { name: "weft_0.10.0_amd64.deb", version: "0.10.0" },
     daemonJson: "",

@@ -55,7 +55,7 @@ test("weft setup on hosts with public addresses", async (t) => {
     await fails("weft setup me@a me@b </dev/null", /install weft_.*nothing was changed/s);
     assert.match(
       await laptop.ok(`${two} --dry-run`),
-      /create the swarm at 203\.0\.113\.1 \(eth0\)\n.*enable WireGuard/,
+      /create the swarm at 203\.0\.113\.1 \(eth0\).*\n.*enable WireGuard/,
     );
     for (const host of [a, b]) assert.ok(!existsSync(host.path("/etc/docker")));
   });

@@ -84,11 +84,16 @@ test("weft setup with newer packages", async (t) => {
   await t.test("stops at the first host whose weftd does not start, also in a second run", async () => {
     for (const host of servers) host.write("/etc/default/weft", 'WEFTD_OPTS="--no-such-flag"\n');
     const before = await daemonsOf(servers);
-    for (const message of [/weftd does not run.*Setup has stopped/s, /nothing was changed.*run 'weft up' there/s]) {
+    for (const message of [/weftd does not run.*Setup has stopped/s, /and start weftd.*Setup has stopped/s]) {
       const { code, output } = await laptop.run(`${setup} --reinstall`);
       assert.match(output, message);
       assert.equal(code, 1);
       assert.equal((await daemonsOf(servers)).filter((pid, at) => pid === before[at]).length, 2);
     }
+  });
+
+  await t.test("--reinstall repairs that host, and goes on to the others", async () => {
+    for (const host of servers) host.write("/etc/default/weft", "");
+    assert.match(await laptop.ok(`${setup} --reinstall`), /and start weftd.*The swarm is ready/s);
   });
 });
