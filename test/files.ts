@@ -133,6 +133,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/host-updates": ["engine/containerd", "doctor/host"],
   "installed/setup-readme": ["setup", "cli", "deploy"],
   "installed/tutorial-shop": ["setup", "cli", "deploy", "swarm-backup"],
+  "installed/shapes": ["setup", "daemon", "network/dns"],
   "installed/setup-formats": ["setup"],
   "installed/setup-public-hosts": ["setup"],
   "installed/setup-upgrade": ["setup"],

@@ -327,6 +327,8 @@ setup_installed_tests() {
 
 # Unpacks the programs that tests run on booted hosts.
 setup_installed_apps() {
+  # installed/shapes compiles a look-up of names with each C library.
+  need_packages gcc libc6-dev musl-tools
   setup_backup_servers
   setup_postgres
   # Debian 11 is the last release with cAdvisor.

@@ -1,7 +1,8 @@
-// The suite's view of the hosts, and a lab as one way to get them.
+// The suite's view of the hosts, and labs and booted hosts as ways to get them.
 
 import { callDaemon } from "../../src/cli/daemon.ts";
 import { namespacePath } from "../../src/lab/model.ts";
+import type { BootedHost } from "../support/booted-host.ts";
 import { command, restart, succeeds, type TestLab } from "../support/lab.ts";
 
 /** The two hosts that probes go between. The worker may be a manager too. */
@@ -32,6 +33,8 @@ export interface Hosts extends Readonly<Record<Role, Host>> {
   readonly name: string;
   /** The hosts' default gateway. It has no route to anywhere else. */
   readonly router: Machine;
+  /** Set if the swarm does not have Docker's address pool. */
+  readonly ingressSubnet?: string;
   /** Further nodes. They run clients and proxies and may hold floating addresses, but no probe names them. */
   readonly others: readonly Host[];
 }
@@ -50,6 +53,18 @@ export function hostsOfLab(lab: TestLab): Hosts {
   };
   const router = { namespace: namespacePath(lab.lab.switchNamespace), link: "br0" };
   return { name: lab.lab.name, router, manager: host(1), worker: host(2), others: [] };
+}
+
+export async function hostOf(host: BootedHost): Promise<Host> {
+  const init = `/proc/${await host.pid()}`;
+  return {
+    namespace: `${init}/ns/net`,
+    link: "eth0",
+    address: host.address,
+    root: `${init}/root`,
+    socket: `${init}/root/run/docker.sock`,
+    restartDaemon: async () => void (await host.ok("weft restart")),
+  };
 }
 
 export function docker({ socket }: Host, ...words: readonly string[]): Promise<string> {

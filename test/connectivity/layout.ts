@@ -1,6 +1,6 @@
 // The names, addresses and ports of one combination. Most differ from those of the others, so that nothing that the
 // kernels or the flow log remember of one is taken for a result of the next.
-import type { Role } from "./hosts.ts";
+import type { Hosts, Role } from "./hosts.ts";
 
 export const families = [4, 6] as const;
 export type Family = (typeof families)[number];
@@ -26,7 +26,7 @@ export const partnerName = `www.${partnerDomain}`;
 export type Layout = ReturnType<typeof layoutOf>;
 
 /** @param index is from 0 to 99. */
-export function layoutOf(index: number, hosts: Readonly<Record<Role, { readonly address: string }>>) {
+export function layoutOf(index: number, hosts: Pick<Hosts, Role | "ingressSubnet">) {
   const onLan = (last: number) => hosts.manager.address.replace(/\d+$/, String(last));
   const node = (role: Role): ByFamily => ({ 4: hosts[role].address, 6: lanIpv6[role] });
   return {
@@ -39,6 +39,7 @@ export function layoutOf(index: number, hosts: Readonly<Record<Role, { readonly 
       route: `site${index}.test`,
     },
     lan: { 4: `${onLan(0)}/24`, 6: "2001:db8::/64" },
+    ingress: { 4: hosts.ingressSubnet ?? "10.0.0.0/24", 6: "fd77:6566:7400::/48" },
     overlay: { 4: `10.80.${index}.0/24`, 6: `fd00:80:${index}::/64` },
     /** The addresses at which ports are published. */
     entries: { manager: node("manager"), worker: node("worker"), floating: { 4: onLan(50), 6: "2001:db8::50" } },

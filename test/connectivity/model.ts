@@ -12,7 +12,6 @@ export type Expectation =
   /** Nothing reaches the server. */
   | { readonly kind: "blocked" };
 
-const ingressSubnets = { 4: "10.0.0.0/24", 6: "fd77:6566:7400::/48" } as const;
 const gatewayBridgeSubnets = "172.16.0.0/12";
 
 export function expectationOf(path: Path, scenario: Scenario, protocol: "tcp" | "udp" = "tcp"): Expectation {
@@ -21,7 +20,7 @@ export function expectationOf(path: Path, scenario: Scenario, protocol: "tcp" | 
   if (isClosed(path, scenario) || verdictOf(path, scenario) === "refused") return { kind: "blocked" };
   if (isRestricted && path.via === "multicast" && policy === "enforce") return { kind: "blocked" };
   if (isRestricted && path.via === "mesh" && protocol === "udp") {
-    return { kind: "passes", sources: Object.values(ingressSubnets) };
+    return { kind: "passes", sources: Object.values(scenario.layout.ingress) };
   }
   return { kind: "passes", sources: sourcesOf(path, scenario) };
 }
@@ -45,7 +44,7 @@ export function verdictOnUnlisted({ combination }: Scenario): Verdict {
 function sourcesOf(path: Path, scenario: Scenario): readonly string[] {
   const { combination, layout, allocation } = scenario;
   const { from, via, family } = path;
-  const nodeSubnet = via === "host port" ? gatewayBridgeSubnets : ingressSubnets[4];
+  const nodeSubnet = via === "host port" ? gatewayBridgeSubnets : scenario.layout.ingress[4];
   switch (from.kind) {
     case "client":
       // It depends on the node that has the address whether the connection leaves a host before it is translated.
@@ -57,7 +56,7 @@ function sourcesOf(path: Path, scenario: Scenario): readonly string[] {
       return allocation.peer === undefined ? [] : [allocation.peer.address];
     case "outside":
       if (isRelayed(path, scenario) && via !== "HTTP route") return [nodeSubnet];
-      if (via === "mesh" && combination.clientAddress === "hidden") return [ingressSubnets[family]];
+      if (via === "mesh" && combination.clientAddress === "hidden") return [scenario.layout.ingress[family]];
       return [layout.outsideClients[from.subnet][family]];
   }
 }

@@ -54,7 +54,7 @@ export const gatewayAddress = "10.77.0.1";
  * @returns the options for `weft setup`, and the root certificate, which the laptop gets as /root/root.pem.
  */
 export async function startAuthority(
-  { laptop, named }: Readonly<Record<"laptop" | "named", BootedHost>>,
+  { laptop, named }: { readonly laptop: BootedHost; readonly named: Pick<BootedHost, "address"> },
   stack: AsyncDisposableStack,
 ): Promise<Readonly<Record<"options" | "rootPem", string>>> {
   const enter = ["nsenter", `--net=${namespacePath(await laptop.router())}`];

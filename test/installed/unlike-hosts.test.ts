@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacePath } from "../../src/lab/model.ts";
 import { sample } from "../connectivity/conditions.ts";
-import type { Host, Hosts } from "../connectivity/hosts.ts";
+import { type Hosts, hostOf } from "../connectivity/hosts.ts";
 import { testCombinations } from "../connectivity/suite.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { makeLikeRhel, makeLikeUbuntu, removePackageManager } from "./stand-ins.ts";
@@ -67,16 +67,4 @@ async function hostsOf(manager: BootedHost, worker: BootedHost, other: BootedHos
   const router = { namespace: namespacePath(await manager.router()), link: "bridge0" };
   const others = [await hostOf(other)];
   return { name: "unlike", router, manager: await hostOf(manager), worker: await hostOf(worker), others };
-}
-
-async function hostOf(host: BootedHost): Promise<Host> {
-  const init = `/proc/${await host.pid()}`;
-  return {
-    namespace: `${init}/ns/net`,
-    link: "eth0",
-    address: host.address,
-    root: `${init}/root`,
-    socket: `${init}/root/run/docker.sock`,
-    restartDaemon: async () => void (await host.ok("weft restart")),
-  };
 }
