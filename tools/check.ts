@@ -99,6 +99,7 @@ function comments(): readonly string[] {
 
 const packageScripts = [
   ...["hooks.sh", "install.sh", "uninstall", "check-successor", "dpkg-hook", "tarball/setup", "systemd/weft-generator"],
+  "await-tasks",
   ...["preinst", "postinst", "prerm", "postrm"].map((name) => `debian/${name}`),
 ];
 

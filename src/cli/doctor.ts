@@ -22,7 +22,7 @@ command sends packets from A to B and back, and connects to each TCP port that B
 found no problem but could not send packets, or could not check a link.`,
     takes: [
       { name: "A", about: "the source container", isOptional: true, requires: ["B"] },
-      { name: "B", about: "the container that it cannot reach, or the address of a server", isOptional: true },
+      { name: "B", about: "the container that it cannot reach", isOptional: true },
     ],
     options: {
       port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, ignoredWithout: ["A", "B"] },
