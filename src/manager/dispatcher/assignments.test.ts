@@ -235,8 +235,9 @@ describe("AssignmentStreams", () => {
   }
 
   it("checks what changed, however many tasks and nodes there are", async () => {
-    assert.equal(await looksOfOneChange(2, 10), 1);
-    assert.equal(await looksOfOneChange(50, 1000), 1);
+    // The second lookup decides whether clients wait for the replacement.
+    assert.equal(await looksOfOneChange(2, 10), 2);
+    assert.equal(await looksOfOneChange(50, 1000), 2);
   });
 
   it("chains messages without a gap, whatever is in them", async () => {

@@ -11,12 +11,14 @@ import {
   toBinary,
 } from "@bufbuild/protobuf";
 import { DecodeError } from "../../base/errors.ts";
-import { file_leader } from "../../wire/gen/leader_pb.ts";
+import { file_leader, ServiceLogsRequest_OptionsSchema } from "../../wire/gen/leader_pb.ts";
 import { file_swarm_objects } from "../../wire/gen/swarm_objects_pb.ts";
 import { file_swarm_specs } from "../../wire/gen/swarm_specs_pb.ts";
 
 const swarmkit = createRegistry(file_swarm_objects, file_swarm_specs);
 const forwarded = createRegistry(file_leader);
+/** The fields that release 0.1.0 does not have. */
+const laterFields = [ServiceLogsRequest_OptionsSchema.field.removedTasks];
 
 export function tagField(field: DescField, message: object): unknown {
   const value: unknown = Reflect.get(message, field.localName);
@@ -32,7 +34,7 @@ export function tag(value: unknown): unknown {
   if (!isMessage(value)) return ["o", ...Object.entries(value).map(([key, member]) => [key, tag(member)])];
   const schema = swarmkit.getMessage(value.$typeName);
   if (schema !== undefined) return ["m", schema.typeName, Buffer.from(toBinary(schema, value)).toString("base64")];
-  const fields = forwarded.getMessage(value.$typeName)?.fields ?? [];
+  const fields = forwarded.getMessage(value.$typeName)?.fields.filter((field) => !laterFields.includes(field)) ?? [];
   return ["o", ...fields.map((field) => [field.jsonName, tagField(field, value)])];
 }
 
