@@ -114,7 +114,7 @@ function stackFile(
   };
   const services = {
     traefik: service(proxy),
-    nginx: service(nginx, { labels }),
+    nginx: service({ ...nginx, ports: undefined }, { labels }),
     web: service({ ...web, image }, startFirst),
     worker: service({ ...worker, image }, startFirst),
     db: service(db),

@@ -1,6 +1,5 @@
+x-weft-defaults: 2027
 name: shop
-
-x-weft-volumes: together # the loss of any other node leaves all data in reach
 
 x-app: &app
   build: ./app
@@ -11,43 +10,41 @@ x-app: &app
 services:
   nginx:
     image: nginx:1.28
+    ports: ["127.0.0.1:8080:80"]
     volumes:
       - ./nginx.conf:/etc/nginx/nginx.conf:ro
-    labels:
-      com.docker.lb.hosts: ${SHOP_HOST:-shop.example.com}
-      com.docker.lb.port: "80"
-      weft.http-affinity: node # each proxy prefers the nginx beside it
     deploy:
       mode: global
     depends_on: [web]
+    labels:
+      com.docker.lb.hosts: ${SHOP_HOST:-shop.example.com}
+      com.docker.lb.port: "80"
 
   web:
     <<: *app
-    labels:
-      weft.ready-port: "8000" # a new task gets requests only when it listens
-      weft.volumes: share # the old task keeps the uploads until then
     volumes:
       - uploads:/uploads
     depends_on:
       migrate: { condition: service_completed_successfully }
       redis: { condition: service_started }
+    labels:
+      weft.ready-port: "8000"
+      weft.volumes: "share"
 
   worker:
     <<: *app
     command: python3 worker.py
-    labels:
-      weft.volumes: share
     volumes:
       - uploads:/uploads
     depends_on:
       migrate: { condition: service_completed_successfully }
       redis: { condition: service_started }
+    labels:
+      weft.volumes: "share"
 
   migrate:
     <<: *app
     command: python3 -m alembic upgrade head
-    labels:
-      weft.rollback: skip # an old Alembic fails on a newer database
     depends_on:
       db: { condition: service_healthy }
 

@@ -50,6 +50,7 @@ export async function askChoices(interview: Interview): Promise<readonly Service
   return await Array.fromAsync(services, async (service) => {
     const wanted: Labels = {
       ...(service === route?.service && { "com.docker.lb.hosts": route.hosts, "com.docker.lb.port": route.port }),
+      ...(needsReadyPort(service, routed) && { "weft.ready-port": String(service.readyPort) }),
       ...(sharing.includes(service) && { "weft.volumes": "share" }),
     };
     const present = new Map(Object.entries(service.labels));
@@ -62,6 +63,13 @@ export async function askChoices(interview: Interview): Promise<readonly Service
 export function formatPorts(ports: readonly PublicPort[]): string {
   const texts = ports.map(({ published, target }) => (published === "" ? target : `${published}:${target}`));
   return [...texts.slice(0, 5), ...(texts.length > 5 ? ["…"] : [])].join(", ");
+}
+
+/** `weft deploy` waits for a route's port by itself, but not for that of an application behind the project's own nginx. */
+function needsReadyPort(service: SurveyedService, routed: readonly SurveyedService[]): boolean {
+  const { isBuilt, readyPort, labels, dependents } = service;
+  const isBehindRoute = !routed.includes(service) && routed.some(({ name }) => dependents.includes(name));
+  return isBehindRoute && isBuilt && readyPort !== undefined && labels["weft.ready-port"] === undefined;
 }
 
 function checkNames({ services, given }: Interview): void {

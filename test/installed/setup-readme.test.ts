@@ -9,11 +9,11 @@ import { codeBlocksOf } from "./manual.ts";
 import { bootLaptop, bootServer, daemonsOf, installClient, listNodes, startAuthority } from "./ssh-hosts.ts";
 import { architecture } from "./weft-package.ts";
 
-const blocks = codeBlocksOf("README.md");
-const session = blocks.find((code) => code.includes("$ weft setup")) ?? "";
-const composeFile = blocks.find((code) => code.startsWith("services:")) ?? "";
+const session = codeBlocksOf("README.md")
+  .filter((code) => /^\$ weft (setup|init)/m.test(code))
+  .join("\n");
 /** Each command, with a pattern for its output. A line "…" stands for any lines. */
-const [install, setup, deploy] = session
+const [install, setup, init, deploy] = session
   .replaceAll("amd64", architecture)
   .split(/^\$ /m)
   .slice(1)
@@ -24,7 +24,7 @@ const [install, setup, deploy] = session
   });
 
 test("a new user follows the README", async (t) => {
-  assert.ok(install && setup && deploy);
+  assert.ok(install && setup && init && deploy);
   await using group = await BootedHosts.open("readme");
   const servers = [
     await bootServer(group, { name: "a", suite: "bookworm" }),
@@ -36,6 +36,7 @@ test("a new user follows the README", async (t) => {
   await using stack = new AsyncDisposableStack();
   const { options, rootPem } = await startAuthority({ laptop, named: servers[1] }, stack);
   const setupLine = `${setup.line} ${options}`;
+  const deployLine = `cd shop; ${deploy.line}`;
   const url = "https://shop.example.com/";
   const untilEachServes = async () => {
     for (const { address } of servers) {
@@ -60,15 +61,16 @@ test("a new user follows the README", async (t) => {
 
   await t.test("builds and deploys a project over ssh", async () => {
     const rootfs = laptop.copyIn(await toolboxArchive(), "/root/shop").replace("/root/shop/", "");
-    const dockerfile = `FROM scratch\nADD ${rootfs} /\nCOPY index.html /www/\nSTOPSIGNAL SIGKILL\nCMD ["httpd", "-f", "-h", "/www"]`;
+    const dockerfile = `FROM scratch\nADD ${rootfs} /\nCOPY index.html /www/\nEXPOSE 80\nSTOPSIGNAL SIGKILL\nCMD ["httpd", "-f", "-h", "/www"]`;
     laptop.write("/root/shop/Dockerfile", dockerfile);
     laptop.write("/root/shop/index.html", "<h1>The shop</h1>");
-    laptop.write("/root/shop/compose.yaml", composeFile);
+    laptop.write("/root/shop/compose.yaml", "services:\n  web:\n    build: .\n    deploy: { replicas: 3 }\n");
+    assert.match(await laptop.ok(`cd shop; printf 'shop.example.com\\ny\\n' | ${init.line}`), init.output);
     const countLogins = async () =>
       Number(await servers[0].ok("journalctl --sync; journalctl | grep -c 'Accepted publickey'"));
     const loginsBefore = await countLogins();
     // The certificate may still be on its way.
-    assert.match((await laptop.ok(deploy.line)).replace("http://", "https://"), deploy.output);
+    assert.match((await laptop.ok(deployLine)).replace("http://", "https://"), deploy.output);
     assert.equal((await countLogins()) - loginsBefore, 1);
     const logs = "docker inspect -f '{{json .HostConfig.LogConfig.Config}}' $(docker ps -qf name=shop_web)";
     for (const server of servers) {
@@ -100,14 +102,14 @@ test("a new user follows the README", async (t) => {
     await servers[0].destroy();
     await servers[1].until(listNodes, /^a Down/);
     laptop.write("/root/shop/index.html", "<h1>Still open</h1>");
-    const output = await laptop.ok(`${deploy.line} 2>&1`);
+    const output = await laptop.ok(`${deployLine} 2>&1`);
     await laptop.until(
       `curl -sf --cacert root.pem --resolve shop.example.com:443:${servers[2].address} ${url}`,
       /Still open/,
     );
     const [, advice = ""] = /To make docker follow, run: (.*)/.exec(output) ?? assert.fail(output);
     assert.match(await laptop.ok(`${advice}; ${listNodes}`), /^b Ready/m);
-    const teammate = `export DOCKER_CONFIG=/root/teammate; weft connect root@a root@b root@c; ${listNodes}; ${deploy.line}`;
+    const teammate = `export DOCKER_CONFIG=/root/teammate; weft connect root@a root@b root@c; ${listNodes}; ${deployLine}`;
     assert.match(await laptop.ok(teammate), /^b Ready/m);
   });
 });

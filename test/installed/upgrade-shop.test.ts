@@ -4,7 +4,7 @@ import { cpSync } from "node:fs";
 import { test } from "node:test";
 import { packageVersion } from "../../src/base/installation.ts";
 import { namespacePath } from "../../src/lab/model.ts";
-import { checkOut } from "../shop/checkout.ts";
+import { checkOut, composeFileOf050 } from "../shop/checkout.ts";
 import { openClient } from "../shop/client.ts";
 import { formatCounts } from "../shop/scenario.ts";
 import { shopHost, Visitor } from "../shop/visitor.ts";
@@ -26,8 +26,8 @@ test("the shop through an upgrade from 0.4.0", { timeout: 2_400_000 }, async (t)
 
   const checkout = await checkOut(laptop.path("/root/shop"));
   // All of the shop's own settings for Weft are newer than 0.4.0.
-  const useNewSettings = await checkout.edit("compose.yaml", (text) =>
-    text.replaceAll(/^ *(x-weft-|weft\.).*\n/gm, "").replaceAll(/^ {4}labels:\n(?! {6})/gm, ""),
+  const useNewSettings = await checkout.edit("compose.yaml", () =>
+    composeFileOf050.replaceAll(/^ *(x-weft-|weft\.).*\n/gm, "").replaceAll(/^ {4}labels:\n(?! {6})/gm, ""),
   );
   cpSync(checkout.directory, a.path("/root/shop"), { recursive: true });
   await a.ok("weft http enable; cd shop; weft deploy");

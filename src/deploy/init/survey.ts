@@ -5,6 +5,7 @@ import * as z from "zod";
 import { isLoopback, tryParseIp } from "../../base/ip.ts";
 import { requestsRoute } from "../../base/labels/mistakes.ts";
 import type { Labels } from "../../base/labels/model.ts";
+import { getOwn } from "../../base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { exposedPortsOf, tcpPortsAmong } from "./exposed-ports.ts";
 
@@ -21,8 +22,10 @@ export interface SurveyedService {
   readonly labelsPath: readonly string[];
   readonly isRouted: boolean;
   readonly isBuilt: boolean;
-  /** Whether another service depends on it, or waits for it to complete. */
-  readonly isDependency: boolean;
+  /** The services that have it in their `depends_on`. */
+  readonly dependents: readonly string[];
+  /** The port that shows when it is ready; undefined if it has a health check, or may not be a server. */
+  readonly readyPort: number | undefined;
   /** The TCP ports on which it probably listens. */
   readonly ports: readonly number[];
   /** The TCP ports that a swarm would open on every node. */
@@ -43,6 +46,8 @@ const buildSchema = z.object({
 
 export function surveyServices(project: Surveyed): readonly SurveyedService[] {
   const services = [...project.services].filter(([name]) => !project.jobNames.has(name));
+  const isAwaited = (name: string) =>
+    services.some(([, { depends_on }]) => getOwn(depends_on, name)?.condition === "service_completed_successfully");
   return services.map(([name, service]) => {
     const labels = { ...service.labels, ...service.deploy?.labels };
     return {
@@ -51,7 +56,8 @@ export function surveyServices(project: Surveyed): readonly SurveyedService[] {
       labelsPath: service.deploy?.labels === undefined ? ["labels"] : ["deploy", "labels"],
       isRouted: requestsRoute(labels) && labels["traefik.enable"] !== "false",
       isBuilt: service.build !== undefined,
-      isDependency: services.some(([, { depends_on = {} }]) => Object.hasOwn(depends_on, name)),
+      dependents: services.flatMap(([other, { depends_on = {} }]) => (Object.hasOwn(depends_on, name) ? other : [])),
+      readyPort: isAwaited(name) ? undefined : readyPortOf(service),
       ports: portsOf(service),
       publicPorts: publicPortsOf(service),
       volumes: writtenVolumesOf(service, project),
@@ -61,7 +67,7 @@ export function surveyServices(project: Surveyed): readonly SurveyedService[] {
 
 /** The service that visitors probably use; undefined if several are as likely. Pure. */
 export function guessFrontService(services: readonly SurveyedService[]): SurveyedService | undefined {
-  const top = services.filter(({ isDependency }) => !isDependency);
+  const top = services.filter(({ dependents }) => dependents.length === 0);
   const likeliest = [
     services.filter(({ isRouted }) => isRouted),
     top.filter(({ publicPorts }) => publicPorts.length > 0),
@@ -78,6 +84,13 @@ function portsOf(service: ComposeService): readonly number[] {
     tcpPortsAmong([service.environment?.["PORT"] ?? ""]),
   ];
   return [...new Set(sources.find((ports) => ports.length > 0) ?? dockerfilePortsOf(service))];
+}
+
+function readyPortOf(service: ComposeService): number | undefined {
+  // A worker often has the server's Dockerfile and variables, with a command of its own.
+  const mayBeWorker = Boolean(service.command ?? service.entrypoint) && (service.ports ?? service.expose) === undefined;
+  const ports = mayBeWorker || service.healthcheck !== undefined ? [] : portsOf(service);
+  return ports.length === 1 ? ports[0] : undefined;
 }
 
 function dockerfilePortsOf(service: ComposeService): readonly number[] {

@@ -1,9 +1,10 @@
 // `weft init` with the real Compose, which also says what the written file means. No daemon is needed.
 // biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are Compose's variables.
 import assert from "node:assert/strict";
-import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { type TestContext, test } from "node:test";
+import { home } from "../../../src/base/installation.ts";
 import { openPlugins } from "../../support/buildx.ts";
 import { weft } from "../../support/doctor.ts";
 import { command, succeeds } from "../../support/lab.ts";
@@ -83,6 +84,17 @@ Wrote compose.yaml. Run 'weft deploy'.`,
   };
   assert.partialDeepStrictEqual(await folder.config(), { "x-weft-defaults": 2027, services: { app } });
   assert.equal(await folder.init([]), "compose.yaml is unchanged. Run 'weft deploy'.");
+});
+
+test("the shop has only what it writes", async (t) => {
+  const folder = await openFolder(t, {});
+  await cp(`${home}/examples/shop`, folder.path, { recursive: true });
+  await writeFile(`${folder.path}/.env`, "DB_PASSWORD=example\n");
+  const committed = await folder.config();
+  const plain = (await folder.read()).replace(/^ *(x-weft|weft\.|com\.docker|labels:).*\n|127\.0\.0\.1:/gm, "");
+  await writeFile(`${folder.path}/compose.yaml`, plain);
+  await folder.init([], "shop.example.com\n\ny\n\ny\n");
+  assert.deepEqual(await folder.config(), committed);
 });
 
 test("a Dockerfile is enough", async (t) => {
