@@ -17,7 +17,6 @@ export const weftTaskRoutes: readonly Route[] = [jsonRoute("GET /weft/tasks", li
 
 async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksReport> {
   await modules.swarm.checkRecords(gone);
-  const hasNotEnded = ({ status }: Task) => (status?.state ?? TaskState.NEW) <= TaskState.RUNNING;
   const selected = await selectTasks(modules, query.text("name"));
   const slots = await slotConditions(modules, selected);
   const tasks = selected
@@ -55,6 +54,12 @@ async function list({ query, gone }: Call, modules: ApiModules): Promise<TasksRe
     })),
     missingNodes: reports.flatMap(({ missing }) => missing),
   };
+}
+
+/** A task that is given up before a node gets it keeps its state, because no node reports its end. */
+function hasNotEnded({ status, desiredState }: Task): boolean {
+  const state = status?.state ?? TaskState.NEW;
+  return state <= TaskState.RUNNING && (state >= TaskState.ASSIGNED || desiredState <= TaskState.COMPLETE);
 }
 
 /** The condition of the slot of each task that has its service's current spec, by the task's id. */

@@ -139,6 +139,8 @@ test("a broken release is never a success", { timeout: 1_800_000 }, async (t) =>
         await eventually("only the previous tasks run", async () => (await containers()) === blue);
         assert.equal(await visit(), "blue 200");
         assert.match(await says("doctor"), /site_web runs its previous release again/);
+        assert.doesNotMatch(await says("ps"), / - +stopping/);
+        assert.match(await says("releases"), /rolled back.*\n.* current/);
 
         await project.define(services({}, { deploy: { ...deploy, update_config: { order: "stop-first" } } }));
         assert.match(await says("deploy", "--dry-run"), /Warning: .*no blue-green update, because its update order/);
