@@ -1,3 +1,4 @@
+import { globSync } from "node:fs";
 import { EngineError } from "../base/errors.ts";
 import { silentLog } from "../base/log.ts";
 import { findHolder, readSockets } from "../base/socket-table.ts";
@@ -11,11 +12,15 @@ import { allProcesses, type ProcessInfo } from "./process.ts";
 export async function refuseOtherEngines(signal: AbortSignal): Promise<void> {
   const manager = await tcpListener(2377);
   if (manager !== undefined) throw conflict("port 2377/tcp", manager);
-  const vxlan = (await udpSocketExists(4789)) ? await engineName() : undefined;
-  if (vxlan !== undefined) throw conflict("port 4789/udp", vxlan);
+  if (!hasOwnOverlays() && (await udpSocketExists(4789))) throw conflict("port 4789/udp", await engineName());
   await using kernel = await openKernel({ log: silentLog }, signal);
   const bridge = kernel.links("host").find((link) => link.name === hostPaths.bridge);
   if (bridge !== undefined && !bridge.isOurs) throw conflict(`the bridge ${hostPaths.bridge}`, await engineName());
+}
+
+/** The namespaces of overlay networks stay while weftd is stopped, and their VXLAN devices keep the port. */
+function hasOwnOverlays(): boolean {
+  return globSync(`${hostPaths.execRoot}/netns/1-*`).length > 0;
 }
 
 function conflict(what: string, owner: string): EngineError {

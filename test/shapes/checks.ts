@@ -75,6 +75,14 @@ export const checks: readonly Check[] = [
       assert.deepEqual(tasks.slice(3), tasks.slice(0, -3));
     },
   },
+  {
+    name: "setup replaces a build that does not start",
+    appliesTo: ({ name }) => name === "digitalocean",
+    async run({ a, laptop }) {
+      await a.run("echo 'process.exit(1)' >/usr/lib/weft/lib/weftd.mjs; weft restart");
+      assert.match(await laptop.ok("weft setup root@a --yes --reinstall"), /and start weftd.*The swarm is ready/s);
+    },
+  },
   { name: "the doctor finds no fault, and says what is open", run: checkDoctor },
   {
     name: "the doctor explains an overlay that hides the VPC",
