@@ -19,7 +19,8 @@ export const doctorCommands: readonly Command[] = [
     details: `${requested}
 A and B are names or IDs of containers, tasks (web.1) or services. On a manager, they can be on any Weft node. The
 command sends packets from A to B and back, and connects to each TCP port that B serves. The exit status is 2 if it
-found no problem but could not send packets, or could not check a link.`,
+found no problem but could not send packets, or could not check a link.
+If B is an address, it only looks for an overlay network that hides it.`,
     takes: [
       { name: "A", about: "the source container", isOptional: true, requires: ["B"] },
       { name: "B", about: "the container that it cannot reach", isOptional: true },
