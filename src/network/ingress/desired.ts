@@ -65,6 +65,8 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
   const [protocol, headerBytes] = family === 4 ? ["ip protocol", 40] : ["ip6 nexthdr", 60];
   const extended = family === 6 && `${protocol} != { tcp, udp, sctp } snat to ${ingress.address}`;
   return nftLines([
+    "map learntTurns { type inet_proto . inet_service : verdict; }",
+    // After a downgrade, an earlier release keeps these elements only if it has the chains that they name.
     "map learntPorts { type inet_proto . inet_service : verdict; }",
     `map learntSlots { type inet_proto . inet_service . mark : ${address}; }`,
     `set learntKeeping { type ${address} . inet_proto . inet_service; }`,
@@ -73,8 +75,8 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
     chain("stay", [`meta mark set jhash ${ip} saddr mod ${affinitySlots} seed ${affinitySeed} goto lead`]),
     chain("lead", ["dnat to meta l4proto . th dport . meta mark map @learntSlots"]),
     baseChain(nftTables.mesh, "prerouting", [
+      `iifname "${uplink.link}" ${ip} daddr ${uplink.address} meta l4proto . th dport vmap @learntTurns`,
       `iifname "${uplink.link}" ${ip} daddr ${uplink.address} meta l4proto . th dport vmap @learntPorts`,
-      `iifname "${uplink.link}" ${ip} daddr ${uplink.address} goto lead`,
     ]),
     baseChain(nftTables.mesh, "forward", [
       `tcp flags & (syn | rst) == syn tcp option maxseg size set ${mtuBytes - headerBytes}`,
@@ -93,9 +95,9 @@ function sandboxTable({ ingress, uplink, mtuBytes }: MeshSandbox): string {
   ]);
 }
 
-/** The element of `learntPorts` for a port whose slots take turns. */
-function inTurn(port: NftElement, count: number): NftElement {
-  return withRoundRobin(port, { count, field: "mark" });
+/** The elements of a port whose slots take turns. */
+function inTurn(port: NftElement, count: number): readonly NftElement[] {
+  return [withRoundRobin({ ...port, set: "learntTurns" }, { count, field: "mark" }), { ...port, value: "goto lead" }];
 }
 
 /** Gives the previous process's ports their counters again. Up to 0.5.0, ports shared chains named `turns…`. */
@@ -104,7 +106,10 @@ function inherit(listed: readonly NftElement[]): readonly NftElement[] {
     listed.filter(({ set }) => set === "learntSlots"),
     ({ key }) => key.slice(0, key.lastIndexOf(" . ")),
   );
-  return listed.map((one) => (/^\w+ turn/.test(one.value ?? "") ? inTurn(one, slots.get(one.key)?.length ?? 1) : one));
+  const takesTurns = ({ value = "" }: NftElement) => /^\w+ (lead|turn)/.test(value);
+  return listed
+    .filter(({ set }) => set !== "learntTurns")
+    .flatMap((one) => (takesTurns(one) ? inTurn(one, slots.get(one.key)?.length ?? 1) : one));
 }
 
 /** The seed of the hash. It is the same on every node, so that a client reaches the same task through any node. */
@@ -247,7 +252,7 @@ function portObjects(
   else if (service.sourceAffinity) objects.push(element("learntPorts", key, "goto stay"));
   else {
     const port = element("learntPorts", key);
-    objects.push({ ...port, element: inTurn(port.element, slots.length) });
+    objects.push(...inTurn(port.element, slots.length).map((one) => ({ ...port, element: one })));
   }
   for (const [slot, address] of slots.entries()) {
     objects.push(element("learntSlots", joined(key, slot), inFamily(address)));

@@ -92,7 +92,8 @@ test("a port leads from the host to the sandbox, and by turns to its tasks", () 
   const { objects } = balance(service({}, "10.0.0.5", "10.0.0.6"));
   assert.deepEqual(elements(objects, "learntMesh"), ["tcp . 8080 : 172.18.0.2 . 8080"]);
   assert.deepEqual(elements(objects, "learntMeshPorts"), ["172.18.0.2 . tcp . 8080"]);
-  assert.deepEqual(elements(objects, "learntPorts"), ["tcp . 8080 : jump turn_tcp___8080"]);
+  assert.deepEqual(elements(objects, "learntTurns"), ["tcp . 8080 : jump turn_tcp___8080"]);
+  assert.deepEqual(elements(objects, "learntPorts"), ["tcp . 8080 : goto lead"]);
   assert.deepEqual(elements(objects, "learntSlots"), ["tcp . 8080 . 0 : 10.0.0.5", "tcp . 8080 . 1 : 10.0.0.6"]);
   assert.deepEqual(elements(objects, "learntKeeping"), ["10.0.0.5 . tcp . 8080", "10.0.0.6 . tcp . 8080"]);
 });

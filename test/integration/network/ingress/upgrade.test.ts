@@ -1,4 +1,5 @@
-// Tests that clients of the routing mesh keep their connections while nodes are upgraded from Weft 0.2 and restarted.
+// Tests that clients of the routing mesh keep their connections while nodes are upgraded from Weft 0.2, restarted
+// and downgraded.
 import assert from "node:assert/strict";
 import { mkdtempDisposableSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -10,20 +11,24 @@ import { openUdp, query, receive, serveUdp } from "./datagram-clients.ts";
 import { bigBytes, dial, runBoth, web } from "./mesh-clients.ts";
 import { MeshWorld } from "./mesh-world.ts";
 
-const release = "23c88544";
+const releases = { "0.2.0": "23c88544", "0.5.0": "3347a47b" };
 const hostScript = "test/integration/network/ingress/mesh-host.ts";
 const timeoutMs = 120_000;
 
 inOwnMachine(import.meta.filename, () => {
   test("connections from before an upgrade go on, beside new ones from the same source ports", async () => {
     await using stack = new AsyncDisposableStack();
-    const { path: old } = stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-release-")));
-    shell(
-      `git -C ${home} archive ${release} package.json src ${hostScript} | tar -x -C ${old}; ln -s ${home}/node_modules ${old}`,
-    );
+    const scriptOf = (commit: string) => {
+      const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-release-")));
+      shell(
+        `git -C ${home} archive ${commit} package.json src ${hostScript} | tar -x -C ${path}; ln -s ${home}/node_modules ${path}`,
+      );
+      return join(path, hostScript);
+    };
+    const [oldest, previous] = [scriptOf(releases["0.2.0"]), scriptOf(releases["0.5.0"])];
     const world = stack.use(await MeshWorld.open(2));
     const [own, other] = [world.host(1), world.host(2)];
-    for (const host of world.hosts) await world.restart(host, { tasks: [], script: join(old, hostScript) });
+    for (const host of world.hosts) await world.restart(host, { tasks: [], script: oldest });
     const task = await runBoth(world, own, { ...web, directIpv6: true });
     const connect = async (ip: string, sourcePort = 0, from = world.outside) =>
       stack.use(await dial(world, from, { ip, port: 8080, sourcePort, timeoutMs }));
@@ -46,9 +51,16 @@ inOwnMachine(import.meta.filename, () => {
       flows.push({ server, socket, ip, seen: await query(socket, ip) });
     }
 
-    for (const [round, host] of [own, other, own].entries()) {
+    const restarts = [
+      { host: own },
+      { host: other },
+      { host: other, script: previous },
+      { host: other },
+      { host: own },
+    ];
+    for (const [round, { host, ...program }] of restarts.entries()) {
       let isRestarting = true;
-      const restart = world.restart(host, { tasks: host === own ? [task] : [] }).finally(() => {
+      const restart = world.restart(host, { tasks: host === own ? [task] : [], ...program }).finally(() => {
         isRestarting = false;
       });
       // Connections begin at every moment of the restart.
