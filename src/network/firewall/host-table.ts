@@ -17,7 +17,7 @@ import {
 import { markForgedChain } from "./forged-sources.ts";
 import { hairpinRules } from "./hairpin.ts";
 import { nftKeywords } from "./nft-keywords.ts";
-import { obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
+import { inheritObeying, obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
 
 /** Sets and maps of the host table. Everything that changes with networks, endpoints and ports is an element of one. */
 type HostSet =
@@ -68,6 +68,8 @@ type HostSet =
   /** Published ports that obey the host's input rules: `protocol . port` or `address . protocol . port`. */
   | "obeying"
   | "obeyingAt"
+  /** The same for the mesh. After a restart, these must stay for as long as those of `learntMesh`. */
+  | "learntObeying"
   /** For hairpin.ts: the public addresses of all nodes and of this one, and the ports with `weft.address`. */
   | "public"
   | "ownPublic"
@@ -198,7 +200,13 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
   return {
     kind: "nft-table",
     ns: "host",
-    table: { family: ip, name: nftTables.host.name, body, readyAfter: "replacement" },
+    table: {
+      family: ip,
+      name: nftTables.host.name,
+      body,
+      readyAfter: "replacement",
+      ...(obeysInput && { inherit: inheritObeying }),
+    },
   };
 }
 

@@ -4,6 +4,7 @@ import {
   baseChain,
   chain,
   type KernelObject,
+  type NftElement,
   type NftLines,
   nftLines,
   nftTables,
@@ -56,15 +57,24 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
 export function obeyingSets(family: IpFamily): NftLines {
   return [
     "set obeying { type inet_proto . inet_service; }",
+    "set learntObeying { type inet_proto . inet_service; }",
     `set obeyingAt { type ${nftKeywords(family).address} . inet_proto . inet_service; }`,
   ];
 }
 
+/** Makes the mesh's ports from a previous process obey too, whatever its release and settings were. */
+export function inheritObeying(listed: readonly NftElement[]): readonly NftElement[] {
+  const ports = listed.filter(({ set }) => set === "learntMesh");
+  return [...listed, ...ports.map(({ family, table, key }) => ({ family, table, set: "learntObeying", key }))];
+}
+
+function obeyingMatches(family: IpFamily): readonly string[] {
+  const port = "meta l4proto . th dport";
+  return [`${port} @obeying`, `${port} @learntObeying`, `${nftKeywords(family).ip} daddr . ${port} @obeyingAt`];
+}
+
 export function obeyingPrerouting(family: IpFamily): NftLines {
-  return [
-    `iifname != "${exitLink}" meta l4proto . th dport @obeying return`,
-    `iifname != "${exitLink}" ${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt return`,
-  ];
+  return obeyingMatches(family).map((match) => `iifname != "${exitLink}" ${match} return`);
 }
 
 /** Rules for containers that call a published port, so that their answers come back the same way. */
@@ -76,8 +86,7 @@ export function obeyingInput(family: IpFamily): string {
   return nftLines([
     baseChain(nftTables.host, "input", [
       `iifname "lo" accept`,
-      "meta l4proto . th dport @obeying goto admit",
-      `${nftKeywords(family).ip} daddr . meta l4proto . th dport @obeyingAt goto admit`,
+      ...obeyingMatches(family).map((match) => `${match} goto admit`),
     ]),
     chain("admit", [
       "iifname @internal drop",

@@ -246,7 +246,7 @@ function portObjects(
     hostElement(family, "learntMesh", key, joined(to, publishedPort)),
     hostElement(family, "learntMeshPorts", joined(to, protocol, publishedPort)),
   ];
-  if (obeysInput) objects.push(hostElement(family, "obeying", key));
+  if (obeysInput) objects.push(hostElement(family, "learntObeying", key));
   // While all tasks are stopping, packets are dropped, so that clients try again. A refusal would be final.
   if (slots.length === 0) objects.push(element("learntPorts", key, "drop"));
   else if (service.sourceAffinity) objects.push(element("learntPorts", key, "goto stay"));

@@ -278,6 +278,17 @@ test("nothing is changed before others have sent what they know; what is gone by
   assert.deepEqual(second.kernel.elements("host", host, "learntMesh"), published.slice(0, 1));
 });
 
+test("a port obeys the host's input rules after a restart, before others have sent what they know", async () => {
+  const table = hostTable(4, { obeysInput: true });
+  const { objects } = balancePort(http, service({}, "10.0.0.5"), { sandbox, obeysInput: true, before: [] });
+  const first = openFakeKernel();
+  await first.reconcile("host", [table, ...objects.filter((one) => "ns" in one && one.ns === "host")], signal);
+  const second = first.restart();
+  await second.reconcile("host", [table], signal);
+  await second.sweep("/ns", signal);
+  assert.deepEqual(second.elements("host", host, "learntObeying"), ["tcp . 8080"]);
+});
+
 test("a port opens within two seconds after another program has freed it", async (t) => {
   const { services, taken, sync, hostPorts, advanceInTurns } = await open();
   const inUse = t.mock.method(hostPorts, "reserve", () => assert.fail("address already in use"));
