@@ -2,7 +2,7 @@ import { mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { crashPoint } from "../base/crash-point.ts";
 import type { IpFamily } from "../base/ip.ts";
-import type { KernelObject } from "../kernel/mod.ts";
+import { canWriteHeaders, type KernelObject } from "../kernel/mod.ts";
 import { Catalogue } from "./catalogue/catalogue.ts";
 import type { ContainerNetworks } from "./containers.ts";
 import { hostNameServers, hostResolvConfPaths } from "./dns/host-resolv-conf.ts";
@@ -90,7 +90,8 @@ async function start(options: NetworksOptions, components: Components, signal: A
 function hostObjects(options: NetworksOptions, { hasIpv6 }: Components): readonly KernelObject[] {
   const { publishedPortsObeyInput: obeysInput } = options.config;
   const families: readonly IpFamily[] = hasIpv6 ? [4, 6] : [4];
-  const objects: KernelObject[] = families.map((family) => hostTable(family, { obeysInput }));
+  const writesHeaders = obeysInput && canWriteHeaders(options.kernel);
+  const objects: KernelObject[] = families.map((family) => hostTable(family, { obeysInput, writesHeaders }));
   if (obeysInput) objects.push(...obeyInputObjects(families));
   return objects;
 }

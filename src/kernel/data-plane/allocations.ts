@@ -116,7 +116,7 @@ export const nftTables = {
   host: { name: "weft", where: ["host"], when: "always", chains: {
     guard: { hook: "prerouting", priority: raw, purpose: "Blocks external access to loopback addresses" },
     // wg-quick overwrites the marks of UDP packets at `mangle`.
-    markForged: { hook: "prerouting", priority: mangle + 5, purpose: "Marks forged sources" },
+    markForged: { hook: "prerouting", priority: mangle + 5, purpose: "Marks forged sources, and calls to public addresses" },
     prerouting: { type: "nat", hook: "prerouting", priority: dstnat, purpose: "Translates published ports" },
     toTunnels: { hook: "input", priority: filter - 10, purpose: "Drops containers' VXLAN packets and forged sources" },
     input: { hook: "input", priority: afterOthers, when: "with `--published-ports-obey-input`", purpose: "Forwards what the host's input rules allowed" },

@@ -94,7 +94,10 @@ type HostSet =
  * Docker 28's raw rules. The priority is just before `filter`, where foreign chains read the mark. Every packet of the
  * host passes `guard`, so it compares addresses, and looks into sets only for what concerns loopback.
  */
-export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInput: boolean }): KernelObject {
+export function hostTable(
+  family: IpFamily,
+  { obeysInput, writesHeaders = false }: { readonly obeysInput: boolean; readonly writesHeaders?: boolean },
+): KernelObject {
   const { ip, address } = nftKeywords(family);
   const icmp = family === 4 ? "icmp" : "ipv6-icmp";
   const loopback = family === 4 ? "127.0.0.0/8" : "::1";
@@ -105,6 +108,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
   const isForged = `meta mark & ${hex(marks.forged.value | marks.bypass.value)} == ${hex(marks.forged.value)} iifname @translated`;
   // Programs such as dhcpcd read advertisements whatever `accept_ra` says.
   const noRouters = family === 6 && "icmpv6 type nd-router-advert iifname @created drop";
+  const hairpin = family === 4 ? hairpinRules({ passesInput: obeysInput && writesHeaders }) : undefined;
   const body = nftLines([
     "set bridges { type ifname; }",
     "set own { type ifname . ifname; }",
@@ -131,7 +135,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
     `set ingress { type ether_type . ${address}; flags interval; }`,
     `map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }`,
     `set learntMeshPorts { type ${address} . inet_proto . inet_service; }`,
-    family === 4 && hairpinRules.declarations,
+    hairpin?.declarations ?? false,
     readyMarker,
     baseChain(nftTables.host, "guard", [
       `${ip} daddr ${loopback} goto toLoopback`,
@@ -141,11 +145,12 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
       "iifname @bridges drop",
       `iifname != "lo" ${ip} daddr . meta l4proto . th dport @loopback drop`,
     ]),
-    markForgedChain(family),
+    markForgedChain(family, hairpin?.marking),
     baseChain(nftTables.host, "prerouting", [
+      hairpin?.beforeInput ?? false,
       ...(obeysInput ? obeyingPrerouting(family) : []),
       "fib daddr type local jump publish",
-      family === 4 && hairpinRules.prerouting,
+      hairpin?.prerouting ?? false,
     ]),
     baseChain(nftTables.host, "output", ["fib daddr type local jump publish"]),
     chain("publish", [
@@ -155,7 +160,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
       `dnat ${ip} to meta l4proto . th dport map @learntMesh`,
     ]),
     baseChain(nftTables.host, "postrouting", [
-      family === 4 && hairpinRules.postrouting,
+      hairpin?.postrouting ?? false,
       ...meshPostrouting(ip),
       `${ip} saddr . ${ip} daddr @self masquerade`,
       "iifname . oifname @own ct status dnat masquerade",
@@ -195,7 +200,7 @@ export function hostTable(family: IpFamily, { obeysInput }: { readonly obeysInpu
       noRouters,
     ]),
     chain("allow", [`${addMark("meta", marks.forward)} accept`]),
-    obeysInput && obeyingInput(family),
+    obeysInput && obeyingInput(family, hairpin?.afterInput),
   ]);
   return {
     kind: "nft-table",

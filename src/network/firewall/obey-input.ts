@@ -21,7 +21,8 @@ import { nftKeywords } from "./nft-keywords.ts";
  * connection follows connection tracking. What an input chain drops never gets that far.
  */
 const entryLink = "weft-in0";
-const exitLink = "weft-in1";
+export const exitLink = "weft-in1";
+export const exitAddress = "169.254.77.2";
 /** The addresses to which the copied frames go. Nobody answers there. Link-local addresses stay on their link. */
 const nextHop = { 4: parseIp("169.254.77.1"), 6: parseIp("fe80::5765:6674") } as const;
 const exitLinkMac = "02:57:65:66:74:01" as MacAddress;
@@ -36,7 +37,7 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
     },
     // Copied packets have the client's address as source, which is reached through another interface. The loose check
     // overrides a strict one for all interfaces, but fails on an interface without an address.
-    { kind: "address", ns: "host", link: exitLink, address: parseCidr("169.254.77.2/32") },
+    { kind: "address", ns: "host", link: exitLink, address: parseCidr(`${exitAddress}/32`) },
     { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${exitLink}.rp_filter`, value: "2" },
   ];
   const { id: table, firstRule: priority } = routingTables.obeyInput;
@@ -82,7 +83,7 @@ export function obeyingPostrouting(family: IpFamily): string {
   return `iifname "${exitLink}" meta protocol . ${nftKeywords(family).ip} saddr @subnets oifname @bridges masquerade`;
 }
 
-export function obeyingInput(family: IpFamily): string {
+export function obeyingInput(family: IpFamily, beforeCopy: NftLines = []): string {
   return nftLines([
     baseChain(nftTables.host, "input", [
       `iifname "lo" accept`,
@@ -91,6 +92,7 @@ export function obeyingInput(family: IpFamily): string {
     chain("admit", [
       "iifname @internal drop",
       `iifname "${exitLink}" drop`,
+      ...beforeCopy,
       // With `device`, a saved ruleset would not load before the link exists.
       `dup to ${nextHop[family]}`,
       "drop",

@@ -19,6 +19,7 @@ import {
   dropUnlessReady,
   type HeaderWrites,
   hasMark,
+  hex,
   marks,
   type NftTable,
   nftTables,
@@ -157,6 +158,7 @@ function earlyChain(): string {
   return baseChain(nftTables.policy, "prerouting", [
     "ct state != new accept",
     "iifname != @bridges accept",
+    `meta nfproto ipv4 ${hasMark("ct", marks.hairpin)} jump hairpin`,
     "fib daddr type != local accept",
     ...byFamily((family) => `ct status & confirmed == 0 jump judgeLocal${family}`),
     addMark("ct", marks.reportedEarly),
@@ -261,14 +263,17 @@ interface Lookup {
 }
 
 /** Tries the steps in turn. The register has the subject's number at the start, and is restored for each step. */
-function lookupRules({ side, tuple, subject, steps }: Lookup): readonly string[] {
+function lookupRules(
+  { side, tuple, subject, steps }: Lookup,
+  { allow, deny } = { allow: `goto allow_${side}`, deny: `goto deny_${side}` },
+): readonly string[] {
   return [
     ...steps.flatMap(([condition, lookup]) => [
       `${condition} meta priority set meta priority . ${lookup} jump ports_${tuple}`.trim(),
-      `meta priority none goto allow_${side}`,
+      `meta priority none ${allow}`,
       subject,
     ]),
-    `goto deny_${side}`,
+    deny,
   ];
 }
 
@@ -348,19 +353,12 @@ function hostChains(family: IpFamily): readonly string[] {
   const [client, server] = [`ct original ${ip} saddr`, `ct original ${ip} daddr`];
   const [at, everywhere] = publishedLookups(family);
   const caller = subjectLookup("to", family, "original");
-  // A call to a public address behind NAT also passes by the rules that would allow it through the router.
-  const hairpin = `${hasMark("ct", marks.hairpin)} ct status dnat ${server} != @hosts${family}`;
-  const throughRouter = ["listed", "ranges"].map((map) => [hairpin, `${server} map @${map}${family}`] as const);
+  const clientSteps = (map: string) => ["listed", map].map((one) => ["", `${client} map @${one}${family}`] as const);
   const clientChains = (name: string, subject: string) => {
-    const lookup = (map: string, further: Lookup["steps"] = []) =>
-      lookupRules({
-        side: "clients",
-        tuple: "original",
-        subject,
-        steps: [...["listed", map].map((one) => ["", `${client} map @${one}${family}`] as const), ...further],
-      });
+    const lookup = (map: string) =>
+      lookupRules({ side: "clients", tuple: "original", subject, steps: clientSteps(map) });
     return [
-      chain(`${name}_host`, lookup("hostRanges", throughRouter)),
+      chain(`${name}_host`, lookup("hostRanges")),
       chain(name, [
         "meta priority @anyPort goto allow_clients",
         // Containers count as the host, whatever source address they write.
@@ -375,7 +373,7 @@ function hostChains(family: IpFamily): readonly string[] {
   return [
     chain(`to_host${family}`, [
       "meta priority @anyPort goto allow_to",
-      ...lookupRules({ side: "to", tuple: "original", subject: caller, steps: [...steps, ...throughRouter] }),
+      ...lookupRules({ side: "to", tuple: "original", subject: caller, steps }),
     ]),
     ...clientChains(`clientsAt${family}`, at),
     ...clientChains(`clients${family}`, everywhere),
@@ -387,6 +385,30 @@ function hostChains(family: IpFamily): readonly string[] {
     chain(`local${family}`, [
       `ct status & confirmed == 0 ${hasMark("ct", marks.reportedEarly)} accept`,
       `goto judgeLocal${family}`,
+    ]),
+    ...(family === 4
+      ? hairpinChains([
+          { side: "to", tuple: "original", subject: caller, steps },
+          { side: "clients", tuple: "original", subject: everywhere, steps: clientSteps("hostRanges") },
+        ])
+      : []),
+  ];
+}
+
+/** Leaves a call to a public address to the router if it would be denied as a call to the host (firewall/hairpin.ts). */
+function hairpinChains(lookups: readonly Lookup[]): readonly string[] {
+  const verdicts = { allow: "return", deny: `ct mark set ct mark & ${hex(~marks.hairpin.value >>> 0)}` };
+  return [
+    ...lookups.map((lookup) =>
+      chain(`hairpin_${lookup.side}`, [
+        "meta priority @anyPort return",
+        "meta priority @audited return",
+        ...lookupRules(lookup, verdicts),
+      ]),
+    ),
+    chain("hairpin", [
+      ...lookups.map(({ side, subject }) => `${subject} jump hairpin_${side}`),
+      "meta priority set none",
     ]),
   ];
 }

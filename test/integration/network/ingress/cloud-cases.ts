@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 import { weftOn } from "../../../support/edge.ts";
-import { eventually, restart, succeeds, type TestLab } from "../../../support/lab.ts";
+import { eventually, restart, restartWith, succeeds, type TestLab } from "../../../support/lab.ts";
 
 /** Serves the client's address, a large file, and the size of an upload. */
 const server = (listen: string) => `mkdir -p /tmp/cgi-bin; cd /tmp; head -c 100000 /dev/zero >big
@@ -29,16 +29,18 @@ export async function testCloudCases(t: TestContext, lab: TestLab): Promise<void
       `${at} answers`,
       async () => (await lab.inHost(3, "curl", "-m5", `${at}/cgi-bin/who`)).stdout.trim() === outside,
     );
+  const seenAt = async (at: string, from = "plain") =>
+    (await lab.docker(1, "exec", from, "timeout", "5", "wget", "-qO-", `http://${at}/cgi-bin/who`)).stdout.trim();
   await docker(1, "run -d --name plain -p 9000:80 toolbox sh -c", server("0.0.0.0"));
   for (const name of ["front", "back"]) await docker(1, `network create -d overlay ${name}`);
 
   await t.test("a server may listen on its host name, or on its address on ingress", async () => {
-    const rule = "--label weft.allow.clients=internet,private";
+    const rule = "--label weft.allow.clients=host,private";
     await create(
       `--name named --network front --network back -p 9001:80 -p mode=host,published=9004,target=80 ${rule}`,
       hostAddress,
     );
-    await create("--name alone -p 9002:80 --label weft.allow.clients=private", hostAddress);
+    await create("--name alone -p 9002:80 --label weft.allow.clients=internet,private", hostAddress);
     await create(
       "--name ingress --network front -p 9003:80",
       "$(ip -4 addr | grep -o '10\\.0\\.0\\.[0-9]*' | head -1)",
@@ -53,17 +55,33 @@ export async function testCloudCases(t: TestContext, lab: TestLab): Promise<void
     await sh(3, "ip route add unreachable 203.0.113.0/24");
     await sh(1, `ip route add 203.0.113.0/24 via ${outside}`);
     for (const n of [1, 2]) await docker(1, `node update --label-add weft.public-address=203.0.113.${n} host${n}`);
-    const seenAt = async (at: string, from = "plain") =>
-      (await lab.docker(1, "exec", from, "timeout", "5", "wget", "-qO-", `http://${at}/cgi-bin/who`)).stdout.trim();
     await eventually("the mesh answers", async () => (await seenAt("203.0.113.2:9001")) === "203.0.113.2");
     assert.equal(await seenAt("203.0.113.1:9000"), "203.0.113.1");
     assert.equal(await seenAt("203.0.113.2:9000"), "", "that is another host's port");
-    assert.equal(await seenAt("203.0.113.1:9002"), "", "that service is for private clients");
+    assert.equal(await seenAt("203.0.113.1:9002"), "", "that service is not for containers");
     await docker(1, "network create -d overlay --attachable callers");
-    for (const [to, seen] of Object.entries({ internet: "203.0.113.1", private: "" })) {
+    for (const [to, seen] of Object.entries({ host: "203.0.113.1", internet: "", private: "" })) {
       await docker(1, `run -d --name to-${to} --network callers --label weft.allow.to=${to} toolbox sleep 600`);
       assert.equal(await seenAt("203.0.113.1:9003", `to-${to}`), seen, to);
     }
+  });
+
+  await t.test("a call that policy allows only through the router goes there", async () => {
+    await sh(3, "ip addr add 203.0.113.1/32 dev lo");
+    await docker(3, "run -d -p 9003:80 toolbox sh -c", server("0.0.0.0"));
+    await eventually("the router answers", async () => (await seenAt("203.0.113.1:9003", "to-internet")) === first);
+    await sh(3, "ip addr del 203.0.113.1/32 dev lo");
+  });
+
+  await t.test("calls to a public address obey the input rules", async () => {
+    const rules = "ct status dnat accept; tcp dport 9003 reject with tcp reset";
+    await sh(1, `nft 'table ip own { chain in { type filter hook input priority 0; ${rules}; }; }'`);
+    await restartWith(lab, 1, "--published-ports-obey-input");
+    assert.equal(await seenAt("203.0.113.2:9003"), "");
+    assert.equal(await seenAt("203.0.113.1:9000"), "203.0.113.1");
+    await sh(1, "nft delete table ip own");
+    assert.equal(await seenAt("203.0.113.2:9003"), "203.0.113.2");
+    await restart(lab, 1);
   });
 
   await t.test("weft.data-path-only drops VXLAN on another interface, also after a restart", async () => {
