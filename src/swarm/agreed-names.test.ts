@@ -34,6 +34,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "closed-routes",
     "blue-green",
     "defaults-2027",
+    "data-path-only",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

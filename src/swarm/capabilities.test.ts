@@ -33,6 +33,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "closed-routes",
     "blue-green",
     "defaults-2027",
+    "data-path-only",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

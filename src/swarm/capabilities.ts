@@ -47,6 +47,8 @@ const capabilities = [
   "blue-green",
   /** As a manager, it follows the labels of `x-weft-defaults: 2027`, and refuses a client that would drop them. */
   "defaults-2027",
+  /** Follows the node label `weft.data-path-only`, and passes it on as the leader. */
+  "data-path-only",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -1,5 +1,6 @@
 import type { ServiceSpec } from "../wire/gen/swarm_specs_pb.ts";
 import type { Capability } from "./capabilities.ts";
+import { isDataPathOnly } from "./data-path-only.ts";
 import { neededPermissionsOf } from "./host-access.ts";
 import type { View } from "./state/objects.ts";
 import { sharesVolumes } from "./volumes/mounts.ts";
@@ -33,6 +34,9 @@ export function earlierManagerProblemOf(
     if (capabilities.includes(capability)) continue;
     const service = view.list("service").find(({ spec }) => isUsedBy(spec))?.spec?.annotations?.name;
     if (service !== undefined) return `its release would ignore ${name} of service ${service}: upgrade it first`;
+  }
+  if (!capabilities.includes("data-path-only") && view.list("node").some(isDataPathOnly)) {
+    return "its release would ignore the node label weft.data-path-only: upgrade it first";
   }
   return undefined;
 }

@@ -11,6 +11,7 @@ import { type Cidr, contains, containsCidr, formatCidr, networkOf, tryParseCidr,
 import { findInvalidLabels } from "../../base/labels/mistakes.ts";
 import type { Random } from "../../base/random.ts";
 import { workerExpiredAt } from "../../swarm/ca/expiry.ts";
+import { dataPathOnlyProblemOf, isDataPathOnly } from "../../swarm/data-path-only.ts";
 import { earlierManagerProblemOf } from "../../swarm/earlier-managers.ts";
 import { resourceId } from "../../swarm/resources/kind.ts";
 import { networkRulesKind } from "../../swarm/resources/policy.ts";
@@ -114,6 +115,9 @@ export class Control {
       const node = draft.get("node", id);
       if (node === undefined) throw new ConnectError(`node ${id} not found`, Code.NotFound);
       checkVersion(node, version);
+      const isAdded = isDataPathOnly({ spec }) && !isDataPathOnly(node);
+      const problem = isAdded ? dataPathOnlyProblemOf(node, draft.list("node")) : undefined;
+      if (problem !== undefined) throw new ConnectError(problem, Code.InvalidArgument);
       if (spec.desiredRole !== node.spec?.desiredRole) {
         if (spec.desiredRole === NodeRole.MANAGER)
           checkPromotion(draft, node, this.#manager.term.dispatcher.isOurs(id));

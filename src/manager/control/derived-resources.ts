@@ -4,6 +4,7 @@ import { tryParseIp } from "../../base/ip.ts";
 import { readLabel } from "../../base/labels/read.ts";
 import type { Log } from "../../base/log.ts";
 import { hasCapability } from "../../swarm/capabilities.ts";
+import { isDataPathOnly } from "../../swarm/data-path-only.ts";
 import { egressGatewayId, egressKind, type NodeEntry, nodeEntryKind } from "../../swarm/resources/derived.ts";
 import { floatingAddressKind } from "../../swarm/resources/floating-address.ts";
 import { type EncodedResource, encodedResourceOf, resourceId } from "../../swarm/resources/kind.ts";
@@ -17,7 +18,7 @@ import {
 } from "../../swarm/resources/release-images.ts";
 import { resourcesOf } from "../../swarm/resources/stored.ts";
 import { writeResource } from "../../swarm/resources/write.ts";
-import { dataPathOnlyLabel, publicAddressLabel } from "../../swarm/service-labels.ts";
+import { publicAddressLabel } from "../../swarm/service-labels.ts";
 import { affinityLabelOf, egressOf } from "../../swarm/state/edge-labels.ts";
 import { localImagesOf } from "../../swarm/state/local-image.ts";
 import type { ObjectChange, ObjectStore, View } from "../../swarm/state/objects.ts";
@@ -162,7 +163,7 @@ function networkSettingsOf({ spec }: Node): Pick<NodeEntry, "publicAddresses" | 
   const texts = readLabel(labels, publicAddressLabel)?.split(",");
   return {
     ...(texts !== undefined && { publicAddresses: texts.flatMap((text) => tryParseIp(text.trim()) ?? []) }),
-    ...(readLabel(labels, dataPathOnlyLabel) === true && { isDataPathOnly: true }),
+    ...(isDataPathOnly({ spec }) && { isDataPathOnly: true }),
   };
 }
 
