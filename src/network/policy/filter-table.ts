@@ -28,6 +28,7 @@ import {
   revisionChain,
 } from "../../kernel/mod.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
+import { exitLink } from "../firewall/obey-input.ts";
 import { firstEphemeralPort } from "../flows/open-connections.ts";
 import { flowReportRules, silentReportRules } from "../flows/report-rules.ts";
 import { portProtocols, type Side, sides } from "./rules.ts";
@@ -383,6 +384,8 @@ function hostChains(family: IpFamily): readonly string[] {
       `${everywhere} goto clients${family}`,
     ]),
     chain(`local${family}`, [
+      // The input chain has allowed the original of this copy, which no longer shows whether a container sent it.
+      `iifname "${exitLink}" accept`,
       `ct status & confirmed == 0 ${hasMark("ct", marks.reportedEarly)} accept`,
       `goto judgeLocal${family}`,
     ]),

@@ -79,6 +79,10 @@ export async function testCloudCases(t: TestContext, lab: TestLab): Promise<void
     await restartWith(lab, 1, "--published-ports-obey-input");
     assert.equal(await seenAt("203.0.113.2:9003"), "");
     assert.equal(await seenAt("203.0.113.1:9000"), "203.0.113.1");
+    assert.equal(await seenAt("203.0.113.1:9001"), "203.0.113.1", "a container counts as its host");
+    await docker(1, "run -d -p 9005:80 --label weft.allow.clients=host toolbox sh -c", server("0.0.0.0"));
+    await eventually("a container is admitted", async () => (await seenAt(`${first}:9005`)) !== "");
+    assert.equal((await lab.inHost(3, "curl", "-m5", `${first}:9005`)).code, 7);
     await sh(1, "nft delete table ip own");
     assert.equal(await seenAt("203.0.113.2:9003"), "203.0.113.2");
     await restart(lab, 1);
