@@ -36,6 +36,16 @@ test("a crawler keeps its quiet calls to services, and the port and class of its
   assert.deepEqual([joined.map(({ to, port }) => [to.addressClass, port]), total(rows)], [[["internet", 80]], 10_001]);
 });
 
+test("hours of the doctor's probes do not displace a single later call", () => {
+  const probes = Array.from({ length: 600 }, (_, at) => flow("web", "db", { port: 40_000 + at, needsNoRule: true }));
+  const nightly = flow("web", "backup");
+  const rows = new FlowTable(2000).add([...probes, nightly]).rows();
+  assert.deepEqual(
+    rows.filter(({ needsNoRule }) => !needsNoRule),
+    [nightly],
+  );
+});
+
 test("a row needs a rule as soon as one of its connections does", () => {
   const [probe, call] = [flow("a", "b", { needsNoRule: true }), flow("a", "b")];
   const sums = [

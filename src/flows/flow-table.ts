@@ -33,7 +33,11 @@ export class FlowTable {
  */
 function limitFlows(flows: readonly Flow[], maxRows: number): readonly Flow[] {
   if (flows.length <= Math.min(maxRows, maxRowsPerGroup)) return flows;
-  const busiestFirst = flows.toSorted((a, b) => b.connections - a.connections || a.firstSeenMs - b.firstSeenMs);
+  // Each probe of the doctor has a new port. Its rows must not displace a rare call, for which an audit suggests a rule.
+  const rank = ({ needsNoRule }: Flow) => Number(needsNoRule === true);
+  const busiestFirst = flows.toSorted(
+    (a, b) => rank(a) - rank(b) || b.connections - a.connections || a.firstSeenMs - b.firstSeenMs,
+  );
   const groups = [...Map.groupBy(busiestFirst, (flow) => keyOf(summaryOf(flow))).values()];
   const quota = quotaFor(groups, maxRows);
 
