@@ -23,8 +23,15 @@ export function withLinks(world: DockerWorld, largest: Readonly<Record<string, n
         isDirect: false,
         hasIpsec: false,
       }));
-    const measured = { dataPath: own.address, dataPort: 4789, mtuBytes: 1450, isIngressEncrypted: false, links };
-    return { ...own, isDown: false, unchecked: null, measured };
+    const measured = {
+      dataPath: own.address,
+      dataPort: 4789,
+      mtuBytes: 1450,
+      isIngressEncrypted: false,
+      links,
+      withoutGossip: [],
+    };
+    return { ...own, advertised: own.address, isDown: false, unchecked: null, measured };
   });
   return { ...world, links: diagnoseLinks(measuredHosts) };
 }

@@ -2,7 +2,7 @@ import { readdir, readFile, statfs } from "node:fs/promises";
 import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Edge } from "../../edge/mod.ts";
 import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
-import type { Gossip, GossipMember } from "../../gossip/mod.ts";
+import type { Gossip } from "../../gossip/mod.ts";
 import type { LinkInfo } from "../../kernel/mod.ts";
 import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../kernel/mod.ts";
 import {
@@ -172,7 +172,7 @@ async function readSwarm(
     nodes: nodes.map(nodeReadings),
     dataPath: own,
     dataPort: dataPath()?.portHostOrder,
-    silent: [...silentAddresses(gossip()?.members() ?? []), ...(problems?.lost ?? [])],
+    silent: silentAddresses(gossip()),
     gossip: problems,
   };
 }
@@ -194,9 +194,11 @@ export function nodeReadings(node: Node): SwarmReadings["nodes"][number] {
  * The addresses of nodes that gossip considers dead. A node that restarts has a new name in gossip, and the old name is
  * dead, so only addresses without a living node count.
  */
-function silentAddresses(members: readonly GossipMember[]): readonly string[] {
+export function silentAddresses(gossip: ReturnType<ReadOptions["gossip"]>): readonly string[] {
+  const members = gossip?.members() ?? [];
   const alive = new Set(members.filter(({ state }) => state === "alive").map(({ address }) => address));
-  return members.filter(({ state, address }) => state === "dead" && !alive.has(address)).map(({ address }) => address);
+  const dead = members.filter(({ state, address }) => state === "dead" && !alive.has(address));
+  return [...dead.map(({ address }) => address), ...(gossip?.problems().lost ?? [])];
 }
 
 /** The drivers with which each container has a hardware address of its own. */

@@ -7,10 +7,21 @@ import type { LinkReading } from "./model.ts";
 const addressOf = (number: number) => parseIp(`192.0.2.${number}`);
 
 function silent(number: number): MeasuredHost {
-  return { id: `n${number}`, name: `host${number}`, address: addressOf(number), isDown: false, unchecked: "it is old" };
+  return {
+    id: `n${number}`,
+    name: `host${number}`,
+    address: addressOf(number),
+    advertised: `198.51.100.${number}`,
+    isDown: false,
+    unchecked: "it is old",
+  };
 }
 
-function host(number: number, readings: Readonly<Record<number, Partial<LinkReading>>>): MeasuredHost {
+function host(
+  number: number,
+  readings: Readonly<Record<number, Partial<LinkReading>>>,
+  withoutGossip: string[] = [],
+): MeasuredHost {
   const working = {
     largestBytes: 1450,
     roundTripMs: number,
@@ -23,7 +34,14 @@ function host(number: number, readings: Readonly<Record<number, Partial<LinkRead
     ...working,
     ...more,
   }));
-  const measured = { dataPath: addressOf(number), dataPort: 4789, mtuBytes: 1450, isIngressEncrypted: false, links };
+  const measured = {
+    dataPath: addressOf(number),
+    dataPort: 4789,
+    mtuBytes: 1450,
+    isIngressEncrypted: false,
+    links,
+    withoutGossip,
+  };
   return { ...silent(number), unchecked: null, measured };
 }
 
@@ -75,4 +93,21 @@ test("each kind of path has its encryption, MTU and finding", () => {
     } = diagnoseLinks([host(1, { 2: reading }), host(2, { 1: reading })]);
     assert.equal(`${link?.paths} ${link?.encryption} ${link?.mtuBytes} ${findings[0]?.code ?? link?.state}`, expected);
   }
+});
+
+test("a link is broken if both hosts respond and neither knows the other", () => {
+  const { links, findings } = diagnoseLinks([host(1, {}), host(2, {})]);
+  assert.deepEqual([links[0]?.state, findings[0]?.code], ["broken", "WEFT406"]);
+});
+
+test("a link whose probes return is broken if gossip has lost a host that responds", () => {
+  const first = host(1, { 2: {} }, [silent(2).advertised]);
+  assert.equal(diagnoseLinks([first, host(2, { 1: {} })]).findings[0]?.code, "WEFT406");
+  assert.equal(diagnoseLinks([host(2, { 1: {} }), first]).findings[0]?.code, "WEFT406");
+  assert.deepEqual(diagnoseLinks([first, silent(2)]).findings, []);
+});
+
+test("a host that may have lost power is named before its firewall", () => {
+  const [finding] = diagnoseLinks([host(1, { 2: lost }), silent(2)]).findings;
+  assert.match(finding?.evidence[0] ?? "", /host2 .* check that it is running/);
 });

@@ -4,6 +4,7 @@ import { findingOf, type LinkProblem, problemOf } from "./findings.ts";
 import type { HostLink, HostLinks, LinkHost, LinkReading, LinksReport } from "./model.ts";
 
 export interface MeasuredHost extends LinkHost {
+  readonly advertised: string;
   readonly isDown: boolean;
   readonly measured?: HostLinks;
 }
@@ -44,7 +45,17 @@ function pairOf(from: MeasuredHost, to: MeasuredHost): Pair {
     return measured === undefined || reading === undefined || other.isDown ? [] : [{ ...measured, ...reading }];
   };
   const readings = [...readingOf(from, to), ...readingOf(to, from)];
-  return { ends: [from, to], readings, problem: problemOf(readings) };
+  const lacksGossip =
+    from.measured !== undefined &&
+    to.measured !== undefined &&
+    (readings.length === 0 ||
+      from.measured.withoutGossip.includes(to.advertised) ||
+      to.measured.withoutGossip.includes(from.advertised));
+  return {
+    ends: [from, to],
+    readings,
+    problem: problemOf(readings) ?? (lacksGossip ? { kind: "no-gossip" } : undefined),
+  };
 }
 
 function linkOf(pair: Pair): Omit<HostLink, "finding"> {
@@ -89,7 +100,7 @@ function notesOf({ ends, readings }: Pair): readonly string[] {
   const notes = ends.flatMap(({ name, unchecked }) =>
     unchecked === null ? [] : `${name} is not checked: ${unchecked}`,
   );
-  if (notes.length === 0 && readings.length < 2) {
+  if (notes.length === 0 && readings.length === 1) {
     notes.push(
       `${ends[0].name} and ${ends[1].name} have not found each other by gossip; if this lasts, run 'weft doctor' on both`,
     );

@@ -30,7 +30,7 @@ export async function examineLinks(
   }
   const hosts = await Promise.all(
     nodes.map(async ({ id, name, address, isDown }): Promise<MeasuredHost> => {
-      const host = { id, name: name || id, address, isDown };
+      const host = { id, name: name || id, address, advertised: address, isDown };
       if (isDown) return { ...host, unchecked: "it is down" };
       try {
         const response = await swarm.nodeClient(DoctorCalls, id).measureLinks({}, signal, { timeoutMs });

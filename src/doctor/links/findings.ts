@@ -5,6 +5,7 @@ import { type HostLinks, type LinkHost, type LinkReading, vxlanBytes } from "./m
 
 /** Equal problems on the links of one host become one finding. */
 export type LinkProblem =
+  | { readonly kind: "no-gossip" }
   | { readonly kind: "no-tunnel" }
   | { readonly kind: "ipsec"; readonly reason: string }
   | { readonly kind: "esp-lost" }
@@ -45,12 +46,22 @@ export function findingOf(
     return `between ${host[field]} and ${rest}`;
   };
   const evidence = [
+    ...[host, ...others]
+      .filter(({ unchecked }) => unchecked !== null)
+      .slice(0, maxNamed)
+      .map(({ name }) => `${name} sends no measurements, so check that it is running`),
     others.length > 1
-      ? `probes get no reply on ${others.length} links of ${host.name}, so check its own firewall first`
+      ? `probes get no reply on ${others.length} links of ${host.name}, so check its own firewall`
       : "probes get no reply",
   ];
   const checkTunnels = advise`run ${run`weft doctor`} on ${host.name}, which checks its WireGuard tunnels`;
   switch (problem.kind) {
+    case "no-gossip":
+      return cause("WEFT406", "error", {
+        what: `gossip does not pass ${between("name")}`,
+        evidence: ["the hosts respond to the manager, but do not know each other's containers"],
+        remedy: advise`unless a host has just started or joined, run ${run`weft doctor`} on ${host.name}; gossip needs TCP and UDP 7946 between the hosts`,
+      });
     case "no-tunnel":
       return cause("WEFT702", "error", {
         what: `WireGuard finds no path ${between("name")}`,

@@ -4,11 +4,12 @@ import { type Kernel, type Netns, routeMtuBytes } from "../../kernel/mod.ts";
 import type { NetworkInspector, Networks, SwarmNetworks } from "../../network/mod.ts";
 import type { Swarm } from "../../swarm/mod.ts";
 import { sendPings } from "../host/pings.ts";
+import { type ReadOptions, silentAddresses } from "../host/read.ts";
 import { type HostLinks, type LinkReading, maxHosts, vxlanBytes } from "./model.ts";
 import { type Ping, probeLink } from "./probe.ts";
 import { TrafficCounter, type TrafficCounterOptions } from "./traffic-counter.ts";
 
-interface LinkMeterOptions extends TrafficCounterOptions {
+interface LinkMeterOptions extends TrafficCounterOptions, Pick<ReadOptions, "gossip"> {
   readonly kernel: Pick<Kernel, "openUnbound" | "reconcile" | "nftCounters">;
   readonly examiner: Pick<NetworkInspector, "ingress" | "directHosts">;
   readonly networks: Pick<Networks, "encryption">;
@@ -82,6 +83,7 @@ export class LinkMeter implements AsyncDisposable {
       mtuBytes: ingress.mtuBytes,
       isIngressEncrypted: ingress.isEncrypted,
       links: await Promise.all(readings),
+      withoutGossip: [...new Set(silentAddresses(this.#options.gossip()))].slice(0, maxHosts),
     };
   }
 

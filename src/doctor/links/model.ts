@@ -35,6 +35,7 @@ export const hostLinksSchema = z.object({
   mtuBytes: z.number(),
   isIngressEncrypted: z.boolean(),
   links: z.array(readingSchema).max(maxHosts),
+  withoutGossip: z.array(text).max(maxHosts),
 });
 export type HostLinks = z.infer<typeof hostLinksSchema>;
 
