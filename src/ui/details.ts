@@ -2,11 +2,13 @@
 import { stripVTControlCharacters } from "node:util";
 import { EngineError, messageOf } from "../base/errors.ts";
 import type { DockerTask } from "./docker.ts";
-import { type Daemon, weftClient } from "./follow.ts";
+import type { Daemon } from "./follow.ts";
 import type { DetailReply, Details } from "./model.ts";
+import type { NetworkChecks } from "./network-checks.ts";
 
 export interface DetailSources {
   readonly daemon: Daemon;
+  readonly checks: NetworkChecks;
   readReleases(stack: string, signal: AbortSignal): Promise<Details["releases"]>;
   /** Undefined unless the operator lets the link show output, which may contain secrets. */
   readonly readOutput: ((taskId: string, signal: AbortSignal) => Promise<Details["output"]>) | undefined;
@@ -58,10 +60,10 @@ function readValue(
     case "output":
       return outputOf(sources, name, signal);
     case "links":
-      return weftClient(sources.daemon, signal).get("GET /weft/links", {});
+      return sources.checks.links();
     case "path": {
       const query = { from: name, to, port: port === undefined ? undefined : Number(port) };
-      return weftClient(sources.daemon, signal).get("GET /weft/doctor/path", { query });
+      return sources.checks.path(query, signal);
     }
   }
 }

@@ -7,15 +7,17 @@ import {
 } from "node:http";
 import { createServer as createTls } from "node:https";
 import type { AddressInfo } from "node:net";
+import { systemClock } from "../base/clock.ts";
 import { discardBody } from "../base/discard.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
 import { PendingConnections } from "../base/pending-connections.ts";
 import { type DetailRequest, type DetailSources, parseDetailPath, readDetail } from "./details.ts";
 import { type Daemon, follow } from "./follow.ts";
 import type { Message } from "./model.ts";
+import { NetworkChecks } from "./network-checks.ts";
 import type { PageFile } from "./page-files.ts";
 
-export interface DashboardOptions extends DetailSources {
+export interface DashboardOptions extends Omit<DetailSources, "checks"> {
   /** The files of the page, by path. */
   readonly files: ReadonlyMap<string, PageFile>;
   readonly host: string;
@@ -62,6 +64,7 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
   const { daemon, files, host, tls } = options;
   const key = randomBytes(24).toString("base64url");
   const stop = new AbortController();
+  const sources = { ...options, checks: new NetworkChecks(daemon, systemClock, stop.signal) };
   let pages = 0;
   let detailReads = 0;
   const pendingConnections = new PendingConnections();
@@ -71,7 +74,7 @@ export async function openDashboard(options: DashboardOptions): Promise<Dashboar
     const gone = new AbortController();
     response.once("close", () => gone.abort(new Error("the page was closed")));
     detailReads += 1;
-    const reply = await readDetail(options, detail, gone.signal);
+    const reply = await readDetail(sources, detail, gone.signal);
     detailReads -= 1;
     response
       .writeHead(200, { "Content-Type": "application/json", "Cache-Control": "no-store" })

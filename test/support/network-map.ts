@@ -47,9 +47,20 @@ export async function testMap(
       await page.locator(".chip", { hasText: "guest" }).click();
       await page.locator(".chip", { hasText: "web." }).last().click();
       await shows(".hops li.trouble", "host2 → host3");
+      // The doctor picks the task of `web` on host1, which `guest` reaches.
+      await page.locator(".path-panel select").last().selectOption("web");
+      await shows(".hops li.good", "host2 → host1");
+      await shows(".hops li.trouble", /Other tasks.*1 bad link/);
+      await shows(".problem", "between host2 and host3");
       await open("Nodes");
       await page.locator(".link-alert").click();
     });
+    await shows("h1", "3 links ok");
+  });
+
+  await t.test("links are red while gossip is blocked, although VXLAN passes", async () => {
+    const gossip = `${lab.host(3).address} meta l4proto { tcp, udp } th dport 7946`;
+    await onTheWire(lab, [`ip saddr ${gossip}`, `ip daddr ${gossip}`], () => shows(".problem", /host3.*WEFT406/));
     await shows("h1", "3 links ok");
   });
 

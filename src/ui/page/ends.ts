@@ -1,6 +1,7 @@
 import type { FlowEnd } from "../../api/mod.ts";
 import { valueFor } from "../../base/groups.ts";
 import type { Index, Member } from "./state.ts";
+import { isInSubnet } from "./subnets.ts";
 
 /** A caller or callee on the traffic page. */
 export interface End {
@@ -13,6 +14,9 @@ export interface End {
 
 /** Stands for the clients of published ports, and for servers that are not containers of the swarm. */
 export const outside: End = { key: "", name: "Outside", stack: "", page: undefined };
+
+/** Stands for containers whose names are unknown, such as removed ones, or too many to draw. */
+const otherContainers: End = { key: "other containers", name: "Other containers", stack: "", page: undefined };
 
 /** The number of outside hosts, and of containers that have gone, beyond which they are drawn as one. */
 const maxNamed = 20;
@@ -27,8 +31,10 @@ export class Ends {
   /** With the network, because networks of different hosts may have the same addresses. */
   readonly #byAddress = new Map<string, End>();
   readonly #counts = { domain: 0, container: 0 };
+  readonly #networks: Index["world"]["networks"];
 
   constructor({ world, members }: Index) {
+    this.#networks = world.networks;
     const tasks = [...world.tasks.values()];
     const attachedNames = new Map(
       tasks.filter(({ service }) => service === "").map((one) => [one.container, one.containerName]),
@@ -60,7 +66,12 @@ export class Ends {
   }
 
   at(network: string, address: string): End {
-    return this.#byAddress.get(`${network} ${address}`) ?? outside;
+    const known = this.#byAddress.get(`${network} ${address}`);
+    if (known !== undefined) return known;
+    const view = this.#networks.get(network);
+    // On ingress and on bridges, a client from outside can have the address of a node or of the gateway.
+    const subnets = view?.driver === "overlay" && !view.isIngress ? view.subnets : [];
+    return subnets.some((subnet) => isInSubnet(address, subnet)) ? otherContainers : outside;
   }
 
   of({ kind, name, stack = "" }: FlowEnd): End {
@@ -68,7 +79,7 @@ export class Ends {
     const known = this.#byName.get(`${kind} ${name}`) ?? (kind === "container" ? this.#ofWeft(name) : undefined);
     if (known !== undefined) return known;
     if (kind === "service" || ++this.#counts[kind] <= maxNamed) return this.#withoutPage({ kind, name, stack });
-    return kind === "domain" ? outside : this.#withoutPage({ kind, name: "Other containers" });
+    return kind === "domain" ? outside : otherContainers;
   }
 
   #ofWeft(name: string): End | undefined {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TrafficFlow } from "../../api/mod.ts";
+import { Ends } from "./ends.ts";
 import { connectionsWith, linesOf } from "./lines.ts";
 import { applyMessage, emptyState, indexOf } from "./state.ts";
 import { TrafficHistory } from "./traffic.ts";
@@ -112,4 +113,17 @@ test("the flow log adds refused calls for an hour, and outside hosts by name for
   book.recentFlows.setRefusals([{ ...flow, connections: 5 }]);
   assert.deepEqual(linesAt(400_000), [["db", 5]]);
   assert.deepEqual(linesAt(4_000_000), []);
+});
+
+test("an unknown address of an overlay is a container, except on ingress", () => {
+  const network = { name: "", driver: "overlay", subnets: ["10.0.0.0/23", "fd00:0:0:1::/64"], createdMs: 0 };
+  const flags = { isOfSwarm: true, isInternal: false, isAttachable: true, isEncrypted: false };
+  const items = ["net", "ingress"].map((id) => ({ ...network, ...flags, id, isIngress: id === "ingress" }));
+  const ends = new Ends(indexOf(applyMessage(world, { kind: "all", of: "networks", items })));
+  for (const address of ["10.0.1.99", "fd00:0:0:1::9", "fd00::1:a:b:c:d"]) {
+    assert.equal(ends.at("net", address).name, "Other containers", address);
+    assert.equal(ends.at("ingress", address).name, "Outside", address);
+  }
+  for (const address of ["10.0.2.1", "fd00::1", "a00::1"])
+    assert.equal(ends.at("net", address).name, "Outside", address);
 });

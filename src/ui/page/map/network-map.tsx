@@ -14,7 +14,7 @@ import { Grid } from "./grid.tsx";
 import { HostLinks, useLinks } from "./links.tsx";
 import { PathPanel, Select } from "./path-panel.tsx";
 import { isDenied, portsOf, rowsOf } from "./rows.ts";
-import { linkTones, traceOfPort, traceOfReport } from "./trace.ts";
+import { linkTones, traceOfPort, traceOfReport, withOtherTasks } from "./trace.ts";
 
 /** Shows the hosts with their tasks, the overlays across them, and the links between them. */
 export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly nowMs: number }) {
@@ -41,7 +41,7 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
   const data = { index, rows, links: report?.links ?? [] };
   const trace =
     port === undefined
-      ? reply?.value && traceOfReport(reply.value, data)
+      ? reply?.value && withOtherTasks(traceOfReport(reply.value, data), choice, data)
       : traceOfPort({ port, entry: choice.to }, data);
   const denied = rows.flatMap(({ connections }) => connections.filter(isDenied));
   const stacks = [...new Set(index.services.flatMap((service) => service.stack || []))];
@@ -80,7 +80,7 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
         <div class="map-side">
           <PathPanel {...shared} reply={reply} />
           {report !== undefined && choice.host !== "" && <HostLinks id={choice.host} report={report} />}
-          {!isPair && (
+          {!reply?.value?.findings.length && (
             <Problems
               problems={[
                 ...(report?.findings ?? []).map(findingProblem),

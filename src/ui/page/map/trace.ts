@@ -1,7 +1,9 @@
 import type { Finding, HostLink, PathReport } from "../../../api/mod.ts";
 import { linkSummary, linkText } from "../../link-text.ts";
 import type { Tone } from "../components.tsx";
+import { plural } from "../format.ts";
 import type { Index } from "../state.ts";
+import type { Choice } from "./choice.ts";
 import type { PublishedPort, Row } from "./rows.ts";
 
 export interface Hop {
@@ -95,6 +97,32 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
       ...(from === undefined ? [] : [{ ...from, tone: lastAt < stages.indexOf("link") ? "trouble" : "good" } as const]),
       ...(to === undefined ? [] : [{ ...to, tone: hops.at(-1)?.tone ?? "off" }]),
     ],
+  };
+}
+
+/** The doctor tests one task of each service. This adds the paths between their other tasks, by the links' last probes. Pure. */
+export function withOtherTasks(trace: Trace, choice: Pick<Choice, "from" | "to">, { index, links }: MapData): Trace {
+  const [sources = [], destinations = []] = [choice.from, choice.to].map((term) =>
+    [...index.onNode.values()]
+      .flat()
+      .filter(({ service, task }) => [service?.name, `${service?.name}.${task.slot || task.node}`].includes(term))
+      .map(({ task }) => task.node),
+  );
+  if (sources.length <= 1 && destinations.length <= 1) return trace;
+  const near = new Set([...sources, trace.ends[0]?.node]);
+  const far = new Set([...destinations, trace.ends[1]?.node]);
+  const failing = links
+    .filter((link) => link.finding !== null && !trace.links.includes(link))
+    .filter(({ from, to }) => (near.has(from) && far.has(to)) || (near.has(to) && far.has(from)));
+  const others: Hop =
+    failing.length === 0
+      ? { title: "Other tasks", detail: "not checked: click two tasks to test them", tone: "off" }
+      : { title: "Other tasks", detail: `Their packets cross ${plural(failing.length, "bad link")}`, tone: "trouble" };
+  return {
+    ...trace,
+    hops: [...trace.hops, others],
+    note: `Only one task at each end is tested. ${trace.note}`,
+    links: [...trace.links, ...failing],
   };
 }
 
