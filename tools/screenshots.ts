@@ -1,5 +1,5 @@
-// Makes the pictures of the dashboard for docs/, with an invented swarm: node tools/screenshots.ts. This needs Chromium
-// (setup_browser in tools/setup.sh).
+// Makes the pictures of the dashboard for the README and docs/: node tools/screenshots.ts. This needs root and Chromium
+// (setup_browser in tools/setup.sh). All but those of the map show an invented swarm.
 
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
@@ -8,6 +8,7 @@ import { home } from "../src/base/installation.ts";
 import { openBrowser, openPage, startDashboard } from "../test/support/browser.ts";
 import { failingShop, serveDocker } from "../test/support/docker-api.ts";
 import { stacksWorld } from "../test/support/stacks-world.ts";
+import { takeMapScreenshots } from "./map-screenshots.ts";
 
 const shots = [
   { name: "dashboard", route: "/", width: 1200, height: 975, colorScheme: "light" },
@@ -20,7 +21,7 @@ const watchMs = 90_000;
 
 const directory = await mkdtemp(join(tmpdir(), "weft-shots-"));
 try {
-  const browser = await openBrowser();
+  await using browser = await openBrowser();
   const taken = shots.map(async ({ name, route, width, height, colorScheme }) => {
     const socket = join(directory, `${name}.sock`);
     await using _docker = await serveDocker(
@@ -37,7 +38,7 @@ try {
     await page.screenshot({ path: `${home}/docs/images/${name}.png` });
   });
   await Promise.all(taken);
-  await browser.close();
+  await takeMapScreenshots(browser);
 } finally {
   await rm(directory, { recursive: true });
 }
