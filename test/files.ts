@@ -49,6 +49,7 @@ export const slowUnitFiles: readonly string[] = [
 /** Integration files that keep a processor busy. Fewer others run beside them (tools/test-runner/jobs.ts). */
 export const heavyFiles: readonly string[] = [
   "integration/cluster-store/consul-and-etcd",
+  "integration/deploy/node-app",
   "integration/deploy/shop-months",
   "integration/engine/builds/against-dockerd",
   "integration/manager/quorum/five-managers",
@@ -109,6 +110,7 @@ export const ownMachines: readonly string[] = [
 export const inBrowser: readonly string[] = [
   "installed/setup-readme",
   "integration/cli/site",
+  "integration/deploy/node-app",
   "integration/ui/dashboard",
   "integration/ui/dashboard-of-a-project",
   "integration/ui/dashboard-of-a-swarm",
@@ -154,6 +156,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "api/tcp-and-tls": ["daemon"],
   backup: ["cli", "daemon", "store", "engine/consistent-copies"],
   cli: ["ui"],
+  "cli/init": ["deploy/init", "deploy/compose"],
   "node/calls": ["swarm/calls", "manager/control"],
   "node/calls-between-releases": ["swarm/calls", "manager/control", "doctor/path", "edge", "flows", "policy"],
   "cluster-store": ["gossip/serf"],
@@ -168,6 +171,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "http-routing/labels-between-releases": ["base/labels"],
   "deploy/nearby": ["http-routing", "manager/volumes"],
   "deploy/mistakes": ["http-routing/haproxy", "manager/orchestrator", "problems"],
+  "deploy/node-app": ["http-routing/haproxy", "manager/orchestrator", "engine/logs"],
   "deploy/shop-sample": ["http-routing", "node/tasks", "swarm-backup"],
   doctor: ["cli"],
   "engine/builds": ["api/buildkit", "engine/dockerfile"],

@@ -441,6 +441,7 @@ setup_crun() {
 # Installs the programs for the examples' image, and those that send requests to services in tests. nginx and
 # PostgreSQL are only unpacked, because their packages would start them.
 setup_test_apps() {
+  install_locked test/node-app/libraries node-app
   need_packages redis-tools wrk openssh-client sqlite3
   unpack_packages here nginx nginx
   setup_postgres

@@ -1,6 +1,6 @@
 // A real Chromium for the dashboard and other pages. It only talks to their server.
 import { spawn } from "node:child_process";
-import { mkdtempDisposable } from "node:fs/promises";
+import { mkdtempDisposable, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
@@ -40,6 +40,18 @@ export async function loadSecurePage(
 
 export function openBrowser(): Promise<Browser> {
   return chromium.launch({ executablePath: "/usr/bin/chromium", args: quietly });
+}
+
+/** Starts Chromium in a network namespace, where one name leads to `address`. */
+export async function openBrowserIn(
+  namespace: string,
+  { name, address }: Readonly<Record<"name" | "address", string>>,
+): Promise<Browser> {
+  await using folder = await mkdtempDisposable(join(tmpdir(), "weft-browser-"));
+  const executablePath = `${folder.path}/chromium`;
+  await writeFile(executablePath, `#!/bin/sh\nexec nsenter --net=${namespace} chromium "$@"\n`, { mode: 0o755 });
+  const names = `--host-resolver-rules=MAP ${name} ${address}, MAP * ~NOTFOUND`;
+  return await chromium.launch({ executablePath, args: [...quietly, "--no-proxy-server", names] });
 }
 
 /** Starts `weft dashboard` as users do, for the daemon at `socketPath`. */
