@@ -15,6 +15,8 @@ test("a label is harmful, ignored or fine, by the release", () => {
     ["container", "weft.privileged", "true", "0.4.0", /^true /],
     ["container", "weft.privileged", "false", "0.4.0", /^false /],
     ["container", "weft.http.hold", "1m", "0.4.0", /^$/],
+    ["node", "weft.data-path-only", "true", "0.5.0", /^true accept overlay packets/],
+    ["node", "weft.data-path-only", "false", "0.5.0", /^false /],
   ] as const) {
     const problems = findDowngradeProblems({ "com.docker.lb.hosts": "a.test", [name]: text }, { object, release });
     assert.match(problems.map(({ isHarmful, effect }) => `${isHarmful} ${effect}`).join(), expected);

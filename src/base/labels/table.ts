@@ -204,7 +204,8 @@ const middlewares = {
 const others = {
   "weft.public-address": { ...ignored, on: ["node"], grammar: anyText, since: "0.5.0", examples: ["203.0.113.7"],
     about: "The node has these addresses [in DNS](public-addresses.md#keep-dead-servers-out-of-dns), and [for containers](public-addresses.md#call-your-own-site-behind-nat)" },
-  "weft.data-path-only": { ...rejected, on: ["node"], grammar: flag, since: "0.6.0", examples: ["true"],
+  "weft.data-path-only": { ...rejected, on: ["node"], grammar: flag, default: "false", since: "0.6.0", examples: ["true"],
+    harm: "accept overlay packets on every interface: close their port in a firewall, and remove the label",
     about: "The node accepts overlay packets [on one interface](networks.md#hosts-with-several-interfaces)" },
   "weft.relay": { ...ignored, on: ["node"], grammar: exactly("true", "false"), since: "0.1.0", examples: ["true", "false"],
     about: "The node [relays](hosts-anywhere.md#relays) for hosts without a direct path, or does not" },
