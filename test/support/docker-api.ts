@@ -348,12 +348,13 @@ export function shop(): DockerWorld {
 export function failingShop(): DockerWorld {
   const world = shop();
   const failing = world.tasks.filter(({ ServiceID }) => ServiceID === world.services[7]?.ID);
+  const Spec = world.services[7]?.Spec?.TaskTemplate ?? {};
   for (const task of failing) {
     const Err = "task: non-zero exit (78): MAIL_FROM is not set";
     const ended = { ID: `${task.ID.slice(0, 20)}ended`, CreatedAt: ago(2), DesiredState: "shutdown" };
-    world.tasks.push({ ...task, ...ended, Status: { State: "failed", Timestamp: ago(1), Err } });
+    world.tasks.push({ ...task, ...ended, Spec, Status: { State: "failed", Timestamp: ago(1), Err } });
     const next = { CreatedAt: ago(0.5), Status: { State: "ready", Timestamp: ago(0.5) } };
-    world.tasks[world.tasks.indexOf(task)] = { ...task, ...next };
+    world.tasks[world.tasks.indexOf(task)] = { ...task, ...next, Spec };
   }
   const lost = world.nodes[3];
   if (lost !== undefined) {
