@@ -48,7 +48,7 @@ export function HostLinks({ id, report }: { readonly id: string; readonly report
       {links.map((link) => {
         const other = link.from === id ? link.to : link.from;
         return (
-          <p key={other}>
+          <p key={other} class="host-link">
             <b>{nameOf(other)}</b> <State tone={linkTones[link.state]}>{linkText(link).state}</State>
             <small>{linkSummary(link)}</small>
           </p>
