@@ -12,11 +12,12 @@ import { differences } from "./check-names.ts";
 import { diagnosePath, sharedNetwork } from "./diagnose.ts";
 import { findHidingNetwork } from "./hidden-address.ts";
 import { descriptionSchema, listeningSchema, type Received, reachSchema, receivedSchema } from "./responses.ts";
+import { servingInstead } from "./serving-task.ts";
 import type { End, Path, PortVerdict } from "./step.ts";
 
 export interface ExamineOptions {
   readonly handlers: NodeHandlers<typeof DoctorCalls>;
-  readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient">;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient" | "control">;
   readonly clock: Clock;
   readonly networks: Pick<Networks, "list">;
   readonly policy: Pick<PolicyControl, "check">;
@@ -139,6 +140,18 @@ interface Found {
 }
 
 async function find(term: string, options: ExamineOptions, signal: AbortSignal): Promise<Found> {
+  const first = await findAny(term, options, signal);
+  const { name } = first.end.container;
+  const { controlAvailable, isLeaderless } = options.swarm.info();
+  if (!controlAvailable || isLeaderless || !name.startsWith(`${term}.`)) return first;
+  const control = options.swarm.control();
+  const service = (await control.services()).find(({ spec }) => name.startsWith(`${spec?.annotations?.name}.`));
+  if (service?.weftBlueGreen === undefined) return first;
+  const serving = servingInstead({ term, found: name }, service, await control.tasksOfService(service.id));
+  return serving === undefined ? first : await findAny(serving, options, signal);
+}
+
+async function findAny(term: string, options: ExamineOptions, signal: AbortSignal): Promise<Found> {
   const { handlers, swarm } = options;
   const own = await findOn(nodeClient(DoctorCalls, provide(DoctorCalls, handlers).channel), term, signal);
   if (own !== undefined) return own;
