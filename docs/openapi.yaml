@@ -4507,10 +4507,11 @@ components:
           type: string
           enum:
             - ok
+            - partly-checked
             - small-mtu
             - broken
             - unchecked
-          description: "`ok`: probes from both ends come back. `small-mtu`: large ones get lost."
+          description: "`ok`: probes from both ends come back. `partly-checked`: they do, but miss IPsec or plain VXLAN. `small-mtu`: large ones get lost."
         paths:
           type: array
           items:

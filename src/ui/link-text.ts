@@ -1,7 +1,13 @@
 import type { HostLink } from "../api/mod.ts";
 import { rate } from "./page/format.ts";
 
-const states = { ok: "ok", "small-mtu": "MTU too small", broken: "broken", unchecked: "not checked" } as const;
+const states = {
+  ok: "ok",
+  "partly-checked": "partly checked",
+  "small-mtu": "MTU too small",
+  broken: "broken",
+  unchecked: "not checked",
+} as const;
 const encryptions = { all: "encrypted", some: "partly encrypted", none: "not encrypted" } as const;
 
 /** A link in the words of the map and of `weft doctor --links`. Unknown values are empty. Pure. */

@@ -13,8 +13,10 @@ const hostLink = namedObject("HostLink", {
   from: z.string().describe("A node's ID, like `to`. Each pair of nodes is listed once."),
   to: z.string(),
   state: z
-    .enum(["ok", "small-mtu", "broken", "unchecked"])
-    .describe("`ok`: probes from both ends come back. `small-mtu`: large ones get lost."),
+    .enum(["ok", "partly-checked", "small-mtu", "broken", "unchecked"])
+    .describe(
+      "`ok`: probes from both ends come back. `partly-checked`: they do, but miss IPsec or plain VXLAN. `small-mtu`: large ones get lost.",
+    ),
   paths: z
     .array(z.enum(["vxlan", "direct", "ipsec", "wireguard", "wireguard-tcp", "relay"]))
     .describe("How packets travel. `direct` and `ipsec` apply only to networks with those options."),

@@ -58,6 +58,16 @@ test("a link is only ok if both ends have measured it", () => {
   assert.equal(stateOf(host(1, { 2: lost }), { ...silent(2), isDown: true }), "unchecked");
 });
 
+test("a link is not ok if ingress is encrypted, because plain VXLAN is then not probed", () => {
+  const hosts = [host(1, { 2: {} }), host(2, { 1: {} })].map((one) => {
+    assert.ok(one.measured);
+    return { ...one, measured: { ...one.measured, isIngressEncrypted: true } };
+  });
+  const [link] = diagnoseLinks(hosts).links;
+  assert.equal(link?.state, "partly-checked");
+  assert.match(link.notes.join(), /Plain VXLAN is not probed/);
+});
+
 test("one closed firewall is one finding, beside another link's problem", () => {
   const { links, findings } = diagnoseLinks([
     host(1, { 2: { largestBytes: 1300 }, 3: lost }),
@@ -80,7 +90,7 @@ test("one closed firewall is one finding, beside another link's problem", () => 
 test("each kind of path has its encryption, MTU and finding", () => {
   const cases: readonly (readonly [Partial<LinkReading>, string])[] = [
     [{ isDirect: true, pathMtuBytes: 8950 }, "vxlan,direct none 1450 ok"],
-    [{ hasIpsec: true }, "vxlan,ipsec some 1450 ok"],
+    [{ hasIpsec: true }, "vxlan,ipsec some 1450 partly-checked"],
     [{ hasIpsec: true, ipsecProblem: "no keys" }, "vxlan,ipsec some 1450 WEFT504"],
     [{ tunnel: "direct", pathMtuBytes: 1390 }, "wireguard all 1390 ok"],
     [{ tunnel: "relayed", relay: "host3" }, "relay all 1450 ok"],

@@ -77,7 +77,14 @@ function linkOf(pair: Pair): Omit<HostLink, "finding"> {
 
 function stateOf({ problem, readings }: Pair): HostLink["state"] {
   if (problem !== undefined) return problem.kind === "small-mtu" ? "small-mtu" : "broken";
-  return readings.length === 2 ? "ok" : "unchecked";
+  if (readings.length < 2) return "unchecked";
+  return unprobedOf(readings) === undefined ? "ok" : "partly-checked";
+}
+
+/** Probes only travel on ingress, and a firewall can pass IPsec but not plain VXLAN, or the reverse. */
+function unprobedOf(readings: Pair["readings"]): "IPsec" | "Plain VXLAN" | undefined {
+  if (readings.some(({ isIngressEncrypted }) => isIngressEncrypted)) return "Plain VXLAN";
+  return readings.some(({ hasIpsec }) => hasIpsec) ? "IPsec" : undefined;
 }
 
 const tunnelPaths = { direct: "wireguard", none: "wireguard", tcp: "wireguard-tcp", relayed: "relay" } as const;
@@ -105,10 +112,10 @@ function notesOf({ ends, readings }: Pair): readonly string[] {
       `${ends[0].name} and ${ends[1].name} have not found each other by gossip; if this lasts, run 'weft doctor' on both`,
     );
   }
-  if (readings.some(({ isIngressEncrypted }) => isIngressEncrypted))
-    notes.push("Only IPsec is probed, not plain VXLAN");
-  else if (readings.some(({ hasIpsec }) => hasIpsec))
-    notes.push("IPsec is not probed; only its keys and counters are checked");
+  const unprobed = unprobedOf(readings);
+  if (unprobed !== undefined) {
+    notes.push(`${unprobed} is not probed; to test it, run 'weft doctor A B' with containers that use it`);
+  }
   if (readings.some(({ isDirect }) => isDirect)) notes.push("TCP on the direct path is not counted as traffic");
   return notes;
 }

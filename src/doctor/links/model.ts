@@ -56,7 +56,7 @@ export interface LinkHost {
 export interface HostLink {
   readonly from: string;
   readonly to: string;
-  readonly state: "ok" | "small-mtu" | "broken" | "unchecked";
+  readonly state: "ok" | "partly-checked" | "small-mtu" | "broken" | "unchecked";
   readonly paths: readonly ("vxlan" | "direct" | "ipsec" | "wireguard" | "wireguard-tcp" | "relay")[];
   readonly relay: string | null;
   readonly encryption: "all" | "some" | "none" | null;

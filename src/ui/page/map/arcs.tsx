@@ -16,7 +16,7 @@ const maxDenseLabels = 4;
 const levelsIfDense = 3.5;
 /** The parts of the picture's width and height that a label takes in a dense map. */
 const denseLabel = { width: 0.2, height: 0.22 } as const;
-const drawingOrder = ["ok", "unchecked", "small-mtu", "broken"] as const;
+const drawingOrder = ["ok", "partly-checked", "unchecked", "small-mtu", "broken"] as const;
 
 /** Draws each link as an arc between its hosts' columns. Arcs over more columns are higher, so their labels stay apart. */
 export function Arcs({ nodes, links, chosen }: ArcsProps) {
@@ -107,6 +107,13 @@ function Label({ link, isShort }: { readonly link: HostLink; readonly isShort: b
       title: path,
       lines: [
         [encryption, `MTU ${mtu}`],
+        [roundTrip, traffic],
+      ],
+    },
+    "partly-checked": {
+      title: "? Partly checked",
+      lines: [
+        [path, `MTU ${mtu}`],
         [roundTrip, traffic],
       ],
     },

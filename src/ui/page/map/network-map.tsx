@@ -107,6 +107,7 @@ const countedStates = [
   ["ok", "ok"],
   ["broken", "broken"],
   ["small-mtu", "with a small MTU"],
+  ["partly-checked", "partly checked"],
   ["unchecked", "not checked"],
 ] as const;
 

@@ -32,7 +32,13 @@ export interface MapData {
   readonly links: readonly HostLink[];
 }
 
-export const linkTones = { ok: "good", "small-mtu": "warning", broken: "trouble", unchecked: "off" } as const;
+export const linkTones = {
+  ok: "good",
+  "partly-checked": "off",
+  "small-mtu": "warning",
+  broken: "trouble",
+  unchecked: "off",
+} as const;
 
 function linkBetween(links: readonly HostLink[], a: string | undefined, b: string | undefined): HostLink | undefined {
   return links.find(({ from, to }) => (from === a && to === b) || (from === b && to === a));
