@@ -348,7 +348,7 @@ export function shop(): DockerWorld {
 export function failingShop(): DockerWorld {
   const world = shop();
   const failing = world.tasks.filter(({ ServiceID }) => ServiceID === world.services[7]?.ID);
-  const Spec = world.services[7]?.Spec?.TaskTemplate ?? {};
+  const { Networks: _, ...Spec } = world.services[7]?.Spec?.TaskTemplate ?? {};
   for (const task of failing) {
     const Err = "task: non-zero exit (78): MAIL_FROM is not set";
     const ended = { ID: `${task.ID.slice(0, 20)}ended`, CreatedAt: ago(2), DesiredState: "shutdown" };
