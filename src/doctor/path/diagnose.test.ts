@@ -270,6 +270,13 @@ describe("diagnosePath()", () => {
     );
   });
 
+  it("does not advise ingress as the network to share", () => {
+    const endpoints = [{ ...endpoint(webIp, []), network: "n0", networkName: "ingress" }, endpoint(webIp, [])];
+    const published = { ...from, container: { ...from.container, endpoints } };
+    const { findings } = diagnosePath({ from: published, to, shared: undefined, trip: undefined });
+    assert.match(findings[0]?.remedy ?? "", /connect shop db.*--network-add shop /);
+  });
+
   it("says what it did not test", () => {
     const { checks } = diagnosePath({ ...healthy, shared: undefined, trip: undefined });
     assert.equal(checks.find(({ name }) => name === "packets")?.outcome, "untested");

@@ -61,11 +61,16 @@ export function diagnosePath(path: Path): { readonly findings: readonly Finding[
 
 /** The network that both containers are on. An overlay is preferred. Pure. */
 export function sharedNetwork(from: DescribedContainer, to: DescribedContainer): Path["shared"] {
-  const pairs = from.endpoints.flatMap((one) => {
+  const pairs = connectingEndpoints(from).flatMap((one) => {
     const other = to.endpoints.find(({ network }) => network === one.network);
-    return other === undefined || one.networkName === "ingress" ? [] : [{ from: one, to: other }];
+    return other === undefined ? [] : [{ from: one, to: other }];
   });
   return pairs.find((pair) => pair.from.driver === "overlay") ?? pairs[0];
+}
+
+/** Ingress only carries published ports, and nothing can be connected to it by hand. */
+function connectingEndpoints({ endpoints }: DescribedContainer): DescribedContainer["endpoints"] {
+  return endpoints.filter(({ networkName }) => networkName !== "ingress");
 }
 
 function runs(end: End): Step {
@@ -95,8 +100,10 @@ function sharesNetwork({ from, to, shared }: Path): Step {
   if (shared !== undefined) return ok(name, shared.from.networkName);
   if (!from.container.isRunning || !to.container.isRunning) return untested(name);
   const networksOf = ({ container }: End) =>
-    container.endpoints.map(({ networkName }) => networkName).join(", ") || "none that connects containers";
-  const first = from.container.endpoints[0]?.networkName ?? "NETWORK";
+    connectingEndpoints(container)
+      .map(({ networkName }) => networkName)
+      .join(", ") || "none that connects containers";
+  const first = connectingEndpoints(from.container)[0]?.networkName ?? "NETWORK";
   return bad(name, "WEFT604", {
     what: `${named(from)} and ${named(to)} share no network`,
     evidence: [`networks of ${from.container.name}: ${networksOf(from)}`, `of ${to.container.name}: ${networksOf(to)}`],
