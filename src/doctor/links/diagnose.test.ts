@@ -68,6 +68,13 @@ test("a link is not ok if ingress is encrypted, because plain VXLAN is then not 
   assert.match(link.notes.join(), /Plain VXLAN is not probed/);
 });
 
+test("a working link says that packet loss is not measured", () => {
+  const notesOf = (reading: Partial<LinkReading>) =>
+    diagnoseLinks([host(1, { 2: reading }), host(2, { 1: reading })]).links.flatMap(({ notes }) => notes);
+  assert.match(notesOf({}).join(), /Packet loss is not measured/);
+  assert.deepEqual(notesOf(lost), []);
+});
+
 test("one closed firewall is one finding, beside another link's problem", () => {
   const { links, findings } = diagnoseLinks([
     host(1, { 2: { largestBytes: 1300 }, 3: lost }),

@@ -112,6 +112,9 @@ function notesOf({ ends, readings }: Pair): readonly string[] {
       `${ends[0].name} and ${ends[1].name} have not found each other by gossip; if this lasts, run 'weft doctor' on both`,
     );
   }
+  if (readings.some(({ largestBytes }) => largestBytes > 0)) {
+    notes.push("Packet loss is not measured: a link that loses only some packets counts as ok");
+  }
   const unprobed = unprobedOf(readings);
   if (unprobed !== undefined) {
     notes.push(`${unprobed} is not probed; to test it, run 'weft doctor A B' with containers that use it`);

@@ -67,6 +67,7 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
     ),
   );
   const link = linkBetween(links, from?.node, to?.node);
+  const application = seen("application") ?? "its ports are not checked";
   const texts = {
     source: [from?.name ?? report.from.container, `on ${report.from.node}`],
     network: [`Network ${network ?? ""}`, "both are on it"],
@@ -75,7 +76,7 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
       report.from.node === report.to.node
         ? [`Within ${report.to.node}`, ""]
         : [`${report.from.node} → ${report.to.node}`, link === undefined ? "" : linkSummary(link)],
-    destination: [to?.name ?? report.to.container, `on ${report.to.node}`],
+    destination: [to?.name ?? report.to.container, `on ${report.to.node}: ${application}`],
   } as const;
   const error = report.findings.find(({ severity }) => severity === "error");
   const isTested = error !== undefined || report.untried === null;
@@ -86,7 +87,8 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
   const hops = stages.map((stage, at): Hop => {
     const [title, detail] = texts[stage];
     if (!isTested || (at < lastAt && !isPassed(stage))) return { title, detail: "not checked", tone: "off" };
-    if (at < lastAt) return { title, detail, tone: "good" };
+    const isConfirmed = stage !== "destination" || application.startsWith("answers on");
+    if (at < lastAt) return { title, detail, tone: isConfirmed ? "good" : "off" };
     if (at > lastAt) return { title, detail: "not reached", tone: "off" };
     return {
       title,
@@ -167,9 +169,9 @@ export function traceOfPort(
   });
   const detail = `${port.isHostMode ? "The host" : "The routing mesh"} forwards to port ${port.target} of one of these tasks:`;
   return {
-    hops: [{ title, detail, tone: "good" }, ...branches],
+    hops: [{ title, detail: `Not checked. ${detail}`, tone: "off" }, ...branches],
     note: "Only the links are checked, not firewalls in front of the port, weft.allow.clients or the application.",
     links: branches.flatMap(({ link }) => link ?? []),
-    ends: [{ key: port.key, node: entry, tone: "good" }, ...branches],
+    ends: [{ key: port.key, node: entry, tone: "off" }, ...branches],
   };
 }
