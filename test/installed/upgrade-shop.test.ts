@@ -1,18 +1,20 @@
-// `weft setup` upgrades three managers of release 0.4.0, while a visitor uses examples/shop.
+// `weft setup` upgrades three managers of release 0.5.0, and they go back, while a visitor uses examples/shop.
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
-import { packageVersion } from "../../src/base/installation.ts";
 import { namespacePath } from "../../src/lab/model.ts";
+import { installedVersion } from "../../tools/package/model.ts";
 import { checkOut, composeFileOf050 } from "../shop/checkout.ts";
 import { openClient } from "../shop/client.ts";
 import { formatCounts } from "../shop/scenario.ts";
 import { shopHost, Visitor } from "../shop/visitor.ts";
 import { BootedHosts } from "../support/booted-host.ts";
-import { bootLaptop, bootServer, formManagers, installClient, loadShopImages } from "./ssh-hosts.ts";
+import { bootLaptop, bootServer, formManagers, installClient, listNodes, loadShopImages } from "./ssh-hosts.ts";
 import { install, releasedPackage } from "./weft-package.ts";
 
-test("the shop through an upgrade from 0.4.0", { timeout: 2_400_000 }, async (t) => {
+const showVersion = "dpkg-query --show weft | cut -f2";
+
+test("the shop through an upgrade from 0.5.0 and back", { timeout: 2_400_000 }, async (t) => {
   await using group = await BootedHosts.open("upgrade-shop");
   const a = await bootServer(group, { name: "a", suite: "trixie" });
   const b = await bootServer(group, { name: "b", suite: "bookworm" });
@@ -20,15 +22,13 @@ test("the shop through an upgrade from 0.4.0", { timeout: 2_400_000 }, async (t)
   const servers = [a, b, c] as const;
   const laptop = await bootLaptop(group, servers);
   await installClient(laptop);
-  for (const host of servers) await install(host, await releasedPackage("7028c83f"));
+  const released = await releasedPackage("3347a47b");
+  for (const host of servers) await install(host, released);
   await formManagers(servers);
   await loadShopImages(a);
 
   const checkout = await checkOut(laptop.path("/root/shop"));
-  // All of the shop's own settings for Weft are newer than 0.4.0.
-  const useNewSettings = await checkout.edit("compose.yaml", () =>
-    composeFileOf050.replaceAll(/^ *(x-weft-|weft\.).*\n/gm, "").replaceAll(/^ {4}labels:\n(?! {6})/gm, ""),
-  );
+  const useNewSettings = await checkout.edit("compose.yaml", () => composeFileOf050);
   cpSync(checkout.directory, a.path("/root/shop"), { recursive: true });
   await a.ok("weft http enable; cd shop; weft deploy");
   const entries = servers.map(({ address }) => `http://${address}`);
@@ -56,9 +56,10 @@ test("the shop through an upgrade from 0.4.0", { timeout: 2_400_000 }, async (t)
     const before = await tasksOf(shopServices);
     const listProxies = "docker ps -q -f name=weft-http";
     const proxies = await Promise.all(servers.map((host) => host.ok(listProxies)));
-    await laptop.ok("weft setup root@a root@b root@c --yes");
+    // Until the next release, the packages of a checkout have the same version.
+    await laptop.ok("weft setup root@a root@b root@c --yes --reinstall");
     for (const [index, host] of servers.entries()) {
-      assert.match(await host.ok("docker version"), new RegExp(`Weft:\\s+Version:\\s+${packageVersion()}`));
+      assert.equal(await host.ok(showVersion), installedVersion());
       await host.until(listProxies, new RegExp(`^(?!${proxies[index]})\\w+\n$`));
     }
     assert.equal(await tasksOf(shopServices), before);
@@ -72,5 +73,23 @@ test("the shop through an upgrade from 0.4.0", { timeout: 2_400_000 }, async (t)
   await underRequests("a release with a migration follows", async () => {
     await checkout.addMigration();
     await deploy();
+  });
+
+  await t.test("the package refuses to go back while a label would lose its protection", async (t) => {
+    await a.ok("docker node update --label-add weft.data-path-only=true a");
+    t.after(() => a.ok("docker node update --label-rm weft.data-path-only a"));
+    await assert.rejects(install(a, released, "--allow-downgrades"), /first change the labels/);
+    assert.equal(await a.ok(showVersion), installedVersion());
+  });
+
+  await underRequests("the hosts go back, and keep the databases' tasks", async () => {
+    await a.ok("docker service update -d --label-add weft.blue-green=off shop_nginx");
+    await a.until("docker service ps shop_nginx --format '{{.DesiredState}}' | sed '/Ready/!d' | wc -l", "0");
+    for (const host of servers) {
+      await install(host, released, "--allow-downgrades");
+      await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
+      assert.equal(await host.ok(showVersion), "0.5.0");
+    }
+    assert.equal(await tasksOf("shop_db shop_redis"), databaseTasks);
   });
 });
