@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { isCheckout, programPath } from "../base/installation.ts";
 import { type ContainerSpec, ContainerSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { Mount_Type, MountSchema } from "../wire/gen/swarm_types_pb.ts";
-import { files } from "./haproxy/config.ts";
+import { files } from "./haproxy/layout.ts";
 import { bundledHaproxy, haproxyPath } from "./haproxy/program.ts";
 import { gracefulSignal, supervisorArguments } from "./haproxy/supervisor.ts";
 import { directory, innerSocket, ports } from "./proxy-service.ts";

@@ -16,7 +16,7 @@ import {
   RestartPolicy_RestartCondition,
   UpdateConfig_UpdateOrder,
 } from "../wire/gen/swarm_types_pb.ts";
-import { files } from "./haproxy/config.ts";
+import { files } from "./haproxy/layout.ts";
 import { defaultSettings, formatSettings, type ProxySettings, parseSettings } from "./haproxy/settings.ts";
 import { proxyImage } from "./proxy-image.ts";
 

@@ -1,6 +1,6 @@
 import type { RouteTable } from "../table.ts";
 import { ownName } from "./backend-names.ts";
-import { type Layout, type SlotKind, slotKindOf, slotKinds, slotNames } from "./config.ts";
+import { type Layout, type SlotKind, slotKindOf, slotKinds, slotNames } from "./layout.ts";
 
 /** Which of HAProxy's backends each of our backends uses. */
 export interface BackendSlots extends Pick<Layout, "slots" | "own" | "conditional"> {

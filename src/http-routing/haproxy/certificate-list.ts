@@ -1,6 +1,6 @@
 // HAProxy's list of certificates. Of several lines for one name the first counts, and a running process only appends.
 import type { ProxyCertificate } from "../certificates.ts";
-import { files } from "./config.ts";
+import { files } from "./layout.ts";
 
 interface Line {
   readonly path: string;

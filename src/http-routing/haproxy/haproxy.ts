@@ -9,10 +9,11 @@ import { type AdminSocket, commandLines, maxLineBytes, runCommand } from "./admi
 import { assignSlots, type BackendSlots } from "./backend-slots.ts";
 import { type CertificateList, certificateList, certificatesText, planCertificates } from "./certificate-list.ts";
 import { CheckEvents } from "./check-events.ts";
-import { adminSocket, configText, files, hasProtected, passesTls, serverLine } from "./config.ts";
+import { configText, serverLine } from "./config.ts";
 import { type ConnectionLimits, connectionLimits } from "./connection-limits.ts";
 import { newDefaultCertificate } from "./default-certificate.ts";
 import { DrainingServers } from "./draining-servers.ts";
+import { adminSocket, files, hasProtected, passesTls } from "./layout.ts";
 import { type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
 import type { ProcessSockets } from "./process-sockets.ts";
 import { Processes } from "./processes.ts";

@@ -3,7 +3,7 @@ import { covers, type ProxyCertificate } from "../certificates.ts";
 import { namesCovering } from "../model.ts";
 import type { Backend, RouteTable } from "../table.ts";
 import type { BackendSlots } from "./backend-slots.ts";
-import { files, terminated } from "./config.ts";
+import { files, terminated } from "./layout.ts";
 import type { ProxyServer } from "./server.ts";
 import { standbyEntry, usesStandby } from "./standby.ts";
 

@@ -1,7 +1,7 @@
 import { watch } from "node:fs";
 import { Condition } from "../../base/condition.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
-import { files } from "./config.ts";
+import { files } from "./layout.ts";
 import { statusSuffixes } from "./supervisor.ts";
 
 /** The first process of a container describes HAProxy's processes in files beside the configuration. */

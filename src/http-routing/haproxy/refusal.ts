@@ -1,4 +1,4 @@
-import { files } from "./config.ts";
+import { files } from "./layout.ts";
 
 /** HAProxy refuses its configuration. What it does accept must be served without the rest. */
 export class Refusal extends Error {

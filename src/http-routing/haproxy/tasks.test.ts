@@ -4,8 +4,8 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { describe, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { files } from "./config.ts";
 import type { Haproxy } from "./haproxy.ts";
+import { files } from "./layout.ts";
 import { hasNoHaproxy, startTestProxy, type TestProxy } from "./testing.ts";
 import { httpRequest, servedBy, startTestTask, type TestTask } from "./testing-tasks.ts";
 
