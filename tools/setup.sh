@@ -63,9 +63,11 @@ update_lists() {
 # them.
 need_packages() {
   missing=''
+  # dpkg-query reads its whole database for each call, and fails if it does not know one of the packages.
+  states=$(dpkg-query -W -f=' ${Package}=${db:Status-Status} ' "$@" 2>/dev/null) || :
   for p in "$@"; do
-    case $(dpkg-query -W -f='${Status}' "$p" 2>/dev/null) in
-      *' installed') ;;
+    case $states in
+      *" $p=installed "*) ;;
       *) missing="$missing $p" ;;
     esac
   done
