@@ -1,10 +1,10 @@
 # Draws the usage that a soak has recorded: gnuplot -c curves.gnuplot usage.tsv curves.svg
-set terminal svg size 900,720 font "sans-serif,11" background "white"
+set terminal svg size 900,960 font "sans-serif,11" background "white"
 set output ARG2
 set datafile separator tab
 stats ARG1 using 2 skip 1 nooutput
 hosts = int(STATS_max)
-set multiplot layout 3,2
+set multiplot layout 4,2
 set xlabel "minutes"
 set yrange [0:*]
 set offsets 0, 0, graph 0.1, 0

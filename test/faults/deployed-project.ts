@@ -1,9 +1,9 @@
-// A compose project that `weft deploy` rebuilds and rolls out in each round of the soak, under requests. It has a health
-// check, an HTTP route, a published port, a network policy and a config file.
+// A compose project that `weft deploy` rebuilds and rolls out in each round. It has blue-green updates, a health check,
+// an HTTP route, a published port, a network policy and a config file.
 import { namespacePath } from "../../src/lab/model.ts";
 import { openProject } from "../support/deploy.ts";
 import { lan, pageAt } from "../support/edge.ts";
-import type { TestLab } from "../support/lab.ts";
+import { eventually, type TestLab } from "../support/lab.ts";
 import { underLoad } from "../support/requests.ts";
 
 const name = "shop";
@@ -24,7 +24,7 @@ services:
     stop_signal: SIGKILL
     deploy: { replicas: 2 }
     depends_on: [cache]
-    labels: { com.docker.lb.hosts: "${hosts}", com.docker.lb.port: "80" }
+    labels: { com.docker.lb.hosts: "${hosts}", com.docker.lb.port: "80", weft.blue-green: 10s }
     healthcheck: { test: "wget -qO- localhost && wget -qO- cache", interval: 5s, start_period: 1m, start_interval: 500ms }
 `;
 const dockerfile = `FROM toolbox\nLABEL ${name}=1\nCOPY index.html /www/\nCMD exec httpd -f -h /www`;
@@ -33,6 +33,7 @@ export class DeployedProject implements AsyncDisposable {
   readonly #lab: TestLab;
   readonly #project: Awaited<ReturnType<typeof openProject>>;
   #version = 0;
+  #releases = 0;
 
   private constructor(lab: TestLab, project: Awaited<ReturnType<typeof openProject>>) {
     this.#lab = lab;
@@ -45,11 +46,30 @@ export class DeployedProject implements AsyncDisposable {
     return deployed;
   }
 
-  /** Prunes old images and build cache, as an operator would, and deploys a change. @returns the failed requests */
-  async change(): Promise<readonly string[]> {
+  /** How many releases were begun during faults, and acknowledged. */
+  get releases(): number {
+    return this.#releases;
+  }
+
+  /** Prunes old images and build cache, as an operator would. */
+  async prune(): Promise<void> {
     const lab = this.#lab;
     for (const { number } of lab.hosts) await lab.ok(number, "image", "prune", "-af", `--filter=label=${name}`);
     await lab.ok(1, "builder", "prune", "-f");
+  }
+
+  /** Deploys a change. If that fails, the command is repeated after the faults, as the manual advises. */
+  async changeDuring(faults: Promise<unknown>): Promise<void> {
+    await this.#writeNext();
+    const isDeployed = async () => (await this.#project.tryDeploy()).code === 0;
+    const [isDone] = await Promise.all([isDeployed(), faults]);
+    if (!isDone) await eventually("the repeated deployment succeeds", isDeployed);
+    this.#releases += 1;
+  }
+
+  /** Deploys a change under requests. @returns the failed requests */
+  async change(): Promise<readonly string[]> {
+    const lab = this.#lab;
     const urls = this.#urls();
     const { failures } = await underLoad(namespacePath(lab.lab.switchNamespace), urls, () => this.#deployNext(), 1);
     return failures.map((failure) => `a request failed during a deployment: ${failure}`);
@@ -74,12 +94,16 @@ export class DeployedProject implements AsyncDisposable {
   }
 
   async #deployNext(): Promise<void> {
+    await this.#writeNext();
+    await this.#project.deploy();
+  }
+
+  async #writeNext(): Promise<void> {
     const hosts = this.#lab.hosts.map(({ address }) => address).join();
     await this.#project.write({
       "compose.yaml": compose(hosts),
       Dockerfile: dockerfile,
       "index.html": `${++this.#version}`,
     });
-    await this.#project.deploy();
   }
 }

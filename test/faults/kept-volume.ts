@@ -2,7 +2,8 @@
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as z from "zod";
-import { callDaemon } from "../../src/cli/daemon.ts";
+import { messageOf } from "../../src/base/errors.ts";
+import { responseOf, sendToDaemon } from "../../src/cli/daemon.ts";
 import { lan, pageAt } from "../support/edge.ts";
 import type { TestLab } from "../support/lab.ts";
 
@@ -10,7 +11,8 @@ const name = "records";
 const port = 8090;
 const pauseMs = 300;
 const movePauseMs = 4000;
-const moved = z.object({ move: z.object({ phase: z.literal("moved") }) });
+const moveTimeoutMs = 120_000;
+const moveResponse = z.object({ move: z.object({ phase: z.string(), error: z.string() }).nullable() });
 const overlapFile = "two-writers";
 
 /** A number is a file, which is synced before the response. A task that stops checks that no other has started. */
@@ -27,6 +29,9 @@ export class KeptVolume {
   readonly #acknowledged: string[] = [];
   #sent = 0;
   #moves = 0;
+  #turn = 0;
+  /** The host of the last acknowledged move, unless a later one had no clear response. */
+  #location: string | undefined;
 
   private constructor(lab: TestLab) {
     this.#lab = lab;
@@ -49,15 +54,19 @@ export class KeptVolume {
     return this.#moves;
   }
 
-  /** Has the task replaced once and the volume moved, and writes through each host in turn until `signal` aborts. */
-  async write(signal: AbortSignal): Promise<void> {
+  /**
+   * Has the task replaced once and the volume moved, and writes through each host in turn until `signal` aborts.
+   * @returns why moves have failed
+   */
+  async write(signal: AbortSignal): Promise<ReadonlySet<string>> {
     const replacing = this.#lab.docker(1, "service", "update", "-d", "--no-resolve-image", "--force", name);
     const moving = this.#move(signal);
     while (!signal.aborted) {
       await this.#put();
       await sleep(pauseMs);
     }
-    await Promise.all([replacing, moving]);
+    await replacing;
+    return await moving;
   }
 
   /** @returns a line for each promise that is not held. */
@@ -71,23 +80,35 @@ export class KeptVolume {
         .filter((entry) => entry === name || entry.startsWith(".weft-move-"))
         .map((entry) => `${entry} on ${hostname}`),
     );
+    const isMisplaced = this.#location !== undefined && !copies.includes(`${name} on ${this.#location}`);
     return [
+      ...(isMisplaced ? [`volume ${name} was moved to ${this.#location}, found: ${copies.join(", ")}`] : []),
       ...(copies.length === 1 ? [] : [`volume ${name} should exist once, found: ${copies.join(", ")}`]),
       ...(lost.length === 0 ? [] : [`service ${name} has lost ${lost.length} acknowledged writes, first ${lost[0]}`]),
       ...(files.has(overlapFile) ? [`two tasks of service ${name} had its volume at once`] : []),
     ];
   }
 
-  async #move(signal: AbortSignal): Promise<void> {
-    const { hosts } = this.#lab;
-    const environment = { DOCKER_HOST: `unix://${this.#lab.host(1).socket}` };
-    for (let turn = 0; !signal.aborted; turn++) {
-      const body = { name, node: hosts[turn % hosts.length]?.hostname };
-      // Faults may make it fail, and it goes on without this client.
-      const response = await callDaemon("/weft/volumes/move", environment, signal, body).catch(() => undefined);
-      if (moved.safeParse(response).success) this.#moves += 1;
+  /** The last move is awaited after `signal` has aborted, because a move under faults takes about as long as a round. */
+  async #move(signal: AbortSignal): Promise<ReadonlySet<string>> {
+    const errors = new Set<string>();
+    while (!signal.aborted) {
+      const { hostname } = this.#lab.host(1 + (this.#turn++ % this.#lab.hosts.length));
+      await this.#moveTo(hostname).catch((error: unknown) => errors.add(messageOf(error)));
       await sleep(movePauseMs);
     }
+    return errors;
+  }
+
+  async #moveTo(node: string): Promise<void> {
+    const environment = { DOCKER_HOST: `unix://${this.#lab.host(1).socket}` };
+    const request = { path: "/weft/volumes/move", json: { name, node } };
+    this.#location = undefined;
+    const response = await sendToDaemon(request, environment, AbortSignal.timeout(moveTimeoutMs));
+    const { move } = moveResponse.parse(await responseOf(response));
+    if (move !== null && move.phase !== "moved") throw new Error(move.error);
+    if (move !== null) this.#moves += 1;
+    this.#location = node;
   }
 
   async #put(): Promise<boolean> {

@@ -1,13 +1,13 @@
 // `./weft test faults`: several faults at once, at moments that nobody chose, while clients change things and visitors
 // request pages. After each round, everything that clients were told must be true. `./weft test soak` has the same
-// rounds without faults, so that weftd runs for a long time. It adds deployments, backups and monitoring, and no
-// request may fail.
+// rounds without faults, so that weftd runs for a long time. It adds backups and monitoring, and no request may fail.
 
 import { randomInt } from "node:crypto";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
+import { aborted } from "../../src/base/async.ts";
 import { seededRandom } from "../../src/base/random.ts";
 import { callDocker } from "../support/call-docker.ts";
 import { openEdges } from "./edges.ts";
@@ -25,6 +25,7 @@ import { warningsOf } from "./log-warnings.ts";
 import { LongFlows } from "./long-flows.ts";
 import { Monitoring, metricsFlag } from "./monitoring.ts";
 import { describeFault, injectFaults, planFaults, planOverload } from "./plan.ts";
+import { Proxies } from "./proxies.ts";
 import { openPublicNetwork } from "./public-network.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 import { minSamples, UsageLog } from "./usage.ts";
@@ -54,7 +55,7 @@ const logs = fileURLToPath(new URL(`../../.weft/faults/${firstSeed}`, import.met
 
 const print = (line: string) => void process.stdout.write(`${line}\n`);
 const ledger = new Ledger();
-const total = { passed: 0, failed: 0, faults: 0 };
+const total = { passed: 0, failed: 0, skipped: 0, faults: 0 };
 
 async function makeSwarm(lab: TestLab): Promise<void> {
   const { address } = lab.host(1);
@@ -90,8 +91,9 @@ interface Workload {
   readonly flows: LongFlows;
   readonly kept: KeptVolume;
   readonly image: LocalImage;
-  /** Only the soak has these three, because they may fail during faults. */
-  readonly project: DeployedProject | undefined;
+  readonly project: DeployedProject;
+  readonly proxies: Proxies;
+  /** Only the soak has these two, because they may fail during faults. */
   readonly backups: ScheduledBackups | undefined;
   readonly monitoring: Monitoring | undefined;
   readonly checks: readonly Check[];
@@ -106,11 +108,12 @@ interface RoundResult {
 
 /** One round under load. */
 async function round(lab: TestLab, workload: Workload, seed: number): Promise<RoundResult> {
-  const { flows, kept, image, project, backups, monitoring, checks } = workload;
+  const { flows, kept, image, project, proxies, backups, monitoring, checks } = workload;
   const random = seededRandom(seed);
   const isOverload = !isSoak && seed % overloadEvery === 0;
   const planned = isSoak ? [] : (isOverload ? planOverload : planFaults)(hosts, random);
   await image.build();
+  await project.prune();
   const replaced = isOverload ? await watchReplacements(lab, siteNames) : undefined;
   total.faults += planned.length;
   print(`round with seed ${seed}`);
@@ -125,16 +128,22 @@ async function round(lab: TestLab, workload: Workload, seed: number): Promise<Ro
   const replacing = flows.replaceTask();
   const writing = kept.write(faultsOver.signal);
   const updating = image.update(random);
-  const deploying = project?.change().catch((error: Error) => [`a deployment has failed: ${error.message}`]);
+  // Both in one round would overload two cores. The soak keeps its proxies, so that their memory can be watched.
+  const release = () => (seed % 2 === 0 ? proxies.replace(random) : project.changeDuring(aborted(faultsOver.signal)));
+  const releasing = isSoak ? undefined : release();
+  const deploying = isSoak
+    ? project.change().catch((error: Error) => [`a deployment has failed: ${error.message}`])
+    : undefined;
   const visiting = requestSites(lab, pauses.requestMs, roundOver.signal);
   const { broken, tookMs } = await (isSoak ? sleep(calmRoundMs) : injectFaults(lab, planned))
     .finally(() => faultsOver.abort())
-    .then(() => Promise.all([working, replacing, writing, updating, deploying]))
+    .then(() => Promise.all([working, replacing, writing, updating, releasing, deploying]))
     .then(() => recover(lab, checks))
     .finally(() => roundOver.abort());
   const { answered, failed, wrong, failures } = await visiting;
   print(`      # ${ledger.acknowledged} changes acknowledged, ${ledger.unanswered} without a clear answer so far`);
   print(`      # ${kept.acknowledged} writes to the kept volume and ${kept.moves} moves of it acknowledged so far`);
+  for (const error of await writing) print(`      # a move has failed: ${error}`);
   print(`      # ${answered} visits answered, ${failed} failed; well again after ${(tookMs / 1000).toFixed(1)} s`);
   const recoveredAt = performance.now();
   const silent = broken.length === 0 ? await flows.silent(patienceMs) : [];
@@ -154,6 +163,24 @@ function tell(test: string, findings: readonly string[]): boolean {
   return findings.length === 0;
 }
 
+/** A run says nothing about an operation that never succeeded in it. */
+function tellCompleted({ kept, project, proxies }: Workload): void {
+  const counts = {
+    "volume moves": kept.moves,
+    releases: project.releases,
+    "replacements of the proxies": proxies.replacements,
+  };
+  for (const [name, count] of Object.entries(counts)) {
+    if (count > 0) tell(`${count} ${name} were completed`, []);
+    else skip(`no ${name} were completed: give the run more minutes`);
+  }
+}
+
+function skip(reason: string): void {
+  print(`skip    ${reason}`);
+  total.skipped += 1;
+}
+
 /** Stops at the first promise that is broken, because later rounds would only find it again. */
 async function play(lab: TestLab): Promise<void> {
   const publicNetwork = isSoak ? [] : [await openPublicNetwork(lab)];
@@ -163,14 +190,15 @@ async function play(lab: TestLab): Promise<void> {
   using flows = await LongFlows.open(lab);
   const kept = await KeptVolume.open(lab);
   const image = await LocalImage.open(lab);
-  await using project = isSoak ? await DeployedProject.open(lab) : undefined;
-  const checks = [...publicNetwork, edges, kept, image, ...(project === undefined ? [] : [project])];
+  await using project = await DeployedProject.open(lab);
+  const proxies = new Proxies(lab);
+  const checks = [...publicNetwork, edges, kept, image, project, proxies];
   if (!tell("all is well at the start", (await recover(lab, checks)).broken)) return;
   if (!tell("UDP senders and TCP connections get answers", await flows.silent(patienceMs))) return;
   await using backups = isSoak ? await ScheduledBackups.open(lab) : undefined;
   using monitoring = isSoak ? new Monitoring(lab) : undefined;
   using usage = new UsageLog(lab, `${logs}/usage.tsv`);
-  const workload = { flows, kept, image, project, backups, monitoring, checks };
+  const workload = { flows, kept, image, project, proxies, backups, monitoring, checks };
   const end = performance.now() + minutes * 60_000;
   for (let seed = firstSeed; performance.now() < end; seed++) {
     const { violations, failures } = await round(lab, workload, seed);
@@ -178,6 +206,7 @@ async function play(lab: TestLab): Promise<void> {
     if (violations.length > 0) return;
     await usage.sample();
   }
+  if (!isSoak) tellCompleted(workload);
   const growth = usage.growth();
   for (const { text } of growth) print(`      # ${text}`);
   if (isSoak) print(`      # the curves are in ${await usage.draw()}`);
@@ -206,5 +235,5 @@ await withLab(
   },
   isSoak ? { flags: [metricsFlag] } : { hasDataNetwork: true, prepare: async (lab) => makeDisks(lab, hosts) },
 );
-print(`\n${total.faults} faults\n${total.passed} passed, ${total.failed} failed, 0 skipped`);
+print(`\n${total.faults} faults\n${total.passed} passed, ${total.failed} failed, ${total.skipped} skipped`);
 process.exitCode = total.failed === 0 ? 0 : 1;

@@ -55,6 +55,8 @@ function usageOf({ tasks, leaked = {} }: Host, index: number): Usage {
     hostname: `host${index + 1}`,
     tables,
     "weftd memory (MiB)": 140,
+    "weftd compiled code (MiB)": 20,
+    "weftd objects (MiB)": 50,
     "weftd descriptors": 100 + 10 * tasks + descriptors,
     "containerd, etcd and HAProxy memory (MiB)": 80,
     "namespaces, mounts and links": 20 + 5 * tasks + links,

@@ -5,11 +5,14 @@ import { fileURLToPath } from "node:url";
 import { weftdIn } from "../../src/base/weftd-process.ts";
 import type { LabHost } from "../../src/lab/mod.ts";
 import { command, succeeds, type TestLab } from "../support/lab.ts";
+import { readHeap } from "./heap.ts";
 import { entriesOfLargest, type KernelTable, readTables, totalEntries } from "./kernel-entries.ts";
 
 /** Each measure with the growth that caches and the varying number of containers explain. */
 const allowedGrowth = {
   "weftd memory (MiB)": 25,
+  "weftd compiled code (MiB)": 25,
+  "weftd objects (MiB)": 25,
   "weftd descriptors": 50,
   "containerd, etcd and HAProxy memory (MiB)": 60,
   "namespaces, mounts and links": 40,
@@ -67,10 +70,13 @@ async function usageOf(lab: TestLab, host: LabHost): Promise<Usage> {
   const pids = linesOf((await command(["ip", "netns", "pids", namespace])).stdout);
   const programs = await command(["ps", "-o", "pid=,comm=", "-p", pids.join()]);
   const others = [...programs.stdout.matchAll(/(\d+) (?:containerd|etcd|haproxy)$/gm)].map(([, pid]) => pid);
+  const heap = await readHeap(host);
   return {
     hostname,
     tables,
     "weftd memory (MiB)": Math.round(anonymousMiB(weftd)),
+    "weftd compiled code (MiB)": heap.codeMiB,
+    "weftd objects (MiB)": heap.objectsMiB,
     "weftd descriptors": readdirSync(`/proc/${weftd}/fd`).length,
     "containerd, etcd and HAProxy memory (MiB)": Math.round(others.reduce((sum, pid) => sum + anonymousMiB(pid), 0)),
     "namespaces, mounts and links": namespaces.length + mounts.length + (await inHost("ip", "-o", "link")).length,
@@ -147,6 +153,8 @@ export function usageGrowth(rounds: readonly (readonly Usage[])[]): readonly Gro
       name: "nftables lines, neighbours and forwarding entries",
       values: rounds.map((round) => entriesOfLargest(round.flatMap(({ tables }) => tables))),
     }),
+    ...ofEach("weftd compiled code (MiB)"),
+    ...ofEach("weftd objects (MiB)"),
     ...ofEach("containerd, etcd and HAProxy memory (MiB)"),
     ...ofEach("data root (MiB)"),
   ];
