@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { AsyncQueue, withSignal } from "./async.ts";
+import { AsyncQueue, both, withSignal } from "./async.ts";
 
 test("withSignal: what fails after the signal, or with it, fails unheard", async () => {
   const unheard: unknown[] = [];
@@ -73,4 +73,12 @@ test("AsyncQueue: a producer can wait for its reader, and not for one that has l
   await reader.return?.();
   await waiting;
   assert.equal(relief(), undefined);
+});
+
+test("of two failures, the first promise's is reported although it comes later", async () => {
+  const first = Promise.withResolvers();
+  const result = both(first.promise, Promise.reject(new Error("second")));
+  await nextTurn();
+  first.reject(new Error("first"));
+  await assert.rejects(result, /first/);
 });

@@ -93,8 +93,10 @@ async function forgettingLogin<Result>(environment: Environment, request: Promis
 export async function dockerEnvironment(environment: Environment, signal: AbortSignal): Promise<Environment> {
   const { name } = await reach({ path: "/build" }, environment, signal);
   const idAt = async (at: Environment) => ((await callDaemon("/info", at, signal)) as { ID: string }).ID;
-  const isSameDaemon = async (path: string) =>
-    (await idAt({ DOCKER_HOST: `unix://${path}` })) === (await idAt(environment));
+  const isSameDaemon = async (path: string) => {
+    const [forwarded, own] = await Promise.all([idAt({ DOCKER_HOST: `unix://${path}` }), idAt(environment)]);
+    return forwarded === own;
+  };
   if (name.startsWith("ssh://")) await forwardDaemonSocket(new URL(name), isSameDaemon);
   const other = name !== endpointOf(environment).name && { DOCKER_HOST: name, DOCKER_CONTEXT: undefined };
   return withSharedLogins({ ...environment, ...other });

@@ -1,6 +1,7 @@
 // Every command that changes a stack passes these checks.
 
 import type { HttpStatus } from "../api/contract/mod.ts";
+import { both } from "../base/async.ts";
 import { visible } from "../base/foreign-text.ts";
 import { parseGoDuration } from "../base/go-values.ts";
 import type { DockerApi, Finding, Origin, PreparedDeployment, Stack } from "../deploy/mod.ts";
@@ -74,9 +75,12 @@ export async function checkPlan(api: DockerApi, deployment: PreparedDeployment, 
       text: `${one.path} would lose ${formatData(one, swarm)}: ${one.objection}; or confirm with --unmount ${one.service}:${one.path}`,
     })),
   ]);
-  const { refusals, notes } = await deploy.checkAtManager(api, deployment);
-  refuse(stack.name, refusals);
-  return { ...(await deploy.checkRouteOpenings(api, deployment)), managerNotes: notes };
+  const checking = deploy.checkAtManager(api, deployment).then(({ refusals, notes }) => {
+    refuse(stack.name, refusals);
+    return notes;
+  });
+  const [managerNotes, routes] = await both(checking, deploy.checkRouteOpenings(api, deployment));
+  return { ...routes, managerNotes };
 }
 
 interface ReleaseOptions {

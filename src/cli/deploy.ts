@@ -1,4 +1,5 @@
-import type { Command } from "./command.ts";
+import { both } from "../base/async.ts";
+import type { Command, ParsedArguments } from "./command.ts";
 import { checkDaemon, deployRelease, refuse, releaseOptions, report } from "./deploy-plan.ts";
 import { loadDeploy, lockStack, openProject, projectOptions } from "./deploy-project.ts";
 import { dockerApi } from "./docker-api.ts";
@@ -39,10 +40,9 @@ Services with data are rolled back only if they have failed, or time out with th
   example: "weft deploy --dry-run",
   run: async (given, signal) => {
     const deploy = await loadDeploy();
-    const { words, has } = given;
-    const project = await openProject(given, { typed: words }, signal);
+    const { has } = given;
+    const [project, daemon] = await openProjectAndDaemon(given, signal);
     const names = project.named;
-    const daemon = await checkDaemon(signal);
     await using locked = has("dry-run") ? undefined : await lockStack(project.name, { given, report }, signal);
     const api = locked ?? dockerApi(signal);
     const { stack, swarm } = await project.translate(api, daemon);
@@ -81,3 +81,15 @@ Services with data are rolled back only if they have failed, or time out with th
     return 0;
   },
 };
+
+/** A login over ssh takes as long as Compose needs to read the project. An invalid project does not wait for it. */
+async function openProjectAndDaemon(given: ParsedArguments, signal: AbortSignal) {
+  const failed = new AbortController();
+  try {
+    const opening = openProject(given, { typed: given.words }, signal);
+    return await both(opening, checkDaemon(AbortSignal.any([signal, failed.signal])));
+  } catch (error) {
+    failed.abort();
+    throw error;
+  }
+}

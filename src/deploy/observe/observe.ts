@@ -1,4 +1,5 @@
 import type { VolumeStatus } from "../../api/contract/mod.ts";
+import { both } from "../../base/async.ts";
 import { overwriteLabel } from "../../base/content-manifest.ts";
 import { getOwn } from "../../base/records.ts";
 import { type FileKind, mountsOf, oneOffLabel, stackLabel } from "../stack/model.ts";
@@ -37,9 +38,7 @@ export async function observeSwarm(api: DockerApi, stack: string): Promise<Swarm
     api.call<readonly StoredFile[]>("GET", "/configs"),
   ]);
   // If both fail, the error of the services has Docker's words.
-  others.catch(() => {});
-  const state = await stackState;
-  const [info, volumes, networks, secret, config] = await others;
+  const [state, [info, volumes, networks, secret, config]] = await both(stackState, others);
   const manager = { id: info.Swarm.NodeID, address: info.Swarm.NodeAddr };
   return { ...state, manager, volumes, networks, files: { secret, config } };
 }

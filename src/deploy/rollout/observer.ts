@@ -1,14 +1,15 @@
 // Observes a stack again and again during a rollout, and sums up what its visitors have missed.
+import { both } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import { readyPortOf } from "../../base/ready-port.ts";
 import type { DockerApi, Service } from "../observe/docker-api.ts";
 import { evidenceOf, isRunning } from "../observe/evidence.ts";
-import { observeStack, type StackState, tasksOf } from "../observe/observe.ts";
+import { observeStack, observeSwarm, type StackState, tasksOf } from "../observe/observe.ts";
 import { observeRoutes, requestsBetween, type Traffic } from "../observe/routes.ts";
 import { taskProbes } from "../observe/task-probes.ts";
 import type { Route } from "../releases/baseline.ts";
 import { hasHealthCheck, isJob } from "../stack/model.ts";
-import type { Observation, Rollout, RolloutPlan } from "./model.ts";
+import type { Observation, Rollout } from "./model.ts";
 
 interface ObserverOptions {
   readonly api: DockerApi;
@@ -21,8 +22,9 @@ interface ObserverOptions {
 const minFailedShare = 0.01;
 
 export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOptions) {
-  const { SystemTime } = await api.call<{ readonly SystemTime: string }>("GET", "/info");
-  const offsetMs = Date.parse(SystemTime) - clock.now();
+  const readOffset = async () =>
+    Date.parse((await api.call<{ readonly SystemTime: string }>("GET", "/info")).SystemTime) - clock.now();
+  const [swarm, offsetMs] = await both(observeSwarm(api, stack), readOffset());
   const refusals = new Map<string, string>();
   const downMs = new Map<string, number>();
   /** The reading from which each route's requests are judged: the last with a start, a fault or a change of its front page. */
@@ -47,11 +49,10 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
     });
   }
 
-  async function observe(rollout?: Rollout): Promise<Observation> {
-    const state = await observeStack(api, stack);
+  async function observe(state: StackState, rollout?: Rollout): Promise<Observation> {
     const nowMs = clock.now() + offsetMs;
     const services = state.services.map(async (service) => {
-      const probed = rollout && { ignored, ...(await probe(api, { service, state, plan: rollout.plan })) };
+      const probed = rollout && { ignored, ...(await probe(api, { service, state, rollout })) };
       return [service.Spec.Name, { ...evidenceOf(service, state), ...probed }] as const;
     });
     const entries = await Promise.all(services);
@@ -59,17 +60,18 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
     return { nowMs, state, services: new Map(entries), routes, refusals };
   }
 
-  const first = await observe();
+  const first = await observe(swarm);
   const firstTraffic = traffic;
   const ignored = new Set(
     first.state.tasks.flatMap(({ ID, Status }) => (/^(?:failed|rejected|complete)$/.test(Status.State) ? ID : [])),
   );
   let last = first;
   return {
+    swarm,
     first,
     refusals,
     async next(rollout: Rollout): Promise<Observation> {
-      const seen = await observe(rollout);
+      const seen = await observe(await observeStack(api, stack), rollout);
       for (const { name, isWorking } of rollout.plan.baseline.services) {
         if (isWorking && !tasksOf(last.state, name).some(isRunning))
           downMs.set(name, (downMs.get(name) ?? 0) + seen.nowMs - last.nowMs);
@@ -96,9 +98,14 @@ export async function openObserver({ api, stack, clock, hasRoutes }: ObserverOpt
 /** Reads from the service's containers what their tasks do not say. */
 async function probe(
   api: DockerApi,
-  { service: { Spec: spec }, state, plan }: { service: Service; state: StackState; plan: RolloutPlan },
+  {
+    service: { Spec: spec },
+    state,
+    rollout: { plan, phase },
+  }: { service: Service; state: StackState; rollout: Rollout },
 ) {
-  if (isJob(spec)) return {};
+  const isPending = phase.kind === "applying" && phase.pending.some(({ name }) => name === spec.Name);
+  if (isPending || isJob(spec)) return {};
   const probes = taskProbes(api, spec.Name);
   const tasks = tasksOf(state, spec.Name).filter(({ DesiredState }) => DesiredState === "running");
   const starting = tasks.find(({ Status }) => Status.State === "starting");

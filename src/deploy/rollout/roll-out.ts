@@ -7,7 +7,7 @@ import { hasSucceeded } from "../../base/release-record.ts";
 import { withOverwrite } from "../folders/folder-users.ts";
 import { differences } from "../observe/differences.ts";
 import type { Service } from "../observe/docker-api.ts";
-import { findService, observeSwarm } from "../observe/observe.ts";
+import { findService } from "../observe/observe.ts";
 import { watchChanges } from "../observe/watch.ts";
 import { withConstraints } from "../plan/placement.ts";
 import { beginRelease } from "../releases/record-release.ts";
@@ -86,10 +86,8 @@ type Run = Awaited<ReturnType<typeof openRun>>;
 async function openRun(options: RollOutOptions & { readonly clock: Clock }) {
   const { api, release, changes, timeoutMs, shouldRollBack } = options;
   const stack = options.stack.name;
-  const [swarm, observer] = await Promise.all([
-    observeSwarm(api, stack),
-    openObserver({ ...options, stack, hasRoutes: release !== undefined }),
-  ]);
+  const observer = await openObserver({ ...options, stack, hasRoutes: release !== undefined });
+  const { swarm } = observer;
   const releases = releasesIn(swarm.files.config, stack);
   const last = release && releases.at(-1);
   const isRepeated = release !== undefined && isSameContent(last?.content, release.content);
