@@ -3,6 +3,7 @@ import { allCookies, type Callee } from "../middlewares.ts";
 import { privateBind } from "./process-sockets.ts";
 import { word } from "./quote.ts";
 import { configuredPool } from "./retries.ts";
+import { privatePoolRule } from "./task-connections.ts";
 
 /**
  * The size of HAProxy's buffers where middlewares call other servers. A page that Lua passes on must fit into one, with
@@ -24,6 +25,7 @@ export function callsFrontend(socket: string): string {
   bind ${privateBind(socket)}
   http-request set-var(txn.to) req.hdr(${backendHeader})
   http-request del-header ${backendHeader}
+  ${privatePoolRule}
   use_backend %[var(txn.to)]`;
 }
 

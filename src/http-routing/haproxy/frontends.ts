@@ -18,6 +18,7 @@ import {
   successorBackend,
 } from "./successor.ts";
 import { firstDescriptor } from "./supervisor.ts";
+import { privatePoolRule, tunnelRules } from "./task-connections.ts";
 import { connectionIdLine, findHoldAction, frontendHoldRules } from "./waiting.ts";
 
 /** Matches paths that may have another form, such as `//app`, `/x/../app` and `/%61pp`, and an authority's requests. */
@@ -94,7 +95,7 @@ export function frontend(layout: Layout): string {
   ${requestLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
   ${slowRequestRules(settings, { names: `${directory}/${files.names}`, slow: `${directory}/${files.slow}` }).join("\n  ")}
   ${safeMethodsRule}
-  ${[connectionGuard, ...forwardedRules(settings)].join("\n  ")}
+  ${[connectionGuard, ...forwardedRules(settings), ...tunnelRules, privatePoolRule].join("\n  ")}
   http-request set-var(txn.to) ${quick(files.quickPlain)} if !{ ssl_fc } ${isUsual}
   http-request set-var(txn.to) ${quick(files.quickSecure)} if { ssl_fc } ${isUsual}
   http-request allow if { var(txn.to),nbsrv gt 0 } !{ stopping } !${isFromPredecessor}

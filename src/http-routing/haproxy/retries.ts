@@ -1,5 +1,6 @@
 // A connection that was never made is tried several times. A request that may have reached a task is repeated only once,
 // because it may be what ended the task. HAProxy has one counter for both.
+import { privatePool } from "./task-connections.ts";
 
 /** With so many retries a request reaches a living task, although two others have just died. */
 export const retries = 4;
@@ -31,7 +32,8 @@ export const retryDefaults = ["option redispatch 1", `retries ${retries}`, "retr
  * request. From HAProxy 3 on, a repeated request gets a new connection, because other idle ones may be ending too.
  */
 export function poolOptions(majorVersion: number): string {
-  return `pool-max-conn -1 pool-purge-delay 5s${majorVersion >= 3 ? ` pool-conn-name var(${delivery})` : ""}`;
+  const name = `str(pool),concat(:,${privatePool}),concat(:,${delivery})`;
+  return `pool-max-conn -1 pool-purge-delay 5s${majorVersion >= 3 ? ` pool-conn-name ${name}` : ""}`;
 }
 
 /**
