@@ -1,6 +1,7 @@
 import * as z from "zod";
 import { text } from "../../wire/json/go-fields.ts";
 import { check, DocumentError, maxLayers } from "./codec.ts";
+import { DocumentBudget } from "./document-budget.ts";
 
 /** A directory of an archive from before Docker 1.10: one layer, with the configuration up to it. */
 export interface LegacyLayer {
@@ -44,6 +45,7 @@ export function legacyImages(layers: ReadonlyMap<string, LegacyLayer>, repositor
   const parents = new Set([...parsed.values()].map(({ json }) => json.parent));
   const tops = new Set([...namesById.keys(), ...[...parsed.keys()].filter((id) => !parents.has(id))]);
   if (tops.size === 0) throw new DocumentError("archive", "its layers' parents form a cycle");
+  const budget = new DocumentBudget();
   return [...tops].map((top) => {
     const chain = [];
     for (let id = top; id !== "" || chain.length === 0; ) {
@@ -62,8 +64,10 @@ export function legacyImages(layers: ReadonlyMap<string, LegacyLayer>, repositor
         ),
       ),
     };
+    const configBytes = Buffer.from(JSON.stringify(config));
+    budget.spend(configBytes.length);
     return {
-      configBytes: Buffer.from(JSON.stringify(config)),
+      configBytes,
       layerIds: chain.map(({ id }) => id),
       names: (namesById.get(top) ?? []).map(({ name }) => name),
     };

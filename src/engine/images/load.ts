@@ -26,6 +26,7 @@ import {
   shortDigest,
 } from "./codec.ts";
 import { ensureBlob, readBlob } from "./content.ts";
+import { DocumentBudget } from "./document-budget.ts";
 import type { Leased, WorkLease } from "./lease.ts";
 import { type LegacyLayer, legacyImages } from "./legacy-archive.ts";
 import { isForPlatform, type Platform, platformString, selectPlatform } from "./platform.ts";
@@ -93,8 +94,10 @@ function onlyFor(wanted: Platform | undefined, images: readonly ArchivedImage[])
 }
 
 async function describe(files: ArchivedFiles, leased: Leased, platform: Platform): Promise<readonly ArchivedImage[]> {
+  const budget = new DocumentBudget();
   const read = async (path: string, maxBytes: number): Promise<Uint8Array> => {
     const file = files.get(path);
+    budget.spend(file.sizeBytes);
     return file.bytes ?? (await readBlob(leased.containerd, file.digest, maxBytes));
   };
   if (files.find("manifest.json") !== undefined) return await describeDocker(files, read);
