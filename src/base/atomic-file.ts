@@ -1,6 +1,6 @@
 // Replaces a file in one step: readers, and the next process after a crash, find the old content or the new one.
 import { closeSync, fsyncSync, openSync, renameSync, rmSync, writeFileSync } from "node:fs";
-import { open, rename, rm, writeFile } from "node:fs/promises";
+import { type FileHandle, open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
 import { KeyedMutex } from "./async.ts";
 
@@ -13,18 +13,28 @@ export interface AtomicWriteOptions {
   readonly temporary?: string;
 }
 
+interface AsyncWriteOptions extends AtomicWriteOptions {
+  /** Changes the new file before it gets its name. A change by its path could follow another user's link. */
+  readonly prepare?: (file: FileHandle) => Promise<void>;
+}
+
 const writers = new KeyedMutex();
 
 /** Symbolic links are replaced and not followed. Writes to one path are done in the order of the calls. */
 export function writeFileAtomic(
   path: string,
   data: string | Uint8Array | AsyncIterable<Uint8Array>,
-  { mode = 0o600, flush = true, temporary = `${path}.tmp` }: AtomicWriteOptions = {},
+  { mode = 0o600, flush = true, temporary = `${path}.tmp`, prepare }: AsyncWriteOptions = {},
 ): Promise<void> {
   return writers.run(temporary, async () => {
     await rm(temporary, { force: true });
     try {
-      await writeFile(temporary, data, { flag: "wx", mode, flush });
+      {
+        await using file = await open(temporary, "wx", mode);
+        await writeFile(file, data);
+        await prepare?.(file);
+        if (flush) await file.sync();
+      }
       await rename(temporary, path);
     } catch (error) {
       await rm(temporary, { force: true });

@@ -1,6 +1,6 @@
 import { isUtf8 } from "node:buffer";
-import { access, chmod, chown, constants, readFile, realpath, stat } from "node:fs/promises";
-import { dirname } from "node:path";
+import { access, constants, type FileHandle, lstat, open, readFile, realpath, stat } from "node:fs/promises";
+import { basename, dirname } from "node:path";
 import { writeFileAtomic } from "../base/atomic-file.ts";
 
 const maxFileBytes = 4 * 1024 * 1024;
@@ -21,12 +21,19 @@ export async function readEditableFile(file: string): Promise<EditableFile> {
   return {
     text: bytes.toString(),
     async write(text) {
-      if (!bytes.equals(await readFile(path))) throw new Error(`${file} was edited meanwhile: run the command again`);
-      const mode = stats.mode & 0o777;
-      await writeFileAtomic(path, text, { mode, flush: true });
+      // Under sudo, the project's owner could put a link in the place of a folder. An open folder stays the same.
+      await using folder = process.platform === "linux" ? await open(dirname(path)) : undefined;
+      const target = folder === undefined ? path : `/proc/self/fd/${folder.fd}/${basename(path)}`;
+      const { uid, gid, dev, ino } = await lstat(target);
+      if (dev !== stats.dev || ino !== stats.ino || !bytes.equals(await readFile(target))) {
+        throw new Error(`${file} was edited meanwhile: run the command again`);
+      }
       // Neither the umask nor sudo may take the file from its users.
-      await chmod(path, mode);
-      if (process.geteuid?.() === 0) await chown(path, stats.uid, stats.gid);
+      const prepare = async (written: FileHandle) => {
+        await written.chmod(stats.mode & 0o777);
+        if (process.geteuid?.() === 0) await written.chown(uid, gid);
+      };
+      await writeFileAtomic(target, text, { prepare });
     },
   };
 }
