@@ -24,7 +24,11 @@ export function formatData({ data }: Unmount, { nodes }: SwarmState): string {
   return [...new Set(parts)].join(", ");
 }
 
-export function formatChanges(changes: readonly (Change & { readonly values?: readonly ChangedValue[] })[]): string {
+/** @param unfinished the number of a release whose changes are neither complete nor undone. */
+export function formatChanges(
+  changes: readonly (Change & { readonly values?: readonly ChangedValue[] })[],
+  unfinished: number | undefined,
+): string {
   const detailOf = ({ action, fields = [] }: Change) =>
     action === "keep" ? "it is not in the project; --prune removes it" : fields.join(", ");
   const rows = table(
@@ -36,7 +40,10 @@ export function formatChanges(changes: readonly (Change & { readonly values?: re
       visible(`    ${path}: ${formatValue(path, before)} -> ${formatValue(path, after)}`),
     ),
   ]);
-  if (changes.every(({ action }) => action === "keep")) lines.push("Nothing changes.");
+  if (changes.every(({ action }) => action === "keep"))
+    lines.push(
+      unfinished === undefined ? "Nothing changes." : `No new changes, but release ${unfinished} is incomplete.`,
+    );
   return lines.map((line) => `${line}\n`).join("");
 }
 

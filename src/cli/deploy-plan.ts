@@ -166,7 +166,7 @@ async function presentPlan(
   ];
   const text = [
     ...notes.filter(({ isWarning }) => !isWarning).map((note) => `Note: ${formatFinding(note)}\n`),
-    formatChanges(changes),
+    formatChanges(changes, deploy.unfinishedRelease(deploy.releasesIn(swarm.files.config, stack.name))),
     ...warnings.map((line) => `${line}\n`),
   ];
   print(text.join(""), { stack: stack.name, files, notes, changes, ports, unmounts, openings }, given.has("json"));

@@ -128,7 +128,7 @@ async function runSetup(given: ParsedArguments, signal: AbortSignal): Promise<nu
   if (has("email")) await Promise.all(remotes.entries().map(checkWebPorts));
   const incomplete = await setup.findIncompleteServices(manager);
   for (const problem of [...warnings, ...incomplete, ...(await findClientProblems(context, signal))]) warn(problem);
-  printLine(`The swarm is ready. Run '${variableFor(context)}weft deploy' in a Compose project.`);
+  printLine(`The swarm is ready. Run 'weft init' and '${variableFor(context)}weft deploy' in your project.`);
   return 0;
 }
 

@@ -33,8 +33,10 @@ export {
   chooseRelease,
   type Origin,
   releaseContentOf,
+  releasesIn,
   stackOfRelease,
   summarizeReleases,
+  unfinishedRelease,
   withRollbackObjection,
 } from "./releases/releases.ts";
 export { adviseOnFailedJob, selectForRollback } from "./releases/rollback-jobs.ts";

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { valueFor } from "../../src/base/groups.ts";
+import { formatChanges } from "../../src/cli/deploy-output.ts";
+import { unfinishedRelease } from "../../src/deploy/mod.ts";
 import { stackOf } from "../../src/deploy/testing.ts";
 import { recentReleases } from "../../src/doctor/swarm/recent-releases.ts";
 import { checkRelease } from "./release-cases.ts";
@@ -125,5 +127,19 @@ test("a task that waits for a wrong port is replaced when only the labels are co
       Object.assign(labels, correction);
       assert.ok((await deploy()).isRunning, world.lines.join("\n"));
     }
+  }
+});
+
+test("a plan without changes names an interrupted release, but not one that was completed or undone", async () => {
+  const programs = { old: sound, new: { ...sound, listensAt: 30 }, broken: { ...sound, crashesAt: 1 } };
+  const world = await ReleaseWorld.open(1, new Map(Object.entries(programs)));
+  const project = (image: string) => stackOf({ services: { web: { image } } });
+  const plan = () => formatChanges([], unfinishedRelease(world.releases()));
+  await world.deploy(project("old"));
+  await world.deploy(project("new"), { atRequest: 45, isKilled: false });
+  assert.equal(plan(), "No new changes, but release 2 is incomplete.\n");
+  for (const image of ["new", "broken"]) {
+    await world.deploy(project(image));
+    assert.equal(plan(), "Nothing changes.\n");
   }
 });

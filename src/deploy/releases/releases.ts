@@ -91,6 +91,12 @@ export function releasesIn(configs: readonly StoredFile[], stack: string): reado
     .sort((a, b) => a.number - b.number);
 }
 
+/** The number of the newest release, if it has made changes that are neither complete nor undone. */
+export function unfinishedRelease(releases: readonly Release[]): number | undefined {
+  const last = releases.at(-1);
+  return last?.isDeployed === false && last.progress?.begun.length ? last.number : undefined;
+}
+
 /** The newest comes first. The contents are left out, because they have the services' variables. */
 export function summarizeReleases(releases: readonly Release[]) {
   const current = releases.findLast(hasSucceeded);
