@@ -29,7 +29,7 @@ services:
       redis: { condition: service_started }
     labels:
       weft.ready-port: "8000"
-      weft.volumes: "share"
+      weft.volumes.shared: "/uploads"
 
   worker:
     <<: *app
@@ -40,7 +40,7 @@ services:
       migrate: { condition: service_completed_successfully }
       redis: { condition: service_started }
     labels:
-      weft.volumes: "share"
+      weft.volumes.shared: "/uploads"
 
   migrate:
     <<: *app

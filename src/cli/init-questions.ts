@@ -51,7 +51,7 @@ export async function askChoices(interview: Interview): Promise<readonly Service
     const wanted: Labels = {
       ...(service === route?.service && { "com.docker.lb.hosts": route.hosts, "com.docker.lb.port": route.port }),
       ...(needsReadyPort(service, routed) && { "weft.ready-port": String(service.readyPort) }),
-      ...(sharing.includes(service) && { "weft.volumes": "share" }),
+      ...(sharing.includes(service) && { "weft.volumes.shared": [...service.volumes.values()].join() }),
     };
     const present = new Map(Object.entries(service.labels));
     const labels = Object.fromEntries(Object.entries(wanted).filter(([name, value]) => present.get(name) !== value));
@@ -118,12 +118,14 @@ async function askRoute(interview: Interview): Promise<Route | undefined> {
   return { service, hosts: hosts.split(",").map(tryParseHostName).join(), port };
 }
 
-/** @returns the services that get `weft.volumes=share`, which covers all of a service's volumes. */
+/** @returns the services that write only to volumes that may be shared. */
 async function askSharing(interview: Interview, routed: readonly SurveyedService[]) {
   const { services, given } = interview;
   const shared = new Set(given.values("share"));
   const volumesOf = ({ volumes }: SurveyedService) => [...volumes.keys()];
-  const undecided = services.filter(({ labels }) => labels["weft.volumes"] === undefined);
+  const undecided = services.filter(
+    ({ labels }) => (labels["weft.volumes"] ?? labels["weft.volumes.shared"]) === undefined,
+  );
   // A database's own volume is not offered, because a wrong answer would corrupt it.
   const offered = undecided.filter((service) => service.isBuilt || routed.includes(service));
   for (const [volume, path] of new Map(given.has("share") ? [] : offered.flatMap(({ volumes }) => [...volumes]))) {

@@ -35,8 +35,7 @@ export function forecastRelease(spec: ServiceSpec, tasks: readonly Task[]): read
   const hasGap = stopsFirst && (parallelism === 0 || (replicas !== undefined && replicas <= parallelism));
   const isHeld = alwaysResolves(labels) || readLabel(labels, "weft.http.hold") !== undefined;
   const saysReady = reportsReadiness(spec) || readLabel(labels, "weft.ready-port") === "off";
-  // Only `weft deploy` reads the year, and it gives all servers this label.
-  const lacksYear = alwaysResolves(labels) && readLabel(labels, "weft.defaults") === undefined;
+  const lacksYear = isFromDeploy(spec) && readLabel(labels, "weft.defaults") === undefined;
   const readyLine = addLabel("weft.ready-port", `"${port}"`);
   const losses = [
     hasGap && !isHeld && `requests fail until its next task listens; ${addLabel("weft.http.hold", "2m")}`,
@@ -65,6 +64,11 @@ export function forecastRelease(spec: ServiceSpec, tasks: readonly Task[]): read
   ];
 }
 
+/** Only `weft deploy` reads the year and `weft.volumes.shared`, and it gives all servers `weft.resolve`. */
+function isFromDeploy(spec: ServiceSpec): boolean {
+  return alwaysResolves(spec.annotations?.labels ?? {});
+}
+
 function addLabel(name: string, value: string): string {
   return `add under deploy.labels: ${name}: ${value}`;
 }
@@ -81,8 +85,9 @@ function adviseOnOverlap(spec: ServiceSpec): string {
   if (hasExclusiveSlots(shared) || !writable.every((mount) => local.includes(mount))) return "";
   if (local.length === 0 || sharesVolumes(spec))
     return "; if two tasks may run at once, add under deploy.update_config: order: start-first";
-  const paths = local.map(({ target }) => target).join(" and ");
-  return `; if there is no database in ${paths}, only files such as uploads, ${addLabel("weft.volumes", "share")}`;
+  const paths = local.map(({ target }) => target);
+  const line = isFromDeploy(spec) ? addLabel("weft.volumes.shared", paths.join()) : addLabel("weft.volumes", "share");
+  return `; if there is no database in ${paths.join(" and ")}, only files such as uploads, ${line}`;
 }
 
 /** As process 1, a program without a handler ignores its stop signal, and is killed after the grace period. */

@@ -80,7 +80,7 @@ for (const [title, shape] of Object.entries(shapes)) {
         );
         assert.equal(predictions.length > 0, met.failed + met.delayed > 0, evidence);
         assert.ok((met.failed - before.failed || met.delayed - before.delayed) < 0, evidence);
-        const lines = [...(predictions[0]?.text ?? "").matchAll(/add under deploy\.(\w+): (\S+): "?([\w-]+)/g)];
+        const lines = [...(predictions[0]?.text ?? "").matchAll(/add under deploy\.(\w+): (\S+): "?([\w/-]+)/g)];
         if (lines.length === 0) return assert.equal(met.failed, 0, evidence);
         for (const [, place, name = "", value] of lines)
           Object.assign(place === "labels" ? deploy.labels : deploy.update_config, { [name]: value });

@@ -93,6 +93,8 @@ const data = {
   "weft.volumes": { ...rejected, grammar: oneOf("keep", "share", "ignore"), since: "0.3.0", examples: ["keep", "share", "ignore"],
     laterValue: { value: "share", since: "0.5.0", harm: "start tasks without their data: set it to keep, with one replica" },
     about: "Tasks [run only where their volume is](volumes.md) and move with it on a drain, with `share` [several at once](volumes.md#share-a-volume), or are placed regardless of it" },
+  "weft.volumes.shared": { ...ignored, grammar: list, since: "0.6.0", examples: ["/uploads,/cache"],
+    about: "`weft deploy` [shares the volumes](volumes.md#share-a-volume) if the service writes only to these" },
   "weft.volumes.group": { ...ignored, grammar: anyText, since: "0.5.0", examples: ["shop"],
     about: "Services keep their volumes [on one node](volumes.md#keep-volumes-together)" },
   "weft.backup": { ...ignored, on: ["service", "container"], grammar: exactly("off"), since: "0.4.0", examples: ["off"],

@@ -12,11 +12,11 @@ function translate(web: object) {
     web: { image: "web", volumes: [uploads], ...web },
     nginx: { image: "nginx", volumes: [{ ...uploads, read_only: true }] },
   };
-  const stack = stackOf({ services, volumes: { uploads: { name: "shop_uploads" } } });
+  const stack = stackOf({ services, volumes: { uploads: { name: "shop_uploads" }, sqlite: { name: "shop_sqlite" } } });
   return {
     uses: stack.services.map(({ spec }) => `${spec.Labels["weft.volumes"]} ${Object(spec.UpdateConfig).Order}`),
     advised: [...stack.refusals, ...stack.notes].flatMap(({ owner, text }) =>
-      text.includes("volumes=share") ? `${owner}${text.split("volumes=share")[1]}` : [],
+      text.includes("volumes.shared") ? `${owner}${text.split("volumes.shared")[1]}` : [],
     ),
     isRefused: stack.refusals.length > 0,
     hasUnsharedData: stack.services.some(({ spec }) => holdsUnsharedData(spec)),
@@ -52,4 +52,19 @@ test("replicas are refused without the label, and get a note with ignore", () =>
 test("a volume without a name is not shared", () => {
   const { uses, hasUnsharedData } = translate({ labels: share, volumes: [uploads, { type: "volume", target: "/db" }] });
   assert.deepEqual([uses[0], hasUnsharedData], ["share stop-first", true]);
+});
+
+test("a list of shared paths does not cover a volume that is added later", () => {
+  const labels = { "weft.volumes.shared": "/uploads/" };
+  assert.deepEqual(translate({ labels, scale: 2 }), translate({ labels: share, scale: 2 }));
+  const sqlite = { type: "volume", source: "sqlite", target: "/db" };
+  assert.deepEqual(translate({ labels, volumes: [uploads, sqlite] }), {
+    uses: ["keep stop-first", "share start-first"],
+    advised: ["service web"],
+    isRefused: false,
+    hasUnsharedData: true,
+  });
+  assert.ok(translate({ labels, volumes: [uploads, sqlite], scale: 2 }).isRefused);
+  assert.equal(translate({ labels, volumes: [uploads, { ...sqlite, read_only: true }] }).uses[0], "share start-first");
+  assert.ok(translate({ labels: { ...labels, ...share } }).isRefused);
 });

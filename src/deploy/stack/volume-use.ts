@@ -2,7 +2,15 @@
 // the task must wait for the volume's node.
 import { readLabel } from "../../base/labels/read.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
-import { contentImageOf, holdsData, isSharedVolume, type Labels, type Mount, type Translation } from "./model.ts";
+import {
+  cleanPath,
+  contentImageOf,
+  holdsData,
+  isSharedVolume,
+  type Labels,
+  type Mount,
+  type Translation,
+} from "./model.ts";
 import { replicasOf } from "./scheduling.ts";
 
 export interface VolumeUse {
@@ -12,7 +20,7 @@ export interface VolumeUse {
 }
 
 const shareAdvice =
-  "if several tasks may use it at once, as with uploads but not with a database, set the label weft.volumes=share";
+  "if several tasks may use it at once, as with uploads but not with a database, list its path in the label weft.volumes.shared";
 
 export function translateVolumeUse(
   {
@@ -24,19 +32,26 @@ export function translateVolumeUse(
 ): VolumeUse {
   const local = localMountsOf(mounts, project);
   const chosen = chosenValueOf(service);
+  const listed = sharedPathsOf(service);
+  if (chosen !== undefined && listed !== undefined)
+    refuse("labels", `weft.volumes.shared would have no effect: remove weft.volumes=${chosen}`);
   if (local.length === 0 || service.deploy?.mode?.startsWith("global") === true) {
     return { labels: chosen === undefined ? {} : { "weft.volumes": chosen }, hasOneWriter: false };
   }
   const othersOn = (mount: Mount) => otherUsersOf(mount, { service, project });
   const onlyReads = !mounts.some(holdsData);
-  const readsShared = onlyReads && local.every((mount) => othersOn(mount).some(({ value }) => value === "share"));
-  const value = chosen ?? (readsShared ? "share" : "keep");
-  const common = local.find(({ Source = "" }) => !Source.includes(".Task.Slot"));
+  const readsShared = onlyReads && local.every((mount) => othersOn(mount).some(({ sharesIt }) => sharesIt));
+  const isCovered = (mount: Mount) =>
+    listed !== undefined && (!holdsData(mount) || listed.includes(cleanPath(mount.Target)));
+  // All replicas would use this volume, and the list does not allow that.
+  const common = local.find((mount) => !mount.Source?.includes(".Task.Slot") && !isCovered(mount));
+  const value = chosen ?? (readsShared || (listed !== undefined && common === undefined) ? "share" : "keep");
   const hasReplicas = replicasOf(service) > 1;
 
   if (common !== undefined && chosen === undefined && value === "keep") {
     const writers = new Set(local.flatMap(othersOn).flatMap(({ name, isWriter }) => (isWriter ? name : [])));
-    const mayBeShared = onlyReads || service.deploy?.update_config?.order === "start-first" || writers.size > 0;
+    const mayBeShared =
+      onlyReads || listed !== undefined || service.deploy?.update_config?.order === "start-first" || writers.size > 0;
     if (hasReplicas) {
       const remedy =
         contentImageOf(common) === undefined
@@ -49,7 +64,10 @@ export function translateVolumeUse(
       note("volumes", `it stops before it is replaced, because of ${common.Source}; ${shareAdvice}${place}`);
     }
   } else if (common !== undefined && value === "ignore" && hasReplicas) {
-    note("volumes", `each node has its own ${common.Source}, so replicas see different files; ${shareAdvice}`);
+    note(
+      "volumes",
+      `each node has its own ${common.Source}, so replicas see different files; remove weft.volumes and, ${shareAdvice}`,
+    );
   }
   const labels = { "weft.volumes": value };
   return { labels, hasOneWriter: value !== "ignore" && !local.every((mount) => isSharedVolume(mount, labels)) };
@@ -70,6 +88,10 @@ function chosenValueOf({ labels, deploy }: ComposeService): string | undefined {
   return readLabel(deploy?.labels, "weft.volumes") ?? readLabel(labels, "weft.volumes");
 }
 
+function sharedPathsOf({ labels, deploy }: ComposeService): readonly string[] | undefined {
+  return readLabel({ ...labels, ...deploy?.labels }, "weft.volumes.shared")?.map(cleanPath);
+}
+
 /** The other services that the file gives the same volume or folder. */
 function otherUsersOf(
   { Target }: Mount,
@@ -79,6 +101,10 @@ function otherUsersOf(
   return [...project.services].flatMap(([name, other]) =>
     (other.volumes ?? [])
       .filter((mount) => other !== service && source !== undefined && mount.source === source)
-      .map((mount) => ({ name, value: chosenValueOf(other), isWriter: mount.read_only !== true })),
+      .map((mount) => ({
+        name,
+        sharesIt: chosenValueOf(other) === "share" || sharedPathsOf(other)?.includes(cleanPath(mount.target ?? "")),
+        isWriter: mount.read_only !== true,
+      })),
   );
 }

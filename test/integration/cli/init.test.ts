@@ -69,7 +69,7 @@ db publishes 3306, which goes around HTTPS. Keep that only for 'docker compose u
 +         labels:
 +             com.docker.lb.hosts: "a.example"
 +             com.docker.lb.port: "3000"
-+             weft.volumes: "share"
++             weft.volumes.shared: "/files"
       db:
 -         ports: [3306]
 +         ports: ["127.0.0.1::3306"]
@@ -79,7 +79,7 @@ Wrote compose.yaml. Run 'weft deploy'.`,
   const written = await folder.read();
   assert.equal(written.replace(/^.*(weft|labels|docker\.lb).*\n/gm, "").replace(/"127.0.0.1:+(.*)"/g, "$1"), tracker);
   const app = {
-    labels: { ...route("3000"), "weft.volumes": "share" },
+    labels: { ...route("3000"), "weft.volumes.shared": "/files" },
     ports: [{ host_ip: "127.0.0.1", published: "8080" }],
   };
   assert.partialDeepStrictEqual(await folder.config(), { "x-weft-defaults": 2027, services: { app } });
@@ -132,7 +132,7 @@ test("a script shares and unpublishes only what is safe, and hears of the rest",
   const { git, thumbnails } = (await folder.config()).services;
   assert.deepEqual(
     [git.deploy.labels, thumbnails.labels],
-    [{ team: "a", ...route("3000") }, { "weft.volumes": "share" }],
+    [{ team: "a", ...route("3000") }, { "weft.volumes.shared": "/uploads" }],
   );
   assert.equal(git.ports[0].host_ip, "127.0.0.1");
 });

@@ -69,10 +69,11 @@ test("the defaults of weft deploy", { timeout: 1_800_000 }, async (t) => {
 
     await t.test("the plan and the doctor give the same advice, and visitors are no worse off with it", async () => {
       await define({ environment: { RELEASE: 3 } });
-      const advice = /requests wait .* in \/files, .*weft.volumes: share.*ignored the stop signal.*init: true/s;
+      const advice =
+        /requests wait .* in \/files, .*weft.volumes.shared: \/files.*ignored the stop signal.*init: true/s;
       assert.match(await project.deploy("--dry-run"), advice);
       assert.match((await project.run(...weft, "doctor", "--production")).output, advice);
-      Object.assign(web, { init: true, deploy: { labels: { "weft.volumes": "share" } } });
+      Object.assign(web, { init: true, deploy: { labels: { "weft.volumes.shared": "/files" } } });
       await define();
       await losesNothing(async () => assert.match(await project.deploy(), /of the file: x-weft-defaults: 2027/));
     });
