@@ -16,6 +16,7 @@ const sound: Program = { listensAt: 2, crashesAt: Number.POSITIVE_INFINITY, fron
 const programs = { a: sound, b: sound, c: sound, broken: { ...sound, frontPage: 500, otherPages: 500 } };
 const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
 const healthcheck = { test: ["CMD", "listens"] };
+const password = { labels: { "weft.http.users": "a:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" } };
 const web = "shop_web";
 
 /** Deploys these images in turn, with two replicas. */
@@ -124,16 +125,22 @@ test("a release that the leader has gone back from is listed so, and a rollback 
 
 test("a crash after the deployment does not undo a new password or mount", async () => {
   const settings = { update_config: { order: "start-first" } };
-  for (const change of [
-    { labels: { "weft.http.users": "a:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" } },
-    { volumes: [{ type: "bind", source: "/srv/uploads", target: "/uploads" }] },
-  ]) {
+  for (const change of [password, { volumes: [{ type: "bind", source: "/srv/uploads", target: "/uploads" }] }]) {
     const { deploy, crash, pass, reached, running } = await open(["a"], { settings });
     await deploy("b", change);
     await crash("b");
     await pass(20);
-    assert.deepEqual([reached(), running()], ["a b", "a a b b"]);
+    assert.deepEqual([reached(), running()], ["a b", "b b"]);
   }
+});
+
+test("standby tasks stop when the password that protected them is removed", async () => {
+  const { deploy, pass, running } = await open([]);
+  for (const image of ["a", "b"]) await deploy(image, password);
+  assert.equal(running(), "a a b b");
+  await deploy("b");
+  await pass(1);
+  assert.equal(running(), "b b");
 });
 
 test("a release without the front page reaches nobody, until the advice is followed", async () => {

@@ -1,10 +1,8 @@
 // Switches a blue-green update whose new tasks work, and rolls back one whose new tasks fail, before or after the switch.
 
-import { isDeepStrictEqual } from "node:util";
 import { create } from "@bufbuild/protobuf";
 import { ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../../base/clock.ts";
-import { isFeatureLabel } from "../../base/labels/read.ts";
 import type { Log } from "../../base/log.ts";
 import {
   blueGreenRollback,
@@ -17,9 +15,8 @@ import { awaitsSwitch } from "../../swarm/state/blue-green.ts";
 import { evidenceIn } from "../../swarm/state/conditions.ts";
 import { type Draft, madeIn, type ObjectStore, type View } from "../../swarm/state/objects.ts";
 import { ReconcileLoop } from "../../swarm/state/reconcile-loop.ts";
-import { containerOf } from "../../swarm/volumes/mounts.ts";
-import type { ServiceSpec } from "../../wire/gen/swarm_specs_pb.ts";
 import { UpdateStatus_UpdateState, UpdateStatusSchema } from "../../wire/gen/swarm_types_pb.ts";
+import { hasChangedAccessOrData } from "../orchestrator/access-changes.ts";
 import { previousTasks, type ReleasesView, runningTasks, switched } from "../orchestrator/blue-green.ts";
 import { differsFromService } from "../orchestrator/dirty.ts";
 import { replicasOf, stateSinceMs } from "../orchestrator/slots.ts";
@@ -138,23 +135,9 @@ async function fail(view: ReleasesView, reason: string, { objects, log }: Option
 function canRollBack(view: ReleasesView): boolean {
   const { previousSpec: spec, previousSpecVersion: specVersion, updateStatus } = view.service;
   if (spec === undefined || isRollback(updateStatus?.state)) return false;
-  if (!awaitsSwitch(view.service) && !isDeepStrictEqual(accessAndDataOf(spec), accessAndDataOf(view.service.spec)))
-    return false;
+  if (!awaitsSwitch(view.service) && hasChangedAccessOrData(view.service)) return false;
   const before = { ...view, service: { ...view.service, spec, specVersion } };
   return previousTasks(view).some((task) => !differsFromService(before, task));
-}
-
-/**
- * The settings that decide who reaches the service, and where it writes. After the switch the user relies on them, and a
- * visitor may be able to cause a crash, so the leader does not undo them.
- */
-function accessAndDataOf(spec: ServiceSpec | undefined) {
-  const mounts = containerOf(spec?.task)?.mounts ?? [];
-  return {
-    labels: new Map(Object.entries(spec?.annotations?.labels ?? {}).filter(([name]) => isFeatureLabel(name))),
-    ports: spec?.endpoint?.ports ?? [],
-    mounts: new Map(mounts.filter(({ readonly }) => !readonly).map(({ target, source }) => [target, source])),
-  };
 }
 
 /** A verdict is about one spec, phase and set of tasks. A change of these causes another check. */

@@ -16,6 +16,7 @@ import { awaitsSwitch, isPrevious, isStandby } from "../../swarm/state/blue-gree
 import { stateOf } from "../../swarm/state/tasks.ts";
 import { type Task, type WeftBlueGreen, WeftBlueGreenSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import { TaskState } from "../../wire/gen/swarm_types_pb.ts";
+import { hasChangedAccessOrData } from "./access-changes.ts";
 import { standbyMsOf } from "./blue-green-label.ts";
 import { differsFromService } from "./dirty.ts";
 import { nothing, type Plan, type ServiceView, type Step } from "./model.ts";
@@ -40,7 +41,8 @@ export function planBlueGreen(view: ServiceView): Plan {
   if (switchedAt === undefined) return nothing;
 
   // A release that was rolled back may do harm even without traffic.
-  const isKept = standbyMs !== undefined && outdated.length === 0 && !isRollback(service.updateStatus?.state);
+  const mayDoHarm = isRollback(service.updateStatus?.state) || hasChangedAccessOrData(service);
+  const isKept = standbyMs !== undefined && outdated.length === 0 && !mayDoHarm;
   return planStandby(view, endOfDelayMs(view, timestampMs(switchedAt), isKept ? standbyMs : 0));
 }
 
