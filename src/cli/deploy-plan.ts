@@ -38,7 +38,7 @@ export const releaseOptions = {
   ...planOptions,
   without: {
     value: "NAME",
-    about: "confirm that this variable is not set, or this host name is no longer served",
+    about: "confirm an unset variable, a removed host name, or a route that loses protection",
     isRepeated: true,
   },
   yes: { short: "y", about: "do not ask at a terminal before taking requests from another stack" },
@@ -149,7 +149,7 @@ async function presentPlan(
     problems.flatMap((one) => (one.isFatal ? labelFinding(stack, one) : [])),
   );
   const hosts = problems.flatMap(({ lostHost }) => lostHost ?? []);
-  refuse(stack.name, deploy.unconfirmedLosses(stack, { hosts, confirmed: given.values("without") }));
+  refuse(stack.name, deploy.unconfirmedLosses(stack, { hosts, openings, confirmed: given.values("without") }));
   const changes = deploy.withChangedValues(deployment);
   const notes = [
     ...deploy.noteNewDefaults(stack, swarm),

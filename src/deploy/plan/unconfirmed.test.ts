@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unconfirmedUnmounts } from "./unconfirmed.ts";
+import { stackOf } from "../testing.ts";
+import { unconfirmedLosses, unconfirmedUnmounts } from "./unconfirmed.ts";
 
 test("--unmount confirms one path of one service, and what the file asks for needs none", () => {
   const data = { service: "db", path: "/data", data: [], objection: "it is anonymous" };
@@ -11,4 +12,15 @@ test("--unmount confirms one path of one service, and what the file asks for nee
   const all = [data, ...others, { ...data, path: "/logs", objection: undefined }];
   assert.deepEqual(unconfirmedUnmounts(all, []), [data, ...others]);
   assert.deepEqual(unconfirmedUnmounts(all, ["db:/data"]), others);
+});
+
+test("from 2027 on, a route of the stack loses its password only with a confirmation", () => {
+  const own = { route: "a.example/", service: "shop_web", effect: "loses its password", lock: "" };
+  const openings = [own, { ...own, route: "b.example/", service: "blog_web", effect: "loses requests to shop_web" }];
+  const refusal = (year: number | undefined, ...confirmed: readonly string[]) =>
+    unconfirmedLosses(stackOf({ "x-weft-defaults": year, services: { web: {} } }), { openings, confirmed })
+      .map(({ text }) => text)
+      .join();
+  assert.match(refusal(2027), /^it loses its password, even while the old tasks serve.* --without a.example\/$/);
+  assert.deepEqual([refusal(2027, "a.example/"), refusal(undefined)], ["", ""]);
 });

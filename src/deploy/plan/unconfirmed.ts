@@ -1,3 +1,4 @@
+import type { RouteOpening } from "../../api/contract/mod.ts";
 import { shell } from "../../base/foreign-text.ts";
 import type { Finding } from "../compose/model.ts";
 import { confirmsLosses } from "../stack/defaults.ts";
@@ -12,12 +13,16 @@ export function unconfirmedUnmounts(unmounts: readonly Unmount[], confirmed: rea
 interface Losses {
   readonly variables?: readonly string[];
   readonly hosts?: readonly string[];
+  readonly openings?: readonly RouteOpening[];
   /** The values of `--without`. */
   readonly confirmed: readonly string[];
 }
 
-/** The unset variables and vanishing host names that stop a deployment. */
-export function unconfirmedLosses(stack: Stack, { variables = [], hosts = [], confirmed }: Losses): readonly Finding[] {
+/** The unset variables, vanishing host names and opened routes of the stack that stop a deployment. */
+export function unconfirmedLosses(
+  stack: Stack,
+  { variables = [], hosts = [], openings = [], confirmed }: Losses,
+): readonly Finding[] {
   const losses = [
     ...variables.map((name) => ({
       name,
@@ -25,6 +30,13 @@ export function unconfirmedLosses(stack: Stack, { variables = [], hosts = [], co
       text: `it is not set: put it into .env, write \${${name}:-} if it may be empty`,
     })),
     ...hosts.map((name) => ({ name, kind: "host name", text: "it would no longer be served: correct the labels" })),
+    ...openings
+      .filter(({ service }) => stack.services.some(({ spec }) => spec.Name === service))
+      .map(({ route, effect }) => ({
+        name: route,
+        kind: "route",
+        text: `it ${effect}, even while the old tasks serve: keep the labels until a release that is safe without them runs`,
+      })),
   ];
   return losses
     .filter(({ name }) => confirmsLosses(stack) && !confirmed.includes(name))

@@ -74,7 +74,7 @@ export function hasExclusiveName({
   return service.container_name !== undefined && !(isRouted && project.defaultsYear !== undefined);
 }
 
-/** Whether an unset variable or a vanishing host name needs a confirmation, as it does from 2027 on. */
+/** Whether an unset variable, a vanishing host name or an opened route needs a confirmation, as it does from 2027 on. */
 export function confirmsLosses({ services }: Stack): boolean {
   return services.some(({ spec }) => "weft.defaults" in spec.Labels);
 }
