@@ -10,7 +10,7 @@ import { taskJson } from "../../src/api/shapes/task.ts";
 import { deployLockName } from "../../src/base/deploy-lock.ts";
 import { EngineError } from "../../src/base/errors.ts";
 import { silentLog } from "../../src/base/log.ts";
-import { readyPortOf } from "../../src/base/ready-port.ts";
+import { listensElsewhere, readyPortOf, readyPortTimeoutMs, waitsBeyondTimeout } from "../../src/base/ready-port.ts";
 import {
   type DockerApi,
   observeSwarm,
@@ -43,6 +43,8 @@ export interface Program {
   readonly breaksOthers?: boolean;
   /** When it crashes, if `web` does not serve. */
   readonly needsWebAt?: number;
+  /** Whether it listens only once the tasks of other images have stopped. */
+  readonly needsLock?: boolean;
   /** When it exits with 0. */
   readonly exitsAt?: number;
 }
@@ -319,6 +321,8 @@ export class ReleaseWorld {
   }
 
   #listens(task: Task): boolean {
+    const holdsLock = (other: Task) => this.programOf(other) !== this.programOf(task);
+    if (this.programOf(task).needsLock && this.swarm.running(task.serviceId).some(holdsLock)) return false;
     return stateOf(task) <= TaskState.RUNNING && this.#ageOf(task) >= this.programOf(task).listensAt;
   }
 
@@ -330,8 +334,10 @@ export class ReleaseWorld {
     const { needsWebAt, exitsAt } = this.programOf(task);
     if (needsWebAt && this.#ageOf(task) >= needsWebAt && this.serving("shop_web").length === 0) return TaskState.FAILED;
     if (exitsAt && this.#ageOf(task) >= exitsAt) return TaskState.COMPLETE;
-    const waits = hasCheck(task) || readyPortOf(task.serviceAnnotations?.labels) !== undefined;
-    const isReady = this.#listens(task) && (readyPortOf(task.serviceAnnotations?.labels) ?? 80) === 80;
+    const { labels } = task.serviceAnnotations ?? {};
+    const isOverdue = this.#ageOf(task) * 1000 >= readyPortTimeoutMs && !waitsBeyondTimeout(labels);
+    const waits = hasCheck(task) || (readyPortOf(labels) !== undefined && !isOverdue);
+    const isReady = this.#listens(task) && (readyPortOf(labels) ?? 80) === 80;
     return waits && !isReady ? TaskState.STARTING : TaskState.RUNNING;
   }
 }
@@ -343,7 +349,8 @@ function hasCheck({ spec }: Task): boolean {
 /** A node says why a task without a health check is still starting. */
 function withPortStatus(task: Task): Task {
   if (task.status?.state !== TaskState.STARTING || hasCheck(task)) return task;
-  return { ...task, status: { ...task.status, err: "not listening on its port yet" } };
+  const others = readyPortOf(task.serviceAnnotations?.labels) === 80 ? "" : `${listensElsewhere} 80`;
+  return { ...task, status: { ...task.status, err: `not listening on its port yet${others}` } };
 }
 
 function configJson({ id, meta, spec }: Config) {

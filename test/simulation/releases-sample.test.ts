@@ -143,3 +143,20 @@ test("a plan without changes names an interrupted release, but not one that was 
     assert.equal(plan(), "Nothing changes.\n");
   }
 });
+
+test("a task that needs its predecessor's lock replaces it as in 0.5.0, unless the update is blue-green", async () => {
+  for (const [year, exit] of [
+    [undefined, 0],
+    [2027, 1],
+  ]) {
+    const world = await ReleaseWorld.open(
+      1,
+      new Map(Object.entries({ old: sound, new: { ...sound, needsLock: true } })),
+    );
+    const labels = { "com.docker.lb.hosts": "shop.example", "com.docker.lb.port": "80" };
+    const deploy = (image: string) =>
+      world.deploy(stackOf({ "x-weft-defaults": year, services: { web: { image, labels } } }));
+    await deploy("old");
+    assert.equal((await deploy("new")).exit, exit, world.lines.join("\n"));
+  }
+});

@@ -1,6 +1,6 @@
 // Decides from a service's condition, and how long it has had it, whether the rollout goes on waiting for it. Pure.
 import { readLabel } from "../../base/labels/read.ts";
-import { listensElsewhere } from "../../base/ready-port.ts";
+import { listensElsewhere, readyPortTimeoutMs, waitsBeyondTimeout } from "../../base/ready-port.ts";
 import {
   type Condition,
   compareReasons,
@@ -121,11 +121,21 @@ function isLoading({ task, condition }: PlacedTask): boolean {
 }
 
 /** A task gets as long for its route's port as it would get if it ran already. */
+function portTimeoutMs(now: TimedCondition, subject: Subject): number {
+  const {
+    step: { spec },
+    rollout: { plan },
+    before,
+  } = subject;
+  if (waitOf(now, subject) === "other-port") return Math.min(gracePeriodsMs.get("unreachable") ?? 0, plan.timeoutMs);
+  // It may listen only once its node has stopped waiting, and its predecessor has gone.
+  const hasPredecessor = before?.isWorking && spec.UpdateConfig?.["Order"] === "start-first";
+  return plan.timeoutMs + (hasPredecessor && !waitsBeyondTimeout(spec.Labels) ? readyPortTimeoutMs : 0);
+}
+
 function judgePort(now: TimedCondition, subject: Subject): Decision {
-  const { step, rollout, seen, before } = subject;
-  const graceMs = gracePeriodsMs.get(waitOf(now, subject) === "other-port" ? "unreachable" : "route-starting") ?? 0;
-  if (seen.nowMs - now.sinceMs < Math.min(graceMs, rollout.plan.timeoutMs))
-    return { status: "waiting", pausesTimeout: true };
+  const { step, seen, before } = subject;
+  if (seen.nowMs - now.sinceMs < portTimeoutMs(now, subject)) return { status: "waiting", pausesTimeout: true };
   const task = currentTasks(step.name, seen).find(isLoading);
   const advice = "make it listen there on 0.0.0.0, correct the route's port, or set weft.ready-port=off";
   return {

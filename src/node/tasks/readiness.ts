@@ -1,17 +1,15 @@
 import type { Clock } from "../../base/clock.ts";
-import { listensElsewhere, readyPortLabel } from "../../base/ready-port.ts";
+import { listensElsewhere, readyPortLabel, readyPortTimeoutMs } from "../../base/ready-port.ts";
 import { backoffMs } from "../../base/retry.ts";
 import { reachablePorts, readListeners } from "../../base/socket-table.ts";
 
-/** A change of a label replaces no task, so a wrong port may show only after a reboot. It must not keep the service down. */
-const timeoutMinutes = 2;
 /** The kernel has no event for a new listener. */
 const backoff = { firstMs: 50, maxMs: 250 };
 
 interface StartingTask {
   /** Undefined once its container has ended. */
   readonly pid: () => number | undefined;
-  /** Whether another task serves its visitors meanwhile. It then waits without a limit, so that the other one stays. */
+  /** Whether another task serves its visitors meanwhile, and is to stay. It then waits without a limit. */
   readonly isCovered: () => boolean;
   readonly clock: Pick<Clock, "now" | "sleep">;
   /** Called with the reason for the wait, whenever that changes. */
@@ -27,7 +25,7 @@ export async function untilListening(
   { pid, isCovered, clock, onWaiting }: StartingTask,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const deadlineMs = clock.now() + timeoutMinutes * 60_000;
+  const deadlineMs = clock.now() + readyPortTimeoutMs;
   let reported = "";
   for (let attempt = 0; clock.now() < deadlineMs || isCovered(); attempt++) {
     const running = pid();
@@ -43,5 +41,5 @@ export async function untilListening(
     reported = reason;
     await clock.sleep(backoffMs(backoff, attempt), signal);
   }
-  return `it did not listen on port ${port} within ${timeoutMinutes} minutes: check the label ${readyPortLabel}`;
+  return `it did not listen on port ${port} within ${readyPortTimeoutMs / 60_000} minutes: check the label ${readyPortLabel}`;
 }

@@ -7,7 +7,7 @@ import { crashPoint } from "../../base/crash-point.ts";
 import { EngineError, messageOf } from "../../base/errors.ts";
 import { readLabel } from "../../base/labels/read.ts";
 import { routePortOf } from "../../base/labels/route-port.ts";
-import { readyPortOf } from "../../base/ready-port.ts";
+import { readyPortOf, waitsBeyondTimeout } from "../../base/ready-port.ts";
 import { type ContainerRecord, isProbed, killedExitCode, lostExit, volumeWarnings } from "../../engine/mod.ts";
 import { endedWithHost, stoppedByUser } from "../../problems/mod.ts";
 import { checkHostAccess } from "../../swarm/host-access.ts";
@@ -329,7 +329,8 @@ export class TaskRunner {
     };
     const onWaiting = (err: string) => this.#advance(TaskState.STARTING, "starting", { err });
     const { name = "", labels = {} } = this.#task.serviceAnnotations ?? {};
-    const isCovered = () => routePortOf(labels, [port]) === port && this.#reaches(container(), name);
+    const isCovered = () =>
+      waitsBeyondTimeout(labels) && routePortOf(labels, [port]) === port && this.#reaches(container(), name);
     const remark = await untilListening(port, { pid, isCovered, onWaiting, clock: this.#context.clock }, signal);
     if (remark !== undefined) this.#remarks.push(remark);
   }
