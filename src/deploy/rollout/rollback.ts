@@ -51,7 +51,7 @@ export function planRollback(
     if (handover !== undefined) left.set(name, `${handover.to} has its ${handover.resource}`);
     // To restore a job would run it again.
     else if (runsOnce && !runsLater) left.set(name, "a job is not undone");
-    else if (isSound && holdsUnsharedData(after) && !runsLater) left.set(name, "it has data, and has not failed");
+    else if (isSound && holdsUnsharedData(after) && !runsLater) left.set(name, "it has data, and has not crashed");
     else if (isSound && before === undefined && needed.has(name)) left.set(name, `${needed.get(name)} depends on it`);
     const reason = left.get(name);
     if (reason === undefined)
