@@ -75,7 +75,7 @@ class Gossip {
     this.#synced.clear();
   }
 
-  /** Restarts gossip: nothing has been heard yet. */
+  /** Restarts gossip: nothing has been received yet. */
   restart(): void {
     this.told.clear();
     this.#listeners.clear();
@@ -196,9 +196,9 @@ inOwnMachine(
 
       const call = (from: Netns = client, to: string = vip) => talk(world.kernel, from, to);
       const answers = async (count: number, from: Netns = client, to: string = vip) => {
-        const heard: string[] = [];
-        for (let i = 0; i < count; i++) heard.push((await call(from, to)) ?? "nobody");
-        return Map.groupBy(heard, (one) => one);
+        const replies: string[] = [];
+        for (let i = 0; i < count; i++) replies.push((await call(from, to)) ?? "nobody");
+        return Map.groupBy(replies, (one) => one);
       };
       const tellingOf = (id: string) => [...gossip.published.values()].filter(({ serviceId }) => serviceId === id);
       const activate = (request: SandboxRequest) => world.room.node.activate(request.sandboxId);
@@ -216,16 +216,16 @@ inOwnMachine(
       });
 
       await t.test("are spread over the tasks, and come from the container's own address", async () => {
-        const heard = await answers(90);
-        assert.deepEqual(new Set(heard.keys()), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
-        for (const some of heard.values()) assert.equal(some.length, 30);
+        const replies = await answers(90);
+        assert.deepEqual(new Set(replies.keys()), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
+        for (const some of replies.values()) assert.equal(some.length, 30);
         assert.doesNotMatch(inside(client, "ip addr"), /10\.9\.0\.5/, "no alias on any link");
       });
 
       await t.test("may be UDP, and echo requests are answered", async () => {
-        const heard = new Set<string>();
-        for (let i = 0; i < 60; i++) heard.add((await datagram(world.kernel, client)) ?? "nobody");
-        assert.deepEqual(new Set(heard), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
+        const replies = new Set<string>();
+        for (let i = 0; i < 60; i++) replies.add((await datagram(world.kernel, client)) ?? "nobody");
+        assert.deepEqual(new Set(replies), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
         assert.match(inside(client, `busybox ping -c3 -i 0.2 -W1 ${vip}`), /3 packets received/);
       });
 
@@ -236,14 +236,14 @@ inOwnMachine(
         const sender = python(client, sctpSender);
         assert.equal(await sender.line(), "sent");
         sender.stop();
-        const heard = await Promise.all(seen.map((one) => one.line()));
-        for (const line of heard) assert.match(line, /^init from 10\.9\.0\.20 to 3868 checksum ok$/);
+        const replies = await Promise.all(seen.map((one) => one.line()));
+        for (const line of replies) assert.match(line, /^init from 10\.9\.0\.20 to 3868 checksum ok$/);
         for (const one of seen) one.stop();
       });
 
       await t.test("lead a task to itself as well", async () => {
-        const heard = await answers(45, spaceOf(web1));
-        assert.deepEqual(new Set(heard.keys()), new Set(["web11 10.9.0.11", "web12 10.9.0.11", "web13 10.9.0.11"]));
+        const replies = await answers(45, spaceOf(web1));
+        assert.deepEqual(new Set(replies.keys()), new Set(["web11 10.9.0.11", "web12 10.9.0.11", "web13 10.9.0.11"]));
         assert.match(inside(spaceOf(web1), `busybox ping -c5 -i 0.2 -W1 ${vip}`), /5 packets received/);
       });
 
@@ -258,16 +258,16 @@ inOwnMachine(
         shell(`ip -n wn-behind addr add 10.99.0.2/24 dev eth0; ip -n wn-behind link set eth0 up
         ip -n wn-behind route add default via 10.99.0.1`);
         for (const request of tasks) inside(spaceOf(request), "ip route add 10.99.0.0/24 via 10.9.0.20");
-        const heard = await answers(45, { path: "/run/netns/wn-behind" });
-        assert.deepEqual(new Set(heard.keys()), new Set(["web11 10.99.0.2", "web12 10.99.0.2", "web13 10.99.0.2"]));
+        const replies = await answers(45, { path: "/run/netns/wn-behind" });
+        assert.deepEqual(new Set(replies.keys()), new Set(["web11 10.99.0.2", "web12 10.99.0.2", "web13 10.99.0.2"]));
       });
 
       await t.test("go on while their task drains, and new ones go to others", async () => {
         const live = await connectTo(world.kernel, client, "web11");
         await drain(web1);
         assert.equal(tellingOf("svcweb").filter(({ disabled }) => disabled).length, 1);
-        const heard = await answers(40);
-        assert.deepEqual(new Set(heard.keys()), new Set(["web12 10.9.0.20", "web13 10.9.0.20"]));
+        const replies = await answers(40);
+        assert.deepEqual(new Set(replies.keys()), new Set(["web12 10.9.0.20", "web13 10.9.0.20"]));
         assert.equal(await live.echo("still there"), "still there");
         live.close();
         await activate(web1);
@@ -309,8 +309,8 @@ inOwnMachine(
           const failed: string[] = [];
           let count = 0;
           for (; !isOver; count++) {
-            const heard = await call();
-            if (heard === undefined) failed.push(`${count}`);
+            const reply = await call();
+            if (reply === undefined) failed.push(`${count}`);
           }
           return { failed, count };
         })();
@@ -339,11 +339,11 @@ inOwnMachine(
         for (let round = 0; round < 40; round++) {
           await drain(web3);
           await activate(web3);
-          const heard = [];
-          for (let i = 0; i < 6; i++) heard.push(await call(), await call(client, other), await call(client, other));
-          assert.equal(new Set(heard).size, 6);
-          assert.deepEqual(heard.slice(9), heard.slice(0, 9));
-          firsts.add(heard[0]);
+          const replies = [];
+          for (let i = 0; i < 6; i++) replies.push(await call(), await call(client, other), await call(client, other));
+          assert.equal(new Set(replies).size, 6);
+          assert.deepEqual(replies.slice(9), replies.slice(0, 9));
+          firsts.add(replies[0]);
         }
         assert.equal(firsts.size, 3);
         for (const request of others.slice(1)) await drain(request);
@@ -359,8 +359,8 @@ inOwnMachine(
           serve(t, world.kernel, await open(request), request.containerName);
           await activate(request);
         }
-        const heard = await answers(20, client, "10.9.0.6");
-        assert.equal(heard.size, 1);
+        const replies = await answers(20, client, "10.9.0.6");
+        assert.equal(replies.size, 1);
         const others = new Set<string>();
         for (const request of [...tasks, ...sticky]) {
           const space = { path: (world.room.containers.sandbox(request.sandboxId) as { netnsPath: string }).netnsPath };
@@ -423,8 +423,8 @@ inOwnMachine(
           async () => map()?.join(),
           (all) => all?.includes("10.9.0.99") === false,
         );
-        const heard = await answers(45);
-        assert.deepEqual(new Set(heard.keys()), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
+        const replies = await answers(45);
+        assert.deepEqual(new Set(replies.keys()), new Set(["web11 10.9.0.20", "web12 10.9.0.20", "web13 10.9.0.20"]));
         await until(
           () => lost.ask(),
           (answer) => answer !== undefined,
