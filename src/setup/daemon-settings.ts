@@ -1,4 +1,4 @@
-// Plans the changes of hosts' daemon.json. Settings that a host has already stay as they are. Pure.
+// Plans the changes of hosts' daemon.json. A host's own settings stay, unless the user asks for others. Pure.
 import { parseJsonObject } from "../base/json.ts";
 import type { Host, Step } from "./model.ts";
 import { nodeOf, type Observed, refusal } from "./refusals.ts";
@@ -14,7 +14,12 @@ export function planSettings(
   const fileWith = (added: object) => `${JSON.stringify({ ...settingsOf(host), ...added }, undefined, 2)}\n`;
   const steps: Step[] = [];
   if (logs !== undefined) steps.push({ kind: "rotate-logs", host, daemonJson: fileWith(logs) });
-  if (obeysFirewall && !hasObeySetting(host)) {
+  if (obeysFirewall && obeySettingOf(host) !== true) {
+    if (host.obeyFlag === "off") {
+      throw refusal(
+        `${host.name} starts weftd with --${obeyKey}=false: remove that flag, or leave out --obey-firewall`,
+      );
+    }
     steps.push({ kind: "obey-firewall", host, daemonJson: fileWith({ ...logs, [obeyKey]: true }) });
   }
   return steps;
@@ -23,12 +28,23 @@ export function planSettings(
 /** The new hosts whose published ports would bypass an active firewall. */
 export function findBypassedFirewalls({ hosts, swarm }: Observed): readonly Host[] {
   return hosts.filter(
-    (host) => host.firewall !== undefined && nodeOf(host, swarm) === undefined && !hasObeySetting(host),
+    (host) => host.firewall !== undefined && nodeOf(host, swarm) === undefined && obeySettingOf(host) === undefined,
   );
 }
 
-function hasObeySetting(host: Host): boolean {
-  return host.hasObeyFlag || settingsOf(host)[obeyKey] !== undefined;
+/** Every node serves the ports of the routing mesh, so a new one can open what the others' firewalls close. */
+export function firewallWarningsOf({ hosts, swarm }: Observed, obeyingHosts: readonly Host[]): readonly string[] {
+  const obeys = (host: Host) => obeyingHosts.includes(host) || obeySettingOf(host) === true;
+  const open = hosts.filter((host) => nodeOf(host, swarm) === undefined && !obeys(host)).map(({ name }) => name);
+  const closed = open.length > 0 ? hosts.find(obeys) : undefined;
+  if (closed === undefined) return [];
+  return [
+    `published ports obey the firewall of ${closed.name}, but are open to everyone on ${open.join(", ")}. Set up the same rules there, and add --obey-firewall`,
+  ];
+}
+
+function obeySettingOf(host: Host): unknown {
+  return host.obeyFlag === undefined ? settingsOf(host)[obeyKey] : host.obeyFlag === "on";
 }
 
 function lacksLogSettings(host: Host): boolean {

@@ -53,8 +53,8 @@ export interface Host extends Target {
   readonly daemonJson: string;
   /** Whether weftd's command line has a log driver or log options. */
   readonly hasLogFlags: boolean;
-  /** Whether it has `--published-ports-obey-input`. */
-  readonly hasObeyFlag: boolean;
+  /** The value of its `--published-ports-obey-input`. */
+  readonly obeyFlag: "on" | "off" | undefined;
   /** When its package was installed, in seconds since 1970; 0 if it has none. */
   readonly installedAtS: number;
 }

@@ -39,7 +39,9 @@ if ufw status 2>/dev/null | grep -q "^Status: active"; then echo firewall ufw; f
 if systemctl --quiet is-active firewalld.service; then echo firewall firewalld; fi
 has_flag() { grep -Eqrs "^[^#]*--$1" /etc/default/weft /etc/systemd/system/weftd.service.d; }
 if has_flag "log-(driver|opt)"; then echo flags log; fi
-if has_flag published-ports-obey-input; then echo flags obey; fi
+if has_flag "published-ports-obey-input=[fF0]"; then echo obey off
+elif has_flag published-ports-obey-input; then echo obey on
+fi
 echo installed $(stat -c %Z /usr/lib/weft/package.json 2>/dev/null)`;
 
 /** @param packages the directory with the packages. */
@@ -90,7 +92,7 @@ export function parseFacts(output: string) {
     listeningPorts: all(/^listener (?:\S+ +){3}\S+:(\d+) /gm).map(([port]) => Number(port)),
     firewall: oneOf("firewall", ["ufw", "firewalld"]),
     hasLogFlags: oneOf("flags", ["log"]) !== undefined,
-    hasObeyFlag: oneOf("flags", ["obey"]) !== undefined,
+    obeyFlag: oneOf("obey", ["on", "off"]),
     installedAtS: Number(/^installed (\d+)/m.exec(output)?.[1] ?? 0),
   };
 }

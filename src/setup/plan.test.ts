@@ -209,9 +209,32 @@ test("ports obey a firewall on request, and the host keeps its other settings", 
     files.map((text) => Object.keys(JSON.parse(text))),
     [["debug", "log-opts", "published-ports-obey-input"]],
   );
-  for (const own of [{ hasObeyFlag: true }, { daemonJson: '{"published-ports-obey-input":false}' }]) {
+  for (const own of [{ obeyFlag: "on" as const }, { daemonJson: '{"published-ports-obey-input":false}' }]) {
     assert.deepEqual(findBypassedFirewalls(withHost(world, "h2", own)), []);
   }
+});
+
+test("--obey-firewall replaces the opposite setting in daemon.json, and is refused against a flag", () => {
+  const filesWith = (own: Partial<Host>) => {
+    const world = withHost(bare(1), "h1", own);
+    return planSetup(world, { ...wanted, obeyingHosts: world.hosts }).steps.flatMap((step) =>
+      step.kind === "obey-firewall" ? step.daemonJson : [],
+    );
+  };
+  assert.match(filesWith({ daemonJson: '{"published-ports-obey-input":false}' }).join(), /input": true/);
+  assert.deepEqual(filesWith({ daemonJson: '{"published-ports-obey-input":true}' }), []);
+  assert.deepEqual(filesWith({ obeyFlag: "on" }), []);
+  assert.throws(() => filesWith({ obeyFlag: "off" }), /h1 starts weftd with .*=false: remove that flag/);
+});
+
+test("a new host that would open the ports behind the others' firewalls gets a warning", () => {
+  const plain = run(bare(2), { count: 1 });
+  assert.doesNotMatch(describePlan(plain), /open to everyone/);
+  const world = withHost(plain, "h1", { obeyFlag: "on" });
+  assert.match(describePlan(world), /firewall of h1, but are open to everyone on h2.*--obey-firewall/);
+  const advised = describePlan(world, { obeyingHosts: world.hosts });
+  assert.match(advised, /h2 make published ports obey.*h2 join/s);
+  assert.doesNotMatch(advised, /open to everyone/);
 });
 
 test("--ca is tried before the second host changes, and refused at once if it is no https address", () => {

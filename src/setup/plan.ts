@@ -4,7 +4,7 @@ import { shell } from "../base/foreign-text.ts";
 import { type Cidr, type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
 import { chooseAddressPool } from "./address-pool.ts";
 import { chooseAddresses, publicAddressOf, swarmAddressOf } from "./addresses.ts";
-import { planSettings } from "./daemon-settings.ts";
+import { firewallWarningsOf, planSettings } from "./daemon-settings.ts";
 import { isDataPathOnly } from "./data-path.ts";
 import {
   defaultPorts,
@@ -112,7 +112,8 @@ export function planSetup(observed: Observed, { http, shouldReinstall, obeyingHo
     checkHttpSettings(http);
     steps.push({ kind: "enable-http", host: first, settings: http });
   }
-  return { steps, notes, managers: managers.map(({ url }) => url), warnings: warningsOf(members, ports) };
+  const warnings = [...warningsOf(members, ports), ...firewallWarningsOf(observed, obeyingHosts)];
+  return { steps, notes, managers: managers.map(({ url }) => url), warnings };
 }
 
 function checkHttpSettings({ authority }: HttpSettings): void {
