@@ -6,8 +6,9 @@ import { formSwarm } from "../../support/app-image.ts";
 import { enableBackups, openLabStorage } from "../../support/backup-storage.ts";
 import { doctor, found } from "../../support/doctor.ts";
 import { eventually, succeeds, withLab } from "../../support/lab.ts";
+import { followRemedy } from "../../support/remedies.ts";
 
-test("weft doctor --production lists the open items of the checklist, until they are done", async () => {
+test("weft doctor --production lists the open items of the checklist, until they are done", async (t) => {
   await withLab("wdocprod", 3, async (lab) => {
     const report = async (host: number): Promise<DoctorReport> =>
       JSON.parse((await doctor(lab, host, "--production", "--json")).stdout);
@@ -46,5 +47,35 @@ test("weft doctor --production lists the open items of the checklist, until they
       (await doctor(lab, 1, "--production", "--all")).stdout.includes("managers: 3"),
     );
     assert.deepEqual(await codes(1), []);
+
+    await t.test("a network that is nearly full is reported until its service moves to a larger one", async () => {
+      const isReported = async () => (await doctor(lab, 1)).stdout.includes("WEFT660");
+      await lab.ok(1, "network", "create", "-d", "overlay", "--subnet=10.99.0.0/29", "small");
+      const options = ["--name=crowd", "--network=small", "--replicas=2", "--constraint=node.hostname==host1"];
+      await lab.ok(1, "service", "create", "-d", "--no-resolve-image", ...options, ...sleeper);
+      await eventually("the doctor reports WEFT660", isReported);
+      await lab.ok(1, "service", "update", "--network-rm=small", "--network-add=unrelated", "crowd");
+      await eventually("WEFT660 is gone", async () => !(await isReported()));
+    });
+
+    const publicAddress = "198.51.100.3";
+    const addLink = `ip link add public up type bridge; ip address add ${publicAddress}/24 dev public`;
+    await succeeds(addLink, () => lab.inHost(3, "sh", "-ec", addLink));
+    const onHost3 = { host: 3, isProduction: true };
+    const vxlanDetail = async () => (await report(3)).checks.find(({ name }) => name === "VXLAN port")?.detail;
+
+    await t.test("the advised label closes the VXLAN port on a public interface", async () => {
+      await followRemedy(lab, "WEFT909", { ...onHost3, fill: { NODE: "host3" } });
+      assert.equal(await vxlanDetail(), "4789/udp is open only on eth0");
+    });
+
+    await t.test("the advised tunnels protect a swarm at a public address", async () => {
+      await lab.ok(3, "swarm", "leave", "--force");
+      await lab.ok(3, "swarm", "init", "--advertise-addr", publicAddress);
+      const openPort = (await report(3)).findings.find(({ code }) => code === "WEFT909");
+      const cleartext = await followRemedy(lab, "WEFT908", onHost3);
+      assert.deepEqual(openPort?.commands, cleartext.commands);
+      await eventually("the port is closed", async () => (await vxlanDetail())?.includes("closed outside the tunnels"));
+    });
   });
 });
