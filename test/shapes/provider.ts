@@ -53,6 +53,7 @@ async function configureRouter({ shape, router }: Provider): Promise<void> {
     "address add 2001:db8:b::1/64 dev v-laptop nodad",
     ...["v-a", "v-b", "bridge0"].map((link) => `link set ${link} mtu ${eth0.mtuBytes}`),
     `address add ${eth0.network}.1/24 dev bridge0`,
+    ...(eth0.gateway ? [`address add ${eth0.gateway} dev bridge0`] : []),
     "address add 2001:db8:a::1/64 dev bridge0 nodad",
     ...[resolver.address, database].map((address) => `address add ${address} dev lo`),
     ...(eth1
@@ -101,21 +102,22 @@ async function configureServer(
   { shape, router }: Provider,
   { host, index }: { readonly host: BootedHost; readonly index: number },
 ): Promise<void> {
-  const { eth0, eth1, hasIpv6, resolver } = shape;
+  const { eth0, eth1, anchorNetwork, hasIpv6, resolver } = shape;
   const configure = (
     name: string,
-    { network, prefix, mtuBytes, range }: Link & { readonly range: string },
+    { network, prefix, mtuBytes, range, gateway = `${network}.1` }: Link & { readonly range: string },
     more = "",
   ) =>
     host.write(
       `/etc/systemd/network/${name}.network`,
       `[Match]\nName=${name}\n[Link]\nMTUBytes=${mtuBytes}
 [Network]\nAddress=${hostAddress(network, index)}/${prefix}\n${more}
-[Route]\nDestination=${network}.1/32\nScope=link
-[Route]\nDestination=${range}\nGateway=${network}.1\n`,
+[Route]\nDestination=${gateway}/32\nScope=link
+${range === `${network}.0/${prefix}` ? "" : `[Route]\nDestination=${range}\nGateway=${gateway}`}\n`,
     );
   const ipv6 = `Address=${hostIpv6(index)}/64\n[Route]\nGateway=2001:db8:a::1\nMetric=2048`;
-  configure("eth0", { ...eth0, range: "0.0.0.0/0" }, hasIpv6 ? ipv6 : "");
+  const anchor = anchorNetwork ? `Address=${hostAddress(anchorNetwork, index)}/16\n` : "";
+  configure("eth0", { ...eth0, range: "0.0.0.0/0" }, anchor + (hasIpv6 ? ipv6 : ""));
   if (eth1) {
     configure("eth1", eth1);
     await ipBatch(router, [
@@ -126,7 +128,8 @@ async function configureServer(
   const search = resolver.search.join(" ");
   host.write("/etc/resolv.conf", `nameserver ${resolver.address}\nsearch ${search || "."}\n`);
   await host.ok(`sed -i s/${host.address}/127.0.1.1/ /etc/hosts; networkctl reload`);
-  for (const { network } of eth1 ? [eth0, eth1] : [eth0]) await host.until("ip route", new RegExp(`via ${network}.1 `));
+  await host.until("ip route show default", new RegExp(`via ${eth0.gateway ?? `${eth0.network}.1`} `));
+  if (eth1) await host.until(`ip route show ${eth1.range}`, /eth1/);
   if (resolver.hasStub) {
     host.write(
       "/etc/systemd/resolved.conf.d/provider.conf",

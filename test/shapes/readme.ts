@@ -1,10 +1,9 @@
 // Follows the README in a shape. The project has further services, which the checks use.
 import assert from "node:assert/strict";
 import { toolboxArchive } from "../../src/lab/mod.ts";
-import { codeBlocksOf } from "../installed/manual.ts";
 import { startAuthority } from "../installed/ssh-hosts.ts";
 import { command, succeeds } from "../support/lab.ts";
-import { hostAddress, type Provider, vpnNetwork } from "./provider.ts";
+import { hostAddress, type Provider, siteName, vpnNetwork } from "./provider.ts";
 
 export const compilers = { glibc: ["gcc"], musl: ["musl-gcc", "-static"] } as const;
 
@@ -14,7 +13,10 @@ COPY look-up-* /bin/
 STOPSIGNAL SIGKILL
 CMD hostname >/var/www/index.html; exec httpd -f -h /var/www`;
 
-const furtherServices = `
+const composeFile = `services:
+  web:
+    build: .
+    deploy: { replicas: 3 }
   named:
     build: .
     command: [sh, -c, "echo named >/tmp/index.html; exec httpd -f -h /tmp -p $$(look-up-musl $$HOSTNAME):3000"]
@@ -43,8 +45,7 @@ export async function deploy({ laptop }: Provider): Promise<void> {
     const words = [...compiler, "-o", laptop.path(`/root/shop/look-up-${library}`), `${import.meta.dirname}/look-up.c`];
     await succeeds(words.join(" "), () => command(words));
   }
-  const composeFile = codeBlocksOf("README.md").find((code) => code.includes("services:\n")) ?? assert.fail();
   laptop.write("/root/shop/Dockerfile", dockerfile);
-  laptop.write("/root/shop/compose.yaml", `${composeFile.trimEnd()}${furtherServices}`);
-  await laptop.ok("weft deploy -f shop/compose.yaml");
+  laptop.write("/root/shop/compose.yaml", composeFile);
+  await laptop.ok(`cd shop; weft init --host ${siteName} --service web --port 80 --yes; weft deploy`);
 }
