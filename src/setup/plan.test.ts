@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { parseIp } from "../base/ip.ts";
+import { parseCidr, parseIp } from "../base/ip.ts";
 import { findBypassedFirewalls } from "./daemon-settings.ts";
 import { describeStep } from "./describe.ts";
 import type { Engine, Host, Membership, Role, Step, Swarm, SwarmNode } from "./model.ts";
@@ -189,6 +189,12 @@ for (const [address, routes, pool] of [
     assert.match(describePlan({ hosts: [host], swarm: undefined }), new RegExp(`networks in ${pool}`));
   });
 }
+
+test("a pool that contains a host's address gets a warning", () => {
+  assert.match(describePlan(bare(1), { pool: parseCidr("10.0.0.0/16") }), /h1 has an address in 10.0.0.0\/16/);
+  for (const pool of [parseCidr("10.1.0.0/16"), undefined])
+    assert.doesNotMatch(describePlan(bare(1), { pool }), /hide/);
+});
 
 test("a new host behind NAT gets the public address of its login, and a node only the advice", () => {
   const loginAt = (text: string, world = bare(1)) =>

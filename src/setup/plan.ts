@@ -2,7 +2,7 @@
 import { invariant } from "../base/errors.ts";
 import { shell } from "../base/foreign-text.ts";
 import { type Cidr, type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
-import { chooseAddressPool } from "./address-pool.ts";
+import { chooseAddressPool, poolWarningsOf } from "./address-pool.ts";
 import { chooseAddresses, publicAddressOf, swarmAddressOf } from "./addresses.ts";
 import { firewallWarningsOf, planSettings } from "./daemon-settings.ts";
 import { isDataPathOnly } from "./data-path.ts";
@@ -113,6 +113,7 @@ export function planSetup(observed: Observed, { http, shouldReinstall, obeyingHo
     steps.push({ kind: "enable-http", host: first, settings: http });
   }
   const warnings = [...warningsOf(members, ports), ...firewallWarningsOf(observed, obeyingHosts)];
+  if (pool !== undefined && swarm === undefined) warnings.push(...poolWarningsOf(pool, hosts));
   return { steps, notes, managers: managers.map(({ url }) => url), warnings };
 }
 
