@@ -1,3 +1,5 @@
+import { OnDispose } from "./on-dispose.ts";
+
 /** Runs calls with the same key one after another, and those with other keys in parallel. */
 export class KeyedMutex {
   readonly #tails = new Map<string, Promise<void>>();
@@ -91,7 +93,7 @@ export class Hub<T> {
 
   listen(listener: (event: T) => void): Disposable {
     this.#listeners.add(listener);
-    return { [Symbol.dispose]: () => this.#listeners.delete(listener) };
+    return new OnDispose(() => this.#listeners.delete(listener));
   }
 
   emit(event: T): void {

@@ -1,3 +1,5 @@
+import { OnDispose } from "./on-dispose.ts";
+
 /** A time in milliseconds of a monotonic clock. Only differences between two times have a meaning. */
 export type Instant = number;
 
@@ -48,7 +50,7 @@ export const systemClock: Clock = {
       timer = next.unref();
     }).unref();
     // Node would still wake up at the time of a cleared timer that is unreferenced.
-    return { [Symbol.dispose]: () => clearTimeout(timer.ref()) };
+    return new OnDispose(() => clearTimeout(timer.ref()));
   },
 };
 

@@ -9,7 +9,7 @@ export * from "./data-plane/features.ts";
 export * from "./data-plane/rules.ts";
 export { type FakeKernel, openFakeKernel } from "./fake.ts";
 export { cardCounters } from "./ffi/card-counters.ts";
-export { type ConnectedDatagrams, connectDatagrams } from "./ffi/connected-datagrams.ts";
+export { DatagramClient } from "./ffi/datagram-client.ts";
 export { type DatagramFlow, type DatagramServer, serveDatagramFlows, serveDatagrams } from "./ffi/datagrams.ts";
 export { endProcess } from "./ffi/libc.ts";
 export { watchExit } from "./ffi/process-exit.ts";

@@ -7,6 +7,7 @@ import type { Catalogue } from "./catalogue/catalogue.ts";
 import { queryOverUdp } from "./dns/exchange.ts";
 import { hostNameServers, type NameServer } from "./dns/host-resolv-conf.ts";
 import { resolverAddress } from "./dns/server.ts";
+import { UpstreamSockets } from "./dns/upstream-sockets.ts";
 import { overlayNamespace } from "./drivers/overlay/desired.ts";
 import type { DirectPathReport } from "./drivers/overlay/direct/mod.ts";
 import type { OverlayDriver } from "./drivers/overlay/driver.ts";
@@ -135,12 +136,14 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
     outsideServers: hostNameServers,
     isResponding: async (server, signal) => {
       const upstream = { ...server, portHostOrder: 53, from: "host" } as const;
-      return (await queryOverUdp(deps, askForAddresses(knownToAll), upstream, signal)) !== undefined;
+      using sockets = new UpstreamSockets(deps);
+      return (await queryOverUdp({ ...deps, sockets }, askForAddresses(knownToAll), upstream, signal)) !== undefined;
     },
     resolve: async ({ netnsPath }, name, signal) => {
       const query = askForAddresses(name);
       const upstream = { address: resolverAddress, portHostOrder: 53, from: { path: netnsPath } };
-      const response = await queryOverUdp(deps, query, upstream, signal);
+      using sockets = new UpstreamSockets(deps);
+      const response = await queryOverUdp({ ...deps, sockets }, query, upstream, signal);
       if (response === undefined) return undefined;
       return responseCode(response) === rcode.serverFailure ? [] : addressesIn(query, response);
     },

@@ -29,12 +29,20 @@ export function serveDatagrams(
   answer: DatagramHandler,
   onError: (error: KernelError) => void,
 ): DatagramServer {
+  const late: Datagram[] = [];
   const answerAll: BatchHandler = (received, sendAll) => {
+    const sendLate = () => {
+      while (late.length > 0) sendAll(late.splice(0, batchSize));
+    };
+    // Answers that are ready together share a system call. A tick would wait for the end of long work.
+    const sendSoon = (datagram: Datagram) => {
+      if (late.push(datagram) === 1) void Promise.resolve().then(sendLate);
+    };
     const answers: Datagram[] = [];
     for (const { bytes, peer } of received) {
       const reply = answer(bytes);
       if (reply instanceof Uint8Array) answers.push({ bytes: reply, peer });
-      else if (reply !== undefined) void reply.then((later) => sendAll([{ bytes: later, peer }]));
+      else if (reply !== undefined) void reply.then((later) => sendSoon({ bytes: later, peer }));
     }
     sendAll(answers);
   };

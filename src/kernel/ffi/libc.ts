@@ -209,6 +209,14 @@ export function connectSocket(step: string, fd: number, address: Uint8Array): vo
   checked(step, call("connect", fd, address, address.length));
 }
 
+/** A struct sockaddr of the family AF_UNSPEC. */
+const noPeer = new Uint8Array(16);
+
+/** Undoes `connectSocket` for a datagram socket. Returns whether the kernel did. */
+export function disconnectSocket(fd: number): boolean {
+  return call("connect", fd, noPeer, noPeer.length) === 0;
+}
+
 /** The index of an interface in the thread's namespace; 0 if there is none of this name. */
 export function interfaceIndex(name: string): number {
   return call("if_nametoindex", name);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../base/ip.ts";
 import { openBoundSocket, socketAddress } from "../sockets.ts";
-import { connectDatagrams } from "./connected-datagrams.ts";
+import { DatagramClient } from "./datagram-client.ts";
 import { serveDatagrams } from "./datagrams.ts";
 import { serveUrgentSockets } from "./urgent-sockets.ts";
 
@@ -12,7 +12,8 @@ const open = () => openBoundSocket({ type: "udp", address, portHostOrder: 0 });
 /** Sends a datagram and returns the reply, without a turn of the event loop. */
 function exchangeWhileBusy(port: number): readonly string[] {
   const replies: string[] = [];
-  using client = connectDatagrams(open(), socketAddress(address, port), (bytes) => {
+  using client = new DatagramClient(open(), socketAddress(address, port));
+  client.connect((bytes) => {
     replies.push(bytes === undefined ? "error" : Buffer.from(bytes).toString());
   });
   client.send(Buffer.from("query"));

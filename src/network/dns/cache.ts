@@ -59,13 +59,15 @@ export class AnswerCache {
     return { bytes: repeatAnswer(query, entry.answer, { ageSeconds, rotation }), addresses: entry.answer.addresses };
   }
 
-  /** Replaces the query's entry. `response` is retained, so it must not be a part of a larger buffer. */
+  /** Replaces the query's entry. */
   store(scope: object, query: Query, response: Uint8Array): void {
     if (!isPlainAddressQuery(query)) return;
     const key = this.#keyOf(scope, query);
     const previous = this.#entries.get(key);
     this.#delete(key);
-    const answer = response.length > maxAnswerBytes ? undefined : decodeAddressAnswer(query, response);
+    if (response.length > maxAnswerBytes) return;
+    // The bytes are copied, because a part of a larger buffer would retain all of it.
+    const answer = decodeAddressAnswer(query, new Uint8Array(response));
     if (answer === undefined) return;
     // Programs poll for new names. But the C library waits for AAAA too, which many names never have.
     if (answer.addressOffsets.length === 0 && !this.#hasIpv4(scope, query)) return;

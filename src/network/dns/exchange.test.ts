@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { createSocket } from "node:dgram";
+import { createSocket, type RemoteInfo } from "node:dgram";
 import { once } from "node:events";
 import { test } from "node:test";
 import dnsPacket from "dns-packet";
@@ -9,8 +9,9 @@ import { seededRandom } from "../../base/random.ts";
 import { manualTimers } from "../../base/testing-clock.ts";
 import { needsPrivileges } from "../../base/testing-programs.ts";
 import { openKernel } from "../../kernel/mod.ts";
-import { decodeQuery } from "../../wire/dns/mod.ts";
+import { decodeQuery, encodeEmpty, rcode } from "../../wire/dns/mod.ts";
 import { queryOverUdp } from "./exchange.ts";
+import { UpstreamSockets } from "./upstream-sockets.ts";
 
 const signal = new AbortController().signal;
 const { skip } = needsPrivileges("nft");
@@ -27,7 +28,7 @@ test("a silent name server is given up after 4 s, or sooner if clients wait less
   ] as const) {
     const { clock, advanceInTurns } = manualTimers();
     const exchange = queryOverUdp(
-      { kernel, clock, random: seededRandom(1) },
+      { kernel, clock, sockets: new UpstreamSockets({ kernel, clock }), random: seededRandom(1) },
       query,
       { ...upstream, timeoutMs },
       signal,
@@ -37,3 +38,33 @@ test("a silent name server is given up after 4 s, or sooner if clients wait less
     assert.deepEqual(await ended, { answer: undefined, atMs: expectedMs });
   }
 });
+
+for (const [what, copies, expectedSockets] of [
+  ["a socket that is used again has a new random port for each query", 1, 1],
+  ["a socket in which a further answer waits is not used again", 2, 40],
+] as const) {
+  test(what, { skip }, async (t) => {
+    await using kernel = await openKernel({ log: silentLog }, signal);
+    const opened = t.mock.method(kernel, "openSocket");
+    await using server = createSocket("udp4").bind(0, "127.0.0.1");
+    await once(server, "listening");
+    const ports: number[] = [];
+    server.on("message", (bytes: Buffer, { address, port }: RemoteInfo) => {
+      ports.push(port);
+      for (let i = 0; i < copies; i++) server.send(encodeEmpty(decodeQuery(bytes), rcode.noError), port, address);
+    });
+    const upstream = { address: parseIp("127.0.0.1"), portHostOrder: server.address().port, from: "host" } as const;
+    const { clock, advance } = manualTimers();
+    using sockets = new UpstreamSockets({ kernel, clock });
+    const deps = { kernel, clock, sockets, random: seededRandom(1) };
+    for (let i = 0; i < 40; i++) assert.ok(await queryOverUdp(deps, query, upstream, signal));
+    assert.equal(opened.mock.callCount(), expectedSockets);
+    const steps = new Set(ports.map((port, i) => port - (ports[i - 1] ?? 0)));
+    assert.ok(steps.size > 35, `the ports follow no pattern: ${ports.join(" ")}`);
+
+    await queryOverUdp(deps, query, { ...upstream, source: parseIp("127.0.0.2") }, signal);
+    advance(1000);
+    await queryOverUdp(deps, query, upstream, signal);
+    assert.equal(opened.mock.callCount(), expectedSockets + 2, "another source and a pause each need a new socket");
+  });
+}

@@ -1,13 +1,15 @@
 import { Socket } from "node:net";
 import type { Clock } from "../../base/clock.ts";
-import { anyAddress, familyOf } from "../../base/ip.ts";
+import { familyOf } from "../../base/ip.ts";
 import type { Random } from "../../base/random.ts";
-import { type ConnectedDatagrams, connectDatagrams, type Kernel, socketAddress } from "../../kernel/mod.ts";
+import type { Kernel } from "../../kernel/mod.ts";
 import { FrameDecoder, frame, idOf, isAnswerTo, type Query, withId } from "../../wire/dns/mod.ts";
 import type { Upstream } from "./dns.ts";
+import type { UpstreamSockets } from "./upstream-sockets.ts";
 
 interface ExchangeDeps {
-  readonly kernel: Pick<Kernel, "openSocket" | "openUnbound">;
+  readonly kernel: Pick<Kernel, "openUnbound">;
+  readonly sockets: UpstreamSockets;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -21,7 +23,7 @@ const resendMs = 1000;
 
 /**
  * Asks one upstream over UDP. Undefined if there was no answer in time, or `signal` aborted. Each query has its own
- * socket, so the kernel chooses a random source port and accepts answers only from that upstream. Together with the
+ * source port, which the kernel chooses at random, and which accepts answers only from that upstream. Together with the
  * random id a forger has to guess some 30 bits (RFC 5452 s9.2).
  */
 export function queryOverUdp(
@@ -31,17 +33,15 @@ export function queryOverUdp(
   signal: AbortSignal,
 ): Promise<Uint8Array | undefined> {
   if (signal.aborted) return Promise.resolve(undefined);
-  const family = familyOf(upstream.address);
   const id = deps.random.below(0x10000);
-  const address = upstream.source ?? anyAddress[family];
-  const peer = socketAddress(upstream.address, upstream.portHostOrder, upstream.zone);
-  const fd = deps.kernel.openSocket(upstream.from, { type: "udp", address, portHostOrder: 0 });
+  const socket = deps.sockets.take(upstream);
+  const timeoutMs = Math.min(exchangeTimeoutMs, upstream.timeoutMs ?? exchangeTimeoutMs);
   return new Promise((resolve) => {
-    let socket: ConnectedDatagrams | undefined;
     let timer: Disposable | undefined;
     const settle = (response: Uint8Array | undefined) => {
       timer?.[Symbol.dispose]();
-      socket?.[Symbol.dispose]();
+      if (response === undefined) socket[Symbol.dispose]();
+      else deps.sockets.release(upstream, socket);
       signal.removeEventListener("abort", giveUp);
       resolve(response);
     };
@@ -53,7 +53,7 @@ export function queryOverUdp(
     const send = (leftMs: number) => {
       timer = deps.clock.after(Math.min(leftMs, resendMs), leftMs > resendMs ? () => send(leftMs - resendMs) : giveUp);
       try {
-        socket ??= connectDatagrams(fd, peer, receive);
+        if (leftMs === timeoutMs) socket.connect(receive);
         socket.send(withId(query.bytes, id));
       } catch {
         // The kernel reports at once that there is no route, or that a firewall forbids it.
@@ -61,7 +61,7 @@ export function queryOverUdp(
       }
     };
     signal.addEventListener("abort", giveUp);
-    send(Math.min(exchangeTimeoutMs, upstream.timeoutMs ?? exchangeTimeoutMs));
+    send(timeoutMs);
   });
 }
 

@@ -1,4 +1,5 @@
 import type { Clock } from "../../base/clock.ts";
+import { valueFor } from "../../base/groups.ts";
 import { nsKey } from "../../kernel/mod.ts";
 import { type Query, rcode, responseCode } from "../../wire/dns/mod.ts";
 import { maxUpstreams, type Upstream } from "./dns.ts";
@@ -49,7 +50,8 @@ export class Forwarder implements Disposable {
     transport: Transport,
     signal: AbortSignal,
   ): Promise<Uint8Array | "failed" | "busy"> {
-    if (!(await this.#enter(signal))) return "busy";
+    if (this.#running < maxConcurrent && this.#queue.length === 0) this.#running += 1;
+    else if (!(await this.#enter(signal))) return "busy";
     try {
       const question = { query, upstreams: upstreams.slice(0, maxUpstreams), transport, signal };
       return (await this.#queryFrom(question, 0, signal)) ?? "failed";
@@ -85,10 +87,6 @@ export class Forwarder implements Disposable {
 
   /** Waits for a free place, behind the queries that already wait. */
   #enter(signal: AbortSignal): Promise<boolean> {
-    if (this.#running < maxConcurrent && this.#queue.length === 0) {
-      this.#running += 1;
-      return Promise.resolve(true);
-    }
     return new Promise((resolve) => {
       const settle = (entered: boolean) => {
         timer[Symbol.dispose]();
@@ -111,8 +109,9 @@ export class Forwarder implements Disposable {
   async #queryFrom(question: Question, index: number, signal: AbortSignal): Promise<Uint8Array | undefined> {
     const upstream = question.upstreams[index];
     if (upstream === undefined || signal.aborted) return undefined;
-    const silence = this.#silent.get(keyOf(upstream));
-    if (silence === undefined && !this.#silentOnHost.has(keyOf(upstream))) {
+    const key = keyOf(upstream);
+    const silence = this.#silent.get(key);
+    if (silence === undefined && !this.#silentOnHost.has(key)) {
       return (await this.#queryOne(question, upstream, signal)) ?? this.#queryFrom(question, index + 1, signal);
     }
     const stop = new AbortController();
@@ -163,6 +162,10 @@ interface Question {
   readonly signal: AbortSignal;
 }
 
+/** Most queries come with the same objects, and a new text would have to be hashed each time. */
+const keys = new WeakMap<Upstream, string>();
+
 function keyOf(upstream: Upstream): string {
-  return `${upstream.address}%${upstream.zone ?? ""} ${upstream.portHostOrder} ${nsKey(upstream.from)}`;
+  const { address, zone = "", portHostOrder, from } = upstream;
+  return valueFor(keys, upstream, () => `${address}%${zone} ${portHostOrder} ${nsKey(from)}`);
 }

@@ -81,16 +81,16 @@ class Learning {
    * containers change networks.
    */
   ended(networks: () => readonly { readonly id: string }[]): Promise<void> | undefined {
-    return this.#concerns(networks()) ? this.#untilEnded(networks) : undefined;
+    return this.#concerns(networks) ? this.#untilEnded(networks) : undefined;
   }
 
   async #untilEnded(networks: () => readonly { readonly id: string }[]): Promise<void> {
-    while (this.#concerns(networks())) await this.#change.next();
+    while (this.#concerns(networks)) await this.#change.next();
   }
 
-  #concerns(networks: readonly { readonly id: string }[]): boolean {
+  #concerns(networks: () => readonly { readonly id: string }[]): boolean {
     if (this.#counts.size === 0) return false;
-    return this.#counts.has(undefined) || networks.some(({ id }) => this.#counts.has(id));
+    return this.#counts.has(undefined) || networks().some(({ id }) => this.#counts.has(id));
   }
 }
 
@@ -124,6 +124,7 @@ class View implements NameView {
     const networks = this.#networks();
     for (const { host, network } of readings(name.toLowerCase())) {
       const searched = named(networks, network);
+      if (searched.length === 0) continue;
       const found =
         this.#lookup(searched, host, family, linkTarget) ?? this.#lookup(this.#preferOwn(searched, host), host, family);
       if (found !== undefined) return found;

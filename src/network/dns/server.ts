@@ -32,6 +32,7 @@ import { Forwarder, type Transport } from "./forwarder.ts";
 import { answerLocally } from "./resolver.ts";
 import { isShortName, searchDomains } from "./search.ts";
 import { type AnswerStream, StreamClients } from "./stream-clients.ts";
+import { UpstreamSockets } from "./upstream-sockets.ts";
 
 export interface DnsServerDeps {
   readonly kernel: Pick<Kernel, "openSocket" | "openUnbound">;
@@ -74,13 +75,24 @@ export async function openDnsServer(
   return server;
 }
 
+interface Forwarded {
+  readonly query: Query;
+  readonly limit: number;
+  readonly resolve: (answer: Uint8Array) => void;
+  /** Also ends the query when the resolver stops. `AbortSignal.any` would cost more than the query. */
+  readonly stop: AbortController;
+}
+
 class Resolver implements DnsServer {
   readonly #deps: DnsServerDeps;
   readonly #warn: Log["warn"];
   readonly #options: DnsServerOptions;
   readonly #forwarder: Forwarder;
-  /** One controller for each query that is forwarded or waits for it. `AbortSignal.any` would cost more than the query. */
-  readonly #forwarded = new Set<AbortController>();
+  readonly #sockets: UpstreamSockets;
+  /** The queries that are forwarded or wait for it. */
+  readonly #forwarded = new Set<Forwarded>();
+  /** Set only while there are such queries, so that a new name costs nothing for idle containers. */
+  #namesAdded: Disposable | undefined;
   /** The number of cached answers that wait for the filter. */
   #waitingHits = 0;
   #udp: DatagramServer | undefined;
@@ -93,10 +105,12 @@ class Resolver implements DnsServer {
     this.#deps = deps;
     this.#warn = rateLimitedWarn(deps.log, deps.clock);
     this.#options = options;
+    this.#sockets = new UpstreamSockets(deps);
+    const exchangeDeps = { ...deps, sockets: this.#sockets };
     this.#forwarder = new Forwarder(
       deps.clock,
       (query, upstream, transport, signal) =>
-        transport === "udp" ? queryOverUdp(deps, query, upstream, signal) : queryOverTcp(deps, query, upstream, signal),
+        (transport === "udp" ? queryOverUdp : queryOverTcp)(exchangeDeps, query, upstream, signal),
       deps.silentUpstreams,
     );
     this.#clients = new StreamClients(deps.clock, (bytes) => this.#answer(bytes, "tcp", maxMessageSize));
@@ -156,8 +170,9 @@ class Resolver implements DnsServer {
   async handOver(): Promise<void> {
     if (this.#isStopped) return;
     this.#isStopped = true;
-    for (const query of this.#forwarded) query.abort();
+    for (const { stop } of this.#forwarded) stop.abort();
     this.#forwarder[Symbol.dispose]();
+    this.#sockets[Symbol.dispose]();
     this.#clients[Symbol.dispose]();
     this.#udp?.[Symbol.dispose]();
     if (this.#tcp.listening) await new Promise((resolve) => this.#tcp.close(resolve));
@@ -216,24 +231,34 @@ class Resolver implements DnsServer {
     return answer;
   }
 
-  /**
-   * If a name appears while upstreams are asked, the client is answered at once. Upstreams are asked only when we are
-   * sure not to know the name.
-   */
-  async #forward(query: Query, transport: Transport, limit: number): Promise<Uint8Array> {
-    const local = Promise.withResolvers<Uint8Array>();
-    const stop = new AbortController();
-    using _added = this.#options.names.onAdded(() => {
-      const answer = this.#answerLocally(query, limit);
-      if (answer === undefined) return;
-      local.resolve(answer);
-      stop.abort();
+  /** Upstreams are asked only when we are sure not to know the name. */
+  #forward(query: Query, transport: Transport, limit: number): Promise<Uint8Array> {
+    return new Promise((resolve) => {
+      const forwarded = { query, limit, resolve, stop: new AbortController() };
+      this.#forwarded.add(forwarded);
+      this.#namesAdded ??= this.#options.names.onAdded(() => this.#answerForwarded());
+      // A search never rejects.
+      void this.#search(query, transport, limit, forwarded.stop.signal).then((answer) =>
+        this.#finish(forwarded, answer),
+      );
     });
-    this.#forwarded.add(stop);
-    try {
-      return await Promise.race([local.promise, this.#search(query, transport, limit, stop.signal)]);
-    } finally {
-      this.#forwarded.delete(stop);
+  }
+
+  #finish(forwarded: Forwarded, answer: Uint8Array): void {
+    forwarded.resolve(answer);
+    this.#forwarded.delete(forwarded);
+    if (this.#forwarded.size > 0) return;
+    this.#namesAdded?.[Symbol.dispose]();
+    this.#namesAdded = undefined;
+  }
+
+  /** If a name appears while upstreams are asked, the client is answered at once. */
+  #answerForwarded(): void {
+    for (const forwarded of this.#forwarded) {
+      const answer = this.#answerLocally(forwarded.query, forwarded.limit);
+      if (answer === undefined) continue;
+      this.#finish(forwarded, answer);
+      forwarded.stop.abort();
     }
   }
 

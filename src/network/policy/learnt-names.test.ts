@@ -61,3 +61,13 @@ test("a name without addresses is remembered, unless it is a reverse lookup", as
   for (const name of ["_mongodb._tcp.db.example", "1.2.0.192.in-addr.arpa"]) names.add("api", name, []);
   assert.deepEqual(names.lookedUp("api"), ["_mongodb._tcp.db.example"]);
 });
+
+test("a stored name that is forgotten and learnt again before the next write stays stored", async () => {
+  const deps = dependencies();
+  for (let start = 0; start < 2; start++) {
+    await using names = new LearntNames(deps);
+    await names.load(() => false);
+    names.add("api", "db.example", [database]);
+  }
+  assert.equal((await deps.store.list("policy-name/")).length, 1);
+});

@@ -9,7 +9,7 @@ import type { RuleList } from "./verdict.ts";
 
 /** The most pairs of a name and an address for one service or container. */
 export const maxLearntPairs = 4096;
-/** Choosing what to evict reads all pairs, so it frees space for this many more. */
+/** Under rules, choosing what to evict reads all names, so it frees space for this many more. */
 export const freedPairs = 256;
 /** A name with more addresses than this keeps changing them, so its oldest are the least likely to be in use. */
 const stableAddresses = 64;
@@ -23,9 +23,11 @@ const pairSchema = z.object({ workloadId: z.string(), name: z.string(), address:
 type Pair = z.infer<typeof pairSchema>;
 
 interface Learnt {
-  /** In both maps the latest come last. */
-  readonly byName: Map<string, Set<IpAddress>>;
+  /** In all of these the latest come last. */
+  readonly byName: Map<string, Map<IpAddress, Pair>>;
   readonly byAddress: Map<IpAddress, string[]>;
+  /** The names with more than `stableAddresses`. */
+  readonly changing: Set<string>;
   size: number;
 }
 
@@ -46,7 +48,7 @@ export class LearntNames implements AsyncDisposable {
   readonly #deps: LearntNamesDependencies;
   readonly #records: Collection<Pair>;
   readonly #workloads = new Map<string, Learnt>();
-  readonly #unsaved = new Map<string, { readonly pair: Pair; readonly kind: "put" | "delete" }>();
+  readonly #unsaved = new Map<Pair, "put" | "delete">();
   #saveTimer: Disposable | undefined;
   #saving: Promise<void> = Promise.resolve();
 
@@ -89,15 +91,15 @@ export class LearntNames implements AsyncDisposable {
     const learnt = this.#workloads.get(workloadId);
     if (learnt !== undefined && learnt.size > maxLearntPairs) {
       const evicted = chooseEvicted(learnt, lists, learnt.size - maxLearntPairs + freedPairs);
-      for (const pair of evicted) this.#evict(learnt, { workloadId, ...pair });
+      for (const pair of evicted) this.#evict(learnt, pair);
     }
     if (added.length > 0 && lists.length > 0) this.#flush();
     return added.length > 0;
   }
 
   forget(workloadId: string): void {
-    for (const [name, addresses] of this.#workloads.get(workloadId)?.byName ?? []) {
-      for (const address of addresses) this.#save({ workloadId, name, address }, "delete");
+    for (const pairs of this.#workloads.get(workloadId)?.byName.values() ?? []) {
+      for (const pair of pairs.values()) this.#save(pair, "delete");
     }
     this.#workloads.delete(workloadId);
   }
@@ -108,35 +110,43 @@ export class LearntNames implements AsyncDisposable {
   }
 
   /** Makes the pair the latest. @returns whether it is new. */
-  #insert({ workloadId, name, address }: Pair): boolean {
-    const learnt = valueFor(this.#workloads, workloadId, () => ({ byName: new Map(), byAddress: new Map(), size: 0 }));
-    const addresses = learnt.byName.get(name) ?? new Set();
-    const isNew = !addresses.delete(address);
-    learnt.byName.delete(name);
-    learnt.byName.set(name, addresses.add(address));
+  #insert(pair: Pair): boolean {
+    const { workloadId, name, address } = pair;
+    const learnt = valueFor(this.#workloads, workloadId, nothingLearnt);
+    const pairs = learnt.byName.get(name) ?? new Map<IpAddress, Pair>();
+    const known = pairs.get(address);
+    if (pairs.size > 0) {
+      pairs.delete(address);
+      learnt.byName.delete(name);
+      learnt.changing.delete(name);
+    }
+    learnt.byName.set(name, pairs.set(address, known ?? pair));
+    if (pairs.size > stableAddresses) learnt.changing.add(name);
     const names = valueFor(learnt.byAddress, address, () => []);
-    if (isNew) learnt.size += 1;
+    if (known === undefined) learnt.size += 1;
     else names.splice(names.lastIndexOf(name), 1);
     names.push(name);
-    return isNew;
+    return known === undefined;
   }
 
   #evict(learnt: Learnt, pair: Pair): void {
     const { name, address } = pair;
-    const addresses = learnt.byName.get(name) ?? new Set();
-    addresses.delete(address);
+    const pairs = learnt.byName.get(name);
+    if (pairs?.size === 1) learnt.byName.delete(name);
+    else pairs?.delete(address);
+    if (pairs?.size === stableAddresses) learnt.changing.delete(name);
     const names = learnt.byAddress.get(address) ?? [];
-    names.splice(names.indexOf(name), 1);
+    // Thousands of names may share an address, and only `splice` moves them all.
+    if (names[0] === name) names.shift();
+    else names.splice(names.indexOf(name), 1);
     if (names.length === 0) learnt.byAddress.delete(address);
     this.#save(pair, "delete");
-    if (addresses.size === 0) learnt.byName.delete(name);
     learnt.size -= 1;
   }
 
   #save(pair: Pair, kind: "put" | "delete"): void {
-    const id = `${pair.workloadId}/${pair.address}/${pair.name}`;
-    // A pair's changes alternate, so the second undoes the first. Short-lived containers thus write nothing.
-    if (!this.#unsaved.delete(id)) this.#unsaved.set(id, { pair, kind });
+    // A pair's second change undoes the first. Short-lived containers thus write nothing.
+    if (!this.#unsaved.delete(pair)) this.#unsaved.set(pair, kind);
     this.#saveTimer ??= this.#deps.clock.after(saveDelayMs, () => this.#flush());
   }
 
@@ -148,7 +158,9 @@ export class LearntNames implements AsyncDisposable {
 
   /** Never rejects. What cannot be written is learnt again with the next lookup after a restart. */
   async #commit(): Promise<void> {
-    const changes = [...this.#unsaved].map(([id, { pair, kind }]) =>
+    // A pair that was evicted and learnt again has two changes, of which the later counts.
+    const byId = new Map(this.#unsaved.entries().map(([pair, kind]) => [idOf(pair), { pair, kind }]));
+    const changes = [...byId].map(([id, { pair, kind }]) =>
       kind === "put" ? this.#records.putChange(id, pair) : this.#records.deleteChange(id),
     );
     this.#unsaved.clear();
@@ -161,38 +173,40 @@ export class LearntNames implements AsyncDisposable {
   }
 }
 
+function nothingLearnt(): Learnt {
+  return { byName: new Map(), byAddress: new Map(), changing: new Set(), size: 0 };
+}
+
+function idOf({ workloadId, address, name }: Pair): string {
+  return `${workloadId}/${address}/${name}`;
+}
+
 /**
  * Pairs are grouped by the rule that covers their name; those without a rule are one more group. The largest group loses
- * first, so look-ups of other names cost a database's name nothing. Within it, the names that were not looked up for
- * longest go, after the old addresses of names that keep changing them.
+ * first, so look-ups of other names cost a database's name nothing.
  */
-function chooseEvicted({ byName }: Learnt, lists: readonly RuleList[], count: number): readonly NamedAddress[] {
+function chooseEvicted(learnt: Learnt, lists: readonly RuleList[], count: number): readonly Pair[] {
+  const { byName, changing } = learnt;
+  if (lists.length === 0) return leastNeeded(learnt, count);
   const rulesFor = indexByName(lists.flatMap(({ rules }) => rules));
-  const groups = new Map<unknown, EvictionGroup>();
-  const newGroup = (): EvictionGroup => ({ size: 0, outdated: [], oldest: [] });
-  for (const [name, addresses] of byName) {
-    const group = valueFor(groups, lists.length === 0 ? undefined : rulesFor(name)[0], newGroup);
-    group.size += addresses.size;
-    if (group.oldest.length >= count && addresses.size <= stableAddresses) continue;
-    const pairs = [...addresses].map((address) => ({ name, address }));
-    group.outdated.push(...pairs.slice(0, -stableAddresses));
-    group.oldest.push(...pairs.slice(-stableAddresses));
-  }
-  const ranked = [...groups.values()].flatMap(({ size, outdated, oldest }) =>
-    [...outdated, ...oldest].slice(0, count).map((pair, index) => ({ pair, groupSize: size - index })),
-  );
+  const groups = Map.groupBy(byName, ([name]) => rulesFor(name)[0]);
+  const ranked = [...groups.values()].flatMap((group) => {
+    const size = group.reduce((sum, [, pairs]) => sum + pairs.size, 0);
+    const chosen = leastNeeded({ byName: new Map(group), changing }, count);
+    return chosen.map((pair, index) => ({ pair, groupSize: size - index }));
+  });
   return ranked
     .sort((a, b) => b.groupSize - a.groupSize)
     .slice(0, count)
     .map(({ pair }) => pair);
 }
 
-type NamedAddress = Omit<Pair, "workloadId">;
-
-interface EvictionGroup {
-  size: number;
-  /** The old addresses of names that keep changing them. */
-  readonly outdated: NamedAddress[];
-  /** The other pairs, as far as they can be chosen. */
-  readonly oldest: NamedAddress[];
+/** The old addresses of names that keep changing them, and then the names that were not looked up for longest. */
+function leastNeeded({ byName, changing }: Pick<Learnt, "byName" | "changing">, count: number): readonly Pair[] {
+  const chosen = [...changing].flatMap((name) => [...(byName.get(name)?.values() ?? [])].slice(0, -stableAddresses));
+  for (const pairs of byName.values()) {
+    if (chosen.length >= count) break;
+    chosen.push(...[...pairs.values()].slice(-stableAddresses));
+  }
+  return chosen.slice(0, count);
 }

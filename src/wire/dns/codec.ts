@@ -87,7 +87,7 @@ type Question = Pick<Query, "name" | "type" | "isInternet" | "questionEnd">;
 
 function decodeQuestion(bytes: Uint8Array): Question {
   let offset = headerSize;
-  let name = "";
+  const codes: number[] = [];
   let isHostName = true;
   for (;;) {
     const length = bytes[offset];
@@ -98,19 +98,19 @@ function decodeQuestion(bytes: Uint8Array): Question {
     const end = offset + 1 + length;
     if (end >= bytes.length) throw new DecodeError("question name", offset, "cut off");
     if (end + 1 - headerSize > maxNameSize) throw new DecodeError("question name", offset, "longer than 255 bytes");
-    if (name !== "") name += ".";
+    if (codes.length > 0) codes.push(0x2e);
     for (let i = offset + 1; i < end; i++) {
       let c = bytes[i] as number;
       if (c >= 0x41 && c <= 0x5a) c |= 0x20;
       else if (c <= 0x20 || c >= 0x7f || c === 0x2e) isHostName = false;
-      name += String.fromCharCode(c);
+      codes.push(c);
     }
     offset = end;
   }
   const fixed = offset + 1;
   if (fixed + 4 > bytes.length) throw new DecodeError("question", fixed, "cut off");
   return {
-    name: isHostName ? name : undefined,
+    name: isHostName ? String.fromCharCode(...codes) : undefined,
     type: u16(bytes, fixed),
     isInternet: u16(bytes, fixed + 2) === classIn,
     questionEnd: fixed + 4,
@@ -342,9 +342,9 @@ export function idOf(message: Uint8Array): number {
   return u16(message, 0);
 }
 
-/** A copy of the message with another id. */
+/** A copy of the message with another id. It is in Node's pool of memory, which is quicker than a new typed array. */
 export function withId(message: Uint8Array, id: number): Uint8Array {
-  const out = copyOf(message, message.length);
+  const out = Buffer.from(message);
   put16(out, 0, id);
   return out;
 }
