@@ -1,12 +1,18 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
+import { Wakeup } from "../../base/wakeup.ts";
 import { type Election, type EtcdClient, encode, leaderKey } from "../../store/etcd/mod.ts";
 import { hostOf } from "../../swarm/host-of.ts";
-import { probePort } from "../../swarm/host-probe.ts";
+import type { probePort } from "../../swarm/host-probe.ts";
 import { ManagerWatch } from "../../swarm/manager-watch.ts";
 import type { ManagerPeer } from "../../swarm/remotes.ts";
+import type { Tunnel } from "./tunnel.ts";
 
+/** The interval while all managers respond, and while one does not. */
+const calmCheckMs = 5000;
 const checkMs = 1000;
+/** A manager is probed after 1.8 of these without a response. Even an idle member of etcd sends one every 1.67 s. */
+const responsePeriodMs = 1000;
 /** The interval while a manager that is gone still has its lease. etcd has no event for a new leader of its own. */
 const evictionCheckMs = 200;
 const alignMs = 5000;
@@ -15,7 +21,9 @@ const majorityTimeoutMs = 3000;
 
 export interface PeerMonitorOptions {
   readonly nodeId: string;
-  readonly election: Pick<Election, "leader" | "alive" | "evict" | "setCutOff">;
+  readonly election: Pick<Election, "leader" | "alive" | "evict" | "setCutOff" | "changes">;
+  readonly tunnel: Pick<Tunnel, "responses">;
+  readonly probe: typeof probePort;
   readonly client: EtcdClient;
   /** Whether `client` is connected to this host's own member of etcd. */
   readonly isVoter: () => boolean;
@@ -27,7 +35,8 @@ export interface PeerMonitorOptions {
 
 /**
  * Ends the leases of managers that are gone, so that leases can be long enough for those that are only slow. A manager
- * is gone if no process listens on its port, which its kernel says at once however busy the host is.
+ * is gone if no process listens on its port, which its kernel says at once however busy the host is. Only
+ * managers whose members of etcd are silent are probed.
  */
 export async function monitorPeers(options: PeerMonitorOptions, signal: AbortSignal): Promise<void> {
   const { nodeId, election, managers, clock, log } = options;
@@ -35,9 +44,15 @@ export async function monitorPeers(options: PeerMonitorOptions, signal: AbortSig
   const probe = async (id: string, until: AbortSignal) => {
     const address = addresses.get(id) ?? "";
     const port = Number(/:(\d+)$/.exec(address)?.[1]);
-    return port < 2 ** 16 && (await probePort({ host: hostOf(address), port }, until)) === "listening";
+    return port < 2 ** 16 && (await options.probe({ host: hostOf(address), port }, until)) === "listening";
   };
-  using watch = new ManagerWatch({ clock, probe, onGone: () => {}, onBack: () => {} });
+  const wakeup = new Wakeup();
+  const wake = () => wakeup.notify();
+  using watch = new ManagerWatch({ clock, probe, onGone: wake, onBack: wake });
+  using _changes = election.changes.listen(wake);
+  using _responses = options.tunnel.responses.listen((id) => {
+    if (addresses.has(id)) watch.markAlive(id, responsePeriodMs);
+  });
   while (!signal.aborted) {
     const before = addresses;
     const known = [...managers().map((peer) => [peer.nodeId, peer.address] as const), ...election.alive];
@@ -56,7 +71,8 @@ export async function monitorPeers(options: PeerMonitorOptions, signal: AbortSig
     } catch (error) {
       log.debug("cannot revoke the lease of a manager that is gone", { error });
     }
-    await clock.sleep(leased.length > 0 ? evictionCheckMs : checkMs, signal).catch(() => {}); // ended
+    const pauseMs = gone.length === 0 ? calmCheckMs : checkMs;
+    await wakeup.waitAtMost(leased.length > 0 ? evictionCheckMs : pauseMs, clock, signal).catch(() => {}); // ended
   }
 }
 

@@ -21,6 +21,7 @@ import {
 } from "../../store/etcd/mod.ts";
 import type { Collection, Store } from "../../store/mod.ts";
 import type { NodeCredentials } from "../../swarm/ca/model.ts";
+import { probePort } from "../../swarm/host-probe.ts";
 import type { ManagerPeer } from "../../swarm/remotes.ts";
 import type { Leadership, LeaderTerm } from "../control/leadership.ts";
 import type { ManagerProtocol } from "../control/server.ts";
@@ -340,8 +341,9 @@ export class Quorum implements Leadership, AsyncDisposable {
   }
 
   /** Starts the loops that run while the records are in etcd. */
-  #maintain({ client, electionClient, election, scope }: Shared): void {
-    const peers = { ...this.#options, election, client: electionClient, isVoter: () => this.#isVoter };
+  #maintain({ client, electionClient, election, tunnel, scope }: Shared): void {
+    const isVoter = () => this.#isVoter;
+    const peers = { ...this.#options, election, tunnel, client: electionClient, probe: probePort, isVoter };
     const { store } = this.#options;
     scope.keep("swarm-copy", async (signal) => {
       // A leader's writes wait for its own copy, so another manager must lead. Reconnecting repeats a vacant election.

@@ -1,13 +1,15 @@
 import { rmSync } from "node:fs";
-import { connect, createServer, type Server, type Socket } from "node:net";
+import { connect, createServer, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
+import { Hub } from "../../base/async.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Log } from "../../base/log.ts";
 import { setUserTimeout } from "../../kernel/mod.ts";
 import type { EtcdMember } from "../../store/etcd/mod.ts";
-import { managerServerName, type NodeCredentials } from "../../swarm/ca/model.ts";
-import { connectToManager, silenceLimits } from "../../swarm/connection.ts";
+import type { NodeCredentials } from "../../swarm/ca/model.ts";
+import { connectToManager, silenceLimits, trustOf } from "../../swarm/connection.ts";
 import type { ManagerProtocol } from "../control/server.ts";
+import { IdleConnections, isWholeResponse } from "./idle-connections.ts";
 
 /** The socket through which a member's client reaches a voter on another host. */
 export const voterSocket = "voter";
@@ -16,7 +18,7 @@ export const voterSocket = "voter";
 const failureDelayMs = 100;
 
 export interface TunnelOptions {
-  readonly member: EtcdMember;
+  readonly member: Pick<EtcdMember, "socketOf" | "clientSocket" | "isRunning">;
   readonly nodeId: string;
   readonly credentials: () => NodeCredentials;
   /** `host:port` of a manager; undefined if it is not known. */
@@ -32,8 +34,10 @@ export interface TunnelOptions {
  * port, key or address of its own.
  */
 export class Tunnel implements Disposable {
+  /** Emits the id of a manager whenever its member has sent something on a connection to its port. */
+  readonly responses = new Hub<string>();
   readonly #options: TunnelOptions;
-  readonly #servers = new Map<string, Server>();
+  readonly #servers = new Map<string, Disposable>();
   readonly #sockets = new Set<Socket>();
   #turn = 0;
 
@@ -51,7 +55,7 @@ export class Tunnel implements Disposable {
     const peers = new Set(nodeIds);
     for (const [name, server] of this.#servers) {
       if (name === voterSocket || peers.has(name)) continue;
-      server.close();
+      server[Symbol.dispose]();
       this.#servers.delete(name);
     }
     for (const nodeId of peers) {
@@ -65,42 +69,76 @@ export class Tunnel implements Disposable {
     const { member, nodeId } = this.#options;
     if (!member.isRunning) return void socket.destroy();
     setUserTimeout(socket, silenceLimits);
-    this.#join(socket, connect(protocol === "weft-peer" ? member.socketOf(nodeId) : member.clientSocket));
+    const local = connect(protocol === "weft-peer" ? member.socketOf(nodeId) : member.clientSocket);
+    this.#forward(this.#own(socket), local);
+    this.#forward(this.#own(local), socket);
   }
 
   [Symbol.dispose](): void {
-    for (const server of this.#servers.values()) server.close();
+    for (const server of this.#servers.values()) server[Symbol.dispose]();
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #offer(name: string, protocol: ManagerProtocol, address: () => string | undefined): void {
+  #offer(name: string, protocol: ManagerProtocol, addressOf: () => string | undefined): void {
     const { member, credentials, log } = this.#options;
     const path = member.socketOf(name);
     rmSync(path, { force: true });
-    const server = createServer((socket) => {
-      const [, host = "", port = ""] = /^(.*):(\d+)$/.exec(address() ?? "") ?? [];
-      if (host === "") return void socket.destroy();
-      const own = credentials();
-      const trust = { kind: "root", rootPem: own.rootPem, serverName: managerServerName, own } as const;
-      this.#join(socket, connectToManager({ host, port, protocol }, trust));
+    const stack = new DisposableStack();
+    const idle = stack.use(new IdleConnections());
+    const server = createServer((local) => {
+      const address = addressOf() ?? "";
+      const [, host = "", port = ""] = /^(.*):(\d+)$/.exec(address) ?? [];
+      if (host === "") return void local.destroy();
+      const remote =
+        idle.take(address) ?? this.#own(connectToManager({ host, port, protocol }, trustOf(credentials())));
+      this.#carry(this.#own(local), remote, {
+        onResponse: () => protocol === "weft-peer" && this.responses.emit(name),
+        onIdle: () => (stack.disposed ? remote.destroy() : idle.add(remote, address)),
+      });
     });
     server.on("error", (error) => log.error("cannot relay etcd's connections", { to: name, error }));
     server.listen(path);
-    this.#servers.set(name, server);
+    stack.defer(() => server.close());
+    this.#servers.set(name, stack);
   }
 
-  #join(one: Socket, other: Socket): void {
-    for (const [from, to] of [[one, other] as const, [other, one] as const]) {
-      this.#sockets.add(from);
-      from.setNoDelay(true);
-      from.pipe(to);
-      // When one end breaks, both are closed. etcd connects again by itself.
-      from.on("error", () => {});
-      from.on("close", (hadError) => {
-        this.#sockets.delete(from);
-        if (hadError) this.#options.clock.after(failureDelayMs, () => to.destroy());
-        else to.destroy();
-      });
-    }
+  /** Carries a connection of this host's member. If that ends after a whole response, `remote` stays open for `onIdle`. */
+  #carry(local: Socket, remote: Socket, events: Record<"onResponse" | "onIdle", () => void>): void {
+    let state: "requested" | "responded" | "other" = "other";
+    const onData = (bytes: Buffer) => {
+      state = state === "requested" && isWholeResponse(bytes) ? "responded" : "other";
+      events.onResponse();
+    };
+    const responses = this.#forward(remote.on("data", onData), local);
+    local.on("data", () => {
+      state = "requested";
+    });
+    local.pipe(remote, { end: false });
+    local.on("close", () => {
+      responses[Symbol.dispose]();
+      local.unpipe(remote);
+      remote.off("data", onData);
+      if (state === "responded") events.onIdle();
+      else remote.destroy();
+    });
+  }
+
+  /** Passes on what arrives at `from`, and its end. etcd connects again by itself. */
+  #forward(from: Socket, to: Socket): Disposable {
+    const onClose = (hadError: boolean) => {
+      if (hadError) this.#options.clock.after(failureDelayMs, () => to.destroy());
+      else to.destroy();
+    };
+    from.on("close", onClose).pipe(to);
+    return { [Symbol.dispose]: () => from.off("close", onClose).unpipe(to) };
+  }
+
+  #own(socket: Socket): Socket {
+    this.#sockets.add(socket);
+    // An error is followed by `close`.
+    return socket
+      .setNoDelay(true)
+      .on("error", () => {})
+      .on("close", () => this.#sockets.delete(socket));
   }
 }

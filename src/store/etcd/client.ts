@@ -88,21 +88,6 @@ export class EtcdClient implements Disposable {
     }
   }
 
-  /** Renews a lease once. @returns the number of seconds that are left; 0 if the lease is over. */
-  async renewLease(ID: bigint, options: { readonly signal: AbortSignal; readonly timeoutMs: number }): Promise<bigint> {
-    const done = Promise.withResolvers<void>();
-    async function* requests() {
-      yield { ID };
-      await done.promise;
-    }
-    try {
-      for await (const { TTL } of this.lease.leaseKeepAlive(requests(), options)) return TTL;
-      throw new ConnectError("etcd closed the lease keep-alive stream", Code.Unavailable);
-    } finally {
-      done.resolve();
-    }
-  }
-
   /** Ends all calls. Later calls use a new connection. */
   reconnect(): void {
     this.#sessions.abort();

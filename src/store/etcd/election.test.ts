@@ -21,7 +21,6 @@ async function resignsAfterWinning({ staysCandidate }: { readonly staysCandidate
         isRevoked = true;
       },
     },
-    renewLease: async () => 30n,
     list: () => leased.promise.then(() => ({ revision: 1n, entries: [] })),
     async *watch() {
       isCandidate = staysCandidate;

@@ -4,6 +4,7 @@ import type { Log } from "../../base/log.ts";
 import { Event_EventType, type KeyValue } from "../../wire/gen/etcd_pb.ts";
 import { decode, type EtcdClient, encode, isCreatedBy } from "./client.ts";
 import { hedged } from "./hedged.ts";
+import { LeaseRenewals } from "./lease-renewals.ts";
 
 /**
  * How long a host may be slow or frozen and stay the leader. A host that is gone loses its lease much earlier, by
@@ -137,9 +138,10 @@ export class Election {
       (call) => client.kv.txn({ success: [{ request: { case: "requestPut", value } }] }, call),
       until,
     );
+    using renewals = new LeaseRenewals({ lease: client.lease, id: ID, clock });
     for (;;) {
       await clock.sleep(renewMs, until);
-      if ((await hedged({ clock }, (call) => client.renewLease(ID, call), until)) <= 0n) break;
+      if ((await hedged({ clock }, (call) => renewals.renew(call), until)) <= 0n) break;
       this.#validate();
     }
     this.#lease = undefined;
