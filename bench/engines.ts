@@ -103,12 +103,12 @@ export async function makeSwarm(engine: Engine): Promise<void> {
   await docker(engine, 0, "network", "create", "-d", "overlay", "--attachable", "bench");
 }
 
-/** The first host is the manager of the others. Returns how long each `docker swarm join` took, in milliseconds. */
-export async function joinHosts(engine: Engine): Promise<readonly number[]> {
+/** The other hosts join the first one. Returns how long each `docker swarm join` took, in milliseconds. */
+export async function joinHosts(engine: Engine, role: "worker" | "manager" = "worker"): Promise<readonly number[]> {
   const joinMs: number[] = [];
   const manager = engine.hosts[0]?.address ?? "";
   await docker(engine, 0, "swarm", "init", "--advertise-addr", manager);
-  const token = await docker(engine, 0, "swarm", "join-token", "-q", "worker");
+  const token = await docker(engine, 0, "swarm", "join-token", "-q", role);
   for (let host = 1; host < engine.hosts.length; host++) {
     const began = performance.now();
     // Where all is slow, an engine stops waiting after 20 s and joins in the background.

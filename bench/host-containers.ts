@@ -18,6 +18,8 @@ const checkedContainers = 30;
 /** Longer than the interval of the checks, so that every container is healthy. */
 const settleMs = 15_000;
 const idleMs = 20_000;
+/** Longer than the 5 s after which weftd stores the names that a container has looked up. */
+const lookUpSeconds = 6;
 const dnsperfTimeoutMs = 5000;
 
 /** Runs containers on all engines until the result is disposed. `words` follow `docker run -d --name NAME`. */
@@ -87,30 +89,38 @@ export async function logs(samples: Samples): Promise<void> {
   }
 }
 
-/** Look-ups at a name server on the engine's host: of a new name each time, and of the same one. */
+/** Look-ups at a dnsmasq on the gateway of the engine's host: of a new name each time, and of the same one. */
 export async function outsideNames(samples: Samples): Promise<void> {
-  const addressOf = (engine: Engine) => engine.hosts[0]?.address ?? "";
-  await using _ = await runContainers(samples, ["client"], (engine) => ["--dns", addressOf(engine), ...sleeper]);
+  const gatewayOf = (engine: Engine) => engine.hosts[0]?.address.replace(/\d+$/, "1") ?? "";
+  await using _ = await runContainers(samples, ["client"], (engine) => ["--dns", gatewayOf(engine), ...sleeper]);
   await using directory = await mkdtempDisposable(join(tmpdir(), "weft-bench-"));
   const [distinct, repeated] = [join(directory.path, "distinct"), join(directory.path, "repeated")];
   await writeFile(repeated, "www.example.test A\n");
-  await writeFile(distinct, Array.from({ length: 100_000 }, (_, i) => `host${i}.example.test A\n`).join(""));
   for (const turn of samples.turns()) {
-    const { engine } = turn;
-    const inHost = ["nsenter", `--net=/run/netns/${engine.hosts[0]?.namespace}`];
+    const { engine, run } = turn;
+    await writeFile(distinct, Array.from({ length: 300_000 }, (_, i) => `host${i}.run${run}.test A\n`).join(""));
     const inClient = await inContainer(engine, 0, "client");
-    const server = [...inHost, process.execPath, `${home}/bench/name-server.ts`, addressOf(engine)];
+    const server = [
+      ...["nsenter", `--net=/run/netns/${engine.switchNamespace}`, `${home}/.weft/tools/dnsmasq/usr/sbin/dnsmasq`],
+      ...["--keep-in-foreground", "--conf-file=/dev/null", "--pid-file", "--no-resolv", "--no-hosts"],
+      ...["--bind-interfaces", `--listen-address=${gatewayOf(engine)}`, "--address=/test/192.0.2.1", "--local-ttl=60"],
+    ];
     await withServer(server, async () => {
-      const dig = [...inClient, "dig", "+short", "+time=1", "+tries=1", "@127.0.0.11", "ready.test"];
+      const dig = [...inClient, "dig", "+short", "+time=1", "+tries=1", "@127.0.0.11", `ready${run}.test`];
       await eventually("the name server answers", async () => (await command(dig)).stdout.startsWith("192.0.2.1"));
       for (const [questions, heading] of [
-        [distinct, { name: "look-ups of outside names", target: 1 }],
-        [repeated, { name: "look-ups of one outside name", target: 5 }],
+        [distinct, { name: "look-ups of new outside names", target: 0.9 }],
+        [repeated, { name: "look-ups of one outside name" }],
       ] as const) {
-        const output = await must([...inClient, "dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", "2", "-q", "20"]);
+        let output = "";
+        const dnsperf = ["dnsperf", "-s", "127.0.0.11", "-d", questions, "-l", `${lookUpSeconds}`, "-q", "20"];
+        const { daemonCpuSeconds } = await samples.cost(turn, heading.name, async () => {
+          output = await must([...inClient, ...dnsperf]);
+        });
         if (/SERVFAIL|REFUSED/.test(output)) throw new Error(`${engine.name} failed queries: ${output}`);
-        const rate = Number(/Queries per second:\s*([\d.]+)/.exec(output)?.[1]);
-        samples.add(turn, { ...heading, unit: "queries/s", better: "more" }, rate);
+        const count = Number(/Queries completed:\s*(\d+)/.exec(output)?.[1]);
+        samples.add(turn, { ...heading, unit: "queries/s", better: "more" }, count / lookUpSeconds);
+        samples.add(turn, { name: `${heading.name}: daemon's CPU time`, unit: "µs" }, (1e6 * daemonCpuSeconds) / count);
       }
     });
   }

@@ -84,6 +84,6 @@ export class Samples {
   }
 
   rows(): readonly Row[] {
-    return [...this.#rows.values(), this.#peaks];
+    return [...this.#rows.values(), this.#peaks].filter(({ weft, docker }) => weft.length + docker.length > 0);
   }
 }

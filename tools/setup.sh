@@ -398,6 +398,13 @@ setup_test_peers() {
   PATH="$PATH:$home/.weft/tools/serf/usr/bin:$home/.weft/tools/registry/usr/bin:$home/.weft/tools/debsecan/usr/bin"
 }
 
+setup_benchmarks() {
+  need_packages qperf wireguard-tools
+  # The packages have this etcd too (tools/package/pins/programs.ts).
+  unpack_packages sid etcd-sid etcd-server
+  unpack_packages here dnsmasq dnsmasq-base
+}
+
 # Gets restic, and servers for its three kinds of storage. Debian's rclone is too old to serve S3.
 setup_backup_servers() {
   need_packages restic
