@@ -17,7 +17,6 @@ import { type FollowedServices, plainEndpoint, type ServiceState } from "../netw
 import { nameLength, networksOf, standbyTasksOf, tasksOf } from "./backend-tasks.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { processSockets } from "./haproxy/process-sockets.ts";
-import { hasBalancers } from "./haproxy/proxy-protocol.ts";
 import { Refusal } from "./haproxy/refusal.ts";
 import type { ProxySettings } from "./haproxy/settings.ts";
 import type { TrafficReader } from "./haproxy/traffic-reader.ts";
@@ -80,7 +79,7 @@ export class RunningProxy implements AsyncDisposable {
   readonly #replacement = new ReplacementCheck();
   readonly #closed = new AbortController();
   #table: RouteTable | undefined;
-  /** Undefined while no route or setting has needed them. */
+  /** As HAProxy was last given them. */
   #sources: ClientSources | undefined;
   /** The table that HAProxy has; undefined until it serves. */
   #served: RouteTable | undefined;
@@ -193,19 +192,13 @@ export class RunningProxy implements AsyncDisposable {
   /** Called when a manager has sent this node a change. */
   routesChanged(): void {
     this.#table = undefined;
-    this.#sources = undefined;
     this.#reconcile();
   }
 
   /** Also called whenever any proxy joins a network, which seldom changes the addresses that rules depend on. */
   hostAddressesChanged(): void {
     if (this.#sources === undefined) return;
-    if (!isDeepStrictEqual(this.#sources, this.#options.policy.clientSources(this.#container.id))) this.routesChanged();
-  }
-
-  #clientSources(): ClientSources {
-    this.#sources ??= this.#options.policy.clientSources(this.#container.id);
-    return this.#sources;
+    if (!isDeepStrictEqual(this.#sources, this.#options.policy.clientSources(this.#container.id))) this.#reconcile();
   }
 
   /** Undefined while the proxy gets no requests yet. */
@@ -319,7 +312,6 @@ export class RunningProxy implements AsyncDisposable {
     this.#table ??= routeTable(
       routes.services(),
       (service) => (service.cluster ?? "") === cluster && (readsTraefik || service.isTraefik !== true),
-      () => this.#clientSources(),
     );
     const table = this.#table;
     const wanted = networksOf(table);
@@ -330,7 +322,7 @@ export class RunningProxy implements AsyncDisposable {
       // Routes have changed meanwhile, so another turn follows.
       if (this.#table !== table) return;
     }
-    const sources = hasBalancers(this.#settings) ? this.#clientSources() : undefined;
+    this.#sources = this.#options.policy.clientSources(this.#container.id);
     await this.#haproxy.serve(
       {
         table,
@@ -340,7 +332,7 @@ export class RunningProxy implements AsyncDisposable {
         certificates: routes.certificates(),
         hasAllCertificates: routes.isComplete,
         nameOf: ({ serviceId }) => routes.get(serviceId)?.name ?? "-",
-        ...(sources && { swarmAddresses: [...sources.hosts, ...sources.hidden] }),
+        sources: this.#sources,
       },
       signal,
     );

@@ -1,7 +1,5 @@
 import { createHash } from "node:crypto";
 import { enterGroup } from "../base/groups.ts";
-import { overlaps, parseCidr, tryParseCidr } from "../base/ip.ts";
-import type { ClientSources } from "../network/mod.ts";
 import { automaticNames } from "./automatic-names.ts";
 import { type Callee, calleeOf, isProtected, type Middleware, type Target } from "./middlewares.ts";
 import {
@@ -30,8 +28,8 @@ export interface Backend {
   /** The name of the cookie that keeps a client on its task, if there is one. */
   readonly cookie: string;
   /** Set if services limit their clients. A client must be in each list. */
-  readonly clients?: ClientSources & { readonly lists: readonly (readonly string[])[] };
-  readonly chain?: { readonly middlewares: readonly Middleware[]; readonly sources: ClientSources };
+  readonly clients?: { readonly lists: readonly (readonly string[])[] };
+  readonly chain?: { readonly middlewares: readonly Middleware[] };
   /** Set if middlewares send the requests, not clients. */
   readonly callee?: Callee;
   /** Set if a route with conditions leads here. */
@@ -45,7 +43,6 @@ export interface ConditionalRoute extends Pick<Match, "hosts" | "path" | "isPart
   readonly isTls: boolean;
   readonly rank: number;
   readonly backend: Backend;
-  readonly sources: ClientSources;
 }
 
 export interface RouteTable {
@@ -82,17 +79,13 @@ export interface RouteTable {
  * of the oldest one count. Pure.
  * @param isOurs whether these proxies serve the service.
  */
-export function routeTable(
-  all: Iterable<RoutedService>,
-  isOurs = (_: RoutedService) => true,
-  sources = (): ClientSources => ({ hosts: [], hidden: [] }),
-): RouteTable {
+export function routeTable(all: Iterable<RoutedService>, isOurs = (_: RoutedService) => true): RouteTable {
   const known = [...all].sort(byAge);
   const services = known.filter(isOurs);
   const members = services.flatMap((service) => entriesOf(service).map((entry): Member => ({ service, entry })));
   const isPassed = ({ entry }: Member) => entry.options.passesTls === true;
   const ended = members.filter((member) => !isPassed(member));
-  const backends = new Backends(sources);
+  const backends = new Backends();
   const secure = backends.route(
     ended.filter(({ entry }) => entry.byTls !== "never"),
     "https",
@@ -151,16 +144,11 @@ function isClosed({ middlewares }: Entry): boolean {
 class Backends {
   readonly all = new Map<string, Backend>();
   readonly routeNames = new Map<string, Set<string>>();
-  readonly #sources: () => ClientSources;
-
-  constructor(sources: () => ClientSources) {
-    this.#sources = sources;
-  }
 
   route(members: readonly Member[], scheme: "http" | "https") {
     const isTls = scheme === "https";
     const ordered = orderRoutes(members, { isTls });
-    const all = [...ordered.routes].map(([route, { sharing }]) => [route, backendOf(sharing, this.#sources)] as const);
+    const all = [...ordered.routes].map(([route, { sharing }]) => [route, backendOf(sharing)] as const);
     const whole = new Set(all.flatMap(([route, { key }]) => (/^[^/]*\/$/.test(route) ? key : [])));
     const routes = new Map(
       all.map(([route, one]) => [route, this.#add(whole.has(one.key) ? one : withOwnCookie(one))]),
@@ -176,12 +164,10 @@ class Backends {
       ranks: [...ordered.routes].map(([route, { rank }]) => [`${scheme}:${route}`, rank] as const),
       conditional: ordered.conditional.map(({ rank, sharing }): ConditionalRoute => {
         const { hosts, path, isPartial, conditions = [] } = sharing[0].entry;
-        const made = withOwnCookie(backendOf(sharing, this.#sources));
+        const made = withOwnCookie(backendOf(sharing));
         const backend = this.#add({ ...made, key: `${made.key}-if`, isConditional: true });
         for (const host of hosts) enterGroup(this.routeNames, backend.key, `${host}${path}`);
-        const ranges = conditions.flatMap(({ subject, values }) => (subject === "client" ? values : []));
-        const sources = sourcesFor(ranges, this.#sources);
-        return { hosts, path, ...(isPartial && { isPartial }), conditions, isTls, rank, backend, sources };
+        return { hosts, path, ...(isPartial && { isPartial }), conditions, isTls, rank, backend };
       }),
     };
   }
@@ -227,7 +213,7 @@ function withOwnCookie(backend: Backend): Backend {
   return { ...backend, key: `${key}-own`, cookie: `${cookie}_${key.slice(0, 8)}` };
 }
 
-function backendOf(members: readonly [Member, ...Member[]], sources: () => ClientSources): Backend {
+function backendOf(members: readonly [Member, ...Member[]]): Backend {
   const [{ service, entry: first }] = members;
   const { options, path, middlewares } = first;
   const targets = members.flatMap(({ service: { id }, entry }) =>
@@ -235,26 +221,15 @@ function backendOf(members: readonly [Member, ...Member[]], sources: () => Clien
   );
   const stripped = options.stripsPath === true ? path : "/";
   const lists = members.flatMap(({ entry }) => (entry.clients === undefined ? [] : [entry.clients]));
-  const ranges = middlewares?.flatMap((one) => (one.kind === "allow" ? one.ranges : [])) ?? [];
   const limits = {
-    ...(lists.length > 0 && { clients: { lists, ...sourcesFor(lists.flat(), sources) } }),
-    ...(middlewares !== undefined && { chain: { middlewares, sources: sourcesFor(ranges, sources) } }),
+    ...(lists.length > 0 && { clients: { lists } }),
+    ...(middlewares !== undefined && { chain: { middlewares } }),
   };
+  // compat: cookies are named after the key, in which 0.5.0 has these empty lists.
+  const keyed = Object.values(limits).map((one) => ({ ...one, sources: { hosts: [], hidden: [] } }));
   // A refusal by HAProxy must name the right service, also for a backend without tasks.
-  const key = keyOf([targets.length > 0 ? targets : service.id, options, stripped, ...Object.values(limits)]);
+  const key = keyOf([targets.length > 0 ? targets : service.id, options, stripped, ...keyed]);
   return { key, serviceId: service.id, targets, options, stripped, cookie: defaultCookie, ...limits };
-}
-
-/** Leaves out the hosts where they decide nothing, because each change of a backend starts a new HAProxy. */
-function sourcesFor(peers: readonly string[], read: () => ClientSources): ClientSources {
-  if (peers.length === 0) return { hosts: [], hidden: [] };
-  const sources = read();
-  const hidden = sources.hidden.map(parseCidr);
-  const needsHosts = peers.some((peer) => {
-    const range = tryParseCidr(peer) ?? tryParseCidr(`${peer}/32`);
-    return range === undefined || hidden.some((subnet) => overlaps(subnet, range));
-  });
-  return needsHosts ? sources : { ...sources, hosts: [] };
 }
 
 type Aged = Pick<RoutedService, "id" | "createdMs">;

@@ -23,7 +23,7 @@ export function ownLines(
   const { sticky, passesTls, hidesHost, outage, healthCheck } = options;
   const lines: string[] = [
     ...(passesTls === true ? ["mode tcp"] : repeatOnceLines),
-    ...clientRules(backend, settings),
+    ...clientRules(backend, settings, directory),
     ...chain,
   ];
   if (healthCheck !== undefined) lines.push(...healthCheckLines(healthCheck));

@@ -21,13 +21,14 @@ export interface Lookup {
 export function conditionalRules(
   routes: readonly (ConditionalRoute & { readonly slot: string })[],
   lookup: Lookup,
+  directory: string,
 ): readonly string[] {
   return routes.flatMap((route, index) => {
     const tests = conditionsOf(route).map((condition, place) => {
       const name = `${lookup.to}.${index}.${place}`;
       return {
         name: `${condition.isNegated === true ? "!" : ""}${name}`,
-        lines: testLines(name, condition, route, lookup),
+        lines: testLines(name, condition, lookup, directory),
       };
     });
     const all = [
@@ -48,12 +49,7 @@ function conditionsOf({ hosts, path, isPartial, conditions = [] }: ConditionalRo
   return [{ subject: "host", test: "is", values: hosts }, ...(path === "/" ? [] : [inPath]), ...conditions];
 }
 
-function testLines(
-  name: string,
-  condition: Condition,
-  { sources }: ConditionalRoute,
-  lookup: Lookup,
-): readonly string[] {
+function testLines(name: string, condition: Condition, lookup: Lookup, directory: string): readonly string[] {
   const { subject, test, values } = condition;
   const method = { is: "str", begins: "beg", matches: "reg" }[test];
   switch (subject) {
@@ -73,7 +69,7 @@ function testLines(
     case "header":
       return aclLines(name, `req.fhdr(${condition.name}) -m ${method}`, values);
     case "client":
-      return listedClients(name, { ranges: values, sources });
+      return listedClients(name, { ranges: values, directory });
   }
 }
 

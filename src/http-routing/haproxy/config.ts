@@ -36,7 +36,7 @@ export function configText(
   ];
   const section = (name: string, lines: readonly string[]) =>
     [`backend ${name}`, ...[...checkEventLines, ...lines, ...serversOf(name)].map((line) => `  ${line}`)].join("\n");
-  const own = [...layout.own].map(([name, backend]) => ({ name, backend, ...chainRules(backend) }));
+  const own = [...layout.own].map(([name, backend]) => ({ name, backend, ...chainRules(backend, layout.directory) }));
   return [
     head(layout, generation),
     ...(passesTls(layout) ? [passingFrontend(layout)] : []),

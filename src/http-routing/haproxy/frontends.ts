@@ -18,6 +18,7 @@ import {
   successorBackend,
 } from "./successor.ts";
 import { firstDescriptor } from "./supervisor.ts";
+import { swarmMapLines } from "./swarm-addresses.ts";
 import { privatePoolRule, tunnelRules } from "./task-connections.ts";
 import { connectionIdLine, findHoldAction, frontendHoldRules } from "./waiting.ts";
 
@@ -48,7 +49,7 @@ export function passingFrontend({ directory, innerSocket, settings, crowdLimits:
   return `frontend tls
   mode tcp
   bind fd@${firstDescriptor + 1}
-  ${proxyProtocolRules(settings, `${directory}/${files.swarm}`).join("\n  ")}
+  ${proxyProtocolRules(settings, `${directory}/${files.swarm4}`).join("\n  ")}
   ${trustedAcl(settings).join("\n  ")}
   ${connectionLimitRules(connectionLimits)}
   ${connectionLogLines(settings, `${directory}/${files.names}`).join("\n  ")}
@@ -87,7 +88,8 @@ export function frontend(layout: Layout): string {
   return `frontend http
   bind fd@${firstDescriptor}
   bind ${secure} ssl ${otherNames} crt-list ${directory}/${files.certificates} alpn h2,http/1.1
-  ${proxyProtocolRules(settings, `${directory}/${files.swarm}`).join("\n  ")}
+  ${swarmMapLines(directory).join("\n  ")}
+  ${proxyProtocolRules(settings, `${directory}/${files.swarm4}`).join("\n  ")}
   ${trustedAcl(settings).join("\n  ")}
   ${predecessorRules.connection.join("\n  ")}
   ${connectionLimitRules(layout.crowdLimits)}
@@ -186,7 +188,9 @@ function lookupRules(
     ...find(any, isOpen),
     `http-request set-var(${any}) str(*),concat(,${path},/) if ${isOpen}`,
     ...find(any, isOpen),
-    ...(conditional.length === 0 ? [] : [rankOf(key), rankOf(any), ...conditionalRules(conditional, lookup)]),
+    ...(conditional.length === 0
+      ? []
+      : [rankOf(key), rankOf(any), ...conditionalRules(conditional, lookup, directory)]),
   ];
 }
 

@@ -1,6 +1,7 @@
 import { getCACertificates } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
+import type { ClientSources } from "../../network/mod.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import { TrafficTotals } from "../route-traffic.ts";
 import type { Backend, RouteTable } from "../table.ts";
@@ -17,7 +18,6 @@ import { adminSocket, files, hasProtected, passesTls } from "./layout.ts";
 import { type MapFile, type Maps, mapCommands, mapFiles, mapsOf, mapText } from "./maps.ts";
 import type { ProcessSockets } from "./process-sockets.ts";
 import { Processes } from "./processes.ts";
-import { hasBalancers } from "./proxy-protocol.ts";
 import { readRefusal } from "./refusal.ts";
 import { scriptText } from "./script.ts";
 import { beginsDown, type ProxyServer, readyCommands, serverCommands, serversOf } from "./server.ts";
@@ -63,8 +63,8 @@ export interface Served {
   readonly hasAllCertificates: boolean;
   /** The name of a backend in HAProxy's log. */
   readonly nameOf: (backend: Backend) => string;
-  /** The addresses and ranges of nodes, containers and the mesh, which never count as load balancers. */
-  readonly swarmAddresses?: readonly string[];
+  /** The addresses and ranges of nodes, containers and the mesh, for address lists and the PROXY protocol. */
+  readonly sources?: ClientSources;
 }
 
 const startMs = 60_000;
@@ -344,7 +344,6 @@ export class Haproxy {
     const before = this.#maps;
     const isUsed: Partial<Record<MapFile, boolean>> = {
       automatic: this.#options.settings.thumbprint !== undefined,
-      swarm: hasBalancers(this.#options.settings),
       slow: this.#options.settings.log === "errors",
       passed: passesTls(slots),
       guarded: hasProtected(slots),

@@ -34,8 +34,9 @@ export const files = {
   ranks: "ranks.map",
   /** Host names with a protected route. */
   guarded: "guarded.map",
-  /** The addresses of nodes, containers and the mesh. */
-  swarm: "swarm.map",
+  /** The addresses of nodes, containers and the mesh, for each family. */
+  swarm4: "swarm4.map",
+  swarm6: "swarm6.map",
   /** The backends that have tasks on standby. */
   standby: "standby.map",
   /** The backends whose slow requests are logged. */

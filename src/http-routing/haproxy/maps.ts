@@ -1,4 +1,4 @@
-import { replacementHoldMs } from "../../network/mod.ts";
+import { type ClientSources, replacementHoldMs } from "../../network/mod.ts";
 import { covers, type ProxyCertificate } from "../certificates.ts";
 import { namesCovering } from "../model.ts";
 import type { Backend, RouteTable } from "../table.ts";
@@ -6,12 +6,14 @@ import type { BackendSlots } from "./backend-slots.ts";
 import { files, terminated } from "./layout.ts";
 import type { ProxyServer } from "./server.ts";
 import { standbyEntry, usesStandby } from "./standby.ts";
+import { swarmMap } from "./swarm-addresses.ts";
 
 /** The content of HAProxy's maps, by their files. */
 export type Maps = Readonly<Record<MapFile, ReadonlyMap<string, string>>>;
 
 export const mapFiles = [
-  "swarm",
+  "swarm4",
+  "swarm6",
   "names",
   "slow",
   "standby",
@@ -37,14 +39,14 @@ export function mapsOf(
     tasksOf,
     standbyOf,
     isHeld = () => false,
-    swarmAddresses = [],
+    sources = { hosts: [], hidden: [] },
   }: {
     readonly table: RouteTable;
     readonly nameOf: (backend: Backend) => string;
     readonly tasksOf: (backend: Backend) => readonly ProxyServer[];
     readonly standbyOf?: (backend: Backend) => readonly ProxyServer[];
     readonly isHeld?: (backend: Backend) => boolean;
-    readonly swarmAddresses?: readonly string[];
+    readonly sources?: ClientSources;
   },
   certificates: readonly ProxyCertificate[],
   slots: BackendSlots,
@@ -86,8 +88,8 @@ export function mapsOf(
     names: new Map(backends.map((backend) => [slotOf(backend), nameOf(backend)])),
     held: new Map(backends.filter(isHeld).map((backend) => [slotOf(backend), String(replacementHoldMs)])),
     automatic: new Map([...table.automatic].map((host) => [host, "1"])),
-    // HAProxy would find IPv4 addresses in some IPv6 ranges.
-    swarm: new Map(swarmAddresses.filter((one) => !one.includes(":")).map((one) => [one, "1"])),
+    swarm4: swarmMap(sources, 4),
+    swarm6: swarmMap(sources, 6),
     redirects: table.redirects,
     secure,
     passed,

@@ -1,4 +1,3 @@
-import type { ClientSources } from "../../network/mod.ts";
 import { aliasesOf, spellingsOf } from "../header-names.ts";
 import type { Cors, ErrorPages, Header, Middleware, Passwords, RateLimit } from "../middlewares.ts";
 import type { Backend } from "../table.ts";
@@ -28,21 +27,24 @@ interface Step {
   /** A name for its ACLs, variables and sections. */
   readonly id: string;
   readonly earlier: readonly Middleware[];
-  readonly sources: ClientSources;
+  readonly directory: string;
 }
 
 const requestUrl = "%[ssl_fc,iif(https,http)]://%[req.hdr(host)]%[pathq]";
 
 /** The lines of a backend for its middlewares, and the further sections that they need. Pure. */
-export function chainRules(backend: Backend): {
+export function chainRules(
+  backend: Backend,
+  directory: string,
+): {
   readonly lines: readonly string[];
   readonly sections: readonly string[];
 } {
   if (backend.chain === undefined) return { lines: [], sections: [] };
-  const { middlewares, sources } = backend.chain;
+  const { middlewares } = backend.chain;
   const stepAt = (index: number): Step => {
     const id = `${ownName(backend).replaceAll("-", "_")}_${index + 1}`;
-    return { number: index + 1, id, earlier: middlewares.slice(0, index), sources };
+    return { number: index + 1, id, earlier: middlewares.slice(0, index), directory };
   };
   const all = middlewares.map((middleware, index) => rulesOf(middleware, stepAt(index)));
   const request = all.flatMap(({ request: lines = [], response = [] }, index) =>
@@ -91,7 +93,7 @@ function rulesOf(middleware: Middleware, step: Step): Rules {
       return passwordRules(middleware, step);
     case "allow": {
       const { ranges, depth, status } = middleware;
-      const listed = listedClients(id, { ranges, sources: step.sources, address: clientAddress(depth) });
+      const listed = listedClients(id, { ranges, directory: step.directory, address: clientAddress(depth) });
       return { request: [...listed, ...answer(step, status, `!${id}`)] };
     }
     case "rate-limit":

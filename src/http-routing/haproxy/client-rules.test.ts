@@ -1,0 +1,58 @@
+import assert from "node:assert/strict";
+import { connect } from "node:net";
+import { text } from "node:stream/consumers";
+import { test } from "node:test";
+import type { Entry } from "../model.ts";
+import { routeTable } from "../table.ts";
+import { infoField } from "./statistics.ts";
+import { hasNoHaproxy, startTestProxy } from "./testing.ts";
+import { servedBy, startTestTask } from "./testing-tasks.ts";
+
+const never = new AbortController().signal;
+const open: Entry = { hosts: ["a.example"], path: "/", network: "n", port: 1, options: {} };
+const ranges = ["10.0.0.0/8", "fd00::/8"];
+const entries: readonly Entry[] = [
+  { ...open, path: "/private", clients: ["private"] },
+  { ...open, path: "/host", clients: ["host"] },
+  { ...open, path: "/listed", clients: ranges },
+  { ...open, path: "/allowed", middlewares: [{ kind: "allow", ranges, depth: 0, status: 403 }] },
+];
+
+for (const trusted of [[], ["192.0.2.0/24"]]) {
+  const title = `address lists follow other sites' networks in the same process, with ${trusted.length} trusted ranges`;
+  test(title, { skip: hasNoHaproxy }, async () => {
+    await using task = await startTestTask("one", "127.0.0.2");
+    await using proxy = await startTestProxy();
+    const haproxy = proxy.open({ proxyProtocol: ["127.0.0.1"], trusted });
+    /** @returns the id of the process. */
+    const serve = async (...subnets: readonly string[]) => {
+      const table = routeTable([{ id: "a", name: "a", createdMs: 0, entries }]);
+      const sources = { hosts: ["10.0.0.2", "fd00::2", ...subnets], hidden: ["10.0.0.0/24", "fd00::/64"] };
+      await haproxy.serve({ ...servedBy({ a: [task] }), table, sources }, never);
+      return infoField(await haproxy.info(never), "Pid");
+    };
+    const assertAdmitted = async (clients: readonly string[], paths: readonly string[]) => {
+      for (const client of clients) {
+        const header = `PROXY TCP${client.includes(":") ? 6 : 4} ${client} ${client} 40000 80\r\n`;
+        for (const { path } of entries) {
+          const socket = connect(proxy.port, "127.0.0.1");
+          socket.write(`${header}GET ${path} HTTP/1.0\r\nhost: a.example\r\n\r\n`);
+          assert.equal((await text(socket)).split(" ")[1], paths.includes(path) ? "200" : "403", `${client} ${path}`);
+        }
+      }
+    };
+    const [ofHosts, ofOthers] = [
+      ["/host", "/listed", "/allowed"],
+      ["/private", "/listed", "/allowed"],
+    ];
+
+    const pid = await serve();
+    await assertAdmitted(["10.0.0.2", "fd00::2"], ofHosts);
+    await assertAdmitted(["10.0.0.3", "fd00::3", "198.51.100.1"], []);
+    assert.equal(await serve("10.0.0.3", "10.0.7.0/24", "fd00:7::/64"), pid);
+    await assertAdmitted(["10.0.0.3", "10.0.7.5", "fd00:7::5"], ofHosts);
+    assert.equal(await serve(), pid);
+    await assertAdmitted(["10.0.0.3"], []);
+    await assertAdmitted(["10.0.7.5", "fd00:7::5"], ofOthers);
+  });
+}
