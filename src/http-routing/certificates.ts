@@ -9,6 +9,7 @@ export interface ProxyCertificate {
   readonly names: readonly string[];
   readonly beginsMs: number;
   readonly endsMs: number;
+  readonly isRsa?: true;
 }
 
 /**
@@ -37,6 +38,7 @@ export function readCertificate(id: string, data: Uint8Array): ProxyCertificate 
     names: names.map((name) => name.toLowerCase()),
     beginsMs: certificate.validFromDate.getTime(),
     endsMs: certificate.validToDate.getTime(),
+    ...(privateKey.asymmetricKeyType === "rsa" && { isRsa: true }),
   };
 }
 
@@ -45,13 +47,26 @@ export function covers({ names }: Pick<ProxyCertificate, "names">, host: string)
   return names.includes(host) || names.includes(host.replace(/^[^.]+/, "*"));
 }
 
+/**
+ * The certificate that a browser gets, even if it has expired. HAProxy prefers ECDSA to RSA, then the name itself to a
+ * wildcard, and only then an earlier certificate to a later one.
+ * @param certificates in the order of `asServed`.
+ */
+export function servedFor<T extends Pick<ProxyCertificate, "names" | "isRsa">>(
+  certificates: readonly T[],
+  host: string,
+): T | undefined {
+  const rank = ({ isRsa, names }: T) => (isRsa ? 2 : 0) + (names.includes(host) ? 0 : 1);
+  return certificates.filter((one) => covers(one, host)).sort((a, b) => rank(a) - rank(b))[0];
+}
+
 /** Compares two certificates: the one that is valid for longer comes first. */
 export function byEnd(a: Pick<ProxyCertificate, "id" | "endsMs">, b: typeof a): number {
   return b.endsMs - a.endsMs || (a.id < b.id ? -1 : 1);
 }
 
 /**
- * Sorts certificates as HAProxy needs them: of several certificates for one name, it serves the first. Certificates
+ * Sorts certificates as HAProxy needs them: of equal ones (see `servedFor`), it serves the first. Certificates
  * that services name come before all others, and are also served for the names of those services.
  * @param named the services' names, by certificate id.
  */

@@ -1,6 +1,6 @@
 import { shell } from "../base/foreign-text.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
-import { covers } from "./certificates.ts";
+import { covers, servedFor } from "./certificates.ts";
 import { defaultSettings, type ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
 import {
@@ -51,7 +51,7 @@ export interface RouteReport {
 
 /** The certificates and failed orders that the report needs. */
 interface CertificateFacts {
-  /** All certificates. Of several for one host, the first is served. */
+  /** All certificates, in the order of `asServed`. */
   readonly known: readonly KnownCertificate[];
   /** Failed orders, by name; undefined if no certificates are ordered. */
   readonly failures: ReadonlyMap<string, Failure> | undefined;
@@ -197,7 +197,7 @@ function urlOf(
 }
 
 function hasCertificateFault(host: string, { known, failures, nowMs }: CertificateFacts): boolean {
-  return failures?.has(host) === true || (known.find((one) => covers(one, host))?.endsMs ?? nowMs) < nowMs;
+  return failures?.has(host) === true || (servedFor(known, host)?.endsMs ?? nowMs) < nowMs;
 }
 
 /** The status of a route that is served by HTTPS only and has no certificate. */
@@ -207,7 +207,7 @@ const withoutCertificate =
 const dayMs = 86_400_000;
 
 function certificateOf(host: string, { known, failures, nowMs }: CertificateFacts): string | undefined {
-  const one = known.find((certificate) => covers(certificate, host));
+  const one = servedFor(known, host);
   const failure = failures?.get(host);
   const retryNote = failure && `next try ${timeOf(retryTime(failure))}: ${failure.reason}`;
   if (one === undefined) return retryNote && `none, ${retryNote}`;

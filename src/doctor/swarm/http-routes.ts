@@ -98,7 +98,8 @@ export function unusableCauses({ secrets, reason }: UnusableCertificate): SwarmR
 /** Cloudflare responds with 525 if it gets no certificate from the nodes, and with 526 if it does not trust it. */
 function certificateRemedy(status: string): Remedy | string {
   const code = /(?::|returned) (52[56])\b/.exec(status)?.[1];
-  if (code === undefined) return "replace your own certificate, or check the name's DNS record and port 80";
+  if (code === undefined)
+    return "replace your own certificate and remove its old secret, or check the name's DNS record and port 80";
   const redirect = `Cloudflare redirects the CA to HTTPS: turn "Always Use HTTPS" off until the name has a certificate`;
   return code === "525"
     ? advise`${redirect}; or, in the SSL mode "Full", run: ${run`weft http enable --default-certificate self-signed`}`

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { makeCertificate } from "../../base/testing-certificate.ts";
 import { eventually } from "../../base/testing-eventually.ts";
-import { readCertificate } from "../certificates.ts";
+import { asServed, readCertificate, servedFor } from "../certificates.ts";
 import type { Entry, RoutedService } from "../model.ts";
 import { type Backend, routeTable } from "../table.ts";
 import { infoField } from "./statistics.ts";
@@ -114,6 +114,28 @@ test("a service's names are served with the certificate that it names, whatever 
   await proxy.open().serve({ ...servedBy({}), table, tasksOf: () => [task.server], certificates }, never);
   assert.equal(await askSecurely(proxy.securePort, "a.example"), "web old.example 127.0.0.1");
   assert.equal((await httpRequest(proxy.port, "a.example")).status, 308);
+});
+
+test("of two certificates for a name, the status knows which one is served", { skip: hasNoHaproxy }, async () => {
+  await using proxy = await startTestProxy();
+  await using task = await startTestTask("web", "127.0.0.2");
+  const host = "a.web.example";
+  const all = [host, "*.web.example"].flatMap((name, index) =>
+    (["P-256", "rsa:2048"] as const).map((keyType) => {
+      const id = `${keyType.slice(0, 1)}${index}`;
+      const { pem } = makeCertificate({ names: [`DNS:${name}`], subject: `/CN=${id}`, keyType });
+      return readCertificate(id, Buffer.from(pem));
+    }),
+  );
+  const haproxy = proxy.open();
+  for (const older of all) {
+    for (const newer of all.filter((one) => one !== older)) {
+      const certificates = asServed([{ ...older, endsMs: 0 }, newer], new Map());
+      await haproxy.serve({ ...servedBy({ [host]: [task] }), certificates }, never);
+      const expected = `web ${servedFor(certificates, host)?.id} 127.0.0.1`;
+      assert.equal(await askSecurely(proxy.securePort, host), expected, `${older.id} and ${newer.id}`);
+    }
+  }
 });
 
 test("what is for HTTPS only gets no plain request, whether there is a certificate or not", {
