@@ -28,6 +28,11 @@ export function parseLoggedRequest(line: string): LoggedRequest | undefined {
   }
 }
 
+/** Whether HAProxy reports a connection that failed before its first request, as those of scanners and TCP health checks do. */
+export function isConnectionError(line: string): boolean {
+  return /^\S+:\d+ \[\S+\] \w+\/\S+: /.test(line);
+}
+
 /** The result has text from the client, which is not yet safe for a terminal. */
 export function formatLoggedRequest({ time, status, ms, method, host, path, client, end }: LoggedRequest): string {
   // The path of an HTTP/2 request has the scheme and host.

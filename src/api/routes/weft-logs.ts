@@ -1,6 +1,6 @@
 import { EngineError } from "../../base/errors.ts";
 import { getOwn } from "../../base/records.ts";
-import { parseLoggedRequest, proxySlot } from "../../base/request-log.ts";
+import { isConnectionError, parseLoggedRequest, proxySlot } from "../../base/request-log.ts";
 import { proxySetOf } from "../../http-routing/mod.ts";
 import { stackLabel } from "../../swarm/mod.ts";
 import type { Service } from "../../wire/gen/swarm_objects_pb.ts";
@@ -63,6 +63,7 @@ async function stackLogs({ query, gone }: Call, { swarm }: ApiModules): Promise<
           gone,
         )) {
           const text = Buffer.from(data).toString();
+          if (isForRequests && isConnectionError(text)) continue;
           const request = isForRequests ? parseLoggedRequest(text) : undefined;
           if (request !== undefined && !chosen.has(request.service)) continue;
           const service = request?.service ?? names.get(serviceId) ?? "";

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { connect } from "node:net";
 import { test } from "node:test";
-import { formatLoggedRequest, parseLoggedRequest } from "../../base/request-log.ts";
+import { formatLoggedRequest, isConnectionError, parseLoggedRequest } from "../../base/request-log.ts";
 import { eventually } from "../../base/testing-eventually.ts";
 import { hasNoHaproxy } from "./testing.ts";
 import { openSite, startSiteTask } from "./testing-site.ts";
@@ -33,9 +34,20 @@ for (const [label, logged] of [
       logged,
     );
     for (const line of lines) {
+      assert.ok(!isConnectionError(JSON.stringify(line)));
       const shown = formatLoggedRequest(parseLoggedRequest(JSON.stringify(line)) ?? assert.fail());
       assert.match(shown, /^\S+Z [25]00 \d{4,} ms GET a\.example\/slow\/\S+ from 127\.0\.0\.1$/);
       assert.deepEqual([line.service, line.task, line.agent], ["web", task.address, headers["user-agent"]]);
     }
   });
 }
+
+test("a failed handshake is told from the proxy's own errors", { skip: hasNoHaproxy }, async () => {
+  await using stack = new AsyncDisposableStack();
+  const { proxy } = await openSite(stack, { labels: {} });
+  const socket = connect(proxy.securePort, "127.0.0.1").on("error", () => {});
+  socket.end("GET / HTTP/1.0\r\n\r\n").resume();
+  await eventually("the connection is logged", () => proxy.log().includes("handshake"));
+  assert.ok(isConnectionError(proxy.log()), proxy.log());
+  assert.ok(!isConnectionError("[ALERT]    (7) : Not enough memory"));
+});
