@@ -19,7 +19,8 @@ interface Pending {
   /** With each port, whether the host translates IPv6 clients too. */
   readonly earlier: Map<number, boolean>;
   readonly untranslated: Set<number>;
-  readonly backends: Set<IpAddress>;
+  /** With each address, the id of the endpoint that had it. */
+  readonly backends: Map<IpAddress, string>;
   readonly abandoned: Set<IpAddress>;
 }
 
@@ -55,10 +56,17 @@ export class MeshFlows implements Disposable {
       now.set(backend.address, backend);
       if (backend.ipv6 !== undefined) now.set(backend.ipv6, backend);
     }
-    const lost = new Set(this.#backends.get(serviceId)?.keys()).difference(now);
+    for (const [address, { endpointId }] of this.#backends.get(serviceId) ?? []) {
+      if (!now.has(address)) this.#schedule().backends.set(address, endpointId);
+    }
+    // Gossip ends a record and begins it again when it changes, as a proxy's does with each network that it joins.
+    for (const [address, { endpointId }] of now) {
+      if (this.#pending?.backends.get(address) !== endpointId) continue;
+      this.#pending.backends.delete(address);
+      this.#pending.abandoned.delete(address);
+    }
     if (now.size === 0) this.#backends.delete(serviceId);
     else this.#backends.set(serviceId, now);
-    for (const backend of lost) this.#schedule().backends.add(backend);
   }
 
   /** Resets TCP connections to a task that is gone, unless another task has its address and port by now. */
@@ -104,7 +112,7 @@ export class MeshFlows implements Disposable {
   #schedule(): Pending {
     // Neither promise rejects.
     if (this.#pending === undefined) void nextTurn().then(() => this.cutPending());
-    this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Set(), abandoned: new Set() };
+    this.#pending ??= { earlier: new Map(), untranslated: new Set(), backends: new Map(), abandoned: new Set() };
     return this.#pending;
   }
 
@@ -117,7 +125,7 @@ export class MeshFlows implements Disposable {
       for (const replySource of this.#entryAddresses)
         await this.#flush({ protocol: "udp", originalPorts: untranslated, replySource });
     }
-    for (const match of byReplySource(backends)) await this.#flush({ ...match, isHalfOpen: true });
+    for (const match of byReplySource(new Set(backends.keys()))) await this.#flush({ ...match, isHalfOpen: true });
     await resetConnections(this.#flush, abandoned, (flow) => this.#isServed(flow));
   }
 

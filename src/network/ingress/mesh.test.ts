@@ -410,6 +410,22 @@ test("a connection to a lost task is reset although another service's task has g
   assert.deepEqual([8080, 9090].map(isReset), [true, false]);
 });
 
+test("a task whose record ends and begins again keeps its opening connections, unlike its address", async () => {
+  const matches: ConntrackMatch[] = [];
+  const kernel = { links: () => [], flushConntrack: async (_: unknown, match: ConntrackMatch) => matches.push(match) };
+  using flows = new MeshFlows({ kernel, log: silentLog }, sandbox, async () => {});
+  const services = new ServiceTable();
+  services.watch("n", (service) => flows.changed(service));
+  services.set("n", "a", record("a", "10.0.0.5"));
+  for (const next of ["a", "b"]) {
+    services.delete("n", "a");
+    flows.abandoned(record("a", "10.0.0.5"));
+    services.set("n", next, record(next, "10.0.0.5"));
+    await flows.cutPending();
+    assert.equal(matches.length > 0, next === "b");
+  }
+});
+
 test("while an update changes the ports, each leads to the tasks that have it", async () => {
   const { kernel, services, mesh, sync } = await open();
   sync();
