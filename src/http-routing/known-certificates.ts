@@ -1,4 +1,5 @@
 import { messageOf } from "../base/errors.ts";
+import { valueFor } from "../base/groups.ts";
 import type { Secret } from "../wire/gen/swarm_objects_pb.ts";
 import { asServed, type ProxyCertificate, readCertificate } from "./certificates.ts";
 import { secretsOf } from "./labels/certificate.ts";
@@ -21,51 +22,51 @@ interface SecretReader {
   secretData(id: string): Promise<{ reveal(): Uint8Array }>;
 }
 
-/** The certificates that a swarm's proxies serve. A secret never changes, so each is read once. */
-export class KnownCertificates {
-  /** Each certificate by its id, or why it cannot be read. */
-  #read: ReadonlyMap<string, KnownCertificate | string> = new Map();
+/** A certificate, or why it cannot be read. */
+type Parsed = Omit<ProxyCertificate, "pem"> | string;
 
-  /**
-   * The certificates for all services, and those that single services name. Of several for one host, the first is
-   * served. Only for managers.
-   * @param refusals why proxies do not serve some certificates, by their ids.
-   */
-  async refresh(
-    control: SecretReader,
-    services: readonly RoutedService[],
-    refusals: ReadonlyMap<string, string> = new Map(),
-  ): Promise<{ readonly known: readonly KnownCertificate[]; readonly unusable: readonly UnusableCertificate[] }> {
-    const { named } = routeTable(services);
-    const secrets = new Map((await control.secrets()).map((secret) => [secret.id, secret]));
-    const labelled = [...secrets.values()].filter(isCertificate).map(({ id }) => id);
-    const read = [...new Set([...labelled, ...named.keys()])].map(
-      async (id) => [id, this.#read.get(id) ?? (await readKnown(control, { id, secret: secrets.get(id) }))] as const,
-    );
-    this.#read = new Map(await Promise.all(read));
-    // The two secrets of one certificate may have the label too, so that a service may use them.
-    const halves = new Set([...named.keys()].flatMap(secretsOf)).difference(named);
-    const nameOf = (id: string) => secrets.get(id)?.spec?.annotations?.name ?? id;
-    const known: KnownCertificate[] = [];
-    const unusable: UnusableCertificate[] = [];
-    for (const [id, found] of this.#read) {
-      const result = refusals.get(id) ?? found;
-      if (typeof result !== "string") known.push(result);
-      else if (!halves.has(id)) unusable.push({ secrets: secretsOf(id).map(nameOf), reason: result });
-    }
-    return { known: asServed(known, named), unusable };
+/** By manager, and by the ids of certificates. A secret's data never changes, and parsing it takes milliseconds. */
+const cache = new WeakMap<SecretReader, Map<string, Parsed>>();
+
+/**
+ * The certificates for all services, and those that single services name. Of several for one host, the first is
+ * served. Only for managers.
+ * @param refusals why proxies do not serve some certificates, by their ids.
+ */
+export async function readKnownCertificates(
+  control: SecretReader,
+  services: readonly RoutedService[],
+  refusals: ReadonlyMap<string, string> = new Map(),
+): Promise<{ readonly known: readonly KnownCertificate[]; readonly unusable: readonly UnusableCertificate[] }> {
+  const { named } = routeTable(services);
+  const secrets = new Map((await control.secrets()).map((secret) => [secret.id, secret]));
+  const labelled = [...secrets.values()].filter(isCertificate).map(({ id }) => id);
+  const read = valueFor(cache, control, () => new Map<string, Parsed>());
+  for (const id of read.keys()) if (!secretsOf(id).every((part) => secrets.has(part))) read.delete(id);
+  // The two secrets of one certificate may have the label too, so that a service may use them.
+  const halves = new Set([...named.keys()].flatMap(secretsOf)).difference(named);
+  const nameOf = (id: string) => secrets.get(id)?.spec?.annotations?.name ?? id;
+  const known: KnownCertificate[] = [];
+  const unusable: UnusableCertificate[] = [];
+  const all = [...new Set([...labelled, ...named.keys()])].map(
+    async (id) => [id, read.get(id) ?? (await readWithoutKey(control, id))] as const,
+  );
+  for (const [id, found] of await Promise.all(all)) {
+    read.set(id, found);
+    const isOrdered = parseCertificateLabels(secrets.get(id)?.spec?.annotations?.labels)?.isOrdered === true;
+    const result = refusals.get(id) ?? found;
+    if (typeof result !== "string") known.push({ ...result, isOrdered });
+    else if (!halves.has(id)) unusable.push({ secrets: secretsOf(id).map(nameOf), reason: result });
   }
+  return { known: asServed(known, named), unusable };
 }
 
-async function readKnown(
-  control: SecretReader,
-  { id, secret }: { readonly id: string; readonly secret: Secret | undefined },
-): Promise<KnownCertificate | string> {
+async function readWithoutKey(control: SecretReader, id: string): Promise<Parsed> {
   const parts = await Promise.all(secretsOf(id).map((part) => control.secretData(part)));
   const data = Buffer.from(parts.map((part) => new TextDecoder().decode(part.reveal())).join("\n"));
   try {
     const { pem: _secret, ...certificate } = readCertificate(id, data);
-    return { ...certificate, isOrdered: parseCertificateLabels(secret?.spec?.annotations?.labels)?.isOrdered === true };
+    return certificate;
   } catch (error) {
     return messageOf(error);
   }

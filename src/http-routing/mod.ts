@@ -7,7 +7,7 @@
 export { covers } from "./certificates.ts";
 export { haproxyProblem } from "./haproxy/program.ts";
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
-export { KnownCertificates, type UnusableCertificate } from "./known-certificates.ts";
+export { readKnownCertificates, type UnusableCertificate } from "./known-certificates.ts";
 export type { RoutedService } from "./model.ts";
 export * from "./orders/account.ts";
 export { newAccountKey, thumbprintOf } from "./orders/account-key.ts";

@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
 import { getOwn, setOwn } from "../base/records.ts";
-import { KnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
+import { readKnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
 import type { BackupOverview } from "../swarm/mod.ts";
 import { allocatedAddresses, isIdle } from "../swarm/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
@@ -65,7 +65,6 @@ const taskStateNames = namesOf(TaskState);
 /** Reads the swarm's state, and remembers which tasks were already running. */
 export class SwarmSampler {
   readonly #sinceMs: number;
-  readonly #certificates = new KnownCertificates();
   #running: ReadonlySet<string> = new Set();
 
   /** @param sinceMs in milliseconds since 1970. Tasks that were running before do not count as started. */
@@ -123,7 +122,7 @@ export class SwarmSampler {
     // Traefik's labels are not read, because they name no certificates.
     const read = services.flatMap((service) => readService(service, facts, [])?.service ?? []);
     const ends = new Map<string, number>();
-    for (const { names, endsMs } of (await this.#certificates.refresh(swarm.control(), read)).known) {
+    for (const { names, endsMs } of (await readKnownCertificates(swarm.control(), read)).known) {
       for (const host of names) if (!ends.has(host)) ends.set(host, endsMs);
     }
     return [...ends].map(([host, endsMs]) => ({ host, endsMs }));

@@ -4,8 +4,8 @@ import {
   closedRoutes,
   covers,
   isRouted,
-  KnownCertificates,
   proxyServiceName,
+  readKnownCertificates,
   readService,
   refusedRoutes,
 } from "../../http-routing/mod.ts";
@@ -81,7 +81,7 @@ function refuseEarlierNodes(nodes: readonly Node[]): void {
 }
 
 async function certificateNotes(control: ServiceRecords, hosts: readonly string[]): Promise<readonly string[]> {
-  const known = hosts.length === 0 ? [] : (await new KnownCertificates().refresh(control, [])).known;
+  const known = hosts.length === 0 ? [] : (await readKnownCertificates(control, [])).known;
   const lacking = hosts.filter((host) => !known.some((one) => covers(one, host)));
   if (lacking.length === 0) return [];
   return [

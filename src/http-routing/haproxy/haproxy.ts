@@ -82,6 +82,8 @@ export class Haproxy {
   readonly #folder: InsideDirectory;
   readonly #processes: Processes;
   readonly #draining: DrainingServers;
+  /** The texts of the files that were written since the last start, by their names. */
+  readonly #written = new Map<string, string>();
   #generation = 0;
   #majorVersion = 0;
   #slots: BackendSlots | undefined;
@@ -169,6 +171,7 @@ export class Haproxy {
     await this.traffic.followUntilExit();
     // The running HAProxy may have been started by another weftd.
     this.#generation = Math.max(this.#generation + 1, clock.wall().getTime());
+    this.#written.clear();
     this.#writeCertificates(served.certificates);
     this.#folder.write(files.actions, scriptText(slots.own, this.#options.sockets));
     if ([...slots.own.values()].some(({ callee }) => callee?.outside?.isVerified === true)) {
@@ -177,7 +180,8 @@ export class Haproxy {
         [...new Set([...getCACertificates(), ...getCACertificates("system")])].join("\n"),
       );
     }
-    const { maps, servers, text } = this.#writeFiles(served, slots);
+    const maps = mapsOf(served, served.certificates, slots);
+    const { servers, text } = this.#writeFiles(served, slots, maps);
     restart();
     const refusal = await this.#untilResponding(signal);
     if (refusal !== undefined) {
@@ -214,8 +218,7 @@ export class Haproxy {
   }
 
   /** Writes the files that HAProxy needs to serve all this from its start. */
-  #writeFiles(served: Served, slots: BackendSlots) {
-    const maps = mapsOf(served, served.certificates, slots);
+  #writeFiles(served: Served, slots: BackendSlots, maps: Maps) {
     const servers = new Map<string, Map<string, ProxyServer>>();
     const lines = new Map<string, readonly string[]>();
     for (const backend of served.table.backends.values()) {
@@ -229,9 +232,14 @@ export class Haproxy {
     }
     const layout = { crowdLimits: connectionLimits, ...this.#options, ...slots };
     const text = configText(layout, String(this.#generation), (name) => lines.get(name) ?? []);
-    for (const file of mapFiles) this.#folder.write(files[file], mapText(maps[file]));
-    this.#folder.write(files.config, text);
-    return { maps, servers, text };
+    for (const file of mapFiles) this.#writeIfChanged(files[file], mapText(maps[file]));
+    this.#writeIfChanged(files.config, text);
+    return { servers, text };
+  }
+
+  #writeIfChanged(name: string, text: string): void {
+    if (this.#written.get(name) !== text) this.#folder.write(name, text);
+    this.#written.set(name, text);
   }
 
   /** Adds the certificates from before a restart of weftd, and the names that services want them served for. */
@@ -263,11 +271,14 @@ export class Haproxy {
 
   #writeCertificates(certificates: readonly ProxyCertificate[]): void {
     const { directory } = this.#options;
-    for (const { id, pem } of certificates) this.#folder.write(`${id}.pem`, pem);
+    for (const { id, pem } of certificates) this.#writeIfChanged(`${id}.pem`, pem);
     this.#folder.write(files.certificates, certificatesText(certificateList(directory, certificates)));
     const kept = new Set(certificates.map(({ id }) => `${id}.pem`));
     const old = this.#folder.names().filter((name) => name.endsWith(".pem") && !kept.has(name));
-    for (const name of old) this.#folder.remove(name);
+    for (const name of old) {
+      this.#written.delete(name);
+      this.#folder.remove(name);
+    }
   }
 
   /**
@@ -303,7 +314,8 @@ export class Haproxy {
     );
     await this.traffic.assign(countedRoutes(served, slots), signal);
     for (const [slot, backend] of wanted) await this.#addServers(slot, backend, served.tasksOf(backend), signal);
-    await this.#changeMaps(mapsOf(served, served.certificates, slots), slots, signal);
+    const maps = mapsOf(served, served.certificates, slots);
+    await this.#changeMaps(maps, slots, signal);
     for (const [slot, servers] of [...this.#servers]) {
       const backend = wanted.get(slot);
       const staying = new Set((backend === undefined ? [] : served.tasksOf(backend)).map(({ name }) => name));
@@ -316,7 +328,7 @@ export class Haproxy {
       if (servers.size === 0) this.#servers.delete(slot);
     }
     // The container's first process may start HAProxy again while weftd does not run.
-    this.#writeFiles(served, slots);
+    this.#writeFiles(served, slots, maps);
   }
 
   async #addServers(slot: string, backend: Backend, tasks: readonly ProxyServer[], signal: AbortSignal): Promise<void> {

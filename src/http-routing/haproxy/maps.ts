@@ -53,10 +53,11 @@ export function mapsOf(
 ): Maps {
   const slotOf = ({ key }: Backend) => slots.names.get(key) as string; // every backend has one
   const secure = new Map<string, string>();
+  const certified = { names: certificates.flatMap(({ names }) => names) };
   const passed = new Map([...table.passed].map(([host, backend]) => [host, slotOf(backend)]));
   for (const [host, { isPlain }] of table.hosts) {
     if (table.passed.has(host)) continue;
-    if (!isPlain && certificates.some((one) => covers(one, host))) secure.set(host, terminated);
+    if (!isPlain && covers(certified, host)) secure.set(host, terminated);
     // `passed` has a wildcard for this name, which would otherwise win over the name's own route.
     if (table.passed.has(host.replace(/^[^.]+/, "*")) || table.passed.has("*")) passed.set(host, terminated);
   }

@@ -1,5 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { valueFor } from "../../base/groups.ts";
 import type { Log } from "../../base/log.ts";
 import { Wakeup } from "../../base/wakeup.ts";
 import { type ProxyCertificate, readCertificate } from "../certificates.ts";
@@ -66,13 +67,12 @@ const maxWaitMs = 3_600_000;
 /** Orders and renews certificates for the names of routes, one after another. It is a job of the leader. */
 export async function runOrders(options: OrdersOptions, signal: AbortSignal): Promise<void> {
   const { swarm, clock } = options;
-  const closedSince = new Map<string, number>();
-  const renewals = new RenewalTimes(clock);
+  const memory: Memory = { closedSince: new Map(), renewals: new RenewalTimes(clock), parsed: new Map() };
   let nextLookupMs = 0;
   const changed = new Wakeup();
   using _listening = swarm.onChange(() => changed.notify());
   for (;;) {
-    let waitMs = await orderNext(options, { closedSince, renewals }, signal);
+    let waitMs = await orderNext(options, memory, signal);
     const paused = await longPauses(swarm);
     if (paused.length > 0 && clock.now() >= nextLookupMs) {
       nextLookupMs = clock.now() + dnsCheckMs;
@@ -106,6 +106,8 @@ interface Memory {
   /** When names were first seen for which the proxies do not answer yet. */
   readonly closedSince: Map<string, number>;
   readonly renewals: RenewalTimes;
+  /** The results of `parseStored`, by the ids of secrets. Each takes milliseconds. */
+  readonly parsed: Map<string, readonly ProxyCertificate[]>;
 }
 
 /** Reads the swarm's certificates, with the times at which the authority wants them renewed. */
@@ -116,10 +118,16 @@ async function readScheduled(
     renewalWindows,
     account,
     renewals,
-  }: OrdersOptions & { readonly account: AcmeAccount; readonly renewals: RenewalTimes },
+    parsed,
+  }: OrdersOptions & Omit<Memory, "closedSince"> & { readonly account: AcmeAccount },
   signal: AbortSignal,
 ) {
-  const known = (await swarm.certificates()).flatMap(readStored);
+  const stored = await swarm.certificates();
+  const ids = new Set(stored.map(({ id }) => id));
+  for (const id of parsed.keys()) if (!ids.has(id)) parsed.delete(id);
+  const known = stored.flatMap(({ data, ...secret }) =>
+    valueFor(parsed, secret.id, () => parseStored(secret.id, data)).map((one) => ({ ...one, ...secret })),
+  );
   try {
     await renewals.refresh(
       known.filter(({ isOrdered }) => isOrdered),
@@ -136,11 +144,11 @@ async function readScheduled(
  * Orders the certificate that is most due.
  * @returns how long nothing else is to do.
  */
-async function orderNext(options: OrdersOptions, { closedSince, renewals }: Memory, signal: AbortSignal) {
+async function orderNext(options: OrdersOptions, { closedSince, renewals, parsed }: Memory, signal: AbortSignal) {
   const { swarm, clock, log, order } = options;
   const account = await swarm.account();
   if (account === undefined) return maxWaitMs;
-  const known = await readScheduled({ ...options, account, renewals }, signal);
+  const known = await readScheduled({ ...options, account, renewals, parsed }, signal);
   const nowMs = clock.wall().getTime();
   const failures = withoutFutureTimes(await swarm.failures(), nowMs);
   const wanted = wantedNames(await swarm.services(), account);
@@ -242,12 +250,9 @@ async function openNames(
 }
 
 /** Reads a certificate from a secret; the list is empty if the secret has none with its key. The status names such secrets. */
-function readStored({
-  data,
-  ...stored
-}: StoredCertificate): readonly (ProxyCertificate & Omit<StoredCertificate, "data">)[] {
+function parseStored(id: string, data: Uint8Array): readonly ProxyCertificate[] {
   try {
-    return [{ ...readCertificate(stored.id, data), ...stored }];
+    return [readCertificate(id, data)];
   } catch {
     return [];
   }

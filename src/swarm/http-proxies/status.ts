@@ -1,12 +1,12 @@
 // The state of all routes, for `weft http status` and the doctor.
 import type { Clock } from "../../base/clock.ts";
 import {
-  KnownCertificates,
   type NodeProxyReport,
   type Observations,
   proxyReportSchema,
   type RouteRefusal,
   type RouteReport,
+  readKnownCertificates,
   readService,
   reportRoutes,
   type UnusableCertificate,
@@ -55,7 +55,7 @@ export async function readRouteStatus(sources: StatusSources, signal: AbortSigna
   const refusals = seen.reports.flatMap(({ node, certificateRefusals = [] }) =>
     certificateRefusals.map(({ id, reason }) => [id, `HAProxy on ${node} refuses it: ${reason}`] as const),
   );
-  const { known, unusable } = await new KnownCertificates().refresh(swarm.control(), read, new Map(refusals));
+  const { known, unusable } = await readKnownCertificates(swarm.control(), read, new Map(refusals));
   const certificates = { known, failures: account?.failures, nowMs: clock.wall().getTime() };
   return {
     routes: reportRoutes(services, { facts, refusal, isRunning: (id) => running.has(id), seen, certificates }),

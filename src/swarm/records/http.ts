@@ -1,11 +1,11 @@
 import {
   accountSecretName,
   covers,
-  KnownCertificates,
   namesSecrets,
   parseAccountLabels,
   parseCertificateLabels,
   proxySetOf,
+  readKnownCertificates,
 } from "../../http-routing/mod.ts";
 import type { RecordKind } from "./kind.ts";
 
@@ -33,7 +33,7 @@ export const certificateKind: RecordKind<{ readonly isOrdered: boolean; readonly
     const user = naming.find(({ labels }) => Object.values(labels).includes(name));
     if (user !== undefined) return { by: `the HTTP routes of ${user.name}` };
     if (!certificates.some((one) => one.id === id)) return undefined;
-    const { known } = await new KnownCertificates().refresh(control, []);
+    const { known } = await readKnownCertificates(control, []);
     const { names = [], endsMs = 0 } = known.find((one) => one.id === id) ?? {};
     const successors = known.filter((one) => one.id !== id && one.endsMs >= endsMs);
     const host = names.find((one) => !successors.some((other) => covers(other, one)));
