@@ -70,11 +70,13 @@ export interface RemovedTaskLog {
 /** Connects containers with networks and separates them, running or not. */
 export interface ContainerNetworking {
   connect(id: string, request: EndpointRequest, signal: AbortSignal): Promise<void>;
+  /** Connects a running container with further networks in one change: with all of them, or none. */
+  connectAll(id: string, networkIds: readonly string[], signal: AbortSignal): Promise<void>;
   disconnect(id: string, network: string, force: boolean, signal: AbortSignal): Promise<void>;
 }
 
 /** All that can be done with containers, for the API's routes. */
-export interface Containers extends TaskContainers, ContainerNetworking {
+export interface Containers extends TaskContainers, Omit<ContainerNetworking, "connectAll"> {
   /**
    * Like `find`, but waits while the runtime starts the container. compat: cAdvisor inspects a container once, when its
    * cgroup appears, and never names it if it does not run then.

@@ -12,8 +12,7 @@ import { Scope } from "../base/scope.ts";
 import { isConnectedTo } from "../base/socket-table.ts";
 import { Wakeup } from "../base/wakeup.ts";
 import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
-import type { ClientSources, HostPolicy, NodeNetworks } from "../network/mod.ts";
-import { type FollowedServices, plainEndpoint, type ServiceState } from "../network/mod.ts";
+import type { ClientSources, FollowedServices, HostPolicy, NodeNetworks, ServiceState } from "../network/mod.ts";
 import { nameLength, networksOf, standbyTasksOf, tasksOf } from "./backend-tasks.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { processSockets } from "./haproxy/process-sockets.ts";
@@ -24,6 +23,7 @@ import { comparePages, type NewTasks } from "./health/compare.ts";
 import { readingIntervalMs } from "./health/machine.ts";
 import { HealthMonitor } from "./health/monitor.ts";
 import { probePages, type WatchedRoute } from "./health/probe.ts";
+import { NetworkConnector } from "./network-connector.ts";
 import { isReached, type ProxyReport, targetStates } from "./proxy-report.ts";
 import { directory, innerSocket, ports, settingsOfContainer } from "./proxy-service.ts";
 import type { ReceivedRoutes } from "./received-routes.ts";
@@ -69,6 +69,7 @@ export class RunningProxy implements AsyncDisposable {
   readonly #container: ProxyContainer;
   readonly #settings: ProxySettings;
   readonly #haproxy: Haproxy;
+  readonly #connector: NetworkConnector;
   readonly #joined = new Map<string, Joined>();
   readonly #serving: KeyedLoop<"proxy">;
   /** Joins and leaves networks, by network id. */
@@ -89,6 +90,7 @@ export class RunningProxy implements AsyncDisposable {
     this.#options = options;
     this.#container = container;
     this.#proxies = proxies;
+    this.#connector = new NetworkConnector(options.containers, container.id);
     const { clock, log } = options;
     const settings = settingsOfContainer(container.labels);
     this.#settings = settings;
@@ -271,7 +273,8 @@ export class RunningProxy implements AsyncDisposable {
    */
   #mayBegin(networkIds: ReadonlySet<string>): boolean {
     if (networkIds.size === 0) return this.#options.routes.isComplete;
-    const mayLack = (id: string) => !this.#isOn(id) && (this.#joining.refused.has(id) || this.#haproxy.hasServed());
+    const connected = this.#connector.connected();
+    const mayLack = (id: string) => !connected.has(id) && (this.#joining.refused.has(id) || this.#haproxy.hasServed());
     return [...networkIds].every((id) => this.#joined.get(id)?.isComplete ?? mayLack(id));
   }
 
@@ -298,12 +301,6 @@ export class RunningProxy implements AsyncDisposable {
   #reaches(): Reaches {
     const { openSocket, clock } = this.#options;
     return reachesThrough((id) => (this.#joined.has(id) ? openSocket(this.#container.id) : undefined), clock);
-  }
-
-  #isOn(networkId: string): boolean {
-    return this.#options.containers
-      .find(this.#container.id)
-      .spec.endpoints.some(({ network }) => network === networkId);
   }
 
   async #serve(signal: AbortSignal): Promise<void> {
@@ -343,20 +340,26 @@ export class RunningProxy implements AsyncDisposable {
   /** Joins the network if a route needs it, and leaves it if none does. */
   async #settleNetwork(networkId: string, signal: AbortSignal): Promise<void> {
     if (this.#table === undefined) return;
-    const { containers, networks } = this.#options;
-    const { id } = this.#container;
-    const isWanted = networksOf(this.#table).has(networkId);
+    const wanted = networksOf(this.#table);
+    const isWanted = wanted.has(networkId);
     const joined = this.#joined.get(networkId);
     if (!isWanted && joined !== undefined) {
       joined.followed[Symbol.dispose]();
       this.#joined.delete(networkId);
-      await containers.disconnect(id, networkId, true, signal);
+      await this.#options.containers.disconnect(this.#container.id, networkId, true, signal);
     }
     if (!isWanted || joined !== undefined) return;
-    if (!this.#isOn(networkId)) await containers.connect(id, plainEndpoint(networkId), signal);
+    const connected = await this.#connector.ensure(networkId, wanted, signal);
     signal.throwIfAborted();
+    for (const id of connected) if (!this.#joined.has(id)) this.#follow(id);
+    // The networks' containers count as `host` in the rules for clients.
+    this.hostAddressesChanged();
+    this.#reconcile();
+  }
+
+  #follow(networkId: string): void {
     const services = new Map<string, ServiceState>();
-    const followed = networks.follow(networkId, {
+    const followed = this.#options.networks.follow(networkId, {
       onChange: (service) => {
         services.set(service.serviceId, service);
         if (service.backends.length === 0) services.delete(service.serviceId);
@@ -374,9 +377,6 @@ export class RunningProxy implements AsyncDisposable {
       here.isComplete = true;
       this.#reconcile();
     });
-    // The network's containers count as `host` in the rules for clients.
-    this.hostAddressesChanged();
-    this.#reconcile();
   }
 
   /**

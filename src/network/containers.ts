@@ -1,4 +1,5 @@
 import type { Hub } from "../base/async.ts";
+import { EngineError } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
 import { type Meter, timed } from "../base/meter.ts";
 import { isNotFound, type Kernel, type TcpConnection } from "../kernel/mod.ts";
@@ -40,6 +41,12 @@ export interface ContainerNetworks extends Pick<Networks, "find" | "events"> {
   /** Reads the TCP sockets of a container; none if it is gone. */
   tcpConnections(sandboxId: string): readonly TcpConnection[];
   connect(sandboxId: string, request: EndpointRequest, signal: AbortSignal): Promise<Endpoint>;
+  /** Adds endpoints on different networks in one change: all of them, or none. */
+  connectAll(
+    sandboxId: string,
+    requests: readonly EndpointRequest[],
+    signal: AbortSignal,
+  ): Promise<readonly Endpoint[]>;
   disconnect(sandboxId: string, networkTerm: string, signal: AbortSignal): Promise<void>;
   /**
    * IPv4 address of a running container on the default bridge. Works before its sandbox has been taken over after a
@@ -156,9 +163,21 @@ export class HostContainers implements ContainerNetworks {
     return this.#deps.sandboxes.sandbox(sandboxId);
   }
 
-  connect(sandboxId: string, request: EndpointRequest, signal: AbortSignal): Promise<Endpoint> {
+  async connect(sandboxId: string, request: EndpointRequest, signal: AbortSignal): Promise<Endpoint> {
+    const [endpoint] = await this.connectAll(sandboxId, [request], signal);
+    if (endpoint === undefined) throw new EngineError("internal", `endpoint on ${request.network} is gone`);
+    return endpoint;
+  }
+
+  connectAll(
+    sandboxId: string,
+    requests: readonly EndpointRequest[],
+    signal: AbortSignal,
+  ): Promise<readonly Endpoint[]> {
     const { meter, sandboxes } = this.#deps;
-    return this.#reapingIfItFails(timed(meter, "network.connect", () => sandboxes.connect(sandboxId, request, signal)));
+    return this.#reapingIfItFails(
+      timed(meter, "network.connect", () => sandboxes.connect(sandboxId, requests, signal)),
+    );
   }
 
   /** An endpoint that is undone may have been the last one on a swarm's network. */

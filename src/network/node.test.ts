@@ -89,6 +89,28 @@ test("a container on an attachable overlay: attachment, second interface on dock
   }, options);
 });
 
+test("a sandbox gets all of several networks, or none and keeps no attachment", async () => {
+  const holder: { module?: NetworkModule } = {};
+  const fake = fakeSwarm(() => holder.module as NetworkModule);
+  const options = { swarm: () => fake.swarm, peerTable: fake.peers };
+  await withNetworks(async ({ module, request }) => {
+    holder.module = module;
+    await module.networks.create(testSpec("local"), signal);
+    const { id } = await module.containers.openSandbox(request("web", "bridge"), signal);
+    const connect = (...names: readonly string[]) =>
+      module.containers.connectAll(
+        id,
+        names.map((name) => testRequest(name)),
+        signal,
+      );
+    const links = () => module.containers.sandbox(id)?.endpoints.map((e) => `${e.interfaceName} ${e.networkName}`);
+    await assert.rejects(connect("ov", "plain", "local"), /plain not manually attachable/);
+    assert.deepEqual([links(), fake.detached], [["eth0 bridge"], ["att1"]]);
+    await connect("ov", "local");
+    assert.deepEqual(links(), ["eth0 bridge", "eth1 ov", "eth2 local"]);
+  }, options);
+});
+
 test("a network that the manager has taken back goes after its last container, unless it is requested again", async () => {
   const holder: { module?: NetworkModule } = {};
   const fake = fakeSwarm(() => holder.module as NetworkModule);
@@ -395,6 +417,20 @@ test("after a restart the manager's word may come before the containers are take
     },
     { swarm: () => fake.swarm, peerTable: fake.peers },
   );
+});
+
+test("after a reboot, a network that nothing uses is forgotten without being built", async (t) => {
+  const { overlay, swarm, peers } = fakeSwarm(() => assert.fail("nobody attaches"));
+  const options = { store: new MemoryStore(), swarm: () => swarm, peerTable: peers };
+  const installed = { network: overlay, nodeAddress: parseCidr("10.0.1.3/24") };
+  await withNetworks(({ module }) => module.node.installSwarmNetwork(installed, signal), options);
+  await withNetworks(async ({ module, kernel }) => {
+    assert.equal(module.networks.endpoints(overlay.id).length, 1);
+    const { mock } = t.mock.method(kernel, "reconcile");
+    await module.containers.recovered(new Set(), signal);
+    assert.deepEqual(module.networks.endpoints(overlay.id), []);
+    assert.ok(mock.calls.every(({ arguments: [unit] }) => unit !== `network/${overlay.id}`));
+  }, options);
 });
 
 test("a swarm's network of a one-host driver: each node's own configuration gives subnet, parent and addresses", async () => {

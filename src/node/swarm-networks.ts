@@ -2,6 +2,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import type { Clock } from "../base/clock.ts";
 import { EngineError, messageOf } from "../base/errors.ts";
+import { valueFor } from "../base/groups.ts";
 import type { Cidr } from "../base/ip.ts";
 import type { Log } from "../base/log.ts";
 import { noLeader, type RunningManager } from "../manager/mod.ts";
@@ -11,11 +12,19 @@ import type { Member } from "../swarm/membership.ts";
 import { isUnanswered, rpcText } from "../swarm/rpc-errors.ts";
 import { decodeNetwork, encodeNetworkSpec } from "../swarm/state/network-codec.ts";
 import { refusal } from "../swarm/texts.ts";
+import type { Network as NetworkObject } from "../wire/gen/swarm_objects_pb.ts";
 import type { ActiveNode } from "./active-node.ts";
 import { knownAddress } from "./advertised-addresses.ts";
 
 const attachTimeoutMs = 20_000;
 const attachRetryMs = 200;
+
+const decoded = new WeakMap<NetworkObject, Network>();
+
+/** Each lookup of a network by name lists them all. */
+function decodeOnce(object: NetworkObject): Network {
+  return valueFor(decoded, object, () => decodeNetwork(object));
+}
 
 export interface SwarmNetworksOptions {
   readonly role: () => SwarmNetworks["role"];
@@ -60,11 +69,11 @@ export class ClusterNetworks implements SwarmNetworks {
   }
 
   list(): readonly Network[] {
-    return this.#options.managing()?.control.networks().map(decodeNetwork) ?? [];
+    return this.#options.managing()?.control.networks().map(decodeOnce) ?? [];
   }
 
   predefined(): readonly Network[] {
-    return this.#options.managing()?.control.predefinedNetworks().map(decodeNetwork) ?? [];
+    return this.#options.managing()?.control.predefinedNetworks().map(decodeOnce) ?? [];
   }
 
   attachable(): readonly Network[] {

@@ -9,6 +9,7 @@ import { cgroupFacts, checkResources } from "../cgroups/mod.ts";
 import type {
   Attached,
   AttachOptions,
+  ContainerNetworking,
   Containers,
   ContainerUpdate,
   LogLine,
@@ -27,13 +28,13 @@ import { attachTo } from "./attach.ts";
 import type { EngineComponents } from "./components.ts";
 import { createContainer } from "./create.ts";
 import { generateName, nameConflict, parseContainerName } from "./names.ts";
-import { connectNetwork, disconnectNetwork } from "./network-changes.ts";
+import { type ChangeContext, connectNetwork, connectNetworks, disconnectNetwork } from "./network-changes.ts";
 
 /** A runtime that hangs must not keep users from inspecting its container. */
 const launchTimeoutMs = 10_000;
 
 /** The containers of this host. Disposing stops none of them. */
-export interface HostContainers extends Containers, AsyncDisposable {
+export interface HostContainers extends Containers, ContainerNetworking, AsyncDisposable {
   /** Clean shutdown without live restore: stops running containers with their own signals and timeouts. */
   stopAll(isKept: (record: ContainerRecord) => boolean, signal: AbortSignal): Promise<void>;
 }
@@ -206,19 +207,24 @@ export class EngineContainers implements HostContainers {
   }
 
   connect(id: string, request: EndpointRequest, signal: AbortSignal): Promise<void> {
-    return this.#exclusively(id, (container) => {
-      const save = (change: Partial<ContainerSpec>) =>
-        this.#components.save(container, (record) => ({ ...record, spec: { ...record.spec, ...change } }));
-      return connectNetwork({ networks: this.#components.options.networks, save }, container.record, request, signal);
-    });
+    return this.#changeNetworks(id, (context, record) => connectNetwork(context, record, request, signal));
+  }
+
+  connectAll(id: string, networkIds: readonly string[], signal: AbortSignal): Promise<void> {
+    return this.#changeNetworks(id, (context, record) => connectNetworks(context, record, networkIds, signal));
   }
 
   disconnect(id: string, network: string, force: boolean, signal: AbortSignal): Promise<void> {
+    return this.#changeNetworks(id, (context, record) =>
+      disconnectNetwork(context, record, { network, force }, signal),
+    );
+  }
+
+  #changeNetworks(id: string, act: (context: ChangeContext, record: ContainerRecord) => Promise<void>): Promise<void> {
     return this.#exclusively(id, (container) => {
       const save = (change: Partial<ContainerSpec>) =>
         this.#components.save(container, (record) => ({ ...record, spec: { ...record.spec, ...change } }));
-      const { networks } = this.#components.options;
-      return disconnectNetwork({ networks, save }, container.record, { network, force }, signal);
+      return act({ networks: this.#components.options.networks, save }, container.record);
     });
   }
 

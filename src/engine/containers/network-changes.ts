@@ -4,13 +4,14 @@ import {
   type ContainerNetworks,
   type EndpointRequest,
   type Network,
+  plainEndpoint,
   predefinedNames,
   unlessIdPrefixMatch,
 } from "../../network/mod.ts";
 import { endpointsOf } from "../lifecycle/sandbox-request.ts";
 import type { ContainerRecord, ContainerSpec } from "../model.ts";
 
-interface ChangeContext {
+export interface ChangeContext {
   readonly networks: ContainerNetworks;
   readonly save: (change: Partial<ContainerSpec>) => Promise<void>;
 }
@@ -59,6 +60,26 @@ export async function connectNetwork(
     await networks.connect(container.sandboxId, request, signal);
   } catch (error) {
     await save({ networkMode, disconnectedMode, endpoints });
+    throw error;
+  }
+}
+
+/** Connects a running container with all of these networks, or with none. It must have a network already. */
+export async function connectNetworks(
+  { networks, save }: ChangeContext,
+  { id, spec, state, sandboxId }: ContainerRecord,
+  networkIds: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (state.kind !== "running" || sandboxId === undefined) {
+    throw new EngineError("conflict", `container ${id} is not running`);
+  }
+  const requests = networkIds.map((networkId) => plainEndpoint(networkId));
+  await save({ endpoints: [...endpointsOf(spec), ...requests] });
+  try {
+    await networks.connectAll(sandboxId, requests, signal);
+  } catch (error) {
+    await save({ endpoints: spec.endpoints });
     throw error;
   }
 }

@@ -99,7 +99,7 @@ export class Attachments {
 function isProxyOn(view: View, nodeId: string, containerId: string): boolean {
   return view.tasksOf("node", nodeId).some((task) => {
     const runtime = task.status?.runtimeStatus;
-    return isProxyTask(task) && runtime?.case === "container" && runtime.value.containerId === containerId;
+    return runtime?.case === "container" && runtime.value.containerId === containerId && isProxyTask(task);
   });
 }
 

@@ -151,12 +151,16 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
     await this.#ready(members.flatMap((member) => this.#concerned(member)));
   }
 
-  /** Call it after the endpoint's link is gone. Idempotent. */
-  leave({ id, sandboxId, owner }: Endpoint): void {
-    const concerned = this.#members.ofSandbox(sandboxId).flatMap((member) => this.#concerned(member));
-    this.#remove(id);
-    const ownerId = idOf(owner);
-    if (ownerId !== undefined && !this.#isPresent(ownerId)) this.#names.forget(ownerId);
+  /** Call it after the endpoints' links are gone. Idempotent. */
+  leave(endpoints: readonly Endpoint[]): void {
+    const concerned = [...new Set(endpoints.map(({ sandboxId }) => sandboxId))]
+      .flatMap((sandboxId) => this.#members.ofSandbox(sandboxId))
+      .flatMap((member) => this.#concerned(member));
+    for (const { id, owner } of endpoints) {
+      this.#remove(id);
+      const ownerId = idOf(owner);
+      if (ownerId !== undefined && !this.#isPresent(ownerId)) this.#names.forget(ownerId);
+    }
     this.#loop.mark(concerned);
   }
 

@@ -48,6 +48,26 @@ export class Attachments {
     return resolved;
   }
 
+  /** Asks for all at once, so that the manager stores them in few writes. If one fails, the others are released. */
+  async resolveTogether(
+    live: LiveSandbox,
+    requests: readonly EndpointRequest[],
+    signal: AbortSignal,
+  ): Promise<readonly Resolved[]> {
+    const results = await Promise.allSettled(requests.map((request) => this.resolve(live, request, signal)));
+    const resolved = results.flatMap((one) => (one.status === "fulfilled" ? one.value : []));
+    const failure = results.find((one) => one.status === "rejected");
+    if (failure === undefined) return resolved;
+    await this.release(live, resolved);
+    throw failure.reason;
+  }
+
+  /** Releases these attachments, except those that the removal of their endpoints has released. */
+  async release(live: LiveSandbox, resolved: readonly Resolved[]): Promise<void> {
+    const ids = resolved.flatMap(({ attachment }) => attachment?.id ?? []).filter((id) => live.attachments.has(id));
+    await Promise.all(ids.map((id) => this.detach(live, id)));
+  }
+
   /** Finds the network of a request: one that is known here, or one that the manager attaches this container to. */
   async resolve(live: LiveSandbox, request: EndpointRequest, signal: AbortSignal): Promise<Resolved> {
     if (request.task !== undefined) return this.#resolveTask(live, request, request.task.addresses);

@@ -237,6 +237,7 @@ export class EndpointApplier implements Disposable {
     signal: AbortSignal,
   ): Promise<void> {
     if (endpoints.length === 0) return;
+    const removed: { readonly endpoint: Endpoint; readonly network: Network | undefined }[] = [];
     const steps = endpoints.map((endpoint) => async () => {
       const network = this.#deps.catalogue.network(endpoint.networkId);
       this.#names.withdraw(endpoint);
@@ -249,13 +250,18 @@ export class EndpointApplier implements Disposable {
       live?.applied.delete(endpoint.id);
       live?.fresh.delete(endpoint.id);
       this.#deps.hostPorts.release(endpoint.id);
-      this.#deps.policy.leave(endpoint);
+      removed.push({ endpoint, network });
       if (udpPortsOf(endpoint).length > 0) {
         for (const cidr of [endpoint.ipv4, endpoint.ipv6])
           if (cidr !== undefined) await flushFlowsTo(this.#deps, cidr.address, signal);
       }
-      await this.#attachments.detach(live, endpoint.attachmentId);
-      if (network !== undefined && live?.kind !== "balancer" && !isImplicitGateway({ endpoint, network })) {
+    });
+    steps.push(async () => {
+      this.#deps.policy.leave(removed.map(({ endpoint }) => endpoint));
+      // The manager stores releases that arrive together in one write.
+      await Promise.all(removed.map(({ endpoint }) => this.#attachments.detach(live, endpoint.attachmentId)));
+      for (const { endpoint, network } of removed) {
+        if (network === undefined || live?.kind === "balancer" || isImplicitGateway({ endpoint, network })) continue;
         this.#deps.emit({ action: "disconnect", network, containerId: endpoint.containerId });
       }
     });

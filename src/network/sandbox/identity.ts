@@ -29,10 +29,10 @@ export function nextInterface(
   driverPrefix = "eth",
 ): string {
   if (network.spec.driver === "host" || network.spec.driver === "null") return "";
-  const isTaken = (name: string) => taken.some((endpoint) => endpoint.interfaceName === name);
+  const names = new Set(taken.map(({ interfaceName }) => interfaceName));
   const wanted = wantedInterface(request.driverOptions);
   if (wanted !== undefined) {
-    if (isTaken(wanted)) {
+    if (names.has(wanted)) {
       // compat: dockerd's words and status. It has a random name in the place of `veth`.
       const reason = `error renaming interface "veth" to ${JSON.stringify(wanted)}: file exists`;
       throw new EngineError("internal", `failed to add interface veth to sandbox: ${reason}`);
@@ -41,5 +41,5 @@ export function nextInterface(
   }
   const prefix =
     network.spec.driver === "bridge" ? parseBridgeOptions(network.spec.options).interfacePrefix : driverPrefix;
-  for (let n = 0; ; n++) if (!isTaken(`${prefix}${n}`)) return `${prefix}${n}`;
+  for (let n = 0; ; n++) if (!names.has(`${prefix}${n}`)) return `${prefix}${n}`;
 }

@@ -204,38 +204,25 @@ export class Sandboxes {
     return this.#mutex.run(sandboxId, () => this.#close(sandboxId, signal));
   }
 
-  connect(sandboxId: string, request: EndpointRequest, signal: AbortSignal): Promise<Endpoint> {
+  /** Adds all of these endpoints, or none. */
+  connect(sandboxId: string, requests: readonly EndpointRequest[], signal: AbortSignal): Promise<readonly Endpoint[]> {
     return this.#mutex.run(sandboxId, async () => {
       const live = this.#find(sandboxId);
       if (live.request.mode === "host") throw hostModeRefusal();
       const before = this.#attached(live);
-      const target = this.#deps.findNetwork(request.network);
-      if (target?.spec.driver === "host") throw hostModeRefusal();
-      if (target?.spec.driver === "null" || before.some(({ network }) => network.spec.driver === "null")) {
-        const text =
-          "container cannot be connected to multiple networks with one of the networks in private (none) mode";
-        throw new EngineError("invalid", text);
-      }
-      if (target !== undefined && before.some(({ network }) => network.id === target.id)) {
-        const text = `endpoint with name ${live.request.containerName} already exists in network ${target.spec.name}`;
-        throw new EngineError("forbidden", text);
-      }
+      for (const { network } of requests) checkConnectable(live, before, this.#deps.findNetwork(network));
       const kept = before.filter((a) => !isImplicitGateway(a)).map(keep);
-      const resolved = await this.#attachments.resolve(live, request, signal);
+      const resolved = await this.#attachments.resolveTogether(live, requests, signal);
       try {
-        await this.#applier.settle(live, await this.#endpoints.plan(live, [...kept, resolved], signal), signal);
+        await this.#applier.settle(live, await this.#endpoints.plan(live, [...kept, ...resolved], signal), signal);
       } catch (error) {
         await this.#restore(live, before);
-        // If the endpoint was created, undoing it has released the attachment.
-        const attachment = resolved.attachment?.id;
-        if (attachment !== undefined && live.attachments.has(attachment))
-          await this.#attachments.detach(live, attachment);
+        await this.#attachments.release(live, resolved);
         throw error;
       }
-      live.request = { ...live.request, endpoints: [...live.request.endpoints, request] };
-      const made = this.#attached(live).find(({ network }) => network.id === resolved.network.id);
-      if (made === undefined) throw new EngineError("internal", `endpoint on ${request.network} is gone`);
-      return made.endpoint;
+      live.request = { ...live.request, endpoints: [...live.request.endpoints, ...requests] };
+      const added = new Set(resolved.map(({ network }) => network.id));
+      return this.#show(live).endpoints.filter(({ networkId }) => added.has(networkId));
     });
   }
 
@@ -347,12 +334,12 @@ export class Sandboxes {
     const dead = this.#deps.catalogue.endpoints().filter((endpoint) => !isAlive(endpoint.sandboxId));
     if (dead.length === 0) return;
     this.#deps.log.info("releasing endpoints of dead containers", { count: dead.length });
+    this.#deps.policy.leave(dead);
     for (const endpoint of dead) {
       this.#deps.hostPorts.release(endpoint.id);
-      this.#deps.policy.leave(endpoint);
       this.#names.withdraw(endpoint);
-      await this.#attachments.detach(undefined, endpoint.attachmentId);
     }
+    await Promise.all(dead.map(({ attachmentId }) => this.#attachments.detach(undefined, attachmentId)));
     const freed = this.#deps.remote.releaseChanges(dead);
     await this.#deps.catalogue.deleteEndpoints(dead, freed.changes);
     await freed.deliver();
@@ -464,6 +451,18 @@ export class Sandboxes {
 /** The path of our own namespace, as the runtime can name it. weftd need not live in the machine's first one. */
 function hostPath(): string {
   return `/proc/${process.pid}/ns/net`;
+}
+
+function checkConnectable(live: LiveSandbox, attached: readonly Attached[], target: Network | undefined): void {
+  if (target?.spec.driver === "host") throw hostModeRefusal();
+  if (target?.spec.driver === "null" || attached.some(({ network }) => network.spec.driver === "null")) {
+    const text = "container cannot be connected to multiple networks with one of the networks in private (none) mode";
+    throw new EngineError("invalid", text);
+  }
+  if (target !== undefined && attached.some(({ network }) => network.id === target.id)) {
+    const text = `endpoint with name ${live.request.containerName} already exists in network ${target.spec.name}`;
+    throw new EngineError("forbidden", text);
+  }
 }
 
 function hostModeRefusal(): EngineError {

@@ -84,6 +84,7 @@ export class SharedNetworks implements AsyncDisposable {
     }
   }
 
+  /** Opens this node's endpoints on ingress and on the networks that are in use. After a reboot, few are. */
   async reopenBalancers(signal: AbortSignal): Promise<void> {
     await this.#deps.tunnelGuard.close(signal);
     for (const { network } of this.#records()) {
@@ -91,7 +92,11 @@ export class SharedNetworks implements AsyncDisposable {
         // The agent may already have installed this network, or removed it.
         const record = this.#deps.catalogue.record(network.id);
         if (record === undefined || this.#installed.has(network.id)) return;
-        await this.#unlessItCannot(network, signal, () => this.#open(record.network, record.nodeAddress, signal));
+        await this.#unlessItCannot(network, signal, () =>
+          network.spec.ingress || this.#requested.has(network.id) || this.#hasContainers(network.id)
+            ? this.#open(record.network, record.nodeAddress, signal)
+            : this.#forgetUnused(record.network, signal),
+        );
       });
     }
   }
@@ -251,10 +256,14 @@ export class SharedNetworks implements AsyncDisposable {
     dataPath.open(network, { path: netnsPath });
   }
 
+  #hasContainers(networkId: string): boolean {
+    return this.#deps.catalogue.endpointsOn(networkId).some(({ sandboxId }) => !isBalancer(sandboxId));
+  }
+
   async #forgetUnused(network: Network, signal: AbortSignal): Promise<void> {
     const { catalogue, sandboxes, overlay, discovery } = this.#deps;
+    if (this.#hasContainers(network.id)) return;
     const endpoints = catalogue.endpointsOn(network.id);
-    if (endpoints.some((endpoint) => !isBalancer(endpoint.sandboxId))) return;
     this.#deps.dataPath.close(network.id);
     if (network.spec.ingress) await this.#deps.mesh.close(network, signal);
     for (const sandboxId of new Set(endpoints.map((endpoint) => endpoint.sandboxId))) {

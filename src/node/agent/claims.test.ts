@@ -28,6 +28,7 @@ test("a container takes its attachment from before a restart, and keeps it", asy
   const { claims, detached, signal } = open(t);
   claims.setListed([attachment("old"), attachment("surplus")]);
   assert.equal(await claims.claim(wanted, signal), "old");
+  assert.deepEqual([claims.isUnused("old"), claims.isUnused("surplus")], [false, true]);
   await claims.keepOnly(new Set(), signal);
   await nextTurn();
   assert.deepEqual(detached, ["surplus"]);

@@ -34,6 +34,7 @@ const againMs = 2000;
  */
 export class Claims {
   readonly #options: ClaimsOptions;
+  readonly #onUse: () => void;
   readonly #uses = new Map<string, Use>();
   /** The requests that are under way. An attachment may be listed before the request learns its id. */
   readonly #pending = new Set<WantedAttachment>();
@@ -42,7 +43,9 @@ export class Claims {
   #listed: ReadonlyMap<string, Task> | undefined;
   readonly #changed = new Condition();
 
-  constructor(options: ClaimsOptions) {
+  /** @param onUse called when `isUnused` may have become false. */
+  constructor(options: ClaimsOptions, onUse = () => {}) {
+    this.#onUse = onUse;
     this.#options = options;
   }
 
@@ -93,6 +96,12 @@ export class Claims {
 
   use(attachmentId: string): void {
     this.#uses.set(attachmentId, "used");
+    this.#onUse();
+  }
+
+  /** Whether the attachment is given back, or is from before a restart and no container has claimed it yet. */
+  isUnused(attachmentId: string): boolean {
+    return (this.#uses.get(attachmentId) ?? "used") !== "used";
   }
 
   /** Gives an attachment back as soon as a manager answers. */
@@ -115,6 +124,7 @@ export class Claims {
     for (const [id, use] of this.#uses) {
       if (use === "inherited") this.#uses.set(id, attachmentIds.has(id) ? "used" : "released");
     }
+    this.#onUse();
     this.#wakeup.notify();
   }
 

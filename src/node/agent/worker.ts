@@ -80,7 +80,7 @@ export class Worker {
 
   constructor(options: WorkerOptions) {
     this.#options = options;
-    this.claims = new Claims(options);
+    this.claims = new Claims(options, () => this.refresh());
   }
 
   setNode(node: Node): void {
@@ -162,7 +162,9 @@ export class Worker {
   /** Installs networks for tasks and removes unused ones. */
   async runTasks(signal: AbortSignal): Promise<void> {
     for (;;) {
-      for (const task of [...this.#tasks.values()]) await this.#advance(task, signal);
+      // Each new network waits for the disk and for other hosts, and a proxy asks for many at once.
+      await Promise.allSettled([...this.#tasks.values()].map((task) => this.#advance(task, signal)));
+      signal.throwIfAborted();
       await this.#removeUnused(signal);
       await this.#taskWakeup.wait(signal);
     }
@@ -193,11 +195,14 @@ export class Worker {
     }
   }
 
+  /** Rejects only if the signal aborts. */
   async #advance(task: Task, signal: AbortSignal): Promise<void> {
     const progress = this.#progress.get(task.id) ?? waiting;
     if (progress.kind === "ended" || this.#tasks.get(task.id) !== task) return;
     if (task.desiredState >= TaskState.SHUTDOWN)
       return this.#finish(task, { state: TaskState.SHUTDOWN, message: "shutdown" });
+    // After a reboot, the networks of all dead containers would be installed, only to be removed again.
+    if (this.claims.isUnused(task.id)) return;
     try {
       // Networks that are already installed have passed this check, and the driver decides about them.
       const isNew = task.networks.some(({ network }) => network !== undefined && !this.#installed.has(network.id));
