@@ -7,6 +7,9 @@ import { command } from "../test/support/lab.ts";
 
 export const home = fileURLToPath(new URL("..", import.meta.url)).replace(/\/$/, "");
 
+/** The version that the packages have. Others connect to their peers differently. */
+export const etcdDirectory = `${home}/.weft/tools/etcd-sid/usr/bin`;
+
 const commandTimeoutMs = 300_000;
 
 export interface Engine {
@@ -24,7 +27,7 @@ export async function must(words: readonly string[], options: { readonly input?:
   return result.stdout.trim();
 }
 
-export const docker = (engine: Engine, host: number, ...args: readonly string[]) =>
+export const docker = (engine: Pick<Engine, "hosts">, host: number, ...args: readonly string[]) =>
   must(["docker", "-H", `unix://${engine.hosts[host]?.socket}`, ...args]);
 
 /**
@@ -104,7 +107,10 @@ export async function makeSwarm(engine: Engine): Promise<void> {
 }
 
 /** The other hosts join the first one. Returns how long each `docker swarm join` took, in milliseconds. */
-export async function joinHosts(engine: Engine, role: "worker" | "manager" = "worker"): Promise<readonly number[]> {
+export async function joinHosts(
+  engine: Pick<Engine, "hosts">,
+  role: "worker" | "manager" = "worker",
+): Promise<readonly number[]> {
   const joinMs: number[] = [];
   const manager = engine.hosts[0]?.address ?? "";
   await docker(engine, 0, "swarm", "init", "--advertise-addr", manager);

@@ -1,7 +1,7 @@
 // node bench/idle-managers.ts [RUNS]: the CPU time of three idle managers, on Weft and on Docker 28 at the same time.
 import { setTimeout as sleep } from "node:timers/promises";
 import { command, eventually } from "../test/support/lab.ts";
-import { type Engine, home, joinHosts, must, openDocker, openWeft } from "./engines.ts";
+import { type Engine, etcdDirectory, joinHosts, must, openDocker, openWeft } from "./engines.ts";
 import { table } from "./figures.ts";
 import { Samples, type Turn } from "./host-samples.ts";
 import { cpuMsOf } from "./process-usage.ts";
@@ -9,8 +9,6 @@ import { cpuMsOf } from "./process-usage.ts";
 const managers = 3;
 const settleMs = 45_000;
 const runMs = 30_000;
-/** The version that the packages have. Others connect to their peers differently. */
-const etcdDirectory = `${home}/.weft/tools/etcd-sid/usr/bin`;
 
 /** The process ids of a manager: its daemon, and for Weft its etcd. */
 async function processesOf(engine: Engine, host: number): Promise<readonly number[]> {

@@ -111,6 +111,17 @@ export const scriptCommands: readonly Command[] = [
     run: ({ words }) => runScript("bench/shop/run.ts", words),
   },
   {
+    name: "bench sites",
+    summary: "Deploy, crash and reboot many HTTPS sites, and compare the reboot with Docker 28 and Traefik",
+    options: {
+      hosts: hosts(3),
+      sites: { about: "the number of sites (default 100)", value: "COUNT", takes: wholeNumber },
+      engine: { about: "run only this engine", value: "NAME", takes: oneOf("weft", "docker") },
+    },
+    example: "weft bench sites --sites 20",
+    run: (given) => runScript("bench/sites/run.ts", flagsOf(given, "hosts", "sites", "engine")),
+  },
+  {
     name: "bench scale",
     summary: "Start many tasks in a Weft swarm and a Docker 28 swarm in turn, and compare time, CPU and memory",
     details: "The hosts are namespaces on this machine, with real daemons and containers. Both engines use runc.",

@@ -1,0 +1,31 @@
+// Many sites on a few managers, beside dockerd with Traefik: ./weft bench sites.
+import { existsSync } from "node:fs";
+import { parseArgs } from "node:util";
+import { silentLog } from "../../src/base/log.ts";
+import { openKernel } from "../../src/kernel/mod.ts";
+import { siteNames } from "../../test/sites/sites.ts";
+import { traefik } from "../shop/sites.ts";
+import { onDocker } from "./on-docker.ts";
+import { onWeft } from "./on-weft.ts";
+
+const { sites, hosts, engine } = parseArgs({
+  options: {
+    sites: { type: "string", default: "100" },
+    hosts: { type: "string", default: "3" },
+    engine: { type: "string" },
+  },
+}).values;
+
+if (engine !== "weft" && !existsSync(traefik)) {
+  throw new Error(`${traefik} is missing: install micromamba, or put Traefik 3 there`);
+}
+await using kernel = await openKernel({ log: silentLog }, new AbortController().signal);
+const runOf = (name: string) => ({
+  sites: siteNames(Number(sites)),
+  managers: Number(hosts),
+  kernel,
+  print: (line: string) => console.log(`${name}: ${line}`),
+});
+const weftMs = engine === "docker" ? undefined : await onWeft(runOf("weft"));
+const dockerMs = engine === "weft" ? undefined : await onDocker(runOf("docker"));
+if (weftMs && dockerMs) console.log(`after a reboot, Weft takes ${(weftMs / dockerMs).toFixed(2)} of Docker's time`);
