@@ -35,7 +35,10 @@ export function configText(
     ...standbyLines(`${layout.directory}/${files.standby}`, {}),
   ];
   const section = (name: string, lines: readonly string[]) =>
-    [`backend ${name}`, ...[...checkEventLines, ...lines, ...serversOf(name)].map((line) => `  ${line}`)].join("\n");
+    [
+      `backend ${name}`,
+      ...[...checkEventLines, ...withServerRulesLast(lines), ...serversOf(name)].map((line) => `  ${line}`),
+    ].join("\n");
   const own = [...layout.own].map(([name, backend]) => ({ name, backend, ...chainRules(backend, layout.directory) }));
   return [
     head(layout, generation),
@@ -105,4 +108,9 @@ defaults
   timeout server ${responseTimeout}
   timeout tunnel 1h
   balance roundrobin`;
+}
+
+/** HAProxy warns of each request rule after a `use-server`. With many backends, the warnings would hide an error. */
+function withServerRulesLast(lines: readonly string[]): readonly string[] {
+  return lines.toSorted((a, b) => Number(a.startsWith("use-server ")) - Number(b.startsWith("use-server ")));
 }

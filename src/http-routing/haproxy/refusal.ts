@@ -31,7 +31,9 @@ export function readRefusal(
   const services = new Map<string, string>();
   const certificates = new Map<string, string>();
   const lines = config.split("\n");
-  const alerts = [...output.matchAll(new RegExp(`\\[[^\\]\\s]*${files.config}:(\\d+)\\] ?: (.*)`, "g"))];
+  // Warnings name lines too, but HAProxy accepts those.
+  const errors = output.replaceAll(/^\[WARNING\].*/gm, "");
+  const alerts = [...errors.matchAll(new RegExp(`\\[[^\\]\\s]*${files.config}:(\\d+)\\] ?: (.*)`, "g"))];
   for (const [, line = "", reason = ""] of alerts) {
     const section = lines.slice(0, Number(line)).findLast((text) => /^\S/.test(text)) ?? "";
     const [, slot = section.replace(/^backend /, "")] = / # ([\w-]+)$/.exec(lines[Number(line) - 1] ?? "") ?? [];
