@@ -29,8 +29,8 @@ type Parsed = Omit<ProxyCertificate, "pem"> | string;
 const cache = new WeakMap<SecretReader, Map<string, Parsed>>();
 
 /**
- * The certificates for all services, and those that single services name. Of several for one host, the first is
- * served. Only for managers.
+ * The certificates for all services, and those that single services name, in the order of `asServed`.
+ * Only for managers.
  * @param refusals why proxies do not serve some certificates, by their ids.
  */
 export async function readKnownCertificates(

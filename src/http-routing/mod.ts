@@ -4,7 +4,7 @@
  * proxies as a service of its own.
  */
 
-export { covers } from "./certificates.ts";
+export { covers, servedFor } from "./certificates.ts";
 export { haproxyProblem } from "./haproxy/program.ts";
 export { defaultSettings, type ProxySettings, settingsFields } from "./haproxy/settings.ts";
 export { readKnownCertificates, type UnusableCertificate } from "./known-certificates.ts";

@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import { EngineError } from "../base/errors.ts";
 import type { IpAddress } from "../base/ip.ts";
 import { getOwn, setOwn } from "../base/records.ts";
-import { readKnownCertificates, readService, swarmFacts } from "../http-routing/mod.ts";
+import { readKnownCertificates, readService, servedFor, swarmFacts } from "../http-routing/mod.ts";
 import type { BackupOverview } from "../swarm/mod.ts";
 import { allocatedAddresses, isIdle } from "../swarm/mod.ts";
 import type { Secret, Service, Task } from "../wire/gen/swarm_objects_pb.ts";
@@ -121,11 +121,9 @@ export class SwarmSampler {
     );
     // Traefik's labels are not read, because they name no certificates.
     const read = services.flatMap((service) => readService(service, facts, [])?.service ?? []);
-    const ends = new Map<string, number>();
-    for (const { names, endsMs } of (await readKnownCertificates(swarm.control(), read)).known) {
-      for (const host of names) if (!ends.has(host)) ends.set(host, endsMs);
-    }
-    return [...ends].map(([host, endsMs]) => ({ host, endsMs }));
+    const { known: certificates } = await readKnownCertificates(swarm.control(), read);
+    const hosts = new Set(certificates.flatMap(({ names }) => names));
+    return [...hosts].map((host) => ({ host, endsMs: servedFor(certificates, host)?.endsMs ?? 0 }));
   }
 
   #startDelays(tasks: readonly Task[]): readonly number[] {
