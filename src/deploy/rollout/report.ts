@@ -2,7 +2,7 @@
 
 import type { FlowsReport } from "../../api/contract/mod.ts";
 import { EngineError } from "../../base/errors.ts";
-import { readyPortLabel } from "../../base/ready-port.ts";
+import { readyPortLabel, readyPortOf } from "../../base/ready-port.ts";
 import { blueGreenRollback, rollingInstead } from "../../problems/mod.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import { lastLogLines } from "../observe/task-log.ts";
@@ -33,7 +33,8 @@ export function progressReporter(report: (line: string) => void) {
       texts.set(name, text);
       if (service?.updateMessage.startsWith(rollingInstead)) noteOnce(`${name}: warning: ${rollingInstead}`);
       if (failedCheck) noteOnce(`${name}: its health check fails so far, with ${failedCheck}`);
-      if (reason === "not-listening" && phase.kind !== "undoing")
+      const hasReadyPort = readyPortOf(step?.spec.Labels) !== undefined;
+      if (reason === "not-listening" && !hasReadyPort && phase.kind !== "undoing")
         noteOnce(`${name}: to keep clients away, add a healthcheck or the label ${readyPortLabel}=${closedPort}`);
       if (status === "watched" && phase.kind === "checking") noteOnce(`Watching the new tasks for ${watchMs / 1000} s`);
     }
