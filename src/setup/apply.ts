@@ -7,7 +7,7 @@ import { checkAuthority } from "./authority.ts";
 import { dataPathOnlyLabel } from "./data-path.ts";
 import { awaitHealthy, awaitMembership, type HealthOptions, readServices } from "./health.ts";
 import type { Host, PackageFile, Remote, Step, SwarmNode } from "./model.ts";
-import { daemonJsonPath, observeDaemon } from "./observe.ts";
+import { daemonJsonPath, obeyRecordPath, observeDaemon } from "./observe.ts";
 import { installPackage } from "./packages.ts";
 import { checkPorts } from "./ports.ts";
 import { labelCommand } from "./public-address.ts";
@@ -82,7 +82,9 @@ async function applyStep(step: Step, options: ApplyOptions, signal: AbortSignal)
     case "upgrade":
       return await upgrade(remote, { ...options, file: host.package }, signal);
     case "rotate-logs":
+      return await writeDaemonJson(remote, step.daemonJson);
     case "obey-firewall":
+      await remote.run(`mkdir -p /etc/docker; touch ${obeyRecordPath}`);
       return await writeDaemonJson(remote, step.daemonJson);
     case "install":
       return await installPackage(remote, packages, host.package);

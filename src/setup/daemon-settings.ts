@@ -1,6 +1,6 @@
 // Plans the changes of hosts' daemon.json. A host's own settings stay, unless the user asks for others. Pure.
 import { parseJsonObject } from "../base/json.ts";
-import type { Host, Step } from "./model.ts";
+import type { Host, Member, Step } from "./model.ts";
 import { nodeOf, type Observed, refusal } from "./refusals.ts";
 
 const logOptions = { "max-size": "10m", "max-file": "3" };
@@ -25,22 +25,40 @@ export function planSettings(
   return steps;
 }
 
-/** The new hosts whose published ports would bypass an active firewall. */
-export function findBypassedFirewalls({ hosts, swarm }: Observed): readonly Host[] {
-  return hosts.filter(
-    (host) => host.firewall !== undefined && nodeOf(host, swarm) === undefined && obeySettingOf(host) === undefined,
-  );
+/**
+ * The new hosts that obey their firewall because setup has made another host do so. A setting that was made by hand is
+ * not passed on, because that would close ports which scripts for 0.5.0 expect to be open.
+ */
+export function findInheritingHosts(observed: Observed): readonly Host[] {
+  const isInherited = observed.hosts.some((host) => host.hasObeyRecord && obeySettingOf(host) === true);
+  return isInherited ? findUndecidedHosts(observed) : [];
 }
 
-/** Every node serves the ports of the routing mesh, so a new one can open what the others' firewalls close. */
-export function firewallWarningsOf({ hosts, swarm }: Observed, obeyingHosts: readonly Host[]): readonly string[] {
+/** The new hosts whose published ports would bypass an active firewall. */
+export function findBypassedFirewalls(observed: Observed): readonly Host[] {
+  const inheriting = findInheritingHosts(observed);
+  return findUndecidedHosts(observed).filter((host) => host.firewall !== undefined && !inheriting.includes(host));
+}
+
+function findUndecidedHosts({ hosts, swarm }: Observed): readonly Host[] {
+  return hosts.filter((host) => nodeOf(host, swarm) === undefined && obeySettingOf(host) === undefined);
+}
+
+/** Every node serves the ports of the routing mesh, so each one can open what the others' firewalls close. */
+export function firewallWarningsOf(members: readonly Member[], obeyingHosts: readonly Host[]): readonly string[] {
   const obeys = (host: Host) => obeyingHosts.includes(host) || obeySettingOf(host) === true;
-  const open = hosts.filter((host) => nodeOf(host, swarm) === undefined && !obeys(host)).map(({ name }) => name);
-  const closed = open.length > 0 ? hosts.find(obeys) : undefined;
-  if (closed === undefined) return [];
-  return [
-    `published ports obey the firewall of ${closed.name}, but are open to everyone on ${open.join(", ")}. Set up the same rules there, and add --obey-firewall`,
-  ];
+  if (!members.some(({ host }) => host !== undefined && obeys(host))) return [];
+  const riskOf = ({ host }: Member) => {
+    if (host === undefined)
+      return "setup has not checked whether published ports obey a firewall there. Name all nodes";
+    if (!obeys(host))
+      return "published ports are open to everyone there. Set up the other hosts' firewall rules, and add --obey-firewall";
+    if (host.firewall !== undefined) return undefined;
+    return "neither ufw nor firewalld is active, so published ports are open to everyone there, unless you have other input rules. Set up the same rules on every node";
+  };
+  return [...Map.groupBy(members, riskOf)].flatMap(([risk, group]) =>
+    risk === undefined ? [] : `${group.map(({ name }) => name).join(", ")}: ${risk}`,
+  );
 }
 
 function obeySettingOf(host: Host): unknown {

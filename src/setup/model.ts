@@ -55,6 +55,8 @@ export interface Host extends Target {
   readonly hasLogFlags: boolean;
   /** The value of its `--published-ports-obey-input`. */
   readonly obeyFlag: "on" | "off" | undefined;
+  /** Whether setup has made its published ports obey the firewall. */
+  readonly hasObeyRecord: boolean;
   /** When its package was installed, in seconds since 1970; 0 if it has none. */
   readonly installedAtS: number;
 }

@@ -15,6 +15,8 @@ import { findLoginAddress } from "./public-address.ts";
 
 export const proxyService = "weft-http";
 export const daemonJsonPath = "/etc/docker/daemon.json";
+/** An empty file. It says that `published-ports-obey-input` in daemon.json comes from setup. */
+export const obeyRecordPath = "/etc/docker/setup-obey-firewall";
 
 /** Prints lines that begin with a key. It does not try weftd's socket, because systemd would start weftd. */
 const factsScript = `
@@ -42,6 +44,7 @@ if has_flag "log-(driver|opt)"; then echo flags log; fi
 if has_flag "published-ports-obey-input=[fF0]"; then echo obey off
 elif has_flag published-ports-obey-input; then echo obey on
 fi
+[ ! -e ${obeyRecordPath} ] || echo record obey
 echo installed $(stat -c %Z /usr/lib/weft/package.json 2>/dev/null)`;
 
 /** @param packages the directory with the packages. */
@@ -93,6 +96,7 @@ export function parseFacts(output: string) {
     firewall: oneOf("firewall", ["ufw", "firewalld"]),
     hasLogFlags: oneOf("flags", ["log"]) !== undefined,
     obeyFlag: oneOf("obey", ["on", "off"]),
+    hasObeyRecord: oneOf("record", ["obey"]) !== undefined,
     installedAtS: Number(/^installed (\d+)/m.exec(output)?.[1] ?? 0),
   };
 }

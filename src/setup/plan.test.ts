@@ -65,7 +65,9 @@ function apply(world: Observed, step: Step): Observed {
     }
     case "promote": {
       const nodes = swarm.nodes.map((one) =>
-        one.ID === step.nodeId ? nodeOf(one.ID, "manager", one.Status.Addr) : one,
+        one.ID === step.nodeId
+          ? { ...nodeOf(one.ID, "manager", one.Status.Addr), Spec: { ...one.Spec, Role: "manager" as const } }
+          : one,
       );
       return { ...world, swarm: { ...swarm, nodes } };
     }
@@ -163,14 +165,15 @@ test("nodes that are not named get no certificates' keys, and running nodes no t
 });
 
 test("new swarms close the public VXLAN port, and every run for an older one warns of it", () => {
-  const hosts = [1, 2].map((n) => bareHost(`h${n}`, [`eth0 203.0.113.${n}/24`, `eth1 10.0.0.${n}/24`]));
-  const world = run({ hosts, swarm: undefined }, { count: 1 });
+  const hosts = [1, 2, 3].map((n) => bareHost(`h${n}`, [`eth0 203.0.113.${n}/24`, `eth1 10.0.0.${n}/24`]));
+  const world = run({ hosts, swarm: undefined }, { count: 2 });
   assert.match(
     describePlan(world),
-    /h2 join as a worker at 10.0.0.2 \(overlays only on eth1\)\n[^\n]*not applied[^\n]*$/,
+    /h3 join as a manager at 10.0.0.3 \(overlays only on eth1\)\n[^\n]*not applied[^\n]*$/,
   );
-  const older = { ...world, swarm: world.swarm && { ...world.swarm, nodes: [nodeOf("h1", "manager", "10.0.0.1")] } };
-  assert.match(describePlan(older), /\(eth1\)\n.*4789\/udp at the public address of h1, h2/s);
+  const nodes = [nodeOf("h1", "manager", "10.0.0.1"), nodeOf("h2", "worker", "10.0.0.2")];
+  const older = { ...world, swarm: world.swarm && { ...world.swarm, nodes } };
+  assert.match(describePlan(older), /\(eth1\)\n.*4789\/udp at the public address of h1, h2, h3/s);
 });
 
 for (const [address, routes, pool] of [
@@ -233,14 +236,51 @@ test("--obey-firewall replaces the opposite setting in daemon.json, and is refus
   assert.throws(() => filesWith({ obeyFlag: "off" }), /h1 starts weftd with .*=false: remove that flag/);
 });
 
-test("a new host that would open the ports behind the others' firewalls gets a warning", () => {
-  const plain = run(bare(2), { count: 1 });
-  assert.doesNotMatch(describePlan(plain), /open to everyone/);
-  const world = withHost(plain, "h1", { obeyFlag: "on" });
-  assert.match(describePlan(world), /firewall of h1, but are open to everyone on h2.*--obey-firewall/);
-  const advised = describePlan(world, { obeyingHosts: world.hosts });
-  assert.match(advised, /h2 make published ports obey.*h2 join/s);
-  assert.doesNotMatch(advised, /open to everyone/);
+test("every run warns of each node that may open the ports behind the others' firewalls", () => {
+  for (const count of [1, 2]) {
+    const plain = run(bare(2), { count });
+    assert.doesNotMatch(describePlan(plain), /published ports/);
+    const world = withHost(plain, "h1", { obeyFlag: "on", firewall: "ufw" });
+    assert.match(describePlan(world), /^h2: published ports are open to everyone.*--obey-firewall/m);
+    assert.match(describePlan(world, { obeyingHosts: world.hosts }), /^h2: neither ufw nor firewalld/m);
+    const advised = withHost(world, "h2", { firewall: "ufw" });
+    assert.doesNotMatch(describePlan(advised, { obeyingHosts: advised.hosts }), /open to everyone/);
+  }
+  const { hosts, swarm } = run(bare(2));
+  assert.match(
+    describePlan({ hosts: hosts.slice(0, 1), swarm }, { obeyingHosts: hosts }),
+    /^h2: setup has not checked/m,
+  );
+});
+
+test("a new host inherits --obey-firewall before it joins, but not a setting that was made by hand", () => {
+  const plain = withHost(run(bare(2), { count: 1 }), "h2", { firewall: "ufw" });
+  const byHand = withHost(plain, "h1", { daemonJson: '{"published-ports-obey-input":true}' });
+  const world = withHost(byHand, "h1", { hasObeyRecord: true });
+  assert.match(describePlan(world), /h2 make published ports obey.*h2 join/s);
+  assert.deepEqual(findBypassedFirewalls(world), []);
+  for (const other of [byHand, withHost(world, "h1", { daemonJson: "" }), withHost(world, "h2", { obeyFlag: "off" })]) {
+    assert.doesNotMatch(describePlan(other), /make published ports obey/);
+  }
+});
+
+test("a later run adds a missing weft.data-path-only, unless the swarm does without it", () => {
+  const labelled = (...values: readonly (string | undefined)[]) => {
+    const { hosts, swarm } = run(bare(3), { count: values.length });
+    assert.ok(swarm);
+    const nodes = swarm.nodes.map((node, at): SwarmNode => {
+      const value = values[at];
+      return { ...node, Spec: { ...node.Spec, Labels: value === undefined ? {} : { "weft.data-path-only": value } } };
+    });
+    return describePlan({ hosts, swarm: { ...swarm, nodes } })
+      .match(/^h\d(?=.*(path-only=true|overlays only))/gm)
+      ?.join();
+  };
+  assert.equal(labelled(undefined), "h1,h2,h3");
+  assert.equal(labelled("true", undefined), "h2,h3");
+  assert.equal(labelled("true", "false"), "h3");
+  assert.equal(labelled("false"), undefined);
+  assert.equal(labelled(undefined, undefined), undefined);
 });
 
 test("--ca is tried before the second host changes, and refused at once if it is no https address", () => {

@@ -4,8 +4,8 @@ import { shell } from "../base/foreign-text.ts";
 import { type Cidr, type IpAddress, isPrivate, tryParseIp } from "../base/ip.ts";
 import { chooseAddressPool, poolWarningsOf } from "./address-pool.ts";
 import { chooseAddresses, publicAddressOf, swarmAddressOf } from "./addresses.ts";
-import { firewallWarningsOf, planSettings } from "./daemon-settings.ts";
-import { isDataPathOnly } from "./data-path.ts";
+import { findInheritingHosts, firewallWarningsOf, planSettings } from "./daemon-settings.ts";
+import { isDataPathOnly, planMissingLabel } from "./data-path.ts";
 import {
   defaultPorts,
   type Host,
@@ -69,9 +69,10 @@ export function planSetup(observed: Observed, { http, shouldReinstall, obeyingHo
   const upgrades = planUpgrades(observed, { shouldReinstall });
   const hasOwnAuthority =
     swarm?.httpRouting !== "with-certificates" && URL.canParse(http?.authority?.directoryUrl ?? "");
-  const steps = [...upgrades];
+  const obeying = [...obeyingHosts, ...findInheritingHosts(observed)];
+  const steps = [...upgrades, ...restricted.flatMap(planMissingLabel)];
   for (const host of hosts) {
-    steps.push(...planSettings(host, { isNew: newHosts.includes(host), obeysFirewall: obeyingHosts.includes(host) }));
+    steps.push(...planSettings(host, { isNew: newHosts.includes(host), obeysFirewall: obeying.includes(host) }));
     if (host.engine.kind === "none") steps.push({ kind: "install", host });
     // The check needs the Node of the package.
     if (host === first && http && hasOwnAuthority) steps.push({ kind: "check-authority", host, settings: http });
@@ -112,7 +113,7 @@ export function planSetup(observed: Observed, { http, shouldReinstall, obeyingHo
     checkHttpSettings(http);
     steps.push({ kind: "enable-http", host: first, settings: http });
   }
-  const warnings = [...warningsOf(members, ports), ...firewallWarningsOf(observed, obeyingHosts)];
+  const warnings = [...warningsOf(members, ports), ...firewallWarningsOf(members, obeying)];
   if (pool !== undefined && swarm === undefined) warnings.push(...poolWarningsOf(pool, hosts));
   return { steps, notes, managers: managers.map(({ url }) => url), warnings };
 }

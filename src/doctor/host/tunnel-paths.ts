@@ -78,7 +78,7 @@ function blockedHere(now: HostReadings): readonly Cause[] {
         `no reply from ${hosts.length} of ${count} hosts, on UDP ${swarm.dataPort}`,
         ...(strayPackets > 0n
           ? [
-              `this node's label weft.data-path-only has dropped ${strayPackets} packets on other interfaces; remove it if these hosts arrive there`,
+              `this node's label weft.data-path-only has dropped ${strayPackets} packets on other interfaces; set it to false if these hosts arrive there`,
             ]
           : []),
         ...(isAlone ? ["no host answers, so check this host's own firewall first"] : []),
