@@ -13,10 +13,7 @@ async function connectHundred(full?: string) {
     endpoints.push(...networks.map((network) => ({ network })));
   };
   const find = () => ({ spec: { endpoints } }) as unknown as ContainerRecord;
-  const connector = new NetworkConnector(
-    { find, connectAll, connect: (id, one) => connectAll(id, [one.network]) },
-    "c",
-  );
+  const connector = new NetworkConnector({ find, connectAll }, "c");
   const wanted = new Set(Array.from({ length: 100 }, (_, index) => `n${index}`));
   const refused: string[] = [];
   for (const id of wanted)

@@ -1,10 +1,9 @@
 import type { ContainerList, ContainerNetworking } from "../engine/mod.ts";
-import { plainEndpoint } from "../network/mod.ts";
 
 /** All networks of a batch must be installed on the node within the time limit of one attachment. */
 const batchSize = 25;
 
-type Containers = Pick<ContainerList, "find"> & Pick<ContainerNetworking, "connect" | "connectAll">;
+type Containers = Pick<ContainerList, "find"> & Pick<ContainerNetworking, "connectAll">;
 
 /** Connects a proxy's container with networks. It takes several at once, because each change visits all its endpoints. */
 export class NetworkConnector {
@@ -30,7 +29,7 @@ export class NetworkConnector {
   async ensure(networkId: string, wanted: ReadonlySet<string>, signal: AbortSignal): Promise<readonly string[]> {
     if (this.connected().has(networkId)) return [networkId];
     this.#suspects.add(networkId);
-    await this.#containers.connect(this.#containerId, plainEndpoint(networkId), signal);
+    await this.#containers.connectAll(this.#containerId, [networkId], signal);
     const missing = wanted.difference(this.connected());
     this.#suspects = this.#suspects.intersection(missing);
     const batch = [...missing.difference(this.#suspects)].slice(0, batchSize);

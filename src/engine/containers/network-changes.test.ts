@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { type ContainerNetworks, plainEndpoint } from "../../network/mod.ts";
 import type { ContainerRecord, ContainerSpec } from "../model.ts";
-import { connectNetwork, disconnectNetwork } from "./network-changes.ts";
+import { connectNetwork, connectNetworks, disconnectNetwork } from "./network-changes.ts";
 
 const drivers: Readonly<Record<string, string>> = { host: "host", none: "null", front: "bridge" };
 const networks = {
@@ -46,4 +46,22 @@ test("a container that loses its last network keeps its mode, and has it again w
   assert.deepEqual([spec.networkMode, spec.disconnectedMode, spec.endpoints], ["none", "front", []]);
   await connectNetwork({ networks, save }, record(), plainEndpoint("front"), signal);
   assert.deepEqual([spec.networkMode, spec.disconnectedMode, spec.endpoints.length], ["front", undefined, 1]);
+});
+
+test("a batch is stored only once it is joined, and can be repeated if storing fails", async () => {
+  const endpoints: { readonly networkId: string }[] = [];
+  const connectAll = async (_id: string, requests: readonly { readonly network: string }[]) => {
+    if (requests.some(({ network }) => network === "full")) throw new Error("no address is free");
+    endpoints.push(...requests.map(({ network }) => ({ networkId: network })));
+  };
+  const networks = { connectAll, sandbox: () => ({ endpoints }) } as unknown as ContainerNetworks;
+  const spec = { networkMode: "front", endpoints: [plainEndpoint("front")] };
+  const record = { spec, state: { kind: "running" }, sandboxId: "s" } as unknown as ContainerRecord;
+  const connect = (ids: readonly string[], save: () => Promise<void>) =>
+    connectNetworks({ networks, save }, record, ids, new AbortController().signal);
+  const failToSave = () => Promise.reject(new Error("the disk is full"));
+  await assert.rejects(connect(["good", "full"], failToSave), /no address/);
+  await assert.rejects(connect(["good"], failToSave), /disk/);
+  await connect(["good"], async () => {});
+  assert.deepEqual(endpoints, [{ networkId: "good" }]);
 });

@@ -64,7 +64,10 @@ export async function connectNetwork(
   }
 }
 
-/** Connects a running container with all of these networks, or with none. It must have a network already. */
+/**
+ * Connects a running container with all of these networks, or with none. It must have a network already. The setting is
+ * stored last: after a crash, a stored network that cannot be joined would keep all others from being recovered.
+ */
 export async function connectNetworks(
   { networks, save }: ChangeContext,
   { id, spec, state, sandboxId }: ContainerRecord,
@@ -75,13 +78,11 @@ export async function connectNetworks(
     throw new EngineError("conflict", `container ${id} is not running`);
   }
   const requests = networkIds.map((networkId) => plainEndpoint(networkId));
+  // An earlier call may have failed to store what it had joined.
+  const joined = new Set(networks.sandbox(sandboxId)?.endpoints.map(({ networkId }) => networkId));
+  const missing = requests.filter(({ network }) => !joined.has(network));
+  await networks.connectAll(sandboxId, missing, signal);
   await save({ endpoints: [...endpointsOf(spec), ...requests] });
-  try {
-    await networks.connectAll(sandboxId, requests, signal);
-  } catch (error) {
-    await save({ endpoints: spec.endpoints });
-    throw error;
-  }
 }
 
 /** The specification of a new container, in which each endpoint reports whether it has its network's name. */
