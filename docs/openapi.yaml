@@ -4228,7 +4228,7 @@ components:
               - service
               - lock
         unusableCertificates:
-          description: The certificates that are not served, by the names of their secrets. Releases up to 0.5.0 do not send it.
+          description: The certificates that cannot be used, by the names of their secrets. Releases up to 0.5.0 do not send it.
           type: array
           items:
             type: object
@@ -4266,7 +4266,7 @@ components:
           type: string
           description: The certificate for HTTPS, such as `automatic, 71 days`, or why there is none.
         hasCertificateFault:
-          description: Whether the certificate has expired, or its last order has failed.
+          description: Whether the certificate is not valid now, or its last order has failed.
           type: boolean
         checkedBy:
           description: The number of proxies that have reported their state.

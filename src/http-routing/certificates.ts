@@ -7,6 +7,8 @@ export interface ProxyCertificate {
   readonly pem: string;
   /** The names that the certificate is for, in lower case; `*.example.com` stands for one level. */
   readonly names: readonly string[];
+  /** Only if it has no names. HAProxy then serves it for this one, although browsers refuse that. */
+  readonly commonName?: string;
   readonly beginsMs: number;
   readonly endsMs: number;
   readonly isRsa?: true;
@@ -36,6 +38,7 @@ export function readCertificate(id: string, data: Uint8Array): ProxyCertificate 
     id,
     pem: `${pem}\n`,
     names: names.map((name) => name.toLowerCase()),
+    ...(names.length === 0 && { commonName: /^CN=(.*)/m.exec(certificate.subject)?.[1]?.toLowerCase() ?? "" }),
     beginsMs: certificate.validFromDate.getTime(),
     endsMs: certificate.validToDate.getTime(),
     ...(privateKey.asymmetricKeyType === "rsa" && { isRsa: true }),
@@ -47,17 +50,45 @@ export function covers({ names }: Pick<ProxyCertificate, "names">, host: string)
   return names.includes(host) || names.includes(host.replace(/^[^.]+/, "*"));
 }
 
+type Validity = Pick<ProxyCertificate, "beginsMs" | "endsMs">;
+
+export function isValidAt({ beginsMs, endsMs }: Validity, nowMs: number): boolean {
+  return beginsMs <= nowMs && nowMs < endsMs;
+}
+
+/** The time until one of the certificates begins or ends; infinite if none will. */
+export function untilValidityChanges(certificates: readonly Validity[], nowMs: number): number {
+  const times = certificates.flatMap(({ beginsMs, endsMs }) => [beginsMs, endsMs]);
+  return Math.min(...times.filter((ms) => ms > nowMs)) - nowMs;
+}
+
+/** HAProxy ignores dates, so a certificate that browsers refuse keeps only the names that no valid one covers. */
+export function preferValid<T extends Omit<ProxyCertificate, "pem">>(
+  certificates: readonly T[],
+  nowMs: number,
+): readonly T[] {
+  const valid = { names: certificates.flatMap((one) => (isValidAt(one, nowMs) ? one.names : [])) };
+  return certificates.flatMap((one): readonly T[] => {
+    if (one.names.length === 0) return covers(valid, one.commonName ?? "") ? [] : [one];
+    if (isValidAt(one, nowMs)) return [one];
+    const names = one.names.filter((name) => !covers(valid, name));
+    return names.length === 0 ? [] : [{ ...one, names }];
+  });
+}
+
 /**
- * The certificate that a browser gets, even if it has expired. HAProxy prefers ECDSA to RSA, then the name itself to a
+ * The certificate that a browser gets, which may be invalid. HAProxy prefers ECDSA to RSA, then the name itself to a
  * wildcard, and only then an earlier certificate to a later one.
  * @param certificates in the order of `asServed`.
  */
-export function servedFor<T extends Pick<ProxyCertificate, "names" | "isRsa">>(
+export function servedFor<T extends Omit<ProxyCertificate, "pem">>(
   certificates: readonly T[],
   host: string,
+  nowMs: number,
 ): T | undefined {
   const rank = ({ isRsa, names }: T) => (isRsa ? 2 : 0) + (names.includes(host) ? 0 : 1);
-  return certificates.filter((one) => covers(one, host)).sort((a, b) => rank(a) - rank(b))[0];
+  const covering = (all: readonly T[]) => all.filter((one) => covers(one, host));
+  return covering(preferValid(covering(certificates), nowMs)).sort((a, b) => rank(a) - rank(b))[0];
 }
 
 /** Compares two certificates: the one that is valid for longer comes first. */

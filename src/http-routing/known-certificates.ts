@@ -25,6 +25,8 @@ interface SecretReader {
 /** A certificate, or why it cannot be read. */
 type Parsed = Omit<ProxyCertificate, "pem"> | string;
 
+const withoutNames = "it has no DNS name among its subject alternative names, which browsers require";
+
 /** By manager, and by the ids of certificates. A secret's data never changes, and parsing it takes milliseconds. */
 const cache = new WeakMap<SecretReader, Map<string, Parsed>>();
 
@@ -54,7 +56,8 @@ export async function readKnownCertificates(
   for (const [id, found] of await Promise.all(all)) {
     read.set(id, found);
     const isOrdered = parseCertificateLabels(secrets.get(id)?.spec?.annotations?.labels)?.isOrdered === true;
-    const result = refusals.get(id) ?? found;
+    const isNameless = typeof found !== "string" && found.names.length === 0 && !named.has(id);
+    const result = refusals.get(id) ?? (isNameless ? withoutNames : found);
     if (typeof result !== "string") known.push({ ...result, isOrdered });
     else if (!halves.has(id)) unusable.push({ secrets: secretsOf(id).map(nameOf), reason: result });
   }

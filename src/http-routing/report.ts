@@ -1,6 +1,6 @@
 import { shell } from "../base/foreign-text.ts";
 import type { Service } from "../wire/gen/swarm_objects_pb.ts";
-import { covers, servedFor } from "./certificates.ts";
+import { covers, isValidAt, servedFor } from "./certificates.ts";
 import { defaultSettings, type ProxySettings } from "./haproxy/settings.ts";
 import type { KnownCertificate } from "./known-certificates.ts";
 import {
@@ -197,7 +197,8 @@ function urlOf(
 }
 
 function hasCertificateFault(host: string, { known, failures, nowMs }: CertificateFacts): boolean {
-  return failures?.has(host) === true || (servedFor(known, host)?.endsMs ?? nowMs) < nowMs;
+  const one = servedFor(known, host, nowMs);
+  return failures?.has(host) === true || (one !== undefined && !isValidAt(one, nowMs));
 }
 
 /** The status of a route that is served by HTTPS only and has no certificate. */
@@ -207,13 +208,14 @@ const withoutCertificate =
 const dayMs = 86_400_000;
 
 function certificateOf(host: string, { known, failures, nowMs }: CertificateFacts): string | undefined {
-  const one = servedFor(known, host);
+  const one = servedFor(known, host, nowMs);
   const failure = failures?.get(host);
   const retryNote = failure && `next try ${timeOf(retryTime(failure))}: ${failure.reason}`;
   if (one === undefined) return retryNote && `none, ${retryNote}`;
   const days = Math.floor((one.endsMs - nowMs) / dayMs);
   const left = days < 0 ? "has ended" : `${days} days`;
-  return `${one.isOrdered ? "automatic" : "own"}, ${left}${retryNote === undefined ? "" : `, ${retryNote}`}`;
+  const validity = nowMs < one.beginsMs ? `not valid before ${timeOf(one.beginsMs)}` : left;
+  return `${one.isOrdered ? "automatic" : "own"}, ${validity}${retryNote === undefined ? "" : `, ${retryNote}`}`;
 }
 
 /** Formats a time as `2027-01-31 14:05 UTC`. */

@@ -14,6 +14,7 @@ import { Wakeup } from "../base/wakeup.ts";
 import type { ContainerList, ContainerNetworking, InsideDirectory, RunningContainer } from "../engine/mod.ts";
 import type { ClientSources, FollowedServices, HostPolicy, NodeNetworks, ServiceState } from "../network/mod.ts";
 import { nameLength, networksOf, standbyTasksOf, tasksOf } from "./backend-tasks.ts";
+import { untilValidityChanges } from "./certificates.ts";
 import { Haproxy } from "./haproxy/haproxy.ts";
 import { processSockets } from "./haproxy/process-sockets.ts";
 import { Refusal } from "./haproxy/refusal.ts";
@@ -57,6 +58,8 @@ interface ProxyContext {
 
 /** A stopping task waits no longer than this for its last requests, unless its service says so. */
 const divertMs = defaultOf("weft.http.drain");
+/** Timers do not notice when the host's date is corrected. */
+const maxValidityWaitMs = 3_600_000;
 /** The only directory in a proxy's container that HAProxy can use after it has given up root's rights. */
 const socketDirectory = "/dev/shm/";
 
@@ -85,6 +88,7 @@ export class RunningProxy implements AsyncDisposable {
   /** The table that HAProxy has; undefined until it serves. */
   #served: RouteTable | undefined;
   #refusal: string | undefined;
+  #validityTimer: Disposable | undefined;
 
   constructor(options: HttpProxyOptions, container: ProxyContainer, { totals, onRefusal, proxies }: ProxyContext) {
     this.#options = options;
@@ -156,6 +160,7 @@ export class RunningProxy implements AsyncDisposable {
     await this.#scope[Symbol.asyncDispose]();
     await this.#joining.stop();
     await this.#serving.stop();
+    this.#validityTimer?.[Symbol.dispose]();
     this.traffic[Symbol.dispose]();
     this.#container.folder[Symbol.dispose]();
     for (const { followed } of this.#joined.values()) followed[Symbol.dispose]();
@@ -320,6 +325,7 @@ export class RunningProxy implements AsyncDisposable {
       if (this.#table !== table) return;
     }
     this.#sources = this.#options.policy.clientSources(this.#container.id);
+    this.#watchValidity();
     await this.#haproxy.serve(
       {
         table,
@@ -335,6 +341,13 @@ export class RunningProxy implements AsyncDisposable {
     );
     this.#served = table;
     this.#joining.mark([...this.#joined.keys()].filter((id) => !wanted.has(id)));
+  }
+
+  #watchValidity(): void {
+    const { routes, clock } = this.#options;
+    const waitMs = untilValidityChanges(routes.certificates(), clock.wall().getTime());
+    this.#validityTimer?.[Symbol.dispose]();
+    this.#validityTimer = clock.after(Math.min(waitMs, maxValidityWaitMs), () => this.#reconcile());
   }
 
   /** Joins the network if a route needs it, and leaves it if none does. */

@@ -43,7 +43,7 @@ export function openMetrics({ log }: { readonly log: Log }): Metrics {
   let running: Promise<string> | undefined;
   const check = async (sources: MetricSources) => {
     const [swarm, counts, glance, routes] = await Promise.all([
-      sampler.sample(sources.swarm),
+      sampler.sample(sources.swarm, Date.now()),
       readTraffic(sources),
       sources.doctor.glance(new AbortController().signal),
       sources.proxies.traffic(),

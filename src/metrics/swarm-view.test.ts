@@ -51,7 +51,7 @@ test(
     };
     const sampler = new SwarmSampler(0);
     for (const _ of ["first", "again"]) {
-      const { hostCertificates } = await sampler.sample(swarm as unknown as MetricSources["swarm"]);
+      const { hostCertificates } = await sampler.sample(swarm as unknown as MetricSources["swarm"], Date.now());
       const days = hostCertificates.map(({ host, endsMs }) => [host, Math.round((endsMs - Date.now()) / dayMs)]);
       assert.deepEqual(Object.fromEntries(days), { "own.example": 10, "shop.example": 10, "other.example": 90 });
     }

@@ -72,7 +72,7 @@ export class SwarmSampler {
     this.#sinceMs = sinceMs;
   }
 
-  async sample(swarm: MetricSources["swarm"]): Promise<SwarmView> {
+  async sample(swarm: MetricSources["swarm"], nowMs: number): Promise<SwarmView> {
     const { nodeId, cluster, controlAvailable } = swarm.info();
     if (!controlAvailable) return { ...nothing, nodeId };
     try {
@@ -98,7 +98,7 @@ export class SwarmSampler {
         taskStates: tally(tasks.map((task) => taskStateNames.get(stateOf(task)) ?? "new")),
         serviceTasks: serviceTasks(services, tasks),
         addresses: allocatedAddresses({ nodes, services, tasks }),
-        hostCertificates: await this.#hostCertificates(swarm, { services, secrets }),
+        hostCertificates: await this.#hostCertificates(swarm, { services, secrets }, nowMs),
         backups: await control.backups(),
         startDelaysS: this.#startDelays(tasks),
       };
@@ -112,6 +112,7 @@ export class SwarmSampler {
   async #hostCertificates(
     swarm: MetricSources["swarm"],
     { services, secrets }: { readonly services: readonly Service[]; readonly secrets: readonly Secret[] },
+    nowMs: number,
   ): Promise<readonly HostCertificate[]> {
     const known = new Map(swarm.networks.list().map(({ id, spec }) => [id, spec]));
     const facts = swarmFacts(
@@ -123,7 +124,7 @@ export class SwarmSampler {
     const read = services.flatMap((service) => readService(service, facts, [])?.service ?? []);
     const { known: certificates } = await readKnownCertificates(swarm.control(), read);
     const hosts = new Set(certificates.flatMap(({ names }) => names));
-    return [...hosts].map((host) => ({ host, endsMs: servedFor(certificates, host)?.endsMs ?? 0 }));
+    return [...hosts].map((host) => ({ host, endsMs: servedFor(certificates, host, nowMs)?.endsMs ?? 0 }));
   }
 
   #startDelays(tasks: readonly Task[]): readonly number[] {

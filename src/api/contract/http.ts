@@ -17,7 +17,7 @@ const routeReport = namedObject("RouteReport", {
   hasCertificateFault: z
     .boolean()
     .optional()
-    .describe("Whether the certificate has expired, or its last order has failed."),
+    .describe("Whether the certificate is not valid now, or its last order has failed."),
   checkedBy: z.number().optional().describe("The number of proxies that have reported their state."),
   protection: z
     .string()
@@ -69,7 +69,7 @@ const httpStatus = namedObject("HttpStatus", {
     .array(z.object({ secrets: z.array(z.string()), reason: z.string() }))
     .optional()
     .describe(
-      "The certificates that are not served, by the names of their secrets. Releases up to 0.5.0 do not send it.",
+      "The certificates that cannot be used, by the names of their secrets. Releases up to 0.5.0 do not send it.",
     ),
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;

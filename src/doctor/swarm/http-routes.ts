@@ -79,7 +79,7 @@ function faultOf(report: RouteReport, withRelease: WithRelease): Cause | undefin
 function certificateFaultOf({ route, certificate, hasCertificateFault }: RouteReport): Cause | undefined {
   if (!hasCertificateFault) return undefined;
   return cause("WEFT634", "warning", {
-    what: `the certificate for ${route} has expired or cannot be ordered`,
+    what: `the certificate for ${route} has expired, is not valid yet or cannot be ordered`,
     evidence: [`certificate: ${certificate}`],
     remedy: certificateRemedy(certificate),
   });
@@ -90,7 +90,7 @@ export function unusableCauses({ secrets, reason }: UnusableCertificate): SwarmR
     what: `the certificate in secret ${secrets.join(" and ")} cannot be used`,
     evidence: [reason],
     remedy:
-      "replace the secret with one that has the certificate and its key in PEM, without a password. An RSA key needs 2048 bits",
+      "replace the secret with one that has the certificate and its key in PEM, without a password. The certificate needs alternative names, and an RSA key 2048 bits",
   });
   return about(`secret ${secrets.join()}`, found);
 }

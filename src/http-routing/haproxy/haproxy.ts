@@ -2,7 +2,7 @@ import { getCACertificates } from "node:tls";
 import type { Clock } from "../../base/clock.ts";
 import type { InsideDirectory } from "../../engine/mod.ts";
 import type { ClientSources } from "../../network/mod.ts";
-import { asServed, type ProxyCertificate, readCertificate } from "../certificates.ts";
+import { asServed, type ProxyCertificate, preferValid, readCertificate } from "../certificates.ts";
 import { TrafficTotals } from "../route-traffic.ts";
 import type { Backend, RouteTable } from "../table.ts";
 import { addCheckedServer } from "./add-server.ts";
@@ -245,7 +245,8 @@ export class Haproxy {
   /** Adds the certificates from before a restart of weftd, and the names that services want them served for. */
   #withCertificates(served: Served): Served {
     const earlier = served.hasAllCertificates ? [] : this.#earlierCertificates(served.certificates);
-    return { ...served, certificates: asServed([...served.certificates, ...earlier], served.table.named) };
+    const all = asServed([...served.certificates, ...earlier], served.table.named);
+    return { ...served, certificates: preferValid(all, this.#options.clock.wall().getTime()) };
   }
 
   /**

@@ -130,11 +130,30 @@ test("of two certificates for a name, the status knows which one is served", { s
   const haproxy = proxy.open();
   for (const older of all) {
     for (const newer of all.filter((one) => one !== older)) {
-      const certificates = asServed([{ ...older, endsMs: 0 }, newer], new Map());
+      const certificates = asServed([{ ...older, endsMs: newer.endsMs - 1 }, newer], new Map());
       await haproxy.serve({ ...servedBy({ [host]: [task] }), certificates }, never);
-      const expected = `web ${servedFor(certificates, host)?.id} 127.0.0.1`;
+      const expected = `web ${servedFor(certificates, host, Date.now())?.id} 127.0.0.1`;
       assert.equal(await askSecurely(proxy.securePort, host), expected, `${older.id} and ${newer.id}`);
     }
+  }
+});
+
+test("a certificate that browsers refuse is served only while no valid one covers the name", {
+  skip: hasNoHaproxy,
+}, async () => {
+  await using proxy = await startTestProxy();
+  await using task = await startTestTask("web", "127.0.0.2");
+  const host = "a.web.example";
+  const make = (id: string, names: readonly string[]) =>
+    readCertificate(id, Buffer.from(makeCertificate({ names, subject: `/CN=${id}` }).pem));
+  const [valid, exact] = [make("valid", ["DNS:*.web.example"]), make("exact", [`DNS:${host}`])];
+  const haproxy = proxy.open();
+  for (const bad of [{ ...exact, endsMs: 0 }, { ...exact, beginsMs: exact.endsMs - 1 }, make(host, [])]) {
+    for (const certificates of [[bad], [bad, valid]]) {
+      await haproxy.serve({ ...servedBy({ [host]: [task] }), certificates }, never);
+      assert.equal(await askSecurely(proxy.securePort, host), `web ${certificates.at(-1)?.id} 127.0.0.1`);
+    }
+    assert.equal(servedFor([bad, valid], host, Date.now()), valid);
   }
 });
 
