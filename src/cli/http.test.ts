@@ -5,7 +5,15 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { HttpStatus } from "../api/mod.ts";
 import { type Command, parseArguments } from "./command.ts";
-import { formatEnabled, formatPreview, formatStatus, formatStoppedRoutes, httpCommands, settingsOf } from "./http.ts";
+import {
+  formatEnabled,
+  formatPreview,
+  formatStatus,
+  formatStoppedRoutes,
+  httpCommands,
+  settingsOf,
+  withFaults,
+} from "./http.ts";
 
 const route = { route: "a.example/", service: "shop", running: 2, wanted: 2, certificate: "-", leadsTo: "", fault: "" };
 const status: HttpStatus = {
@@ -137,4 +145,11 @@ test("a dry run and an upgrade list routes with what happens to them", () => {
     formatStoppedRoutes({ ...status, pending: [{ command: "weft http enable", notes: [], routes }] }),
     `HTTP routes are served as before the upgrade, and should change:\n${table}When all nodes are upgraded, run: weft http enable\n`,
   );
+});
+
+test("weft http enable calls no route served that a proxy does not reach", () => {
+  const planned = ["a", "b"].map((service) => ({ route: `${service}.example/`, service, effect: "opens", reason: "" }));
+  const routes = withFaults(planned, [{ route: "b.example/", service: "b", fault: "no running task" }]);
+  const output = formatEnabled({ httpPort: 80, proxies: 2, withTraefik: [], unable: [], routes });
+  assert.match(output, /a +served \(new\)\n.* b +open, but not served now: no running task\n$/);
 });

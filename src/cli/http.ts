@@ -153,7 +153,7 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
         { body: { ...body, wait: !given.has("detach") }, timeoutMs: noTimeout },
         signal,
       );
-      process.stdout.write(formatEnabled(response));
+      process.stdout.write(formatEnabled(await checkRoutes(response, signal)));
       return 0;
     },
   },
@@ -182,6 +182,29 @@ To route requests to a service, give it the label com.docker.lb.hosts=NAME.`,
     },
   },
 ];
+
+/** The response tells only what the labels ask for. The settings are in force, so a failure here is just a note. */
+async function checkRoutes(response: HttpEnabled, signal: AbortSignal): Promise<HttpEnabled> {
+  if (response.proxies === undefined || response.routes.length === 0) return response;
+  try {
+    const status = await callWeft("GET /weft/http", { query: {} }, signal);
+    return { ...response, routes: withFaults(response.routes, status.routes) };
+  } catch {
+    signal.throwIfAborted();
+    return { ...response, notes: [...response.notes, "The routes could not be checked: see weft http status"] };
+  }
+}
+
+/** Marks the open routes for which the status has a fault. Pure. */
+export function withFaults(
+  routes: HttpEnabled["routes"],
+  reports: readonly Record<"route" | "service" | "fault", string>[],
+): HttpEnabled["routes"] {
+  return routes.map((one) => {
+    const { fault = "" } = reports.find(({ route, service }) => route === one.route && service === one.service) ?? {};
+    return one.reason === "" && fault !== "" ? { ...one, effect: "fails", reason: fault } : one;
+  });
+}
 
 /** The settings that are given on the command line. All others keep their values. */
 export async function settingsOf({ value, has }: Pick<ParsedArguments, "has" | "value">) {
@@ -302,6 +325,7 @@ const effectTexts: Readonly<Record<string, string>> = {
   opens: "served (new)",
   changes: "served (with other middlewares, TLS or proxies)",
   "stays open": "served",
+  fails: "open, but not served now",
   closes: "not served (closes)",
   "stays closed": "not served",
 };

@@ -123,7 +123,7 @@ function targetFault(
     case "unhealthy":
       return { code: "not-ready", reason: "no task passes the route's health check" };
     case "no-task":
-      return { code: "unreachable", reason: "the proxy finds no running task" };
+      return { code: "unreachable", reason: "the proxy finds no running task, or cannot join its network" };
     case "unused":
       return shadowedFault;
     case "unreachable":

@@ -47,7 +47,7 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
 
     await createService(lab, "auth", ["--network", "shop_default", "--replicas", "0"]);
     await addLabel("weft.http.auth=http://auth/");
-    await says("its sign-in auth fails: the proxy finds no running task");
+    await says("its sign-in auth fails: the proxy finds no running task, or cannot join its network");
     assert.match(await visit(), /503$/);
     await lab.ok(1, "service", "scale", "-d", "auth=1");
     await says("served");
