@@ -2,15 +2,15 @@
 // stop changes. node bench/managers.ts [CHANGES]. As root; needs etcd (tools/setup.sh).
 import { request } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
-import { home } from "../src/base/installation.ts";
 import { weftdIn } from "../src/base/weftd-process.ts";
 import { startHost } from "../src/lab/mod.ts";
 import { command, eventually, type TestLab, withLab } from "../test/support/lab.ts";
 import { votersOf } from "../test/support/managers.ts";
+import { etcdDirectory } from "./engines.ts";
 import { quantile } from "./figures.ts";
 import { timed } from "./measure.ts";
 
-process.env["PATH"] += `:${home}/.weft/tools/etcd/usr/bin`;
+process.env["PATH"] = `${etcdDirectory}:${process.env["PATH"]}`;
 
 const changes = Number(process.argv[2] ?? "200");
 const settleMs = 20_000;
