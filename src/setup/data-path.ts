@@ -9,7 +9,7 @@ export const dataPathOnlyLabel = "weft.data-path-only";
 
 /**
  * A node's own label decides. Any other host gets the label if that interface leads to all others, and if the swarm
- * uses the label or is new. As for tunnels, a swarm of one node counts as new, since its setup may have been interrupted.
+ * uses the label or is new.
  */
 export function isDataPathOnly(member: Member, members: readonly Member[]): boolean {
   const { host, address } = member;
@@ -18,7 +18,7 @@ export function isDataPathOnly(member: Member, members: readonly Member[]): bool
   // Packages that are older than this program may not know the label.
   if (host === undefined || compareVersions(host.package.version, packageVersion()) < 0) return false;
   const labels = members.filter(({ node }) => node !== undefined).map(labelOf);
-  const isWanted = labels.length <= 1 ? !labels.includes(false) : labels.includes(true);
+  const isWanted = labels.length === 0 || labels.includes(true);
   const link = host.addresses.find((one) => one.address === address)?.link;
   const fits = (other: Member) => other.address !== undefined && linkTowards(host, other.address, 0) === link;
   return isWanted && link !== undefined && members.every((other) => other === member || fits(other));

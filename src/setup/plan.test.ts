@@ -276,7 +276,7 @@ test("a later run adds a missing weft.data-path-only, unless the swarm does with
       .match(/^h\d(?=.*(path-only=true|overlays only))/gm)
       ?.join();
   };
-  assert.equal(labelled(undefined), "h1,h2,h3");
+  assert.equal(labelled(undefined), undefined);
   assert.equal(labelled("true", undefined), "h2,h3");
   assert.equal(labelled("true", "false"), "h3");
   assert.equal(labelled("false"), undefined);
