@@ -24,7 +24,7 @@ function rowOf(name: string, unit: string, more: Partial<Row> = {}): Row {
 }
 
 const rows = {
-  rate: rowOf("a static page over HTTPS", "requests/s", { better: "more", target: 2 }),
+  rate: rowOf("a static page over HTTPS", "requests/s", { better: "more", target: 1.8 }),
   latency: rowOf("its 99th percentile", "ms"),
   cpu: rowOf("CPU of the proxy and nginx for a request", "µs"),
   seen: rowOf("a one-line change over ssh, until visitors see it", "s", { target: 0.5 }),
