@@ -50,7 +50,7 @@ test("the account, its certificates, logins and receivers stay until their featu
 });
 
 test("a user's secret that HTTPS needs is only removed by its name", needsProgram("openssl"), async (t) => {
-  const { post, add, addService, remove, removeAll } = await openManager(t);
+  const { clock, post, add, addService, remove, removeAll } = await openManager(t);
   await post("/weft/http/enable", {});
   for (const days of [10, 90, 20]) {
     const pem = Buffer.from(
@@ -62,6 +62,11 @@ test("a user's secret that HTTPS needs is only removed by its name", needsProgra
   await add("secret", "weft-http-account", { "weft.http.account": JSON.stringify(choice) });
   for (const name of ["dns", "named"]) await add("secret", name);
   await addService("web", { "com.docker.lb.hosts": "b.example", "com.docker.lb.ssl_cert": "named" });
+  // A certificate replaces no other before it begins.
+  let nowMs = Date.now() - 3_600_000;
+  t.mock.method(clock, "wall", () => new Date(nowMs));
+  assert.equal(await removeAll("secret"), "for-10 for-90 for-20 weft-http-account dns named");
+  nowMs = Date.now();
   assert.equal(await removeAll("secret"), "for-90 weft-http-account dns named");
   for (const name of ["for-90", "dns", "named"]) assert.equal(await remove(`/secrets/${name}`), "");
 });

@@ -93,11 +93,11 @@ test("names of one domain are ordered together", () => {
 });
 
 /** Runs a leader with these names and certificates. Time passes only in its pauses. */
-function leader(names: readonly string[], stored: StoredCertificate[]) {
+function leader(names: readonly string[], stored: StoredCertificate[], startMs = Date.now() + dayMs) {
   const forgotten: unknown[] = [];
   const failures = new Map<string, Failure>();
   const done = new AbortController();
-  let nowMs = Date.now() + dayMs;
+  let nowMs = startMs;
   const keyPem = new Secret(newAccountKey());
   const account = { directoryUrl: "https://ca.test", email: "", keyPem, rootPem: undefined };
   const remove = (ids: readonly string[]) => {
@@ -168,6 +168,17 @@ test(
     );
   },
 );
+
+test("an administrator's certificate that has not begun delays no order", needsProgram("openssl"), async () => {
+  const own = { ...stored("own", ["a.example"]), isOrdered: false };
+  const { run, done, passedMs } = leader(["a.example"], [own], Date.now() - dayMs);
+  const order = async (_account: unknown, { names }: CertificateRequest) => {
+    done.abort();
+    return orderedPem(names);
+  };
+  await run({ order, selfCheck: async () => ({ kind: "open" }) });
+  assert.ok(done.signal.aborted && passedMs() < Date.now());
+});
 
 test(
   "nothing is ordered before the proxies answer for a name, and those that do are not kept waiting",

@@ -3,7 +3,7 @@ import { messageOf } from "../../base/errors.ts";
 import { valueFor } from "../../base/groups.ts";
 import type { Log } from "../../base/log.ts";
 import { Wakeup } from "../../base/wakeup.ts";
-import { type ProxyCertificate, readCertificate } from "../certificates.ts";
+import { isValidAt, type ProxyCertificate, readCertificate } from "../certificates.ts";
 import type { RoutedService } from "../model.ts";
 import { thumbprintOf } from "./account-key.ts";
 import { NameRefusal, retryAfterOf } from "./acme.ts";
@@ -148,8 +148,10 @@ async function orderNext(options: OrdersOptions, { closedSince, renewals, parsed
   const { swarm, clock, log, order } = options;
   const account = await swarm.account();
   if (account === undefined) return maxWaitMs;
-  const known = await readScheduled({ ...options, account, renewals, parsed }, signal);
+  const scheduled = await readScheduled({ ...options, account, renewals, parsed }, signal);
   const nowMs = clock.wall().getTime();
+  // Ordered certificates always count, or a clock that is behind would cause one order after another.
+  const known = scheduled.filter((one) => one.isOrdered || isValidAt(one, nowMs));
   const failures = withoutFutureTimes(await swarm.failures(), nowMs);
   const wanted = wantedNames(await swarm.services(), account);
   const needless = new Set(needlessNames({ wanted, certificates: known, failures, nowMs }));

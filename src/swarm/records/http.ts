@@ -22,7 +22,7 @@ export const accountKind: RecordKind<ReturnType<typeof parseAccountLabels>> = {
   },
 };
 
-/** A certificate is in use while a service names it, or proxies have no other for one of its names that lasts as long. */
+/** A certificate is in use while a service names it, and until each of its names has a valid one that lasts as long. */
 export const certificateKind: RecordKind<{ readonly isOrdered: boolean; readonly isTrial: boolean }> = {
   type: "secret",
   parse: ({ labels }) => parseCertificateLabels(labels),
@@ -36,8 +36,12 @@ export const certificateKind: RecordKind<{ readonly isOrdered: boolean; readonly
     const { known } = await readKnownCertificates(control, []);
     const { names = [], endsMs = 0 } = known.find((one) => one.id === id) ?? {};
     const successors = known.filter((one) => one.id !== id && one.endsMs >= endsMs);
-    const host = names.find((one) => !successors.some((other) => covers(other, one)));
-    return host === undefined ? undefined : { by: `HTTPS for ${host}` };
+    const uses = names.map((host) => ({
+      by: `HTTPS for ${host}`,
+      untilMs: Math.min(...successors.filter((other) => covers(other, host)).map(({ beginsMs }) => beginsMs)),
+    }));
+    const lastMs = Math.max(...uses.map(({ untilMs }) => untilMs));
+    return uses.find(({ untilMs }) => untilMs === lastMs);
   },
 };
 
