@@ -11,7 +11,8 @@ export interface ProxyCertificate {
   readonly commonName?: string;
   readonly beginsMs: number;
   readonly endsMs: number;
-  readonly isRsa?: true;
+  /** As Node.js names it, such as `ec` or `rsa`. */
+  readonly keyType?: string;
 }
 
 /**
@@ -41,7 +42,7 @@ export function readCertificate(id: string, data: Uint8Array): ProxyCertificate 
     ...(names.length === 0 && { commonName: /^CN=(.*)/m.exec(certificate.subject)?.[1]?.toLowerCase() ?? "" }),
     beginsMs: certificate.validFromDate.getTime(),
     endsMs: certificate.validToDate.getTime(),
-    ...(privateKey.asymmetricKeyType === "rsa" && { isRsa: true }),
+    keyType: privateKey.asymmetricKeyType ?? "",
   };
 }
 
@@ -50,10 +51,15 @@ export function covers({ names }: Pick<ProxyCertificate, "names">, host: string)
   return names.includes(host) || names.includes(host.replace(/^[^.]+/, "*"));
 }
 
-type Validity = Pick<ProxyCertificate, "beginsMs" | "endsMs">;
+type Validity = Pick<ProxyCertificate, "names" | "beginsMs" | "endsMs">;
 
-export function isValidAt({ beginsMs, endsMs }: Validity, nowMs: number): boolean {
-  return beginsMs <= nowMs && nowMs < endsMs;
+/** Browsers also check the issuer and the type of the key, which this does not. */
+export function isValidAt({ names, beginsMs, endsMs }: Validity, nowMs: number): boolean {
+  return names.length > 0 && beginsMs <= nowMs && nowMs < endsMs;
+}
+
+function servedNames({ names, commonName = "" }: Omit<ProxyCertificate, "pem">): readonly string[] {
+  return names.length > 0 ? names : [commonName];
 }
 
 /** The time until one of the certificates begins or ends; infinite if none will. */
@@ -77,8 +83,8 @@ export function preferValid<T extends Omit<ProxyCertificate, "pem">>(
 }
 
 /**
- * The certificate that a browser gets, which may be invalid. HAProxy prefers ECDSA to RSA, then the name itself to a
- * wildcard, and only then an earlier certificate to a later one.
+ * The certificate that a browser gets, which may be invalid. HAProxy prefers ECDSA to RSA and both to other keys, then
+ * the name itself to a wildcard, and only then an earlier certificate to a later one.
  * @param certificates in the order of `asServed`.
  */
 export function servedFor<T extends Omit<ProxyCertificate, "pem">>(
@@ -86,9 +92,9 @@ export function servedFor<T extends Omit<ProxyCertificate, "pem">>(
   host: string,
   nowMs: number,
 ): T | undefined {
-  const rank = ({ isRsa, names }: T) => (isRsa ? 2 : 0) + (names.includes(host) ? 0 : 1);
-  const covering = (all: readonly T[]) => all.filter((one) => covers(one, host));
-  return covering(preferValid(covering(certificates), nowMs)).sort((a, b) => rank(a) - rank(b))[0];
+  const score = (one: T) => 2 * ["rsa", "ec"].indexOf(one.keyType ?? "") + Number(servedNames(one).includes(host));
+  const covering = (all: readonly T[]) => all.filter((one) => covers({ names: servedNames(one) }, host));
+  return covering(preferValid(covering(certificates), nowMs)).sort((a, b) => score(b) - score(a))[0];
 }
 
 /** Compares two certificates: the one that is valid for longer comes first. */

@@ -57,9 +57,10 @@ export async function readKnownCertificates(
     read.set(id, found);
     const isOrdered = parseCertificateLabels(secrets.get(id)?.spec?.annotations?.labels)?.isOrdered === true;
     const isNameless = typeof found !== "string" && found.names.length === 0 && !named.has(id);
-    const result = refusals.get(id) ?? (isNameless ? withoutNames : found);
+    const result = refusals.get(id) ?? found;
     if (typeof result !== "string") known.push({ ...result, isOrdered });
-    else if (!halves.has(id)) unusable.push({ secrets: secretsOf(id).map(nameOf), reason: result });
+    const reason = isNameless ? withoutNames : result;
+    if (typeof reason === "string" && !halves.has(id)) unusable.push({ secrets: secretsOf(id).map(nameOf), reason });
   }
   return { known: asServed(known, named), unusable };
 }

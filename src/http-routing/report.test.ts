@@ -7,8 +7,10 @@ import { proxyService } from "./proxy-service.ts";
 import { reportRoutes } from "./report.ts";
 import { swarmFacts } from "./swarm-facts.ts";
 
-/** The status of each route with one set of proxies, which reaches all tasks if it runs. */
-function statusOf(
+const wildcard = { id: "all", names: ["*.example"], beginsMs: 0, endsMs: 1, isOrdered: false };
+
+/** The report of each route with one set of proxies, which reaches all tasks if it runs. */
+function reportsOf(
   cluster: string,
   labelled: Readonly<Record<string, Readonly<Record<string, string>>>>,
   running = [cluster],
@@ -22,7 +24,7 @@ function statusOf(
   ];
   const targets = services.map(({ id }) => ({ serviceId: id, port: 80, state: "ready" as const }));
   const reports = [{ node: "one", cluster, targets, refusals: [] }];
-  const rows = reportRoutes(services, {
+  return reportRoutes(services, {
     facts: swarmFacts(
       (name) => ({ name, driver: "overlay" }),
       () => [],
@@ -31,9 +33,12 @@ function statusOf(
     refusal: undefined,
     isRunning: () => true,
     seen: { reports, runningSets: new Set(running), listeners: new Map(), nameOf: String },
-    certificates: { known: [], failures: undefined, nowMs: 0 },
+    certificates: { known: [wildcard], failures: undefined, nowMs: 0 },
   });
-  return rows.map(({ route, service, faultCode }) => `${route} ${service} ${faultCode || "served"}`);
+}
+
+function statusOf(...given: Parameters<typeof reportsOf>) {
+  return reportsOf(...given).map(({ route, service, faultCode }) => `${route} ${service} ${faultCode || "served"}`);
 }
 
 const site = { "com.docker.lb.hosts": "a.example" };
@@ -46,6 +51,12 @@ test("a name whose requests another service gets is not served, although the ser
     "b.example/ web served",
   ]);
   assert.deepEqual(statusOf("", { web: site, canary: site }), ["a.example/ web served", "a.example/ canary served"]);
+});
+
+test("a name whose TLS ends at its tasks is not shown with a certificate of the proxies", () => {
+  const mail = { "com.docker.lb.hosts": "b.example", "com.docker.lb.ssl_passthrough": "true" };
+  const shown = reportsOf("", { web: site, mail }).map(({ certificate, fault }) => fault || certificate);
+  assert.deepEqual(shown, ["own, 0 days", "-"]);
 });
 
 test("a route of the first set is not served while only another set exists", () => {

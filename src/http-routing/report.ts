@@ -35,7 +35,7 @@ export interface RouteReport {
   readonly certificate: string;
   /** The address for a browser, such as `https://shop.example.com/api`; empty if the route has no single host name. */
   readonly url: string;
-  /** Whether the certificate has expired, or its last order has failed. */
+  /** Whether the certificate is not valid now, or its last order has failed. */
   readonly hasCertificateFault: boolean;
   /** The number of proxies that have reported. */
   readonly checkedBy: number;
@@ -160,12 +160,13 @@ function validRoutes(
     const lastMinute = recentRequests({ route, cluster }, seen);
     const needsTls = entriesAt(route, host).some((entry) => !isForPlain(entry) || entry.options.passesTls === true);
     const isHttps = needsTls || certificates.known.some((one) => covers(one, host));
+    const isPassedThrough = table?.passed.has(host) === true;
     return {
       route,
       service: service.name,
-      certificate: certificateOf(host, certificates) ?? (hasDefault ? "self-signed" : "-"),
+      certificate: isPassedThrough ? "-" : (certificateOf(host, certificates) ?? (hasDefault ? "self-signed" : "-")),
       url: urlOf(route, { host, isHttps, settings: proxies ?? defaultSettings }),
-      hasCertificateFault: hasCertificateFault(host, certificates),
+      hasCertificateFault: !isPassedThrough && hasCertificateFault(host, certificates),
       checkedBy: seen.reports.filter((one) => one.cluster === cluster).length,
       protection: describeProtection(access, route),
       leadsTo: leading.get(route) ?? "",
@@ -212,10 +213,14 @@ function certificateOf(host: string, { known, failures, nowMs }: CertificateFact
   const failure = failures?.get(host);
   const retryNote = failure && `next try ${timeOf(retryTime(failure))}: ${failure.reason}`;
   if (one === undefined) return retryNote && `none, ${retryNote}`;
-  const days = Math.floor((one.endsMs - nowMs) / dayMs);
-  const left = days < 0 ? "has ended" : `${days} days`;
-  const validity = nowMs < one.beginsMs ? `not valid before ${timeOf(one.beginsMs)}` : left;
+  const validity = validityOf(one, nowMs);
   return `${one.isOrdered ? "automatic" : "own"}, ${validity}${retryNote === undefined ? "" : `, ${retryNote}`}`;
+}
+
+function validityOf({ names, beginsMs, endsMs }: KnownCertificate, nowMs: number): string {
+  if (names.length === 0) return "has no alternative names";
+  if (nowMs < beginsMs) return `not valid before ${timeOf(beginsMs)}`;
+  return nowMs < endsMs ? `${Math.floor((endsMs - nowMs) / dayMs)} days` : "has ended";
 }
 
 /** Formats a time as `2027-01-31 14:05 UTC`. */

@@ -79,7 +79,7 @@ function faultOf(report: RouteReport, withRelease: WithRelease): Cause | undefin
 function certificateFaultOf({ route, certificate, hasCertificateFault }: RouteReport): Cause | undefined {
   if (!hasCertificateFault) return undefined;
   return cause("WEFT634", "warning", {
-    what: `the certificate for ${route} has expired, is not valid yet or cannot be ordered`,
+    what: `the certificate for ${route} is not valid now or cannot be ordered`,
     evidence: [`certificate: ${certificate}`],
     remedy: certificateRemedy(certificate),
   });

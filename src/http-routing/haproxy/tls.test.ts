@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import { request } from "node:https";
 import { test } from "node:test";
-import type { TLSSocket } from "node:tls";
-import { makeCertificate } from "../../base/testing-certificate.ts";
+import { connect, type TLSSocket } from "node:tls";
+import { type CertificateOptions, makeCertificate } from "../../base/testing-certificate.ts";
 import { eventually } from "../../base/testing-eventually.ts";
-import { asServed, readCertificate, servedFor } from "../certificates.ts";
+import { asServed, isValidAt, readCertificate, servedFor } from "../certificates.ts";
 import type { Entry, RoutedService } from "../model.ts";
 import { type Backend, routeTable } from "../table.ts";
 import { infoField } from "./statistics.ts";
@@ -121,19 +121,33 @@ test("of two certificates for a name, the status knows which one is served", { s
   await using task = await startTestTask("web", "127.0.0.2");
   const host = "a.web.example";
   const all = [host, "*.web.example"].flatMap((name, index) =>
-    (["P-256", "rsa:2048"] as const).map((keyType) => {
-      const id = `${keyType.slice(0, 1)}${index}`;
-      const { pem } = makeCertificate({ names: [`DNS:${name}`], subject: `/CN=${id}`, keyType });
-      return readCertificate(id, Buffer.from(pem));
+    (["P-256", "rsa:2048", "ed25519"] as const).flatMap((keyType) => {
+      const make = (kind: string, options: CertificateOptions) =>
+        readCertificate(`${kind}${keyType[0]}${index}`, Buffer.from(makeCertificate({ ...options, keyType }).pem));
+      const names = [`DNS:${name}`];
+      return [
+        make("valid", { names }),
+        { ...make("ended", { names }), endsMs: 1 },
+        make("bare", { subject: `/CN=${name}` }),
+      ];
     }),
   );
   const haproxy = proxy.open();
   for (const older of all) {
-    for (const newer of all.filter((one) => one !== older)) {
-      const certificates = asServed([{ ...older, endsMs: newer.endsMs - 1 }, newer], new Map());
+    for (const newer of all.filter((one) => one !== older && isValidAt(one, Date.now()))) {
+      const certificates = asServed([{ ...older, endsMs: older.endsMs - 60_000 }, newer], new Map());
       await haproxy.serve({ ...servedBy({ [host]: [task] }), certificates }, never);
-      const expected = `web ${servedFor(certificates, host, Date.now())?.id} 127.0.0.1`;
-      assert.equal(await askSecurely(proxy.securePort, host), expected, `${older.id} and ${newer.id}`);
+      const socket = connect({
+        host: "127.0.0.1",
+        port: proxy.securePort,
+        servername: host,
+        rejectUnauthorized: false,
+      });
+      await once(socket, "secureConnect");
+      const shown = String(socket.getPeerX509Certificate());
+      socket.destroy();
+      const served = all.find(({ pem }) => pem.includes(shown)) ?? assert.fail(shown);
+      assert.equal(servedFor(certificates, host, Date.now())?.id, served.id, `${older.id} and ${newer.id}`);
     }
   }
 });
