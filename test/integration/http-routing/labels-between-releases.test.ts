@@ -101,7 +101,9 @@ test("what 0.5.0 accepts keeps its meaning, and it reads what is stored as this 
       const [former, present] = [before(typed), now(typed)];
       assert.deepEqual(before(stored), present, about);
       assert.deepEqual(respellLabels(stored), stored, about);
-      if (old.labelWarnings(stored).length > 0) assert.notDeepEqual(labelWarnings(stored, "service"), [], about);
+      const isNewValue = label.laterValue?.since === "0.6.0" && label.laterValue.value === stored[name];
+      if (old.labelWarnings(stored).length > 0 && !isNewValue)
+        assert.notDeepEqual(labelWarnings(stored, "service"), [], about);
       counts.all++;
       if (stored[name] !== text) counts.respelt++;
       if (typeof former === "string" || old.labelWarnings(typed).length > 0) continue;
