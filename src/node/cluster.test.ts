@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
 import { hasCode } from "../base/errors.ts";
-import { parseIp } from "../base/ip.ts";
+import { parseCidr, parseIp } from "../base/ip.ts";
 import { eventually } from "../base/testing-eventually.ts";
 import { ClusterSpecSchema, NodeSpec_Availability, ServiceSpecSchema } from "../wire/gen/swarm_specs_pb.ts";
 import { type CAConfigSchema, ExternalCASchema, NodeStatus_State } from "../wire/gen/swarm_types_pb.ts";
@@ -165,6 +165,22 @@ describe("a swarm of two of our nodes over real TLS", () => {
     await manager.swarm.networks.detach(onManager.attachmentId);
     await eventually("network gone from the nodes", () => worker.installed.size === 0 && manager.installed.size === 0);
     await manager.swarm.networks.remove(network.id, signal);
+  });
+
+  it("refuses an attachment at once if it would leave its node no address", async () => {
+    const pools = [{ subnet: parseCidr("10.99.0.0/29"), auxiliary: {} }];
+    const { id } = await manager.swarm.networks.create(
+      overlay("small", { ipam: { driver: "default", options: {}, pools } }),
+      signal,
+    );
+    const attach = ({ swarm }: typeof worker, containerId: string) =>
+      swarm.networks.attach({ target: id, addresses: [], containerId }, signal);
+    // With the gateway and their node, these take five of six addresses.
+    const attached = await Promise.all(["s1", "s2", "s3"].map((name) => attach(manager, name)));
+    await assert.rejects(attach(worker, "s4"), /ResourceExhausted.*small/);
+    attached.push(await attach(manager, "s5"));
+    for (const { attachmentId } of attached) await manager.swarm.networks.detach(attachmentId);
+    await manager.swarm.networks.remove(id, signal);
   });
 
   it("refuses attachments with the manager's words", async () => {

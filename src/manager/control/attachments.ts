@@ -7,12 +7,13 @@ import { newSwarmId } from "../../base/ids.ts";
 import type { Random } from "../../base/random.ts";
 import { isProxyTask } from "../../http-routing/mod.ts";
 import { isEncrypted, isWindows } from "../../swarm/state/encryption.ts";
+import { isOverlay } from "../../swarm/state/network-facts.ts";
 import type { Draft, ObjectStore, View } from "../../swarm/state/objects.ts";
 import { proxyAnnotations } from "../../swarm/state/tasks.ts";
 import { type Network, TaskSchema } from "../../wire/gen/swarm_objects_pb.ts";
 import type { AttachNetworkRequest } from "../../wire/gen/swarm_resource_pb.ts";
 import { NetworkAttachmentConfigSchema, TaskState } from "../../wire/gen/swarm_types_pb.ts";
-import type { AddressPointers } from "../allocator/addresses.ts";
+import { AddressPointers, allocateAddress } from "../allocator/addresses.ts";
 import { attachTask } from "../allocator/attachments.ts";
 import { isEgressRequest } from "./derived-resources.ts";
 import { isPeerRequest } from "./peers.ts";
@@ -74,6 +75,9 @@ export class Attachments {
         networks: refusingAsRpc(() => attachTask(draft, [config], pointers)),
       });
       draft.put("task", task);
+      // The node needs an address there too, and would wait for it until its timeout.
+      if (isOverlay(network) && !node.attachments.some((one) => one.network?.id === network.id))
+        refusingAsRpc(() => allocateAddress(draft, network, "", new AddressPointers()));
       reallocate(draft);
     });
     return id;
