@@ -68,6 +68,12 @@ test("a user's secret that HTTPS needs is only removed by its name", needsProgra
   assert.equal(await removeAll("secret"), "for-10 for-90 for-20 weft-http-account dns named");
   nowMs = Date.now();
   assert.equal(await removeAll("secret"), "for-90 weft-http-account dns named");
+  const longer = (keyType: "rsa:1024" | "P-256") =>
+    Buffer.from(makeCertificate({ names: ["DNS:a.example"], keyType, days: 200 }).pem);
+  await add("secret", "weak", { "weft.http.cert": "" }, longer("rsa:1024"));
+  await add("secret", "staging", { "weft.http.cert": "", "weft.http.staging": "true" }, longer("P-256"));
+  nowMs = Date.now();
+  assert.match(await removeAll("secret"), /^for-90 /);
   for (const name of ["for-90", "dns", "named"]) assert.equal(await remove(`/secrets/${name}`), "");
 });
 

@@ -1,5 +1,7 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
 
+const minRsaBits = 2048;
+
 /** A certificate with its key, as HAProxy reads it. */
 export interface ProxyCertificate {
   /** The id of the secret that holds the certificate. */
@@ -13,6 +15,8 @@ export interface ProxyCertificate {
   readonly endsMs: number;
   /** As Node.js names it, such as `ec` or `rsa`. */
   readonly keyType?: string;
+  /** HAProxy refuses such a key, unless the host's OpenSSL is set to allow it. */
+  readonly isWeak?: true;
 }
 
 /**
@@ -43,6 +47,7 @@ export function readCertificate(id: string, data: Uint8Array): ProxyCertificate 
     beginsMs: certificate.validFromDate.getTime(),
     endsMs: certificate.validToDate.getTime(),
     keyType: privateKey.asymmetricKeyType ?? "",
+    ...((privateKey.asymmetricKeyDetails?.modulusLength ?? minRsaBits) < minRsaBits && { isWeak: true }),
   };
 }
 

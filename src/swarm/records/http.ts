@@ -35,7 +35,10 @@ export const certificateKind: RecordKind<{ readonly isOrdered: boolean; readonly
     if (!certificates.some((one) => one.id === id)) return undefined;
     const { known } = await readKnownCertificates(control, []);
     const { names = [], endsMs = 0 } = known.find((one) => one.id === id) ?? {};
-    const successors = known.filter((one) => one.id !== id && one.endsMs >= endsMs);
+    const staging = new Set(certificates.flatMap((one) => (one.isTrial ? one.id : [])));
+    const successors = known.filter(
+      (one) => one.id !== id && one.endsMs >= endsMs && !one.isWeak && !staging.has(one.id),
+    );
     const uses = names.map((host) => ({
       by: `HTTPS for ${host}`,
       untilMs: Math.min(...successors.filter((other) => covers(other, host)).map(({ beginsMs }) => beginsMs)),
