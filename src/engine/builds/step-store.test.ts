@@ -92,7 +92,9 @@ test("a cache that is too large loses the steps that were used longest ago, and 
       const made = mkdtempSync(join(place, "made-"));
       writeFileSync(join(made, "file"), Buffer.alloc(100));
       await store.keep(id, made, { id, createdAt: new Date().toISOString() });
-      utimesSync(join(place, "store/steps", id), at, at);
+      // Steps that are days old would go at once if the disk of this machine is filling.
+      const used = new Date(Date.now() - 60_000 + 1000 * at);
+      utimesSync(join(place, "store/steps", id), used, used);
     }
     writeFileSync(join(place, "store/caches/file"), Buffer.alloc(10));
     store.find(key);
