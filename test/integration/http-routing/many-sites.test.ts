@@ -13,7 +13,7 @@ test("no site disturbs another, and new proxies disturb none", {
   skip: process.getuid?.() === 0 ? false : "needs root",
 }, async ({ signal }) => {
   await using kernel = await openKernel({ log: silentLog }, signal);
-  await withLab("whttpmany", 2, async (lab) => {
+  await withLab("whttpsite", 2, async (lab) => {
     await formSwarm(lab);
     await weft(lab, 1, "http", "enable");
     const visitors = new Visitors(lab, kernel);
