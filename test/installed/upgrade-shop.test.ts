@@ -56,8 +56,7 @@ test("the shop through an upgrade from 0.5.0 and back", { timeout: 2_400_000 }, 
     const before = await tasksOf(shopServices);
     const listProxies = "docker ps -q -f name=weft-http";
     const proxies = await Promise.all(servers.map((host) => host.ok(listProxies)));
-    // Until the next release, the packages of a checkout have the same version.
-    await laptop.ok("weft setup root@a root@b root@c --yes --reinstall");
+    await laptop.ok("weft setup root@a root@b root@c --yes");
     for (const [index, host] of servers.entries()) {
       assert.equal(await host.ok(showVersion), installedVersion());
       await host.until(listProxies, new RegExp(`^(?!${proxies[index]})\\w+\n$`));
