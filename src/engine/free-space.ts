@@ -16,7 +16,7 @@ const pollIntervalMs = 100;
 /** How often weftd checks whether it should remove caches. No event says that a disk fills. */
 export const housekeepingIntervalMs = 3_600_000;
 
-export type Disk = Pick<StatsFs, "bsize" | "blocks" | "bavail">;
+export type Disk = Pick<StatsFs, "bsize" | "blocks" | "bfree" | "bavail">;
 
 interface FreeSpaceOptions {
   /** Any path on the disk that is watched. */
@@ -92,9 +92,16 @@ export class FullDisk {
   }
 }
 
+/** In bytes. As in df, the blocks that are reserved for root count neither as used nor as free. */
+export function diskUsageOf(disk: Disk): { readonly used: number; readonly limit: number } {
+  const used = (disk.blocks - disk.bfree) * disk.bsize;
+  return { used, limit: used + freeOf(disk) };
+}
+
 /** Whether weftd should remove what it can get again. This comes before the doctor's warning, at four fifths. */
-export function isDiskFilling({ bavail, blocks }: Disk): boolean {
-  return bavail < blocks / 4;
+export function isDiskFilling(disk: Disk): boolean {
+  const { used, limit } = diskUsageOf(disk);
+  return used > limit * 0.75;
 }
 
 function spareOf(disk: Disk): number {

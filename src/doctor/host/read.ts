@@ -1,7 +1,7 @@
 import { readdir, readFile, statfs } from "node:fs/promises";
 import { familyOf, type IpAddress } from "../../base/ip.ts";
 import type { Edge } from "../../edge/mod.ts";
-import { type ContainerList, volumeWarnings } from "../../engine/mod.ts";
+import { type ContainerList, diskUsageOf, volumeWarnings } from "../../engine/mod.ts";
 import type { Gossip } from "../../gossip/mod.ts";
 import type { LinkInfo } from "../../kernel/mod.ts";
 import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../kernel/mod.ts";
@@ -293,10 +293,7 @@ async function readNeighbours(): Promise<Fill | undefined> {
 
 async function readDisk(path: string): Promise<Fill | undefined> {
   const disk = await statfs(path).catch(() => undefined);
-  if (disk === undefined || disk.blocks === 0) return undefined;
-  // As in df, the blocks that are reserved for root count neither as used nor as free.
-  const used = (disk.blocks - disk.bfree) * disk.bsize;
-  return { used, limit: used + disk.bavail * disk.bsize };
+  return disk === undefined || disk.blocks === 0 ? undefined : diskUsageOf(disk);
 }
 
 function fill(used: string | undefined, limit: string | undefined): Fill | undefined {

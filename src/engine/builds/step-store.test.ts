@@ -137,7 +137,7 @@ test("with less than a quarter of the disk free, steps go after a week, and the 
     await store[Symbol.asyncDispose]();
     const usedAt = new Date(Date.now() - days * 24 * 3_600_000);
     utimesSync(join(place, "store/steps", key), usedAt, usedAt);
-    await store.fitTo({ bsize: 1, blocks, bavail });
+    await store.fitTo({ bsize: 1, blocks, bfree: bavail, bavail });
     assert.equal((await store.cache()) !== undefined, isKept, `${days} days, ${bavail} of ${blocks} free`);
   }
 });

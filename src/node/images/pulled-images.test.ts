@@ -25,7 +25,7 @@ test("only an unused image that this node has pulled for an expired release goes
     engine: async () => ({ containers: { list: () => [{ imageId: "running", mounts: [{ imageId: "mounted" }] }] } }),
     needs: async () => ({ hasImage: ({ id }: { id: string }) => id === "preparing" }),
   } as unknown as Pick<PulledImagesOptions, "images" | "engine" | "needs">;
-  const readDisk = async () => ({ bsize: 1, blocks: 100, bavail: freePercent });
+  const readDisk = async () => ({ bsize: 1, blocks: 100, bfree: freePercent, bavail: freePercent });
   const open = () => new PulledImages({ ...deps, ...host, resources, readDisk, dataRoot: "" });
 
   for (const id of present) if (id !== "by-user") await open().add(`app@${id}`);
