@@ -19,6 +19,7 @@ const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
 const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
 const withoutBackups = [...withoutLocks, "f465482.tar.xz", "ea60346.tar.xz", "c437c22.tar.xz"];
 const withoutSchedules = [...withoutBackups, "01192f1.tar.xz", "7028c83.tar.xz"];
+const withoutBlueGreen = [...withoutSchedules, "2384291.tar.xz", "3347a47.tar.xz"];
 
 export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
@@ -107,6 +108,16 @@ export function testDataRoot(root: string): void {
             const url = "http://localhost/v1.56/containers/never/json";
             const { stdout } = await command(["curl", "-s", "--unix-socket", lab.host(1).socket, url]);
             assert.equal(JSON.parse(stdout).HostConfig.Umask, 0o077);
+          });
+        }
+
+        if (!withoutBlueGreen.includes(root)) {
+          await t.test("the log of a removed task, and the new release of a blue-green update", async () => {
+            await eventually("the new release serves", async () => {
+              const page = await lab.inHost(2, "curl", "-s", "-m", "5", `http://${lab.host(1).address}:8092/`);
+              return page.stdout === "release green\n";
+            });
+            assert.match(await weft(lab, 1, "logs", "--project-name", "blog", "--since", "18000d"), /release removed/);
           });
         }
 
