@@ -46,7 +46,12 @@ test("other errors, and the end of the caller, stay what they are", async () => 
 
 test("a disk is full below 1 GiB, and has space again above 2 GiB", () => {
   const free = [5000, 1100, 1000, 1500, 2100, 1500];
-  const disk = new FullDisk("/data", () => ({ bsize: 1 << 20, blocks: 200 << 10, bfree: 10 << 10, bavail: free.shift() ?? 0 }));
+  const disk = new FullDisk("/data", () => ({
+    bsize: 1 << 20,
+    blocks: 200 << 10,
+    bfree: 10 << 10,
+    bavail: free.shift() ?? 0,
+  }));
   assert.deepEqual(
     free.map(() => 0).map(() => disk.isFull),
     [false, false, true, true, false, false],

@@ -66,7 +66,14 @@ export { Placeholders } from "./containers/placeholders.ts";
 export { WrittenLayers, type WrittenLayersDeps } from "./containers/written-layers.ts";
 export type * from "./engine.ts";
 export { InsideDirectory, openOfProcess, type RunningContainer } from "./files/inside.ts";
-export { type Disk, diskUsageOf, FullDisk, housekeepingIntervalMs, isDiskFilling, reserveFreeSpace } from "./free-space.ts";
+export {
+  type Disk,
+  diskUsageOf,
+  FullDisk,
+  housekeepingIntervalMs,
+  isDiskFilling,
+  reserveFreeSpace,
+} from "./free-space.ts";
 export {
   type Health,
   type HealthSpec,

@@ -46,16 +46,25 @@ export async function currentPackage(): Promise<string> {
 
 /** The deb of an earlier release, built from this repository's history. */
 export async function releasedPackage(commit: (typeof releases)[number] = releases[0]): Promise<string> {
-  const folder = await buildOnce(`${home}/.weft/tools/release-${commit}`, async (output) => {
+  return debIn(await buildRelease(commit, `release-${commit}`, onlyThisDeb(commit)));
+}
+
+/** The npm package with the client of an earlier release. */
+export async function releasedClient(commit: (typeof releases)[number]): Promise<string> {
+  const folder = await buildRelease(commit, `client-${commit}`, ["--only", "client"]);
+  return globSync(`${folder}/weft-client-*.tgz`)[0] ?? "";
+}
+
+function buildRelease(commit: string, name: string, options: readonly string[]): Promise<string> {
+  return buildOnce(`${home}/.weft/tools/${name}`, async (output) => {
     const tree = mkdtempSync(join(tmpdir(), "weft-release-"));
     try {
       await runWithNpm("bash", "-ec", 'set -o pipefail; git -C "$0" archive "$1" | tar -x -C "$2"', home, commit, tree);
-      await runWithNpm(fastCompression, `${tree}/weft`, "package", ...onlyThisDeb(commit), output);
+      await runWithNpm(fastCompression, `${tree}/weft`, "package", ...options, output);
     } finally {
       rmSync(tree, { recursive: true });
     }
   });
-  return debIn(folder);
 }
 
 /** The options that leave out the other packages, as far as the release has them. */
