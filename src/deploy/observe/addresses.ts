@@ -1,12 +1,16 @@
 import type { HttpStatus } from "../../api/contract/mod.ts";
+import { tryParseIp } from "../../base/ip.ts";
+import { readLabel } from "../../base/labels/read.ts";
 import type { SwarmState } from "./observe.ts";
 
 /** Lists where the stack's services can be reached, as rows of service and address. Pure. */
 export function listAddresses(
-  { services, manager }: SwarmState,
-  http: HttpStatus,
+  { services, nodes, manager }: Pick<SwarmState, "services" | "nodes" | "manager">,
+  http: Pick<HttpStatus, "routes" | "isEnabled">,
 ): readonly (readonly [string, string])[] {
-  const host = manager.address.includes(":") ? `[${manager.address}]` : manager.address;
+  const label = readLabel(nodes.find(({ ID }) => ID === manager.id)?.Spec?.Labels, "weft.public-address");
+  const ip = tryParseIp(label?.split(",")[0]?.trim() ?? "") ?? manager.address;
+  const host = ip.includes(":") ? `[${ip}]` : ip;
   return services
     .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1))
     .flatMap(({ Spec: { Name: name }, Endpoint }) => {

@@ -44,7 +44,7 @@ export interface Task {
 
 export interface Node {
   readonly ID: string;
-  readonly Spec?: { readonly Availability?: string };
+  readonly Spec?: { readonly Availability?: string; readonly Labels?: Labels };
   readonly Description?: { readonly Hostname?: string; readonly Engine?: { readonly Labels?: Labels } };
   readonly Status?: { readonly State?: string };
 }
