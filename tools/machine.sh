@@ -31,7 +31,7 @@ has_overlayfs() {
 
 # lab_problem COMMAND: prints why no lab can run here, and in a second line what to do. Prints nothing if one can.
 lab_problem() {
-  in_container="docker run --rm -it --privileged -v \"\$PWD:/src:ro\" debian:12 sh -c 'cp -r /src /weft && cd /weft && rm -rf node_modules && ./weft $1; bash'"
+  in_container="docker run --rm -it --privileged --network host -v \"\$PWD:/src:ro\" debian:12 sh -c 'cp -r /src /weft && cd /weft && rm -rf node_modules && ./weft \"\$@\"; bash' weft $1"
   if [ "$(uname -s)" != Linux ]; then
     printf '%s\n' "hosts need Linux, found $(uname -s)" "Run this in the checkout: $in_container"
   elif [ "$(id -u)" != 0 ]; then

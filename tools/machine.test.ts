@@ -44,3 +44,12 @@ test("on overlayfs the lab's directory gets a tmpfs, unless that would hide file
   assert.equal(stdout, "tmpfs\n");
   assert.match(stderr, /root\/used: .* would hide its files: set WEFT_LAB_DIR/);
 });
+
+test("the advised command passes on the words that were typed", needsPrivileges(), () => {
+  const { stdout } = run(`uname() { echo Darwin; }
+    advice=$(lab_problem "$(quoted test mesh "sees the client's")")
+    mount -t tmpfs none /mnt; cd /mnt; echo 'printf "[%s]" "$@"' >weft; chmod +x weft
+    docker() { while [ "$1" != -c ]; do shift; done; script=\${2##*&&}; shift 2; sh -c "$script" "$@"; }
+    eval "\${advice##*checkout: }"`);
+  assert.equal(stdout, "[test][mesh][sees the client's]");
+});

@@ -8,6 +8,16 @@ fail() {
 }
 say() { echo "weft: $*" >&2; }
 
+# quoted WORD...: prints the words as a user would type them.
+quoted() (
+  line=''
+  for word; do
+    case $word in '' | *[!A-Za-z0-9_./:=@,+-]*) word="'$(printf %s "$word" | sed "s/'/'\\\\''/g")'" ;; esac
+    line="$line $word"
+  done
+  printf %s "${line# }"
+)
+
 setup_root() { # [COMMAND]
   [ "$(id -u)" = 0 ] || fail "must run as root, because it creates network namespaces and containers: try 'sudo $0 ${1-}'"
 }
@@ -236,7 +246,7 @@ setup_command() {
     up | down | restart | status | take-over | demo | lab) ;;
     *) can_install || { setup_node; return; } ;;
   esac
-  setup_root "$1"; setup_system; setup_engine; setup_docker_cli; setup_node
+  setup_root "$(quoted "$@")"; setup_system; setup_engine; setup_docker_cli; setup_node
 }
 
 # Installs what 'weft package' needs with these options.
@@ -261,7 +271,10 @@ setup_package() {
 # setup_tests WORD...: installs what these tests use. Where no lab can run, WEFT_LAB_PROBLEM makes the runner skip the
 # tests that need one.
 setup_tests() {
-  WEFT_LAB_PROBLEM=$(lab_problem "test${*:+ $*}")
+  typed=$(quoted test "$@")
+  [ "$(id -u)" = 0 ] || [ -z "$(find "$home/.weft" -maxdepth 2 -type d -user 0 2>/dev/null)" ] ||
+    fail "cannot write to $home/.weft, where root has made folders. Use sudo again, or first run: sudo chown -R $(id -u) $(quoted "$home/.weft")"
+  WEFT_LAB_PROBLEM=$(lab_problem "$typed")
   export WEFT_LAB_PROBLEM
   # Some tests keep layers or a data root among their temporary files.
   if [ -z "$WEFT_LAB_PROBLEM" ] && is_on_overlayfs "${TMPDIR:-/tmp}"; then
@@ -271,7 +284,7 @@ setup_tests() {
   fi
   setup_node
   command -v git >/dev/null || need_packages git
-  for step in $("$node" "$home/tools/test-runner/setup-steps.ts" "$@"); do "setup_$step" "test${*:+ $*}"; done
+  for step in $("$node" "$home/tools/test-runner/setup-steps.ts" "$@"); do "setup_$step" "$typed"; done
 }
 
 setup_labs() { # COMMAND

@@ -202,6 +202,7 @@ export const scriptCommands: readonly Command[] = [
 /** Runs a script in its own process. `script` is relative to the project. */
 function runScript(script: string, args: readonly string[]): Promise<number> {
   const child = spawn(process.execPath, [`${home}/${script}`, ...args], { stdio: "inherit" });
+  process.once("SIGTERM", () => child.kill());
   return new Promise((resolve, reject) => {
     child.on("error", reject);
     child.on("close", (code) => resolve(code ?? 1));
