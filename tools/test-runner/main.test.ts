@@ -5,7 +5,7 @@ import { cpSync, mkdirSync, mkdtempDisposableSync, readFileSync, rmSync, symlink
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import { home } from "../../src/base/installation.ts";
-import { needsProgram } from "../../src/base/testing-programs.ts";
+import { needsPrivileges, needsProgram } from "../../src/base/testing-programs.ts";
 
 const [a, b] = ["test/installed/a.test.ts", "test/installed/b.test.ts"];
 
@@ -34,7 +34,7 @@ function openRepository(bodies: Readonly<Record<string, string>>) {
   for (const [file, body] of Object.entries(bodies))
     writeFileSync(
       `${cwd}/${file}`,
-      `import fs from "node:fs"; import test from "node:test"; test("it", () => { ${body} });`,
+      `import fs from "node:fs"; import test from "node:test"; test("it", (t) => { ${body} });`,
     );
   const env = { PATH: process.env["PATH"], NODE_COMPILE_CACHE: `${world.path}/cache`, WORLD: world.path };
   const commit = "git init -q; git add .; git -c user.name=test -c user.email=test@localhost commit -qm first";
@@ -91,4 +91,34 @@ test("where no lab can run, its files are skipped with the reason, and fail a st
   assert.equal(status, 0);
   assert.equal(repository.run("unit installed --strict", machine).status, 1);
   assert.equal(repository.run("installed --status").status, 1);
+});
+
+test(
+  "the status names skipped tests and a single test's failure, and the next run repeats them",
+  needsProgram("git"),
+  () => {
+    using repository = openRepository({ [a]: "t.skip();", [b]: "if (process.env.FAIL) throw new Error();" });
+    const { run } = repository;
+    assert.equal(run("installed").status, 0);
+    assert.match(run("installed kernal --status").stdout, /^weft test: "kernal" is neither/);
+    assert.equal(run(`${b} it`, { FAIL: "1" }).status, 1);
+    assert.deepEqual(run("installed --status").stdout.split("\n", 2), [`failed   ${b}`, `skipped  ${a} (1)`]);
+    assert.deepEqual(run("installed").started, [a, b]);
+  },
+);
+
+test("a process that outlives its tests is ended, and its file fails", needsProgram("git"), () => {
+  using repository = openRepository({ [a]: "setInterval(() => {}, 1000);" });
+  const report = `${repository.cwd}/tools/test-runner/report.ts`;
+  writeFileSync(report, readFileSync(report, "utf8").replace(/idleTimeoutMs = .*/, "idleTimeoutMs = 100;"));
+  const { status, stdout } = repository.run(a);
+  assert.match(stdout, /^not-ok {2}the process does not end/m);
+  assert.equal(status, 1);
+});
+
+test("root uses the copy that another user has made", needsPrivileges(), () => {
+  using repository = openRepository({ [a]: "" });
+  repository.run("installed");
+  execFileSync("chown", ["-hR", "1000", repository.cwd]);
+  assert.match(repository.run("installed --again").stdout, /\n1 passed, 0 failed, 0 skipped\n$/);
 });

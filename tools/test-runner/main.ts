@@ -50,7 +50,8 @@ async function runAndRecord(
   const isWhole = parts.every(({ testName }) => testName === undefined);
   const isResumed = kind === "long-suite" && isWhole && !options.again && !options.coverage;
   const earlier = isResumed ? readResults(home, source) : undefined;
-  const isDone = (file: string) => hasPassedOn(source, earlier?.get(file));
+  // A skipped test may find its program or its rights now.
+  const isDone = (file: string) => hasPassedOn(source, earlier?.get(file)) && earlier?.get(file)?.skipped === 0;
   const results: FileResult[] = filesOf(parts)
     .filter(isDone)
     .flatMap((file) => earlier?.get(file) ?? []);
@@ -66,10 +67,9 @@ async function runAndRecord(
     print: (line) => print(line.replaceAll(directory, home)),
     finish(result) {
       results.push(result);
-      if (!isWhole) return;
-      if (result.failed === 0) notePassed(home, [result.file]);
-      const lacksRights = labProblem !== "" && result.skipped > 0;
-      if (isRepository && !lacksRights && isUnchanged()) record(result);
+      if (result.failed > 0) noteChosen(home, [result.file]);
+      else if (isWhole) notePassed(home, [result.file]);
+      if ((isWhole || result.failed > 0) && isRepository && isUnchanged()) record(result);
     },
   });
   return results;
@@ -91,8 +91,10 @@ async function main(args: readonly string[]): Promise<boolean> {
   if (typeof selection === "string") throw new Error(selection);
   const parts = shardOf(selection.parts, options.shard);
   if (parts.length === 0) throw new Error("this shard has no file: use fewer shards");
-  if (options.status) return printStatus(parts);
   const { testName } = parts[0] ?? {};
+  if (options.status && testName !== undefined)
+    throw new Error(`"${testName}" is neither a suite nor a path with a slash, and --status knows only whole files`);
+  if (options.status) return printStatus(parts);
   if (testName !== undefined) process.env["WEFT_TEST_NAME"] = testName;
   const canRun = (part: Part) => labProblem === "" || !needsHosts(part);
   const reportCoverage = options.coverage ? await startCoverage() : undefined;
@@ -100,6 +102,7 @@ async function main(args: readonly string[]): Promise<boolean> {
   if (reportCoverage !== undefined) print(`\n== coverage\n${reportCoverage()}`);
   if (results.length > 0) for (const line of costLines(results)) print(line);
   const withoutLab = filesOf(parts.filter((part) => !canRun(part)));
+  if (options.strict) noteChosen(home, withoutLab);
   const outcome = options.strict ? "failed" : "skipped";
   results.push(...withoutLab.map((file) => ({ ...emptyResult(file), [outcome]: 1 })));
   if (testName !== undefined && results.every(({ passed, failed, skipped }) => passed + failed + skipped === 0)) {

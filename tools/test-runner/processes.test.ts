@@ -43,6 +43,10 @@ test("in a shared process, hooks and failures stay with their files", (t) => {
     "src/c.test.mjs": 'test("c", () => { throw new Error("hooks: " + globalThis.hooks); });',
     "src/d.test.mjs": 'test("d", () => process.exit(0));',
     "src/e.test.mjs": 'test("e", () => void process.once("exit", () => process.exit(3)));',
+    "src/skipped.test.mjs": 'test.suite("s", { skip: true }, () => test("a", () => {})); test.todo("b");',
+    "src/skipped-too-late.test.mjs": 'test("a", (t) => { t.skip(); throw new Error(); });',
+    "src/late.test.mjs": 'test("a", () => void setImmediate(() => { throw new Error(); }));',
+    "src/empty.test.mjs": "",
   };
   mkdirSync(`${home}src`);
   for (const [file, text] of Object.entries(sources)) {
@@ -68,4 +72,12 @@ test("in a shared process, hooks and failures stay with their files", (t) => {
   // A file without a result counts as failed (script.ts).
   assert.deepEqual(counts(report([d, a])), []);
   assert.deepEqual(counts(report([a, "src/e.test.mjs"])), [`${a} 1 1`, "src/e.test.mjs 1 1"]);
+  assert.deepEqual(counts(report([d])), [`${d} 0 1`]);
+  const silent = ["src/skipped-too-late.test.mjs", "src/empty.test.mjs"];
+  assert.deepEqual(
+    counts(report(silent)),
+    silent.map((file) => `${file} 0 1`),
+  );
+  assert.equal(counts(report(["src/late.test.mjs", c]))[0], "src/late.test.mjs 1 1");
+  assert.match(report(["src/skipped.test.mjs"]), /"passed":0,"failed":0,"skipped":2/);
 });

@@ -1,7 +1,17 @@
 // Names the state of a checkout, and copies it, so that edits do not reach a running suite.
 import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
-import { cpSync, existsSync, lstatSync, mkdirSync, readFileSync, readlinkSync, rmSync, symlinkSync } from "node:fs";
+import {
+  chownSync,
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readFileSync,
+  readlinkSync,
+  rmSync,
+  symlinkSync,
+} from "node:fs";
 import { takeLock } from "../../test/support/machine-lock.ts";
 import { git, projectFiles } from "../git.ts";
 
@@ -12,7 +22,8 @@ export interface Source {
   readonly commit: string;
 }
 
-const testVariables = /^(WEFTD?_(?!LAB|DEBIAN_MIRROR)|HISTORIES$|SEED$|RESTARTS$)/;
+export const testVariables =
+  /^(WEFTD?_(?!LAB|DEBIAN_MIRROR)|SHOP_|(ENTRIES|HISTORIES|PUSHES|RELEASES|RESTARTS|ROUNDS|RUNS|SEEDS?|UPDATES)$)/;
 
 export function readSource(home: string, environment: NodeJS.ProcessEnv): Source {
   const variables = Object.entries(environment).filter(([name]) => testVariables.test(name));
@@ -50,6 +61,8 @@ export async function openCopy(home: string): Promise<AsyncDisposable & { readon
   const { name } = held.use(await takeLock(...names));
   const copy = `${home}.weft/copies/${names.indexOf(name)}/`;
   mkdirSync(`${copy}.weft`, { recursive: true });
+  // A run without sudo may have made the folder, and git refuses that of another user.
+  if (process.getuid?.() === 0) chownSync(copy, 0, 0);
   shareHistory(home, copy);
   copyFiles(home, copy);
   copyPackages(home, copy);
@@ -87,7 +100,7 @@ function copyFiles(home: string, copy: string): void {
 function copyPackages(home: string, copy: string): void {
   const script = `! cmp -s "$0/.weft-lock" node_modules/.weft-lock || exit 0
     rm -rf node_modules .weft/packages
-    cp -al "$0/." .weft/packages || { rm -rf .weft/packages; cp -a "$0/." .weft/packages; }
+    cp -al "$0/." .weft/packages 2>/dev/null || { rm -rf .weft/packages; cp -a "$0/." .weft/packages; }
     mv .weft/packages node_modules`;
   execFileSync("sh", ["-ec", script, `${home}node_modules`], { cwd: copy, stdio: "pipe" });
 }

@@ -18,7 +18,7 @@ export function costLines(results: readonly FileResult[]): readonly string[] {
   ];
 }
 
-/** Lists the files that have not passed on this source. */
+/** Lists the files that have not passed on this source, and those with skipped tests. */
 export function statusLines(
   files: readonly string[],
   source: Source,
@@ -34,6 +34,7 @@ export function statusLines(
   };
   return [
     ...open.map(describe),
+    ...current.filter(({ skipped }) => skipped > 0).map(({ file, skipped }) => `skipped  ${file} (${skipped})`),
     ...(current.length === 0 ? [] : costLines(current)),
     `== ${files.length - open.length} of ${files.length} files have passed on ${source.commit}; the tests that ran: ${totalsLine(current)}`,
   ];

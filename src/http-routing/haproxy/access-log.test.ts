@@ -42,7 +42,7 @@ for (const [label, logged] of [
   });
 }
 
-test("a failed handshake is told from the proxy's own errors", { skip: hasNoHaproxy }, async () => {
+test("a failed handshake does not count as an error of the proxy", { skip: hasNoHaproxy }, async () => {
   await using stack = new AsyncDisposableStack();
   const { proxy } = await openSite(stack, { labels: {} });
   const socket = connect(proxy.securePort, "127.0.0.1").on("error", () => {});
