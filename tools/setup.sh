@@ -273,7 +273,7 @@ setup_package() {
 setup_tests() {
   typed=$(quoted test "$@")
   [ "$(id -u)" = 0 ] || [ -z "$(find "$home/.weft" -maxdepth 2 -type d -user 0 2>/dev/null)" ] ||
-    fail "cannot write to $home/.weft, where root has made folders. Use sudo again, or first run: sudo chown -R $(id -u) $(quoted "$home/.weft")"
+    fail "cannot write to $home/.weft, where root has made folders. Use sudo again, or first run: sudo chown -R $(id -u) $(quoted "$home/.weft" "$home/node_modules")"
   WEFT_LAB_PROBLEM=$(lab_problem "$typed")
   export WEFT_LAB_PROBLEM
   # Some tests keep layers or a data root among their temporary files.

@@ -7,7 +7,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { createServer, type Server, Socket } from "node:net";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { systemClock } from "../../src/base/clock.ts";
 import { type IpAddress, parseIp } from "../../src/base/ip.ts";
 import { type Log, silentLog } from "../../src/base/log.ts";
@@ -39,20 +39,23 @@ export function inOwnMachine(file: string, tests: () => void, timeoutMs = 900_00
     return;
   }
   const skip = process.getuid?.() === 0 ? false : "needs root";
-  test(`${basename(file, ".test.ts")} in a machine of its own`, { skip }, () =>
-    runInside(["unshare", "--net"], file, { timeoutMs }),
-  );
+  test(`${basename(file, ".test.ts")} in a machine of its own`, { skip }, (t) => runInside(t, file, { timeoutMs }));
 }
 
 /** Whether this is the process that `runInside` has started. */
 export const isInside = process.env[insideVariable] === "1";
 
-/** Runs a test file again in the network namespace that `enter` leads to. */
-export async function runInside(
-  enter: readonly string[],
-  file: string,
-  options: { readonly timeoutMs: number; readonly env?: Readonly<Record<string, string>>; readonly testName?: string },
-): Promise<void> {
+interface InsideOptions {
+  /** The command that enters a network namespace. The default makes a new one. */
+  readonly enter?: readonly string[];
+  readonly timeoutMs: number;
+  readonly env?: Readonly<Record<string, string>>;
+  readonly testName?: string;
+}
+
+/** Runs a test file again in another network namespace. */
+export async function runInside(t: TestContext, file: string, options: InsideOptions): Promise<void> {
+  const { enter = ["unshare", "--net"] } = options;
   // `ip netns` keeps its files in /run, which a mount namespace alone does not separate.
   const script = 'mkdir -p /run/netns && mount -t tmpfs none /run/netns && exec "$@"';
   const testName = options.testName ?? process.env["WEFT_TEST_NAME"];
@@ -76,8 +79,12 @@ export async function runInside(
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (data) => (output += String(data)));
   const code = await new Promise((resolve) => child.on("close", resolve));
-  if (code !== 0 || !/pass [1-9]/.test(output)) throw new Error(output);
+  if (code !== 0) throw new Error(output);
   console.log(output);
+  // If no test has run, Node reports the file as a passed one.
+  if (/✔ (?!.*\.test\.ts )/.test(output)) return;
+  if (testName === options.testName) throw new Error(`no test of ${file} has run`);
+  t.skip(`no test has "${testName}" in its name`);
 }
 
 export const hostIp = parseIp("192.0.2.1");

@@ -1,6 +1,6 @@
 // Decides which tests a command line means.
 import { existsSync, globSync } from "node:fs";
-import { dirname, matchesGlob } from "node:path";
+import { dirname, matchesGlob, relative, resolve } from "node:path";
 import {
   alone,
   extraSubjects,
@@ -152,7 +152,10 @@ function filesFor(home: string, word: string): readonly string[] {
       return filesOf(home, "integration").filter((file) => file.startsWith("test/conformance/"));
     default:
       if (known.includes(word)) return filesOf(home, word as PartName);
-      if (word.endsWith(".ts") && globSync(word, { cwd: home }).length > 0) return globSync(word, { cwd: home }).sort();
+      if (word.endsWith(".ts") && globSync(word, { cwd: home }).length > 0)
+        return globSync(word, { cwd: home })
+          .map((path) => relative(home, resolve(home, path)))
+          .sort();
       return allFiles(home).filter((file) => file.includes(word));
   }
 }

@@ -94,7 +94,9 @@ export class Outcomes {
 
   #fail(files: readonly string[], title: string, reason: readonly string[] = []): void {
     for (const file of files) this.#outcomes.push({ file, outcome: "failed" });
-    this.#print(`not-ok  ${title} (${files.length === 1 ? files[0] : this.#running})`);
+    this.#print(
+      `not-ok  ${title} (${files.length === 1 ? files[0] : `one of ${files.length} files, from ${files[0]} on`})`,
+    );
     for (const line of reason.slice(0, 80)) this.#print(`      | ${line}`);
     const output = this.#output.join("").trimEnd().split("\n");
     for (const line of output.slice(-20)) if (line !== "") this.#print(`      > ${line}`);

@@ -36,9 +36,11 @@ let idle: NodeJS.Timeout | undefined;
 for await (const event of events) {
   outcomes.add(event);
   if (event.type === "test:dequeue") clearTimeout(idle);
-  if (event.type === "test:complete" && event.data.nesting === 0) {
+  if ((event.type === "test:pass" || event.type === "test:fail") && event.data.nesting === 0) {
     clearTimeout(idle);
     idle = setTimeout(endIdleProcess, idleTimeoutMs).unref();
   }
 }
 for (const result of outcomes.finish({ isFiltered: testName !== undefined })) print(formatResult(result));
+// A child that a test has left may hold the pipes of its process.
+process.stdout.write("", () => process.exit());

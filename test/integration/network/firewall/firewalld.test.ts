@@ -24,14 +24,15 @@ const pidVariable = "WEFT_TEST_DEBIAN";
 
 if (isInside) insideTests();
 else
-  test("on a fresh Debian 13 with firewalld", async () => {
+  test("on a fresh Debian 13 with firewalld", async (t) => {
     await using hosts = await BootedHosts.open("firewalld");
     const debian = await hosts.boot("firewalld", "trixie");
     await debian.apt("install --no-install-recommends firewalld iproute2");
     // The test makes its own interfaces and routes.
     await debian.ok("systemctl start firewalld; firewall-cmd --state; ip link delete eth0");
     const pid = await debian.pid();
-    await runInside(["nsenter", `--net=/proc/${pid}/ns/net`], import.meta.filename, {
+    await runInside(t, import.meta.filename, {
+      enter: ["nsenter", `--net=/proc/${pid}/ns/net`],
       timeoutMs: 300_000,
       env: {
         [pidVariable]: `${pid}`,
