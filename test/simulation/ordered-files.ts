@@ -1,5 +1,5 @@
-import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import files from "node:fs/promises";
+import { mkdirSync, readFileSync, type WriteFileOptions, writeFileSync } from "node:fs";
+import files, { type FileHandle } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 
 /**
@@ -13,7 +13,9 @@ export function orderFiles(): void {
       act(...given);
   Object.assign(files, {
     readFile: answering(readFileSync),
-    writeFile: answering(writeFileSync),
+    writeFile: answering((file: string | FileHandle, data: string | Uint8Array, options?: WriteFileOptions) =>
+      writeFileSync(typeof file === "string" ? file : file.fd, data, options),
+    ),
     mkdir: answering(mkdirSync),
   });
   syncBuiltinESMExports();
