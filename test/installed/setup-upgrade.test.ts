@@ -93,7 +93,9 @@ test("weft setup with newer packages", async (t) => {
   });
 
   await t.test("--reinstall repairs that host, and goes on to the others", async () => {
-    for (const host of servers) host.write("/etc/default/weft", "");
+    // systemd's next attempt would otherwise repair it.
+    const stopRetries = "systemctl is-active weftd || systemctl stop weftd";
+    for (const host of servers) await host.ok(`${stopRetries}; : >/etc/default/weft`);
     assert.match(await laptop.ok(`${setup} --reinstall`), /and start weftd.*The swarm is ready/s);
   });
 });
