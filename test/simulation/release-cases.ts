@@ -118,7 +118,7 @@ async function release(world: ReleaseWorld, given: Case): Promise<string> {
   const atEnd = visit(world);
   const isRecorded = isComplete();
   const isBlueGreen = given.strategy === "blue-green";
-  const isSlow = program.crashesAt === 180 || (isBlueGreen && program.listensAt === never);
+  const isSlow = program.crashesAt === 180 || program.listensAt === never;
   const later = await watch(world, isSlow ? 440 : 200);
   const { doctor, dashboard, conditions, update } = statusesOf(world);
   if (isBlueGreen && !change.isOfWorker) checkBlueGreen(world, program);
