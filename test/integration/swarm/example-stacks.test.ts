@@ -33,7 +33,7 @@ test("examples", async (t) => {
       for (let i = 0; i < 20; i++) {
         const [host] = lab.hosts.slice(i % 3);
         const page = await fetched(`http://${host?.address}/cgi-bin/page`);
-        seen.add(/run_id:(\w+)/.exec(page.stdout)?.[1] ?? `nothing: ${page.output}`);
+        seen.add(/^run_id:(\w+)\s+visits:\d+\n$/.exec(page.stdout)?.[1] ?? assert.fail(page.output));
       }
       assert.equal(seen.size, 2, `the virtual IP leads to both: ${[...seen]}`);
       assert.match(await lab.ok(1, "stack", "services", "shop"), /shop_db[\s\S]*2\/2[\s\S]*shop_page[\s\S]*1\/1/);
