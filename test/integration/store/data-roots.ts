@@ -117,7 +117,7 @@ export function testDataRoot(root: string): void {
               const page = await lab.inHost(2, "curl", "-s", "-m", "5", `http://${lab.host(1).address}:8092/`);
               return page.stdout === "release green\n";
             });
-            assert.match(await weft(lab, 1, "logs", "--project-name", "blog", "--since", "18000d"), /release removed/);
+            assert.match(await weft(lab, 1, "logs", "--project-name", "blog", "--since", "9999d"), /release removed/);
           });
         }
 
