@@ -9,6 +9,7 @@ import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { type TestContext, test } from "node:test";
 import { systemClock } from "../../src/base/clock.ts";
+import { home } from "../../src/base/installation.ts";
 import { type IpAddress, parseIp } from "../../src/base/ip.ts";
 import { type Log, silentLog } from "../../src/base/log.ts";
 import { systemRandom } from "../../src/base/random.ts";
@@ -23,7 +24,8 @@ import {
   type SandboxRequest,
 } from "../../src/network/mod.ts";
 import { aesSeal, MemoryStore, type Store } from "../../src/store/mod.ts";
-import { addCollector, collectNow, diagnosticsFlag } from "./diagnostics.ts";
+import { parseResult } from "../../tools/test-runner/model.ts";
+import { addCollector, collectNow } from "./diagnostics.ts";
 import { kernelStateScript } from "./host-state.ts";
 import { isEmulated } from "./lab.ts";
 
@@ -33,13 +35,13 @@ const insideVariable = "WEFT_TEST_INSIDE";
  * Runs `tests` in a machine of their own. In the original process there is only one test, which starts that machine and
  * fails when it does.
  */
-export function inOwnMachine(file: string, tests: () => void, timeoutMs = 900_000): void {
+export function inOwnMachine(file: string, tests: () => void): void {
   if (isInside) {
     tests();
     return;
   }
   const skip = process.getuid?.() === 0 ? false : "needs root";
-  test(`${basename(file, ".test.ts")} in a machine of its own`, { skip }, (t) => runInside(t, file, { timeoutMs }));
+  test(`${basename(file, ".test.ts")} in a machine of its own`, { skip }, (t) => runInside(t, file));
 }
 
 /** Whether this is the process that `runInside` has started. */
@@ -48,43 +50,35 @@ export const isInside = process.env[insideVariable] === "1";
 interface InsideOptions {
   /** The command that enters a network namespace. The default makes a new one. */
   readonly enter?: readonly string[];
-  readonly timeoutMs: number;
   readonly env?: Readonly<Record<string, string>>;
   readonly testName?: string;
 }
 
 /** Runs a test file again in another network namespace. */
-export async function runInside(t: TestContext, file: string, options: InsideOptions): Promise<void> {
+export async function runInside(t: TestContext, file: string, options: InsideOptions = {}): Promise<void> {
   const { enter = ["unshare", "--net"] } = options;
   // `ip netns` keeps its files in /run, which a mount namespace alone does not separate.
   const script = 'mkdir -p /run/netns && mount -t tmpfs none /run/netns && exec "$@"';
   const testName = options.testName ?? process.env["WEFT_TEST_NAME"];
-  const runner = [
-    process.execPath,
-    "--test",
-    "--test-force-exit",
-    diagnosticsFlag,
-    `--test-timeout=${options.timeoutMs}`,
-    "--test-reporter=spec",
-    ...(testName === undefined ? [] : [`--test-name-pattern=${RegExp.escape(testName)}`]),
-    file,
-  ];
+  const runner = [process.execPath, `${home}/tools/test-runner/report.ts`, file];
   const [command = "", ...args] = [...enter, "unshare", "--mount", "--", "sh", "-c", script, "sh", ...runner];
   // The runner marks its children. A runner with this mark would find no tests.
   const { NODE_TEST_CONTEXT: _, ...env } = process.env;
   const child = spawn(command, args, {
-    env: { ...env, ...options.env, [insideVariable]: "1" },
+    env: { ...env, ...options.env, WEFT_TEST_NAME: testName, [insideVariable]: "1" },
     stdio: ["ignore", "pipe", "pipe"],
   });
   let output = "";
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (data) => (output += String(data)));
-  const code = await new Promise((resolve) => child.on("close", resolve));
-  if (code !== 0) throw new Error(output);
-  console.log(output);
-  // If no test has run, Node reports the file as a passed one.
-  if (/✔ (?!.*\.test\.ts )/.test(output)) return;
-  if (testName === options.testName) throw new Error(`no test of ${file} has run`);
-  t.skip(`no test has "${testName}" in its name`);
+  await new Promise((resolve) => child.on("close", resolve));
+  const lines = output.split("\n");
+  const [result] = lines.flatMap((line) => parseResult(line) ?? []);
+  if (result?.failed !== 0) throw new Error(lines.filter((line) => !line.startsWith("ok ")).join("\n"));
+  if (result.skipped > 0) return t.skip(lines.filter((line) => line.startsWith("skip ")).join("; "));
+  if (result.passed > 0) return;
+  const reason = `no test has "${testName}" in its name`;
+  if (options.testName !== undefined) throw new Error(reason);
+  t.skip(reason);
 }
 
 export const hostIp = parseIp("192.0.2.1");

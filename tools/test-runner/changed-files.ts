@@ -8,6 +8,6 @@ export function changedFiles(home: string): readonly string[] {
   const isOnMain = git(home, "branch", "--show-current")[0] === "main";
   const bases = ["main@{upstream}", "origin/main", ...(isOnMain ? [] : ["main"]), "HEAD~"];
   const [since] = bases.values().flatMap((base) => git(home, "merge-base", "HEAD", base));
-  const changed = since === undefined ? git(home, "ls-files") : git(home, "diff", "--name-only", since);
+  const changed = since === undefined ? git(home, "ls-files") : git(home, "diff", "--name-only", "--no-renames", since);
   return [...changed, ...git(home, "ls-files", "-o", "--exclude-standard")];
 }

@@ -100,7 +100,8 @@ export function chooseTests(home: string, words: readonly string[]): Selection |
     const mayEmulate = word === "failed" || word.endsWith(".ts") || (word !== "changed" && found.every(isEmulated));
     for (const file of found) (mayEmulate || !isEmulated(file) ? chosen : emulated).add(file);
   }
-  if (chosen.size === 0 && wanted.includes("failed")) return "every test file has passed since it was last chosen";
+  if (chosen.size === 0 && wanted.includes("failed"))
+    return "every test file has passed since it was last chosen in this checkout";
   if (wanted.some((word) => ["first", "all", "changed"].includes(word))) chosen.add(checkScript);
   // The checks cannot be chosen by name, and their results would hide that the name matches nothing.
   if (testName !== undefined) chosen.delete(checkScript);

@@ -71,6 +71,8 @@ test("a killed suite continues on the same source only, and the status says what
   rmSync(`${cwd}/src/new.ts`);
   assert.equal(run("installed --status").status, 0);
   assert.deepEqual(run("installed --again --shard 2/2").started, [b]);
+  run("installed --again", { KILL: "1" });
+  assert.deepEqual(run("installed --status").stdout.match(/^not run.*/gm), [`not run  ${b}`]);
 });
 
 test("an edit of the checkout reaches the next suite, but not the running one", needsProgram("git"), () => {

@@ -49,16 +49,19 @@ async function runAndRecord(
   const source = readSource(directory, environment);
   const isWhole = parts.every(({ testName }) => testName === undefined);
   const isResumed = kind === "long-suite" && isWhole && !options.again && !options.coverage;
-  const earlier = isResumed ? readResults(home, source) : undefined;
+  const earlier = readResults(home, source);
+  const hasPassed = (file: string) => hasPassedOn(source, earlier.get(file));
   // A skipped test may find its program or its rights now.
-  const isDone = (file: string) => hasPassedOn(source, earlier?.get(file)) && earlier?.get(file)?.skipped === 0;
+  const isDone = (file: string) => isResumed && hasPassed(file) && earlier.get(file)?.skipped === 0;
   const results: FileResult[] = filesOf(parts)
     .filter(isDone)
-    .flatMap((file) => earlier?.get(file) ?? []);
+    .flatMap((file) => earlier.get(file) ?? []);
   if (results.length > 0) print(`== ${results.length} files have passed on this source before; --again repeats them`);
   const left = filterParts(parts, (file) => !isDone(file));
   if (isWhole) noteChosen(home, filesOf(left));
   const record = openResults(home, source);
+  // Only a file's last run counts, also if it is stopped before its result.
+  if (isWhole) for (const file of filesOf(left).filter(hasPassed)) record(emptyResult(file));
   const isUnchanged = () => copy !== undefined || readSource(home, environment).digest === source.digest;
   const { runParts }: typeof import("./run.ts") = await import(
     pathToFileURL(`${directory}tools/test-runner/run.ts`).href

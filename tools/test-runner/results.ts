@@ -5,7 +5,7 @@ import * as z from "zod";
 import type { FileResult } from "./model.ts";
 import type { Source } from "./source.ts";
 
-export type RecordedResult = FileResult & Source;
+export type RecordedResult = FileResult & Source & { readonly recordedAtMs: number };
 
 const recordedResult: z.ZodType<RecordedResult> = z.object({
   file: z.string(),
@@ -16,6 +16,7 @@ const recordedResult: z.ZodType<RecordedResult> = z.object({
   cpuSeconds: z.number(),
   digest: z.string(),
   commit: z.string(),
+  recordedAtMs: z.number().default(0),
 });
 
 const maxKeptRuns = 500;
@@ -26,12 +27,14 @@ export function openResults(home: string, source: Source): (result: FileResult) 
   mkdirSync(`${home}.weft/results`, { recursive: true });
   for (const old of runsIn(home).slice(0, -maxKeptRuns)) rmSync(`${home}${old}`, { force: true });
   const path = `${home}.weft/results/${new Date().toISOString().replaceAll(":", "")}-${process.pid}.jsonl`;
-  return (result) => appendFileSync(path, `${JSON.stringify({ ...result, ...source })}\n`);
+  return (result) => appendFileSync(path, `${JSON.stringify({ ...result, ...source, recordedAtMs: Date.now() })}\n`);
 }
 
 /** Each file's last result on this source, or else its last one on any. */
 export function readResults(home: string, { digest }: Source): ReadonlyMap<string, RecordedResult> {
-  const all = runsIn(home).flatMap((run) => readFileSync(`${home}${run}`, "utf8").split("\n").flatMap(parseLine));
+  const all = runsIn(home)
+    .flatMap((run) => readFileSync(`${home}${run}`, "utf8").split("\n").flatMap(parseLine))
+    .sort((one, other) => one.recordedAtMs - other.recordedAtMs);
   return new Map([...all, ...all.filter((one) => one.digest === digest)].map((one) => [one.file, one]));
 }
 
@@ -45,5 +48,5 @@ function parseLine(line: string): readonly RecordedResult[] {
 }
 
 export function hasPassedOn({ digest }: Source, result: RecordedResult | undefined): result is RecordedResult {
-  return result?.digest === digest && result.failed === 0;
+  return result?.digest === digest && result.failed === 0 && result.passed + result.skipped > 0;
 }

@@ -28,7 +28,7 @@ export function statusLines(
   const current = files.flatMap((file) => results.get(file) ?? []).filter(({ digest }) => digest === source.digest);
   const describe = (file: string) => {
     const last = results.get(file);
-    if (last === undefined) return `not run  ${file}`;
+    if (last === undefined || last.passed + last.failed + last.skipped === 0) return `not run  ${file}`;
     if (last.digest === source.digest) return `failed   ${file}`;
     return `not run  ${file} (${last.failed === 0 ? "passed" : "failed"} on ${last.commit})`;
   };

@@ -2,10 +2,9 @@
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { runInside } from "../../support/network-world.ts";
-import { scaledTimeout } from "../support.ts";
 
 const file = fileURLToPath(new URL("../../integration/network/policy/busy-connections.test.ts", import.meta.url));
 
 for (const testName of ["outlives flushes of nftables", "no connection leaves with its container's address"]) {
-  test(`busy connections: ${testName}`, (t) => runInside(t, file, { testName, timeoutMs: scaledTimeout(60_000) }));
+  test(`busy connections: ${testName}`, (t) => runInside(t, file, { testName }));
 }

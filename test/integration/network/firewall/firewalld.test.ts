@@ -33,7 +33,6 @@ else
     const pid = await debian.pid();
     await runInside(t, import.meta.filename, {
       enter: ["nsenter", `--net=/proc/${pid}/ns/net`],
-      timeoutMs: 300_000,
       env: {
         [pidVariable]: `${pid}`,
         DBUS_SYSTEM_BUS_ADDRESS: `unix:path=/proc/${pid}/root/run/dbus/system_bus_socket`,

@@ -282,11 +282,7 @@ function wishes(): void {
   });
 }
 
-inOwnMachine(
-  import.meta.filename,
-  () => {
-    describe("the routing mesh and IPv6 clients", ipv6);
-    describe("the routing mesh and its administrators", wishes);
-  },
-  300_000,
-);
+inOwnMachine(import.meta.filename, () => {
+  describe("the routing mesh and IPv6 clients", ipv6);
+  describe("the routing mesh and its administrators", wishes);
+});

@@ -7,20 +7,16 @@ import { inOwnMachine } from "../../../support/network-world.ts";
 
 const sandboxes = 10;
 
-inOwnMachine(
-  import.meta.filename,
-  () => {
-    test("with 200 services a change of one backend asks the kernel for as much as with five", async () => {
-      const few = await measureBalancers({ sandboxes, services: 5, backends: 5 });
-      const many = await measureBalancers({ sandboxes, services: 200, backends: 5 });
-      for (const act of ["it comes back", "it drains again"]) {
-        const small = few.find((one) => one.act === act)?.operations;
-        const large = many.find((one) => one.act === act)?.operations;
-        assert.deepEqual(large, small, act);
-        assert.equal(large?.nftTransactions, sandboxes);
-        assert.equal(large?.nftListings, 0);
-      }
-    });
-  },
-  300_000,
-);
+inOwnMachine(import.meta.filename, () => {
+  test("with 200 services a change of one backend asks the kernel for as much as with five", async () => {
+    const few = await measureBalancers({ sandboxes, services: 5, backends: 5 });
+    const many = await measureBalancers({ sandboxes, services: 200, backends: 5 });
+    for (const act of ["it comes back", "it drains again"]) {
+      const small = few.find((one) => one.act === act)?.operations;
+      const large = many.find((one) => one.act === act)?.operations;
+      assert.deepEqual(large, small, act);
+      assert.equal(large?.nftTransactions, sandboxes);
+      assert.equal(large?.nftListings, 0);
+    }
+  });
+});
