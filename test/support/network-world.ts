@@ -214,7 +214,7 @@ const anyIp = parseIp("0.0.0.0");
 export async function tcpServer(kernel: Kernel, ns: Netns, port: number): Promise<Server> {
   const fd = kernel.openSocket(ns, { type: "tcp", address: anyIp, portHostOrder: port });
   const server = createServer((socket) => {
-    socket.on("error", () => {});
+    socket.unref().on("error", () => {});
     socket.write(`${socket.remoteAddress}\n`);
     socket.on("data", (data) => socket.write(data));
   });

@@ -236,7 +236,7 @@ function spec(name: string, at: number, ipv6: boolean, options: Readonly<Record<
 async function serve(kernel: Kernel, ns: Netns, at: string): Promise<{ close(): unknown }> {
   const fd = kernel.openSocket(ns, { type: "tcp", address: parseIp(at), portHostOrder: 80 });
   const server = createServer((socket) => {
-    socket.on("error", () => {});
+    socket.unref().on("error", () => {});
     socket.write("here\n");
   });
   await new Promise<void>((listening) => server.listen({ fd }, listening));

@@ -14,7 +14,7 @@ export const bigBytes = 3_000_000;
 export async function serve(world: MeshWorld, task: Task, portHostOrder = 80, at = "0.0.0.0"): Promise<Server> {
   const fd = world.kernel.openSocket(task.ns, { type: "tcp", address: parseIp(at), portHostOrder });
   const server = createServer((socket) => {
-    socket.on("error", () => {});
+    socket.unref().on("error", () => {});
     socket.write(`${task.address} ${socket.remoteAddress}\n`);
     socket.on("data", (data) => {
       if (String(data) === "big") socket.end(Buffer.alloc(bigBytes));

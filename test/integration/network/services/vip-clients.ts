@@ -62,7 +62,7 @@ export function python(ns: Netns, script: string) {
 export function serve(t: { after(done: () => void): void }, kernel: Kernel, ns: Netns, name: string): void {
   const any = parseIp("0.0.0.0");
   const server = createServer((socket) => {
-    socket.on("error", () => {});
+    socket.unref().on("error", () => {});
     socket.write(`${name} ${socket.remoteAddress}\n`);
     socket.on("data", (data) => socket.write(data));
   });

@@ -71,7 +71,7 @@ async function serve(kernel: Kernel, ns: Netns, port: number): Promise<Disposabl
   for (const address of ["0.0.0.0", "::"]) {
     const fd = kernel.openSocket(ns, { type: "tcp", address: parseIp(address), portHostOrder: port });
     const server = createServer((socket) => {
-      socket.on("error", () => {});
+      socket.unref().on("error", () => {});
       socket.end(`${socket.remoteAddress?.replace(/^::ffff:/, "")}\n`);
     });
     await new Promise<void>((resolve) => server.listen({ fd }, resolve));
