@@ -206,12 +206,15 @@ test("an overlay with weft.direct", async (t) => {
       const subnets = ["10.7.0.0/24", "10.7.1.0/24", "fd00:7::/64"];
       const options = ["-o", "weft.direct=true", "--ipv6", ...subnets.map((each) => `--subnet=${each}`)];
       const [from, to] = await openNetwork(lab, "mixed", ...options);
+      // The docker command sends the subnets in any order.
+      const stored = await lab.ok(1, "network", "inspect", "-f", "{{json .IPAM.Config}}", "mixed");
+      const [first, second] = new Set(stored.match(/10\.7\.\d/g));
       const serve = ["toolbox", "sh", "-c", "cd /tmp; echo ok >index.html; httpd -f"];
-      await lab.ok(2, "run", "-d", "--name=second", "--network=mixed", "--ip=10.7.1.9", ...serve);
+      await lab.ok(2, "run", "-d", "--name=second", "--network=mixed", `--ip=${second}.9`, ...serve);
       const six = await lab.ok(2, "inspect", "-f", "{{.NetworkSettings.Networks.mixed.GlobalIPv6Address}}", "mixed2");
       await untilAnswers(from, to.address);
       await withoutVxlan(async () => void (await untilPage(from.namespace, `http://${to.address}/`, /^host2$/)));
-      const filter = `(net ${subnets[0]} and not tcp) or net ${subnets[1]} or net ${subnets[2]}`;
+      const filter = `(net ${first}.0/24 and not tcp) or net ${second}.0/24 or net ${subnets[2]}`;
       const frames = await capture(
         { namespace: lab.lab.switchNamespace, device: "p1", filter, timeoutMs: 0 },
         async () => {
@@ -220,7 +223,7 @@ test("an overlay with weft.direct", async (t) => {
           const sendDatagram = `exec 3<>/dev/udp/${to.address}/9; echo >&3; read -t 60 <&3`;
           await assertRefused(inBox(from, "bash", "-c", sendDatagram), /Connection refused/);
           await untilPage(from.namespace, `http://[${six}]/`, /^host2$/);
-          await untilPage(from.namespace, "http://10.7.1.9/", /^ok$/);
+          await untilPage(from.namespace, `http://${second}.9/`, /^ok$/);
         },
       );
       assert.equal(frames.trim(), "");
