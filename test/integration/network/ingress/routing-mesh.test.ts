@@ -360,4 +360,4 @@ function leftOn(host: Host): string {
     .join("");
 }
 
-inOwnMachine(import.meta.filename, () => describe("the routing mesh", mesh), 300_000);
+inOwnMachine(import.meta.filename, () => describe("the routing mesh", mesh));
