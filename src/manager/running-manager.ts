@@ -143,6 +143,7 @@ export async function openRunningManager(
     await control.dismissOthers({ hadLeader: false });
     await quorum.settled();
   }
+  resources.defer(() => quorum.handOver());
   resources.defer(() => ended.abort(new Error("closed")));
   resources.use(epochs).begin();
   quorum.begin();

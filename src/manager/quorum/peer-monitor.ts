@@ -18,6 +18,7 @@ const evictionCheckMs = 200;
 const alignMs = 5000;
 const callTimeoutMs = 15_000;
 const majorityTimeoutMs = 3000;
+const releaseTimeoutMs = 1500;
 
 export interface PeerMonitorOptions {
   readonly nodeId: string;
@@ -98,6 +99,20 @@ export async function alignEtcdLeader(options: PeerMonitorOptions, signal: Abort
     } catch (error) {
       log.debug("cannot transfer etcd leadership", { error });
     }
+  }
+}
+
+/** Passes etcd's leadership on before this host's member stops. The others would wait for an election timeout. */
+export async function releaseEtcdLeadership(options: PeerMonitorOptions): Promise<void> {
+  const { nodeId, election, client, clock, log } = options;
+  const signal = clock.timeout(releaseTimeoutMs);
+  try {
+    if (!(await leadsEtcd(options, signal))) return;
+    const { members } = await client.cluster.memberList({}, { signal });
+    const target = members.find(({ name, isLearner }) => name !== nodeId && !isLearner && election.alive.has(name));
+    if (target !== undefined) await client.maintenance.moveLeader({ targetID: target.ID }, { signal });
+  } catch (error) {
+    log.debug("cannot transfer etcd leadership", { error });
   }
 }
 

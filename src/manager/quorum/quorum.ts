@@ -29,7 +29,8 @@ import { chosenId, type EtcdRecord, etcdId, etcdRecordsIn } from "./etcd-record.
 import { LeaderHistory } from "./leader-history.ts";
 import { afterElection, asLeader, hasKnownLeader, type LeaderState, ledSince } from "./leader-state.ts";
 import { nodeOf, removeMember } from "./members.ts";
-import { alignEtcdLeader, monitorPeers } from "./peer-monitor.ts";
+import { alignEtcdLeader, monitorPeers, type PeerMonitorOptions, releaseEtcdLeadership } from "./peer-monitor.ts";
+import { close, reconnect, type Shared } from "./shared.ts";
 import { Tunnel, voterSocket } from "./tunnel.ts";
 
 const shareMs = 60_000;
@@ -59,17 +60,6 @@ export interface QuorumOptions {
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Log;
-}
-
-/** The parts that exist while several managers share the records. */
-interface Shared {
-  readonly member: EtcdMember;
-  readonly client: EtcdClient;
-  /** A connection of its own, so that the renewal of the lease does not wait behind records. */
-  readonly electionClient: EtcdClient;
-  readonly tunnel: Tunnel;
-  readonly election: Election;
-  readonly scope: Scope;
 }
 
 /** Where the swarm's records are. `isChosen`: a person has chosen this manager, and the records do not say so yet. */
@@ -333,6 +323,14 @@ export class Quorum implements Leadership, AsyncDisposable {
     });
   }
 
+  /** Leaves both elections before a stop. The manager's port must still be open, because it carries etcd's messages. */
+  async handOver(): Promise<void> {
+    const shared = this.#shared;
+    if (shared === undefined) return;
+    await releaseEtcdLeadership(this.#peerOptions(shared));
+    await shared.scope[Symbol.asyncDispose]();
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     const shared = this.#shared;
     if (this.#storage.kind === "shared") this.#storage = { kind: "disconnected", etcd: this.#storage.etcd };
@@ -341,9 +339,9 @@ export class Quorum implements Leadership, AsyncDisposable {
   }
 
   /** Starts the loops that run while the records are in etcd. */
-  #maintain({ client, electionClient, election, tunnel, scope }: Shared): void {
-    const isVoter = () => this.#isVoter;
-    const peers = { ...this.#options, election, tunnel, client: electionClient, probe: probePort, isVoter };
+  #maintain(shared: Shared): void {
+    const { client, electionClient, election, scope } = shared;
+    const peers = this.#peerOptions(shared);
     const { store } = this.#options;
     scope.keep("swarm-copy", async (signal) => {
       // A leader's writes wait for its own copy, so another manager must lead. Reconnecting repeats a vacant election.
@@ -356,6 +354,10 @@ export class Quorum implements Leadership, AsyncDisposable {
     scope.keep("swarm-space", (signal) => monitorQuota({ ...this.#options, client }, signal));
     scope.keep("swarm-peers", (signal) => monitorPeers(peers, signal));
     scope.keep("swarm-etcd-leader", (signal) => alignEtcdLeader(peers, signal));
+  }
+
+  #peerOptions({ election, tunnel, electionClient: client }: Shared): PeerMonitorOptions {
+    return { ...this.#options, election, tunnel, client, probe: probePort, isVoter: () => this.#isVoter };
   }
 
   get #etcd(): EtcdRecord | undefined {
@@ -473,18 +475,4 @@ async function elected(election: Election, name: string, signal: AbortSignal): P
     await election.changes.until(() => election.leader?.name === name, signal);
     if (election.leader?.name === name) return election.leader;
   }
-}
-
-function reconnect({ client, electionClient }: Shared): void {
-  client.reconnect();
-  electionClient.reconnect();
-}
-
-async function close({ scope, tunnel, client, electionClient, member }: Shared): Promise<void> {
-  // The election ends first, and gives up the lead while etcd still answers.
-  await scope[Symbol.asyncDispose]();
-  client[Symbol.dispose]();
-  electionClient[Symbol.dispose]();
-  await member[Symbol.asyncDispose]();
-  tunnel[Symbol.dispose]();
 }

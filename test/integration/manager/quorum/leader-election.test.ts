@@ -1,13 +1,15 @@
-// Tests how soon there is another leader: after the previous one is demoted, and after three managers had lost each
-// other. It runs alone, because only the time tells our own retries from the kernel's.
+// Tests how soon there is another leader: after the previous one is demoted or stopped, and after three managers had lost
+// each other. It runs alone, because only the time tells our own retries from the kernel's.
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { connect } from "node:net";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { eventually } from "../../../../src/base/testing-eventually.ts";
 import { initRequest, joinRequest, openTestNode, type TestNode } from "../../../../src/node/testing.ts";
+import { EtcdClient } from "../../../../src/store/etcd/mod.ts";
 import type { NodeSpec } from "../../../../src/wire/gen/swarm_specs_pb.ts";
 import { NodeRole } from "../../../../src/wire/gen/swarm_types_pb.ts";
 
@@ -39,6 +41,33 @@ test("the leader and another manager are demoted, one right after the other", as
   const areWorkers = () => [first, third].every(({ swarm }) => swarm.networks.role === "worker");
   await eventually("both are workers", areWorkers);
   assert.equal(second.swarm.networks.role, "manager");
+});
+
+test("a leader that stops leaves no lease and no election for the others to wait for", async () => {
+  await using first = await openTestNode("127.0.39.1");
+  await using second = await openTestNode("127.0.39.2");
+  await using third = await openTestNode("127.0.39.3");
+  await threeManagers(first, second, third);
+  const { id } = await first.swarm.findNode(`host-${first.ip}`);
+  using etcd = new EtcdClient(() => `${second.dataRoot}/etcd/sockets/client:1`);
+  const { members } = await etcd.cluster.memberList({});
+  const etcdLeader = async () => {
+    const { leader } = await etcd.maintenance.status({});
+    return members.find(({ ID }) => ID === leader)?.name;
+  };
+  const hasLease = async () => {
+    const { entries } = await etcd.list(`managers/alive/${id}`, { signal, timeoutMs: limitMs });
+    return entries.length > 0;
+  };
+  assert.deepEqual([await etcdLeader(), await hasLease()], [id, true]);
+  // The leader's port carries etcd's messages, so both must be over when it closes.
+  const connection = connect(2377, first.ip).resume();
+  await once(connection, "connect");
+  const whenClosed = once(connection, "close").then(() => Promise.all([etcdLeader(), hasLease()]));
+  await first.restart(async () => void (await whenClosed));
+  const [leader, isLeased] = await whenClosed;
+  assert.ok(leader !== undefined && leader !== id, `etcd's leader is ${leader}`);
+  assert.equal(isLeased, false);
 });
 
 /** This is like a failed switch: the network exists, but nothing arrives. */
