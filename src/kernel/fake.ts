@@ -177,6 +177,10 @@ class InMemoryKernel implements FakeKernel {
     return undefined;
   }
 
+  lacksChain(): boolean {
+    return false;
+  }
+
   tableError(_table: NftTable): string | undefined {
     return undefined;
   }

@@ -47,6 +47,8 @@ export interface Kernel {
   tableError(table: NftTable): string | undefined;
   /** Reads whether these tables are loaded, and no outdated copy of a guard beside them. If not, says so for users. */
   tableMismatch(ns: Netns, tables: readonly NftTable[]): string | undefined;
+  /** Reads whether a table is loaded without one of its chains, as an earlier release may have left it. */
+  lacksChain(ns: Netns, table: Pick<NftTable, "family" | "name">, chain: string): boolean;
   /**
    * The counters of one of our tables: named ones by name, those of set and map elements as `SET KEY` with decimal
    * numbers (`stopped 4097`). An element without a counter has zero. Empty if there is no such table.

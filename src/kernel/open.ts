@@ -45,7 +45,7 @@ import { type ForeignChains, openForeignChains } from "./nftables/foreign.ts";
 import { isCopy } from "./nftables/guard-copies.ts";
 import { removeOrphanedCopies } from "./nftables/orphaned-copies.ts";
 import { tableComment, tableId } from "./nftables/script.ts";
-import { commentOf, ownedTables } from "./nftables/tables.ts";
+import { commentOf, hasChain, ownedTables } from "./nftables/tables.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
 import { Reconciler } from "./reconciler.ts";
 import { ensureRedirect, redirectsFrom, removeRedirect } from "./redirects.ts";
@@ -168,6 +168,11 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     if (missing !== undefined) return `the nftables table ${tableId(missing)} is missing or was replaced`;
     const stale = ownedTables(socket).find(({ name, port }) => isCopy(name) && !this.#nft.isOwnPort(port));
     return stale && `another process keeps old rules in the nftables table ${tableId(stale)}. End it, or reboot`;
+  }
+
+  lacksChain(ns: Netns, table: Pick<NftTable, "family" | "name">, chain: string): boolean {
+    const socket = this.#namespaces.get(ns).netfilter();
+    return commentOf(socket, table) !== undefined && !hasChain(socket, table, chain);
   }
 
   tableError({ family, name, body }: NftTable): string | undefined {

@@ -99,6 +99,7 @@ function withSockets(kernel: Kernel): Kernel {
     sweepPeers: (ns, signal) => kernel.sweepPeers(ns, signal),
     sweepSecurity: (ns, own, signal) => kernel.sweepSecurity(ns, own, signal),
     securityProblem: (ns) => kernel.securityProblem(ns),
+    lacksChain: (ns, table, chain) => kernel.lacksChain(ns, table, chain),
     tableMismatch: (ns, tables) => kernel.tableMismatch(ns, tables),
     tableError: (table) => kernel.tableError(table),
     nftCounters: (ns, table) => kernel.nftCounters(ns, table),

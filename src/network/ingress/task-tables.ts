@@ -10,10 +10,10 @@ import {
   type TrackedConnection,
 } from "../../kernel/mod.ts";
 import { type MeshTask, type TaskFeatures, taskObjects } from "./task-desired.ts";
-import { migrationElement, unzonedElements } from "./task-zones.ts";
+import { hasUnzonedTable, migrationElement, unzonedElements } from "./task-zones.ts";
 
 interface TaskTablesDeps {
-  readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "trackedConnections">;
+  readonly kernel: Pick<Kernel, "reconcile" | "tableError" | "lacksChain" | "trackedConnections">;
   readonly log: Log;
 }
 
@@ -46,12 +46,13 @@ export class TaskTables {
     const open = this.#connectionsOf(task);
     const objects = taskObjects(task, { ...features, open });
     const unzoned = hasZones ? unzonedElements(task, open, features) : [];
-    const migrating = unzoned.length === 0 ? [] : familiesOf(task).map((family) => migrationElement(task, family));
+    const isMigrating = hasZones && (unzoned.length > 0 || hasUnzonedTable(kernel, task));
+    const migrating = isMigrating ? familiesOf(task).map((family) => migrationElement(task, family)) : [];
     await kernel.reconcile(unit, [...objects, ...unzoned, ...migrating], signal);
-    if (hasZones && (unzoned.length > 0 || open.length === 0)) {
+    if (isMigrating) {
       // More connections may have begun before the table was replaced.
       const all = unzonedElements(task, [...open, ...this.#connectionsOf(task)], features);
-      if (all.length > 0) await kernel.reconcile(unit, [...objects, ...all], signal);
+      await kernel.reconcile(unit, [...objects, ...all], signal);
     }
     this.#installed.set(unit, task);
   }

@@ -9,6 +9,7 @@
 import { familyOf, type IpAddress, type IpFamily, ipFromBigInt, ipToBigInt, macFromIpv4 } from "../../base/ip.ts";
 import {
   baseChain,
+  type Kernel,
   type KernelObject,
   marks,
   type NftLines,
@@ -17,10 +18,11 @@ import {
 } from "../../kernel/mod.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
-import { meshElements } from "./desired.ts";
+import { meshElements, meshTableName } from "./desired.ts";
 
 /** The last two bytes of the sender's hardware address, which are those of its address on the ingress network. */
 const entry = "@ll,80,16";
+const zoningChain = "zoning";
 const setZone = `ct original zone set ${entry}`;
 
 /** Weft 0.2 did not run with an nft that cannot join raw fields, so none of its connections lacks ICMP errors there. */
@@ -48,13 +50,18 @@ export function zoneRules(family: IpFamily, link: string, { joinsRawFields }: Ra
     `set learntUnzoned { type ether_addr . ${address} . inet_service . inet_service; }`,
     joinsRawFields && `set learntUnzonedQuotes { typeof ${entry} . ${quote}; }`,
     "set migrating { type ifname; }",
-    baseChain(nftTables.meshTask, "zoning", [
+    baseChain(nftTables.meshTask, zoningChain, [
       `iifname != "${link}" accept`,
       `ether saddr . ${ip} saddr . th sport . th dport @learntUnzoned accept`,
       joinsRawFields && `${match} ${entry} . ${quote} @learntUnzonedQuotes accept`,
       setZone,
     ]),
   ];
+}
+
+/** Whether a task still has the table of Weft 0.2, so that a connection without a zone can begin at any moment. */
+export function hasUnzonedTable(kernel: Pick<Kernel, "lacksChain">, { path }: { readonly path: string }): boolean {
+  return kernel.lacksChain({ path }, { family: "ip", name: meshTableName }, zoningChain);
 }
 
 /** While exceptions may be missing, a segment of such a connection is dropped. The task would answer with a reset. */

@@ -6,6 +6,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { home } from "../../../../src/base/installation.ts";
+import { parseIp } from "../../../../src/base/ip.ts";
+import { silentLog } from "../../../../src/base/log.ts";
+import type { Kernel } from "../../../../src/kernel/mod.ts";
+import { TaskTables } from "../../../../src/network/ingress/task-tables.ts";
 import { inOwnMachine, shell } from "../../../support/network-world.ts";
 import { openUdp, query, receive, serveUdp } from "./datagram-clients.ts";
 import { bigBytes, dial, runBoth, web } from "./mesh-clients.ts";
@@ -15,17 +19,19 @@ const releases = { "0.2.0": "23c88544", "0.5.0": "3347a47b" };
 const hostScript = "test/integration/network/ingress/mesh-host.ts";
 const timeoutMs = 120_000;
 
+/** Unpacks the source of a release until `stack` is disposed. Returns its program for a host. */
+function scriptOf(commit: string, stack: AsyncDisposableStack): string {
+  const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-release-")));
+  shell(
+    `git -C ${home} archive ${commit} package.json src ${hostScript} | tar -x -C ${path}; ln -s ${home}/node_modules ${path}`,
+  );
+  return join(path, hostScript);
+}
+
 inOwnMachine(import.meta.filename, () => {
   test("connections from before an upgrade go on, beside new ones from the same source ports", async () => {
     await using stack = new AsyncDisposableStack();
-    const scriptOf = (commit: string) => {
-      const { path } = stack.use(mkdtempDisposableSync(join(tmpdir(), "weft-release-")));
-      shell(
-        `git -C ${home} archive ${commit} package.json src ${hostScript} | tar -x -C ${path}; ln -s ${home}/node_modules ${path}`,
-      );
-      return join(path, hostScript);
-    };
-    const [oldest, previous] = [scriptOf(releases["0.2.0"]), scriptOf(releases["0.5.0"])];
+    const [oldest, previous] = [scriptOf(releases["0.2.0"], stack), scriptOf(releases["0.5.0"], stack)];
     const world = stack.use(await MeshWorld.open(2));
     const [own, other] = [world.host(1), world.host(2)];
     for (const host of world.hosts) await world.restart(host, { tasks: [], script: oldest });
@@ -80,5 +86,33 @@ inOwnMachine(import.meta.filename, () => {
     for (const client of [world.outsideAddress, world.outsideIpv6])
       other.sh(`ip route add ${client} dev eth0 mtu lock 1280`);
     for (const line of first) assert.equal(await line.drain("big"), bigBytes);
+  });
+
+  test("an idle task keeps a connection that begins just before its table of 0.2 is replaced", async () => {
+    await using stack = new AsyncDisposableStack();
+    const script = scriptOf(releases["0.2.0"], stack);
+    const world = stack.use(await MeshWorld.open(1));
+    const host = world.host(1);
+    await world.restart(host, { tasks: [], script });
+    const { ns, address } = await runBoth(world, host, web);
+    await host.stop();
+
+    const real = world.kernel;
+    let response: Promise<string> | undefined;
+    const reconcile: Kernel["reconcile"] = async (...change) => {
+      if (response !== undefined) return await real.reconcile(...change);
+      const line = stack.use(await dial(world, world.outside, { ip: host.address, port: 8080, timeoutMs }));
+      await real.reconcile(...change);
+      response = line.say("late").catch(String);
+    };
+    const kernel = {
+      reconcile,
+      tableError: real.tableError.bind(real),
+      lacksChain: real.lacksChain.bind(real),
+      trackedConnections: real.trackedConnections.bind(real),
+    };
+    const task = { ...ns, link: "eth0", address: parseIp(address), ipv6: undefined, named: [], ports: web.ports };
+    await new TaskTables({ kernel, log: silentLog }).ensure("task", task, new AbortController().signal);
+    assert.equal(await response, "late");
   });
 });
