@@ -14,6 +14,7 @@ import { swarmChangeOf } from "../swarm/state/swarm-changes.ts";
 import { SwarmKeys } from "../swarm/state/swarm-keys.ts";
 import type { SwarmChange } from "../swarm/swarm.ts";
 import { volumeEventsOf } from "../swarm/volumes/events.ts";
+import { notLeading } from "./control/leader-router.ts";
 import type { Manager } from "./control/manager.ts";
 import { loadObjects, type ManagerStore, openRecords, unlockManagerStore } from "./manager-store.ts";
 import type { LeaderHandlers } from "./quorum/leader-server.ts";
@@ -106,7 +107,12 @@ export class LocalManager {
     if (own === undefined || start.member.addresses.advertise === undefined) {
       throw new EngineError("internal", "the manager has no store");
     }
-    this.#managing = await openRunningManager(this.#options, { ...start, own, handlers: this.#handlers }, signal);
+    const handlers = () => {
+      // The port is also open while the manager starts and stops. Other managers repeat a call after this refusal.
+      if (this.#managing === undefined) throw notLeading();
+      return this.#handlers();
+    };
+    this.#managing = await openRunningManager(this.#options, { ...start, own, handlers }, signal);
     this.#changeListener = own.objects.changes.listen((changes) => {
       if (this.changes.size === 0) return;
       for (const change of changes) {

@@ -143,7 +143,10 @@ export async function openRunningManager(
     await control.dismissOthers({ hadLeader: false });
     await quorum.settled();
   }
-  resources.defer(() => quorum.handOver());
+  resources.defer(async () => {
+    await opened.stop();
+    await quorum.handOver();
+  });
   resources.defer(() => ended.abort(new Error("closed")));
   resources.use(epochs).begin();
   quorum.begin();

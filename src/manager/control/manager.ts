@@ -199,12 +199,17 @@ export class Manager implements AsyncDisposable {
     if (leader !== undefined && leader.nodeId !== this.#options.nodeId) this.#lead.renew(this.#connect(leader));
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Stops leading and following for good, and leaves the port open. Idempotent. */
+  async stop(): Promise<void> {
     this.#closed.abort(new Error("closed"));
     this.#listening.dispose();
     this.#over.abort(new Error("closed"));
     await this.#turns.run("", async () => this.#stopLeading());
     this.#lead[Symbol.dispose]();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.stop();
     await this.#server?.[Symbol.asyncDispose]();
   }
 

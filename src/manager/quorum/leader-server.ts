@@ -22,8 +22,10 @@ export function leaderService(options: LeaderServerOptions): Partial<ServiceImpl
   const handlers = Leader.methods.map((method) => {
     async function* stream(request: Message, context: HandlerContext) {
       try {
+        // This comes first, because a manager that is stopping would wait for a leader in vain.
+        const own = options.handlers();
         if ((await options.lead.find(context.signal)).kind !== "here") throw notLeading();
-        yield* handle(options.handlers(), { method, request }, context);
+        yield* handle(own, { method, request }, context);
       } catch (error) {
         if (isNotProcessed(error)) throw notLeading();
         throw error instanceof EngineError ? encodeRefusal(error) : error;

@@ -110,7 +110,20 @@ describe("a swarm of three managers on the real etcd", () => {
   });
 
   it("goes on when the leader stops, with all that was acknowledged", async () => {
+    let isStopping = true;
+    const refusals: string[] = [];
+    // The name is taken, so these change nothing.
+    const [taken] = await third().swarm.control().services();
+    const create = () =>
+      third()
+        .swarm.control()
+        .createService(spec(taken?.spec?.annotations?.name ?? ""));
+    const changing = (async () => {
+      while (isStopping) await create().catch((error: Error) => refusals.push(error.message));
+    })();
     await first().restart(async () => {
+      isStopping = false;
+      await changing;
       // A manager that has not learned of the new leader would send its change to the old one, and get no response.
       await eventually("both see that another one leads, and that the first is unreachable", async () => {
         const seen = await Promise.all([second(), third()].map(standing));
@@ -118,6 +131,8 @@ describe("a swarm of three managers on the real etcd", () => {
       });
       await third().swarm.control().createService(spec("meanwhile"));
     });
+    assert.notEqual(refusals.length, 0);
+    for (const refusal of refusals) assert.match(refusal, /name conflicts|Check whether the change was made/);
     await eventually("the first one is back", async () => /^1:(2|Leader) /.test(await standing(third())));
     await eventually("it has what it missed", async () => (await first().swarm.control().services()).length === 3);
   });
