@@ -1,4 +1,7 @@
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { type AddressInfo, createServer, type Socket } from "node:net";
 import { test } from "node:test";
 import { needsProgram } from "../../src/base/testing-programs.ts";
 import { emptyResult, type FileResult, formatResult } from "./model.ts";
@@ -48,4 +51,21 @@ test("the CPU time includes a daemon whose parent has ended", needsProgram("tini
   const { lines, results } = await outputOf(["sh", "-c", script, process.execPath], { run: runMeasured });
   assert.deepEqual(lines, []);
   assert.ok((results[0]?.cpuSeconds ?? 0) >= 0.29, JSON.stringify(results));
+});
+
+test("a script and its children end when the runner is killed", {
+  ...needsProgram("tini"),
+  timeout: 60_000,
+}, async (t) => {
+  const server = createServer().listen(0, "127.0.0.1");
+  t.after(() => server.close());
+  await once(server, "listening");
+  const command = ["bash", "-c", `cat </dev/tcp/127.0.0.1/${(server.address() as AddressInfo).port} & wait`];
+  const program = `import { runMeasured } from ${JSON.stringify(import.meta.resolve("./script.ts"))};
+    await runMeasured(${JSON.stringify({ command, directory: "/", files: [] })}, { print() {}, finish() {} });`;
+  const runner = spawn(process.execPath, ["-e", program], { stdio: "ignore" });
+  const [connection] = (await once(server, "connection")) as [Socket];
+  t.after(() => connection.destroy());
+  runner.kill("SIGKILL");
+  assert.deepEqual(await connection.toArray(), []);
 });

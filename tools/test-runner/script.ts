@@ -43,15 +43,17 @@ export async function runScript({ command, directory, files }: Script, { print, 
 
 /**
  * The same, and measures the CPU time. The kernel adds a process's time to the parent that waits for it, so tini adopts
- * the daemons and shims whose parents have ended.
+ * the daemons and shims whose parents have ended. When this process ends, the kernel signals the shell and then tini,
+ * which stops the program's process group.
  */
 export async function runMeasured(script: Script, { print, finish }: Reporter): Promise<void> {
-  const reaper = findProgram("tini") === undefined ? [] : ["tini", "-s", "-g", "--"];
+  const reaper = findProgram("tini") === undefined ? [] : ["tini", "-s", "-g", "-p", "SIGTERM", "--"];
+  const shell = findProgram("setpriv") === undefined ? ["bash"] : ["setpriv", "--pdeathsig", "TERM", "bash"];
   const timed = 'TIMEFORMAT="cpu-time %U %S"; time "$@"';
   const results: FileResult[] = [];
   let cpuSeconds = 0;
   await runScript(
-    { ...script, command: ["bash", "-c", timed, "bash", ...reaper, ...script.command] },
+    { ...script, command: [...shell, "-c", timed, "bash", ...reaper, ...script.command] },
     {
       finish: (result) => results.push(result),
       print(line) {
