@@ -1,6 +1,6 @@
 // A real dockerd beside a lab, in a network namespace of its own, to compare with.
 import { existsSync } from "node:fs";
-import { mkdir, readFile, rm } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { startDetached } from "../../src/host/mod.ts";
 import { toolboxArchive } from "../../src/lab/mod.ts";
@@ -136,6 +136,10 @@ async function remove(name: string, base: string): Promise<void> {
   for (const pid of pids) await command(["kill", pid]);
   const isGone = async () => (await command(["pgrep", "-f", pattern])).stdout.trim() === "";
   await eventually("dockerd ends", isGone).catch(() => command(["pkill", "-9", "-f", pattern]));
+  // A swarm starts new tasks until dockerd ends, and their command lines do not have the pattern.
+  const runcRoot = `${base}/exec/runtime-runc/moby`;
+  for (const id of existsSync(runcRoot) ? await readdir(runcRoot) : [])
+    await command(["runc", "--root", runcRoot, "delete", "--force", id]);
   if (existsSync(`/run/netns/${name}`)) await command(["ip", "netns", "del", name]);
   const mounts = await command(["sh", "-c", `grep '${base}/' /proc/mounts | awk '{print $2}' | sort -r`]);
   for (const point of mounts.stdout.split("\n").filter((line) => line !== "")) await command(["umount", "-l", point]);
