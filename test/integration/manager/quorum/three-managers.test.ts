@@ -4,6 +4,7 @@ import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, before, describe, it } from "node:test";
+import { setImmediate } from "node:timers/promises";
 import { create } from "@bufbuild/protobuf";
 import { Secret } from "../../../../src/base/secret.ts";
 import { eventually } from "../../../../src/base/testing-eventually.ts";
@@ -114,16 +115,20 @@ describe("a swarm of three managers on the real etcd", () => {
     const refusals: string[] = [];
     // The name is taken, so these change nothing.
     const [taken] = await third().swarm.control().services();
-    const create = () =>
-      third()
-        .swarm.control()
-        .createService(spec(taken?.spec?.annotations?.name ?? ""));
-    const changing = (async () => {
-      while (isStopping) await create().catch((error: Error) => refusals.push(error.message));
-    })();
+    const duplicate = spec(taken?.spec?.annotations?.name ?? "");
+    const changing = [second(), third()].map(async ({ swarm }) => {
+      while (isStopping) {
+        await swarm
+          .control()
+          .createService(duplicate)
+          .catch((error: Error) => refusals.push(error.message));
+        // The new leader refuses without any I/O, so this loop would block the other managers.
+        await setImmediate();
+      }
+    });
     await first().restart(async () => {
       isStopping = false;
-      await changing;
+      await Promise.all(changing);
       // A manager that has not learned of the new leader would send its change to the old one, and get no response.
       await eventually("both see that another one leads, and that the first is unreachable", async () => {
         const seen = await Promise.all([second(), third()].map(standing));
