@@ -62,7 +62,7 @@ export class Churn {
   #wish(): void {
     const on = 1 + this.#world.random.below(this.#world.hosts.length);
     const host = this.#world.host(on);
-    if (!host.isRunning) return;
+    if (!host.isServing) return;
     const plain = host.containers.keys().filter((name) => !host.isTask(name));
     const container = pick([...plain, ""], this.#world.random);
     if (container === "" || this.#world.random.below(3) === 0) {
@@ -80,7 +80,7 @@ export class Churn {
     const on = 1 + this.#world.random.below(this.#world.hosts.length);
     await host.remove(name);
     const target = this.#world.host(on);
-    if (target.isRunning) this.#begin(target, this.#world.runWithAddress(name, { on, network, address }));
+    if (target.isServing) this.#begin(target, this.#world.runWithAddress(name, { on, network, address }));
   }
 
   /**

@@ -116,6 +116,11 @@ export class SimulatedHost {
     return this.#life !== undefined;
   }
 
+  /** Whether weftd has recovered its containers. Before that, it answers no user. */
+  get isServing(): boolean {
+    return this.isRunning && this.#starting === undefined;
+  }
+
   /** Whether weftd is neither running nor starting. */
   get isDown(): boolean {
     return this.#life === undefined && this.#starting === undefined;
@@ -158,8 +163,8 @@ export class SimulatedHost {
     this.#starting = process;
     const life = await this.#open(process);
     this.#life = life;
-    this.#starting = undefined;
     await this.#recover(life);
+    this.#starting = undefined;
     life.openEngine();
   }
 
