@@ -47,9 +47,11 @@ export function formatChanges(
   return lines.map((line) => `${line}\n`).join("");
 }
 
-export function formatNewPort({ service, protocol, target, published, mode }: NewPort): string {
+export function formatNewPort({ service, protocol, target, published, mode, addresses }: NewPort): string {
   const port = published === null ? `a free port for ${target}/${protocol}` : `port ${published}/${protocol}`;
-  return visible(`Published: service ${service}: ${port}, on ${mode === "host" ? "each task's node" : "every node"}`);
+  const nodes = mode === "host" ? "each task's node" : "every node";
+  const limit = addresses === undefined ? "" : `, only at ${addresses.join(" and ")}`;
+  return visible(`Published: service ${service}: ${port}, on ${nodes}${limit}`);
 }
 
 /** Writes a value of Docker's API as a Compose file would have it. */

@@ -1,6 +1,7 @@
 // The fields of Docker's JSON that the page needs. Fields that an engine leaves out become empty.
 import { createHmac, randomBytes } from "node:crypto";
 import { parseGoBool } from "../../lib/base/go-values.ts";
+import { formatHostRanges, hostRangesOf, publishOnLabel } from "../../lib/base/labels/publish-on.ts";
 import type {
   Attachment,
   ContainerView,
@@ -139,7 +140,7 @@ export function serviceView({ ID, CreatedAt, Spec, Endpoint, JobStatus, UpdateSt
     stack: Spec?.Labels?.["com.docker.stack.namespace"] ?? "",
     ...modeOf(Spec?.Mode),
     image: (template?.ContainerSpec?.Image ?? "").replace(/@sha256:.*$/, ""),
-    ports: (Endpoint?.Ports ?? []).map(portView),
+    ports: (Endpoint?.Ports ?? []).map((port) => portView(port, Spec?.Labels)),
     networks: [...virtual, ...named],
     ...edgeLabelsOf(Spec?.Labels ?? {}),
     ...(JobStatus?.WeftSchedule && {
@@ -172,8 +173,11 @@ function modeOf(mode: NonNullable<DockerService["Spec"]>["Mode"] = {}): Pick<Ser
   return { mode: "replicated", replicas: mode.Replicated?.Replicas ?? 0 };
 }
 
-function portView({ Protocol = "tcp", TargetPort = 0, PublishedPort = 0, PublishMode }: DockerPort): PortView {
-  return { published: PublishedPort, target: TargetPort, protocol: Protocol, isHostMode: PublishMode === "host" };
+function portView(port: DockerPort, labels: Readonly<Record<string, string>> | null | undefined): PortView {
+  const { Protocol: protocol = "tcp", TargetPort: target = 0, PublishedPort: published = 0, PublishMode } = port;
+  const ranges = hostRangesOf(labels?.[publishOnLabel], { protocol, publishedPort: published });
+  const limit = ranges && { addresses: formatHostRanges(ranges) };
+  return { published, target, protocol, isHostMode: PublishMode === "host", ...limit };
 }
 
 export interface DockerTask {

@@ -79,6 +79,8 @@ export interface PortView {
   readonly protocol: string;
   /** Whether the port is only open on the nodes where a task runs. */
   readonly isHostMode: boolean;
+  /** The addresses and subnets to which `weft.publish-on` limits it. */
+  readonly addresses?: readonly string[];
 }
 
 /** A place on a network; `address` may be empty. */

@@ -3,7 +3,7 @@
 import * as z from "zod";
 import type { IpAddress } from "../../lib/base/ip.ts";
 import { field, schemaOf } from "../../lib/base/stored-json.ts";
-import { type DnsOptions, endpointRequestSchema, type PortPublish } from "../network/mod.ts";
+import { cidrSchema, type DnsOptions, endpointRequestSchema, type PortPublish } from "../network/mod.ts";
 import type { DeviceLimit, Resources } from "./cgroups/model.ts";
 import type { Health, HealthSpec, HealthStatus, ProbeResult } from "./health/model.ts";
 import type * as model from "./model.ts";
@@ -71,6 +71,7 @@ const portPublish = schemaOf<PortPublish>({
   protocol: stringAs(),
   containerPort: number,
   hostAddress: ip.optional(),
+  hostRanges: z.array(cidrSchema).optional(),
   hostPortFirst: number,
   hostPortLast: number,
 });

@@ -5,6 +5,7 @@
 import * as z from "zod";
 import { type IpAddress, parseIp, tryParseIp } from "../../lib/base/ip.ts";
 import type { Labels } from "../../lib/base/labels/model.ts";
+import { publishOnLabel } from "../../lib/base/labels/publish-on.ts";
 import { findLabel, readLabel } from "../../lib/base/labels/read.ts";
 import { type LabelName, labelTable } from "../../lib/base/labels/table.ts";
 import { egressOf, gatewayNamesOf } from "./egress-label.ts";
@@ -104,6 +105,12 @@ const ofService = {
       const addresses = exclusiveAddressesOf(labels)?.filter((address) => address !== undefined);
       return addresses && { addresses, ports: meshPorts };
     },
+  }),
+  /** The label's text. It narrows the mesh's ports at once, while the tasks from before it are still being replaced. */
+  publishOn: serviceSetting({
+    label: publishOnLabel,
+    stored: z.string().exactOptional(),
+    read: ({ labels }) => labels[publishOnLabel],
   }),
   /** Whether the service's names and virtual IPs also exist without a task. */
   alwaysResolves: serviceSetting({

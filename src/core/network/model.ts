@@ -117,12 +117,19 @@ export interface TaskEndpoint extends TaskSettings {
   readonly virtualIp: IpAddress | undefined;
   /** The service's aliases on this network. */
   readonly aliases: readonly string[];
-  /** Published ports; only set on ingress. */
+  /** The ports that are published at all addresses; only set on ingress. */
   readonly ingressPorts: readonly ServicePort[];
+  /** Those with `hostRanges`. They are stored apart, because release 0.6.0 would open them everywhere after a downgrade. */
+  readonly limitedPorts?: readonly ServicePort[];
   /** The answers to SRV queries, on all networks except ingress. */
   readonly ports?: readonly ServicePort[];
   /** The version of the service that these settings are from; undefined for the copy in the task. */
   readonly settingsVersion?: number;
+}
+
+/** All ports that the routing mesh leads to a task. */
+export function meshPortsOf(task: TaskEndpoint | undefined): readonly ServicePort[] {
+  return [...(task?.ingressPorts ?? []), ...(task?.limitedPorts ?? [])];
 }
 
 /** A task's own node reports this of it: it is not healthy yet, it is, or it is about to stop. */
@@ -133,6 +140,8 @@ export interface PortPublish {
   readonly containerPort: number;
   /** The host's address; undefined for all addresses. */
   readonly hostAddress: IpAddress | undefined;
+  /** Replaces `hostAddress`: the port is open at those addresses in these ranges that the host has at the moment. */
+  readonly hostRanges?: readonly Cidr[];
   /**
    * The first port of the range from which a free host port is taken. If this and the last one are 0, any free port
    * will do.
@@ -147,6 +156,8 @@ export interface PortBinding {
   readonly containerPort: number;
   readonly hostAddress: IpAddress;
   readonly hostPort: number;
+  /** Set if it comes from `hostRanges`. Other machines then reach it only through the interface that has the address. */
+  readonly isLimited?: true;
 }
 
 export interface DnsOptions {

@@ -20,7 +20,7 @@ import { isRemote } from "./local/remote-networks.ts";
 import { misspeltOptions } from "./misspelt-options.ts";
 import type { Network, NetworkEvent, NetworkSpec, Sandbox } from "./model.ts";
 import { checkNetworkPolicy } from "./policy/mod.ts";
-import type { FirewallReport } from "./reach/explain.ts";
+import type { FirewallReport, PublishedPort } from "./reach/explain.ts";
 import { checkAdvertising } from "./sandbox/advertiser.ts";
 import {
   connectsHosts,
@@ -71,12 +71,20 @@ export interface Networks {
   serviceTasks(networkId: string): readonly RemoteName[];
   /** Who reaches each published port of this host, and why. */
   firewall(signal: AbortSignal): Promise<FirewallReport>;
+  /** The daemon's setting `ip`, which applies only to the default bridge. */
+  defaultPublishAddress(): IpAddress | undefined;
+  /** Whether this host has an address in the ranges, or another node has announced one. */
+  knowsHostIn(ranges: readonly Cidr[]): boolean;
+  /** The ports in host mode that are closed, because this host has no address that `weft.publish-on` allows. */
+  closedHostPorts(): readonly ClosedHostPort[];
   /** The state of encryption between this host and others. */
   encryption(): Promise<EncryptionReport>;
   /** Protections that this host's kernel cannot give, in words for users. */
   warnings(): readonly string[];
   events(listener: (event: NetworkEvent) => void): Disposable;
 }
+
+export type ClosedHostPort = Pick<PublishedPort, "container" | "containerPort" | "fault">;
 
 export interface NetworkMember {
   /**
@@ -101,6 +109,8 @@ interface HostNetworksDeps {
   readonly driver: (name: string) => Driver;
   readonly sandbox: (sandboxId: string) => Sandbox | undefined;
   readonly firewall: (signal: AbortSignal) => Promise<FirewallReport>;
+  readonly knowsHostIn: Networks["knowsHostIn"];
+  readonly closedHostPorts: Networks["closedHostPorts"];
   readonly encryption: () => Promise<EncryptionReport>;
   readonly sourceGuard: Pick<SourceGuard, "warning">;
   readonly events: Hub<NetworkEvent>;
@@ -227,6 +237,18 @@ export class HostNetworks implements Networks {
 
   firewall(signal: AbortSignal): Promise<FirewallReport> {
     return this.#deps.firewall(signal);
+  }
+
+  defaultPublishAddress(): IpAddress | undefined {
+    return this.#deps.config.defaultPublishAddress;
+  }
+
+  knowsHostIn(ranges: readonly Cidr[]): boolean {
+    return this.#deps.knowsHostIn(ranges);
+  }
+
+  closedHostPorts(): readonly ClosedHostPort[] {
+    return this.#deps.closedHostPorts();
   }
 
   warnings(): readonly string[] {

@@ -85,7 +85,13 @@ export const endpointSchema = schemaOf<model.Endpoint>({
   attachmentId: string.optional(),
   recordsLookups: z.literal(true).exactOptional(),
   ports: z.array(
-    schemaOf<model.PortBinding>({ protocol: stringAs(), containerPort: number, hostAddress: ip, hostPort: number }),
+    schemaOf<model.PortBinding>({
+      protocol: stringAs(),
+      containerPort: number,
+      hostAddress: ip,
+      hostPort: number,
+      isLimited: mark,
+    }),
   ),
   serving: stringAs<NonNullable<model.Endpoint["serving"]>>().optional(),
   owner: ownerSchema.optional(),

@@ -1,3 +1,4 @@
+import type { Cidr } from "../../lib/base/ip.ts";
 import type { Labels } from "../../lib/base/labels/model.ts";
 import { prefixOf } from "../../lib/base/labels/read.ts";
 import { labelTable } from "../../lib/base/labels/table.ts";
@@ -10,6 +11,8 @@ export interface ServicePort {
   readonly targetPort: number;
   /** The published port; 0 if the port is not published, or if each node picks its own. */
   readonly publishedPort: number;
+  /** Set for a port of the mesh that is open only at a node's addresses in these ranges. */
+  readonly hostRanges?: readonly Cidr[];
 }
 
 const prefix = prefixOf("weft.port.NAME");

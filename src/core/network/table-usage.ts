@@ -4,7 +4,7 @@ import type { Catalogue } from "./catalogue/catalogue.ts";
 import { overlayNamespace } from "./drivers/overlay/desired.ts";
 import { meshTableName } from "./ingress/sandbox-table.ts";
 import { overflowCounter } from "./ingress/task-callers.ts";
-import type { Endpoint, Sandbox } from "./model.ts";
+import { type Endpoint, meshPortsOf, type Sandbox } from "./model.ts";
 
 /** The use of one namespace's tables of a fixed size. */
 export interface TableUsage extends ConntrackUsage {
@@ -69,7 +69,7 @@ function namespacesOf({ catalogue, netnsDirectory, sandbox }: TableUsageDeps): r
 }
 
 function publishesDatagrams({ request }: Endpoint): boolean {
-  return request.task?.ingressPorts.some(({ protocol }) => protocol !== "tcp") === true;
+  return meshPortsOf(request.task).some(({ protocol }) => protocol !== "tcp");
 }
 
 async function countUnanswered({ kernel }: TableUsageDeps, ns: Netns): Promise<number> {

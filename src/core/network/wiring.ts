@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { Hub, KeyedMutex } from "../../lib/base/async.ts";
+import { contains } from "../../lib/base/ip.ts";
 import { noMeter } from "../../lib/base/meter.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
@@ -39,6 +40,7 @@ import { pluginDirectories } from "./plugins/mod.ts";
 import { newNetworkPolicy } from "./policy-wiring.ts";
 import { HostPorts } from "./portmapping/host-ports.ts";
 import { ReplyRouting } from "./portmapping/reply-routing.ts";
+import { hostPortsWithoutAddress } from "./reach/closed-ports.ts";
 import { reportFirewall } from "./reach/report.ts";
 import { NetworkRecovery } from "./recovery.ts";
 import { Attachments } from "./sandbox/attachments.ts";
@@ -393,9 +395,25 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     sandbox: (id) => sandboxes.sandbox(id),
     firewall: (signal) =>
       reportFirewall(
-        { kernel, catalogue, bridges: earlier.bridges, config, bridgeDefaults, hostPorts, mesh, forwarding, policy },
+        {
+          kernel,
+          catalogue,
+          bridges: earlier.bridges,
+          config,
+          bridgeDefaults,
+          hostPorts,
+          mesh,
+          sandboxes,
+          forwarding,
+          policy,
+        },
         signal,
       ),
+    knowsHostIn: (ranges) => {
+      const known = [...hostPorts.addresses.inRanges(ranges), ...policy.hostAddresses()];
+      return known.some((address) => ranges.some((range) => contains(range, address)));
+    },
+    closedHostPorts: () => hostPortsWithoutAddress(sandboxes.requests(), hostPorts.addresses),
     encryption: () => overlay.encryption(),
     sourceGuard,
   });

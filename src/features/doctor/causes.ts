@@ -55,6 +55,7 @@ export const causes = {
   WEFT336: "your own firewall rules are not loaded, or will not be after a reboot",
   WEFT337: "a firewall rule of yours misses containers' packets",
   WEFT338: "an overlay's subnet overlaps that of docker_gwbridge",
+  WEFT339: "a host has no address at which a task's port may be open",
   WEFT340: "a task has more UDP clients than the routing mesh can track",
   WEFT341: "NAT has run out of source ports",
   WEFT350: "the kernel forbids some rules in a user namespace",

@@ -73,6 +73,15 @@ export class FakeNetworks implements Networks {
   async firewall() {
     return { ports: [], chains: [], userRules: 0, obeysInput: false, directRouting: false, notes: [] };
   }
+  defaultPublishAddress() {
+    return undefined;
+  }
+  knowsHostIn() {
+    return true;
+  }
+  closedHostPorts() {
+    return [];
+  }
   peers() {
     return undefined;
   }

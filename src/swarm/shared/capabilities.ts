@@ -49,6 +49,8 @@ const capabilities = [
   "defaults-2027",
   /** Follows the node label `weft.data-path-only`, and passes it on as the leader. */
   "data-path-only",
+  /** Opens the ports of a service with `weft.publish-on` only at those addresses. As the leader, it chooses such nodes. */
+  "publish-on",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -35,6 +35,7 @@ export type {
 } from "./feature.ts";
 export { hostAccessEngineLabels, hostAccessWarnings } from "./host-access.ts";
 export { type HostProbe, probeHost } from "./host-probe.ts";
+export { limitedPortWarnings, limitOf } from "./limited-ports.ts";
 export { localAddressTowards } from "./local-address.ts";
 export type * from "./node-streams.ts";
 export * from "./records/kind.ts";

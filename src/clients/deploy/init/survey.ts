@@ -5,6 +5,7 @@ import * as z from "zod";
 import { isLoopback, tryParseIp } from "../../../lib/base/ip.ts";
 import { requestsRoute } from "../../../lib/base/labels/mistakes.ts";
 import type { Labels } from "../../../lib/base/labels/model.ts";
+import { hostRangesOf, publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { ComposeService, Project } from "../compose/model.ts";
 import { exposedPortsOf, tcpPortsAmong } from "./exposed-ports.ts";
@@ -78,7 +79,7 @@ export function surveyServices(project: Surveyed): readonly SurveyedService[] {
       readyPort: isAwaited(name) ? undefined : readyPortOf(service),
       ports: portsOf(service),
       mappedPorts: tcpMappingsOf(service).map(({ published = "", target = 0 }) => ({ published, target })),
-      publicPorts: publicPortsOf(service),
+      publicPorts: publicPortsOf(service, labels),
       udpPorts: (service.ports ?? []).flatMap(({ protocol, target = 0 }) => (protocol === "udp" ? target : [])),
       volumes: writtenVolumesOf(service, project),
     };
@@ -125,10 +126,12 @@ function tcpMappingsOf({ ports = [] }: ComposeService) {
   return ports.filter(({ protocol = "tcp" }) => protocol === "tcp");
 }
 
-function publicPortsOf(service: ComposeService): readonly PublicPort[] {
+function publicPortsOf(service: ComposeService, labels: Labels): readonly PublicPort[] {
   return tcpMappingsOf(service).flatMap(({ host_ip = "", published = "", target = 0 }) => {
     const address = tryParseIp(host_ip);
-    return address !== undefined && isLoopback(address) ? [] : { published, target };
+    const isOnLoopback = address !== undefined && isLoopback(address);
+    const limit = hostRangesOf(labels[publishOnLabel], { protocol: "tcp", publishedPort: Number(published) });
+    return isOnLoopback || limit !== undefined ? [] : { published, target };
   });
 }
 

@@ -1,6 +1,9 @@
 import { tryParseIp } from "../../../lib/base/ip.ts";
+import { formatHostRanges } from "../../../lib/base/labels/publish-on.ts";
 import { readLabel } from "../../../lib/base/labels/read.ts";
 import type { HttpStatus } from "../../../server/api/contract/mod.ts";
+import type { Labels, Port } from "../stack/model.ts";
+import { limitOf } from "../stack/ports.ts";
 import type { SwarmState } from "./observe.ts";
 
 /** Lists where the stack's services can be reached, as rows of service and address. Pure. */
@@ -13,7 +16,7 @@ export function listAddresses(
   const host = ip.includes(":") ? `[${ip}]` : ip;
   return services
     .toSorted((a, b) => (a.Spec.Name < b.Spec.Name ? -1 : 1))
-    .flatMap(({ Spec: { Name: name }, Endpoint }) => {
+    .flatMap(({ Spec: { Name: name, Labels: labels }, Endpoint }) => {
       const routes = http.routes
         .filter(({ service }) => service === name)
         .map(({ route, url, certificate, fault, faultCode }) => {
@@ -23,13 +26,22 @@ export function listAddresses(
             ? url || `${/ days?\b/.test(certificate) ? "https" : "http"}://${route}`
             : `${route} is not served: ${problem}`;
         });
-      const ports = (Endpoint?.Ports ?? []).map(({ PublishedPort, TargetPort, Protocol, PublishMode }) => {
-        const protocol = Protocol === "tcp" ? "" : `/${Protocol}`;
-        if (PublishMode !== "host") return `${host}:${PublishedPort}${protocol}, and at every other node`;
-        return PublishedPort
-          ? `port ${PublishedPort}${protocol} of each task's node`
-          : `see 'docker service ps ${name}' for port ${TargetPort}`;
-      });
+      const ports = (Endpoint?.Ports ?? []).map((port) => describePort(port, { name, labels, host }));
       return [...routes, ...ports].map((address) => [name, address] as const);
     });
+}
+
+function describePort(
+  port: Port,
+  { name, labels, host }: { readonly name: string; readonly labels: Labels; readonly host: string },
+): string {
+  const { PublishedPort, TargetPort, Protocol, PublishMode } = port;
+  const number = Protocol === "tcp" ? `${PublishedPort}` : `${PublishedPort}/${Protocol}`;
+  const ranges = limitOf(labels, port);
+  const limit = ranges === undefined ? "" : `, only at ${formatHostRanges(ranges).join(" and ")}`;
+
+  if (PublishMode === "host" && !PublishedPort) return `see 'docker service ps ${name}' for port ${TargetPort}${limit}`;
+  if (PublishMode === "host") return `port ${number} of each task's node${limit}`;
+  if (ranges !== undefined) return `port ${number} of each node${limit}`;
+  return `${host}:${number}, and at every other node`;
 }

@@ -1,4 +1,5 @@
 import { EngineError } from "../../../lib/base/errors.ts";
+import { publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import type { ResponseOf } from "../../../server/api/contract/mod.ts";
 import type { Finding } from "../compose/model.ts";
 import { managersSupport } from "../observe/capabilities.ts";
@@ -59,6 +60,7 @@ async function findIgnoredKeys(api: DockerApi, services: readonly StackService[]
     schedules: (spec: ServiceSpec) => (isScheduled(spec) ? ["weft.schedule"] : []),
     "host-access": hostAccessKeysOf,
     "defaults-2027": ({ Labels }: ServiceSpec) => ("weft.defaults" in Labels ? ["x-weft-defaults"] : []),
+    "publish-on": ({ Labels }: ServiceSpec) => (publishOnLabel in Labels ? [publishOnLabel] : []),
   };
   const text = "a manager would ignore it: upgrade all managers first";
   for (const [capability, keysOf] of Object.entries(keysByCapability)) {

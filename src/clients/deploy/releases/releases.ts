@@ -4,6 +4,7 @@
 import { gzipSync } from "node:zlib";
 import * as z from "zod";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { keptLimitsNote } from "../../../lib/base/labels/publish-on.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import {
   decodeRelease,
@@ -33,6 +34,7 @@ import {
   withContentImage,
   withMounts,
 } from "../stack/model.ts";
+import { withLimitsOf } from "../stack/ports.ts";
 import type { Baseline } from "./baseline.ts";
 
 const maxRecordBytes = 64 * 1024 * 1024;
@@ -255,12 +257,20 @@ export function filesOf({ stack }: ReleaseContent) {
 }
 
 /** A release has no contents of secrets and configs, so the swarm must still have them. */
-export function stackOfRelease(content: ReleaseContent, { files }: Pick<SwarmState, "files">): Stack {
+export function stackOfRelease(content: ReleaseContent, swarm: SwarmState): Stack {
+  const { files } = swarm;
   const refusals = filesOf(content).flatMap(({ service, kind, name }): Finding | readonly Finding[] => {
     if (files[kind].some(({ Spec }) => Spec.Name === name)) return [];
     return { owner: `service ${service}`, key: `${kind}s`, text: `${name} was removed: deploy the old files instead` };
   });
-  return { ...content.stack, files: [], notes: [], refusals };
+  const services = content.stack.services.map((service) => ({
+    ...service,
+    spec: withLimitsOf(findService(swarm, service.spec.Name)?.Spec, service.spec),
+  }));
+  const notes = services
+    .filter(({ spec }) => !content.stack.services.some((released) => released.spec === spec))
+    .map(({ name, spec }) => ({ owner: `service ${name}`, key: "ports", text: keptLimitsNote(spec.Labels) }));
+  return { ...content.stack, services, files: [], notes, refusals };
 }
 
 /** The services' specs in the kept releases. A baseline also has the volumes of images, which a content lacks. */

@@ -1,15 +1,7 @@
-import {
-  contains,
-  formatCidr,
-  isLoopback,
-  nthAddress,
-  sizeOf,
-  tryParseCidr,
-  tryParseIp,
-} from "../../../lib/base/ip.ts";
+import { contains, formatCidr, nthAddress, sizeOf, tryParseCidr, tryParseIp } from "../../../lib/base/ip.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { ComposeNetwork, ComposeService } from "../compose/model.ts";
-import { type Labels, type Port, type Stack, stackLabel, type TaskTemplate, type Translation } from "./model.ts";
+import { type Labels, type Stack, stackLabel, type TaskTemplate, type Translation } from "./model.ts";
 
 /** A smaller range would soon run out. */
 const maxRangePrefix = 27;
@@ -97,30 +89,4 @@ export function translateAttachments(
       joined.flatMap((one) => (one.ipv4_address === undefined ? [] : [[`weft.slot-ip.${one.name}`, one.ipv4_address]])),
     ),
   };
-}
-
-export function translatePorts(
-  { serviceName, service }: { readonly serviceName: string; readonly service: ComposeService },
-  { refuse, note }: Translation,
-): readonly Port[] {
-  const ports = (service.ports ?? []).flatMap((port) => {
-    const { target = 0, published = "", host_ip: host = "0.0.0.0", protocol = "tcp", mode = "ingress", name } = port;
-    const address = tryParseIp(host);
-    if (address !== undefined && isLoopback(address)) {
-      const instead =
-        protocol === "tcp" ? `; reach it with: weft forward ${serviceName} ${published || 0}:${target}` : "";
-      note("ports", `port ${target} is only for ${host}, so it is not published${instead}`);
-      return [];
-    }
-    if (host !== "0.0.0.0" && host !== "::") {
-      refuse(
-        "ports",
-        `a swarm publishes port ${target} at every address, not only at ${host}: remove the address, and see the labels weft.address and weft.allow.clients`,
-      );
-    }
-    if (published.includes("-")) refuse("ports", `a swarm cannot choose from ${published}: name one port`);
-    return { Name: name, Protocol: protocol, TargetPort: target, PublishedPort: Number(published), PublishMode: mode };
-  });
-  // A file may list a port once for IPv4 and once for IPv6.
-  return [...new Map(ports.map((port) => [JSON.stringify(port), port])).values()];
 }

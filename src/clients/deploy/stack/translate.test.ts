@@ -42,7 +42,23 @@ test("a port for one address never becomes public", () => {
     assert.deepEqual(spec["EndpointSpec"], { Mode: "vip", Ports: [] });
     assert.match(notes[0]?.text ?? "", /weft forward shop_web 8080:80$/);
   }
-  assert.match(web({ ports: [{ target: 80, host_ip: "192.0.2.1" }] }).refused, /not only at 192\.0\.2\.1/);
+  assert.match(web({ ports: [{ target: 80, host_ip: "192.0.2.1" }] }).refused, /needs a fixed port/);
+});
+
+test("a port's address goes into weft.publish-on, and loopback is published only if that label has it", () => {
+  const translate = (label: string | undefined, ...addresses: readonly string[]) => {
+    const ports = addresses.map((host_ip, index) => ({ target: 80, published: `${8080 + index}`, host_ip }));
+    const { spec, refused } = web({ ports, ...(label && { labels: { "weft.publish-on": label } }) });
+    const published = spec.EndpointSpec?.Ports?.map(({ PublishedPort }) => PublishedPort);
+    return refused || [published, spec.Labels["weft.publish-on"]];
+  };
+  assert.deepEqual(translate(undefined, "0.0.0.0", "192.0.2.1", "fd00::1", "127.0.0.1"), [
+    [8080, 8081, 8082],
+    "192.0.2.1:8081/tcp,[fd00::1]:8082/tcp",
+  ]);
+  assert.deepEqual(translate("127.0.0.1:8081", "127.0.0.1", "127.0.0.1"), [[8081], "127.0.0.1:8081"]);
+  assert.deepEqual(translate("10.0.0.0/24", "127.0.0.1", "10.0.0.5", "0.0.0.0"), [[8081, 8082], "10.0.0.0/24"]);
+  assert.match(String(translate("10.0.0.0/24", "192.0.2.1")), /which the label weft\.publish-on does not have/);
 });
 
 test("a service with a volume keeps it and is stopped before its replacement starts", () => {

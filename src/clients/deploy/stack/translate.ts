@@ -18,7 +18,8 @@ import {
   type Translation,
 } from "./model.ts";
 import { translateMounts } from "./mounts.ts";
-import { translateAttachments, translateNetwork, translatePorts } from "./networks.ts";
+import { translateAttachments, translateNetwork } from "./networks.ts";
+import { translatePorts } from "./ports.ts";
 import { modeIn, placementOf, resourcesOf, restartPolicyOf, updateConfigOf } from "./scheduling.ts";
 import { localMountsOf, translateVolumeUse } from "./volume-use.ts";
 
@@ -77,12 +78,12 @@ function translateService(
   }
   const { mounts, secrets, configs, projectMounts } = translateMounts(named, translation);
   const { attachments, labels: addressLabels } = translateAttachments(named, translation);
-  const Ports = translatePorts({ serviceName, service }, translation);
   // Compose has these labels on containers. In a swarm they only work on services.
   const { moved = [], kept = [] } = Object.groupBy(Object.entries(service.labels ?? {}), ([key]) =>
     isFeatureLabel(key) && !isHostAccessLabel(key) ? "moved" : "kept",
   );
-  const labels = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
+  const given = { ...addressLabels, ...Object.fromEntries(moved), ...deploy.labels };
+  const { ports: Ports, labels } = translatePorts({ serviceName, service, labels: given }, translation);
   const image = imageOf(named, project);
   const volumes = translateVolumeUse({ service, mounts, isJob: isJob({ Mode }) }, translation);
   const published = Ports.flatMap(({ Protocol, TargetPort }) => (Protocol === "tcp" ? TargetPort : []));

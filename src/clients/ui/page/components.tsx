@@ -65,11 +65,12 @@ export function Facts({ rows }: { readonly rows: readonly (readonly [string, Com
 export function Ports({ ports }: { readonly ports: readonly PortView[] }) {
   return (
     <>
-      {ports.map(({ published, target, protocol, isHostMode }) => (
+      {ports.map(({ published, target, protocol, isHostMode, addresses }) => (
         <span class="port" key={`${published}/${protocol}/${target}`}>
           {published === 0 ? "any" : published} → {target}
           {protocol === "tcp" ? "" : `/${protocol}`}
           {isHostMode ? " on its host" : ""}
+          {addresses === undefined ? "" : `, only at ${addresses.join(" and ")}`}
         </span>
       ))}
     </>

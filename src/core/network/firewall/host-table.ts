@@ -17,6 +17,7 @@ import {
 } from "../../kernel/mod.ts";
 import { markForgedChain } from "./forged-sources.ts";
 import { hairpinRules } from "./hairpin.ts";
+import { limitedPortRules } from "./limited-ports.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 import { inheritObeying, obeyingInput, obeyingPostrouting, obeyingPrerouting, obeyingSets } from "./obey-input.ts";
 
@@ -51,6 +52,12 @@ type HostSet =
   /** Maps: `protocol . port` or `address . protocol . port` on the host to `address . port` of a container. */
   | "everywhere"
   | "addressed"
+  /** For limited-ports.ts. */
+  | "limited"
+  | "limitedTo"
+  | "learntLimited"
+  | "learntLimitedTo"
+  | "limitedRelayed"
   /** Bridges whose containers can be reached by routing, on all ports. */
   | "unprotected"
   /** Bridges whose containers answer pings from anywhere. Their published ports are in `direct`. */
@@ -118,6 +125,7 @@ export function hostTable(
   // Programs such as dhcpcd read advertisements whatever `accept_ra` says.
   const noRouters = family === 6 && "icmpv6 type nd-router-advert iifname @created drop";
   const hairpin = family === 4 ? hairpinRules({ passesInput: obeysInput && writesHeaders }) : undefined;
+  const limited = limitedPortRules(family, { obeysInput, untranslated });
   const body = nftLines([
     "set bridges { type ifname; }",
     "set own { type ifname . ifname; }",
@@ -146,6 +154,7 @@ export function hostTable(
     `map learntMesh { type inet_proto . inet_service : ${address} . inet_service; }`,
     `set learntMeshPorts { type ${address} . inet_proto . inet_service; }`,
     hairpin?.declarations ?? false,
+    limited.declarations,
     readyMarker,
     baseChain(nftTables.host, "guard", [
       `${ip} daddr ${loopback} goto toLoopback`,
@@ -161,8 +170,9 @@ export function hostTable(
       ...(obeysInput ? obeyingPrerouting(family) : []),
       "fib daddr type local jump publish",
       hairpin?.prerouting ?? false,
+      ...limited.prerouting,
     ]),
-    baseChain(nftTables.host, "output", ["fib daddr type local jump publish"]),
+    baseChain(nftTables.host, "output", ["fib daddr type local jump publish", ...limited.output]),
     chain("publish", [
       ...untranslated,
       `dnat ${ip} to ${ip} daddr . meta l4proto . th dport map @addressed`,
@@ -218,7 +228,7 @@ export function hostTable(
       noRouters,
     ]),
     chain("allow", [`${addMark("meta", marks.forward)} accept`]),
-    obeysInput && obeyingInput(family, hairpin?.afterInput),
+    obeysInput && obeyingInput(family, { otherMatches: limited.obeying, beforeCopy: hairpin?.afterInput ?? [] }),
   ]);
   return {
     kind: "nft-table",

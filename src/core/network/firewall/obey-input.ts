@@ -83,11 +83,14 @@ export function obeyingPostrouting(family: IpFamily): string {
   return `iifname "${exitLink}" meta protocol . ${nftKeywords(family).ip} saddr @subnets oifname @bridges masquerade`;
 }
 
-export function obeyingInput(family: IpFamily, beforeCopy: NftLines = []): string {
+export function obeyingInput(
+  family: IpFamily,
+  { otherMatches, beforeCopy }: { readonly otherMatches: readonly string[]; readonly beforeCopy: NftLines },
+): string {
   return nftLines([
     baseChain(nftTables.host, "input", [
       `iifname "lo" accept`,
-      ...obeyingMatches(family).map((match) => `${match} goto admit`),
+      ...[...obeyingMatches(family), ...otherMatches].map((match) => `${match} goto admit`),
     ]),
     chain("admit", [
       "iifname @internal drop",

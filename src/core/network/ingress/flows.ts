@@ -2,7 +2,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Kernel, Netns, Translation } from "../../kernel/mod.ts";
-import { flushEarlierFlows } from "../portmapping/flush-flows.ts";
+import type { PortBinding } from "../model.ts";
+import { flushClosedFlows, flushEarlierFlows } from "../portmapping/flush-flows.ts";
 import { addressesOf, byReplySource, type Flush, resetConnections } from "../services/flush-flows.ts";
 import type { Backend, ServiceState } from "../services/service-table.ts";
 import type { RemoteName } from "../swarm.ts";
@@ -83,6 +84,12 @@ export class MeshFlows implements Disposable {
   /** Ends the host's UDP flows that began before the port was published. */
   cutEarlier(port: number, { hasIpv6 }: { readonly hasIpv6: boolean }): void {
     this.#schedule().earlier.set(port, hasIpv6);
+  }
+
+  /** Ends the host's UDP flows to a limited port at other addresses than these. Never rejects. */
+  cutClosed(port: number, bindings: readonly PortBinding[]): Promise<void> {
+    const open = bindings.map(({ hostAddress }) => hostAddress);
+    return flushClosedFlows(this.#deps, { port, open, targets: this.#entryAddresses }, this.#closed.signal);
   }
 
   /** Ends the flows of all changes so far, once their ports are programmed. Never rejects. */

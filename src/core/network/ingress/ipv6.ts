@@ -3,7 +3,7 @@
 import { type Cidr, type IpAddress, ipToBigInt, macFromIpv4, nthAddress, parseCidr } from "../../../lib/base/ip.ts";
 import type { KernelObject, Netns } from "../../kernel/mod.ts";
 import { carriesIpv6 } from "../drivers/overlay/mod.ts";
-import type { EndpointRequest, Network } from "../model.ts";
+import { type EndpointRequest, meshPortsOf, type Network } from "../model.ts";
 import type { Backend } from "../services/service-table.ts";
 
 /** The unique local prefix (RFC 4193) of all these addresses. */
@@ -29,7 +29,7 @@ export function fragmentingIpv6(ipv4: IpAddress): IpAddress {
 
 /** The IPv6 address of an endpoint on the ingress network; undefined unless it is a task that requests IPv6 clients. */
 export function taskIpv6(network: Network, { task }: EndpointRequest, ipv4: IpAddress): Cidr | undefined {
-  return task?.directIpv6 === true && task.ingressPorts.length > 0 && carriesIpv6(network) ? meshIpv6(ipv4) : undefined;
+  return task?.directIpv6 === true && meshPortsOf(task).length > 0 && carriesIpv6(network) ? meshIpv6(ipv4) : undefined;
 }
 
 /** Whether the task takes IPv6 clients from the mesh, which its node announces by this address. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { Hub } from "../../../lib/base/async.ts";
 import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { type IpAddress, parseCidr, parseIp } from "../../../lib/base/ip.ts";
@@ -23,6 +24,7 @@ import { MeshFlows } from "./flows.ts";
 import { RoutingMesh } from "./mesh.ts";
 import type { MeshSandbox } from "./mesh-sandbox.ts";
 import { balancePort } from "./port-desired.ts";
+import { portLimitOf } from "./port-limit.ts";
 import { PortOwners } from "./port-owners.ts";
 import { meshTaskOf, taskObjects } from "./task-desired.ts";
 import { MeshTasks } from "./tasks.ts";
@@ -224,6 +226,7 @@ async function open(kernel = openFakeKernel(), refusals = new Map<string, number
     },
     release: (holder: string) => void taken.delete(holder),
     refuseOthers() {},
+    addresses: { changes: new Hub<void>() },
   } as unknown as HostPorts;
   const synced: (() => void)[] = [];
   const peerTable = {
@@ -511,4 +514,27 @@ test("a task knows the way back to every entry of ours, and to no other engine's
   assert.deepEqual(entries(), ["02:42:0a:00:00:02"]);
   await tasks.remove(task.id, signal);
   assert.deepEqual(kernel.tables(ns), []);
+});
+
+test("a limited port is translated only at its addresses, and guarded where weftd relays it", () => {
+  const limitedTo = ["10.1.0.5", "fd00::5"].map((address) => ({
+    protocol: "tcp" as const,
+    containerPort: 8080,
+    hostPort: 8080,
+    hostAddress: parseIp(address),
+  }));
+  const { objects } = balancePort(http, service({}, "10.0.0.5"), { sandbox, obeysInput: true, limitedTo, before: [] });
+  assert.deepEqual([...elements(objects, "learntMesh"), ...elements(objects, "learntObeying")], []);
+  assert.deepEqual(elements(objects, "learntLimitedTo"), ["10.1.0.5 . tcp . 8080 : 172.18.0.2 . 8080"]);
+  assert.deepEqual(elements(objects, "limitedRelayed"), ["fd00::5 . tcp . 8080"]);
+});
+
+test("the settings or a single task limit a port, whatever the other tasks say", () => {
+  const open = service({}, "10.0.0.5", "10.0.0.6");
+  const hostRanges = [parseCidr("10.1.0.0/24")];
+  const backends = open.backends.map((one, i) => (i === 0 ? one : { ...one, ingressPorts: [{ ...http, hostRanges }] }));
+  assert.equal(portLimitOf(http, open), undefined);
+  assert.deepEqual(portLimitOf(http, { ...open, backends }), hostRanges);
+  assert.deepEqual(portLimitOf(http, { ...open, backends, publishOn: "127.0.0.1:99" }), hostRanges);
+  assert.deepEqual(portLimitOf(http, { ...open, backends, publishOn: "127.0.0.1" }), [parseCidr("127.0.0.1/32")]);
 });

@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "../../../lib/base/clock.ts";
 import { Condition } from "../../../lib/base/condition.ts";
 import { crashPoint } from "../../../lib/base/crash-point.ts";
@@ -16,6 +17,7 @@ import { MeshFlows } from "./flows.ts";
 import { type MeshPort, portKey } from "./mesh-port.ts";
 import type { MeshSandbox } from "./mesh-sandbox.ts";
 import { balancePort, ipv6Coverage } from "./port-desired.ts";
+import { portLimitOf } from "./port-limit.ts";
 import { PortOwners } from "./port-owners.ts";
 import { connectToProxy } from "./proxy-relay.ts";
 
@@ -38,6 +40,8 @@ export interface MeshDeps extends EntryDeps {
 export interface PublishedMeshPort {
   readonly port: MeshPort;
   readonly service: ServiceState;
+  /** Undefined if it is open at all addresses. */
+  readonly hostRanges: readonly Cidr[] | undefined;
   readonly bindings: readonly PortBinding[];
   readonly holder: string;
   readonly buckets: readonly IpAddress[];
@@ -46,6 +50,14 @@ export interface PublishedMeshPort {
    * some tasks have not, or this node cannot.
    */
   readonly ipv6: "direct" | "unasked" | "tasks" | "node";
+}
+
+/** A port that this node could not publish. */
+type RefusedMeshPort = Pick<PublishedMeshPort, "port" | "service" | "hostRanges"> & { readonly reason: string };
+
+interface Reserved {
+  readonly bindings: readonly PortBinding[];
+  readonly ipv6Error?: Ipv6Error | undefined;
 }
 
 interface Opened {
@@ -141,11 +153,11 @@ export class RoutingMesh implements AsyncDisposable {
     return [...(this.#opened?.published.values() ?? [])];
   }
 
-  /** Ports that this node could not publish, with the reason. */
-  refused(): readonly { readonly port: MeshPort; readonly service: ServiceState; readonly reason: string }[] {
+  refused(): readonly RefusedMeshPort[] {
     return [...(this.#opened?.loop.refused ?? [])].flatMap(([key, error]) => {
       const owner = this.#opened?.owners.ownerOf(key);
-      return owner === undefined || error instanceof Ipv6Error ? [] : [{ ...owner, reason: messageOf(error) }];
+      if (owner === undefined || error instanceof Ipv6Error) return [];
+      return [{ ...owner, hostRanges: portLimitOf(owner.port, owner.service), reason: messageOf(error) }];
     });
   }
 
@@ -184,7 +196,7 @@ export class RoutingMesh implements AsyncDisposable {
   }
 
   #follow({ networkId, sandbox, entry }: Pick<Opened, "networkId" | "sandbox" | "entry">): void {
-    const { services, peerTable, inherited, clock, log } = this.#deps;
+    const { services, peerTable, inherited, hostPorts, clock, log } = this.#deps;
     const stack = new DisposableStack();
     const opened: Opened = {
       networkId,
@@ -209,6 +221,7 @@ export class RoutingMesh implements AsyncDisposable {
     this.#opened = opened;
     stack.use(services.watch(networkId, (service) => this.#changed(opened, service)));
     for (const service of services.services(networkId)) this.#changed(opened, service);
+    stack.use(hostPorts.addresses.changes.listen(() => opened.loop.mark(limitedPortsOf(opened).map(keyOf))));
     stack.use(peerTable.watchAbandoned?.(networkId, (task) => opened.flows.abandoned(task)));
     stack.use(inherited.whenReplaceable(networkId, () => this.#release(opened)));
     stack.use(inherited.whenSweepable(networkId, () => void this.#sweep(opened))); // logs its own failure
@@ -235,6 +248,7 @@ export class RoutingMesh implements AsyncDisposable {
         await kernel.sweepPeers(ns, this.#closed.signal);
       if (!opened.stack.disposed) await opened.entry.releaseInherited(this.#closed.signal);
       await opened.flows.cutForgotten();
+      for (const port of limitedPortsOf(opened)) await cutClosedFlows(opened, port);
       crashPoint("mesh.sweep");
     } catch (error) {
       if (!opened.stack.disposed) log.warn("cannot remove stale published ports", { error });
@@ -255,7 +269,11 @@ export class RoutingMesh implements AsyncDisposable {
     const holder = `mesh ${key}`;
     const coverage = ipv6Coverage(port, service);
     const wantsIpv6 = coverage !== "none";
-    let { bindings, ipv6Error } = this.#reserve(port, { holder, before: before?.bindings, wantsIpv6 });
+    const hostRanges = portLimitOf(port, service);
+    const isOrWasLimited = hostRanges !== undefined || before?.hostRanges !== undefined;
+    let { bindings, ipv6Error } = isOrWasLimited
+      ? await this.#reserveAgain(opened, { port, holder, hostRanges, wantsIpv6 }, signal)
+      : this.#reserve(port, { holder, before: before?.bindings, wantsIpv6 });
 
     let hasIpv6 = false;
     try {
@@ -270,18 +288,21 @@ export class RoutingMesh implements AsyncDisposable {
       sandbox,
       obeysInput,
       hasIpv6,
+      limitedTo: hostRanges && bindings,
       before: before?.buckets ?? [],
     });
-    const next: PublishedMeshPort = { port, service, bindings, holder, buckets, ipv6 };
+    const next: PublishedMeshPort = { port, service, hostRanges, bindings, holder, buckets, ipv6 };
     opened.published.set(key, next);
     await kernel.reconcile(unitOf(key), objects, signal);
     crashPoint("mesh.publish");
 
+    if (isOrWasLimited) hostPorts.release(holder, bindings);
     if (!hasIpv6) await entry.releaseIpv6(key, signal);
     if (relays) this.#startRelays(opened, { key, holder });
     hostPorts.refuseOthers(holder);
     opened.programmed.add(next);
     if (port.protocol === "udp") cutStaleFlows(opened, { before, next });
+    if (before !== undefined && hasMoved(before, next)) await cutClosedFlows(opened, next);
 
     // The port is published without direct IPv6 until the loop's next attempt.
     if (ipv6Error !== undefined) throw ipv6Error;
@@ -313,6 +334,23 @@ export class RoutingMesh implements AsyncDisposable {
     });
   }
 
+  /** Reserves a port whose addresses may have changed. If that fails, it must not stay open at the former ones. */
+  async #reserveAgain(
+    opened: Opened,
+    wanted: Pick<PublishedMeshPort, "port" | "holder" | "hostRanges"> & { readonly wantsIpv6: boolean },
+    signal: AbortSignal,
+  ): Promise<Reserved> {
+    const { hostPorts, relays } = this.#deps;
+    const { port, holder, hostRanges, wantsIpv6 } = wanted;
+    const families: readonly IpFamily[] = relays || wantsIpv6 ? [4, 6] : [4];
+    try {
+      return { bindings: hostPorts.reserve({ ...reservation(port, { holder, hostRanges }), families }) };
+    } catch (error) {
+      await this.#unpublish(opened, portKey(port), signal);
+      throw error;
+    }
+  }
+
   /** Reserves the port on the host. Without relays it has IPv6 only while tasks request that, and if it is free. */
   #reserve(
     port: MeshPort,
@@ -321,10 +359,10 @@ export class RoutingMesh implements AsyncDisposable {
       readonly before: readonly PortBinding[] | undefined;
       readonly wantsIpv6: boolean;
     },
-  ): { readonly bindings: readonly PortBinding[]; readonly ipv6Error?: Ipv6Error | undefined } {
+  ): Reserved {
     const { hostPorts, relays } = this.#deps;
     const { holder, before, wantsIpv6 } = options;
-    const reserve = (...families: IpFamily[]) => hostPorts.reserve({ ...reservation(port, holder), families });
+    const reserve = (...families: IpFamily[]) => hostPorts.reserve({ ...reservation(port, { holder }), families });
     if (relays) return { bindings: before ?? reserve(4, 6) };
     if (before?.some(isIpv6) === wantsIpv6) return { bindings: before };
     let ipv6Error: Ipv6Error | undefined;
@@ -346,11 +384,15 @@ function isIpv6({ hostAddress }: PortBinding): boolean {
   return familyOf(hostAddress) === 6;
 }
 
-function reservation({ protocol, publishedPort }: MeshPort, holder: string): Omit<ReserveRequest, "families"> {
+function reservation(
+  { protocol, publishedPort }: MeshPort,
+  { holder, hostRanges }: { readonly holder: string; readonly hostRanges?: readonly Cidr[] | undefined },
+): Omit<ReserveRequest, "families"> {
   const publish = {
     protocol,
     containerPort: publishedPort,
     hostAddress: undefined,
+    ...(hostRanges && { hostRanges }),
     hostPortFirst: publishedPort,
     hostPortLast: publishedPort,
   };
@@ -359,6 +401,24 @@ function reservation({ protocol, publishedPort }: MeshPort, holder: string): Omi
 
 function unitOf(key: string): string {
   return `mesh/port/${key}`;
+}
+
+function limitedPortsOf({ published }: Opened): readonly PublishedMeshPort[] {
+  return [...published.values()].filter(({ hostRanges }) => hostRanges !== undefined);
+}
+
+function keyOf({ port }: PublishedMeshPort): string {
+  return portKey(port);
+}
+
+/** Whether the port is open at other addresses of the host than before. */
+function hasMoved(before: PublishedMeshPort, next: PublishedMeshPort): boolean {
+  return !isDeepStrictEqual(before.bindings, next.bindings);
+}
+
+/** A UDP client would otherwise keep its flow for ever, also over the replacement of all tasks. */
+async function cutClosedFlows({ flows }: Opened, { port, hostRanges, bindings }: PublishedMeshPort): Promise<void> {
+  if (port.protocol === "udp" && hostRanges !== undefined) await flows.cutClosed(port.publishedPort, bindings);
 }
 
 function ipv6StateOf({
@@ -382,7 +442,8 @@ function cutStaleFlows(
   const { publishedPort } = next.port;
   const isDirect = next.ipv6 === "direct";
   const wasDirect = before?.ipv6 === "direct";
-  const isForwardedAnew = before === undefined || !programmed.has(before) || wasDirect !== isDirect;
+  const isNew = before === undefined || !programmed.has(before);
+  const isForwardedAnew = isNew || wasDirect !== isDirect || hasMoved(before, next);
   if (isForwardedAnew) flows.cutEarlier(publishedPort, { hasIpv6: isDirect });
 
   const hasTasks = next.buckets.length > 0;

@@ -4,6 +4,8 @@ import { familyOf, type IpAddress, type IpFamily } from "../../../lib/base/ip.ts
 import type { KernelObject } from "../../kernel/mod.ts";
 import type { Balancing } from "../balancing.ts";
 import { hostElement, joined } from "../firewall/host-table.ts";
+import { limitedPortElements } from "../firewall/limited-port-elements.ts";
+import type { PortBinding } from "../model.ts";
 import { assignBuckets, assignByHash } from "../services/buckets.ts";
 import { type Backend, nearestOf, type ServiceState } from "../services/service-table.ts";
 import { takesConnections } from "../task-traffic.ts";
@@ -18,6 +20,8 @@ interface PortOptions {
   readonly obeysInput: boolean;
   /** Whether the sandbox's objects for IPv6 are there for this port. */
   readonly hasIpv6?: boolean;
+  /** Set for a limited port: the host's addresses at which it is open. */
+  readonly limitedTo?: readonly PortBinding[] | undefined;
   /** The `buckets` of the previous result. */
   readonly before: readonly IpAddress[];
 }
@@ -29,21 +33,21 @@ interface BalancedPort {
 }
 
 export function balancePort(port: MeshPort, service: ServiceState, options: PortOptions): BalancedPort {
-  const { sandbox, obeysInput, hasIpv6 = false, before } = options;
+  const { sandbox, obeysInput, hasIpv6 = false, limitedTo, before } = options;
 
   const tasks = nearestOf(tasksServing(port, service));
   const addresses = [...new Set(tasks.map(({ address }) => address))];
   const buckets = service.sourceAffinity ? assignByHash(addresses) : assignBuckets(before, addresses);
 
-  const plan = { port, service, tasks, buckets, obeysInput };
+  const plan = { port, service, tasks, buckets, obeysInput, limitedTo };
   const forIpv4 = portObjects(sandbox, plan);
-  if (!hasIpv6) return { objects: forIpv4, buckets };
+  if (!hasIpv6) return { objects: [...forIpv4, ...relayedElements(plan)], buckets };
 
   const { path, ingress } = sandbox;
   // Draining tasks need their neighbour entries too, for the connections that they still have.
   const ipv6Tasks = service.backends.filter(takesIpv6);
   const neighbours = ipv6Tasks.map(({ address }) => meshNeighbour({ path }, ingress.link, address));
-  const forIpv6 = ipv6Coverage(port, service) === "all" ? portObjects(overIpv6(sandbox), plan) : [];
+  const forIpv6 = ipv6Coverage(port, service) === "all" ? portObjects(overIpv6(sandbox), plan) : relayedElements(plan);
   return { objects: [...forIpv4, ...neighbours, ...forIpv6], buckets };
 }
 
@@ -70,6 +74,7 @@ interface PortPlan {
   readonly tasks: readonly Backend[];
   readonly buckets: readonly IpAddress[];
   readonly obeysInput: boolean;
+  readonly limitedTo: readonly PortBinding[] | undefined;
 }
 
 /** The elements of a port in the family of the sandbox's addresses. */
@@ -83,16 +88,33 @@ function portObjects(sandbox: MeshSandbox, plan: PortPlan): readonly KernelObjec
 }
 
 /** Forward the host's port to the sandbox, and let those packets through the host's firewall. */
-function hostElements({ uplink }: MeshSandbox, { port, obeysInput }: PortPlan): readonly KernelObject[] {
+function hostElements({ uplink }: MeshSandbox, { port, obeysInput, limitedTo }: PortPlan): readonly KernelObject[] {
   const family = familyOf(uplink.address);
   const key = nftKeyOf(port);
+  const admitted = hostElement(family, "learntMeshPorts", joined(uplink.address, key));
 
-  const elements = [
-    hostElement(family, "learntMesh", key, joined(uplink.address, port.publishedPort)),
-    hostElement(family, "learntMeshPorts", joined(uplink.address, key)),
-  ];
+  if (limitedTo !== undefined) {
+    const destination = {
+      set: "learntLimited",
+      target: { address: uplink.address, port: port.publishedPort },
+    } as const;
+    return [...bindingsIn(family, limitedTo).flatMap((one) => limitedPortElements(one, destination)), admitted];
+  }
+
+  const elements = [hostElement(family, "learntMesh", key, joined(uplink.address, port.publishedPort)), admitted];
   if (obeysInput) elements.push(hostElement(family, "learntObeying", key));
   return elements;
+}
+
+/** Guard the IPv6 addresses of a limited port while weftd relays them. */
+function relayedElements({ limitedTo = [] }: PortPlan): readonly KernelObject[] {
+  return bindingsIn(6, limitedTo).flatMap((one) =>
+    limitedPortElements(one, { set: "learntLimited", target: undefined }),
+  );
+}
+
+function bindingsIn(family: IpFamily, bindings: readonly PortBinding[]): readonly PortBinding[] {
+  return bindings.filter(({ hostAddress }) => familyOf(hostAddress) === family);
 }
 
 /** Say how a connection gets its bucket. */

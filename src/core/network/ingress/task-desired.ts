@@ -13,7 +13,7 @@ import {
 } from "../../kernel/mod.ts";
 import { joined } from "../firewall/host-table.ts";
 import { nftKeywords } from "../firewall/nft-keywords.ts";
-import type { Endpoint, ServicePort } from "../model.ts";
+import { type Endpoint, meshPortsOf, type ServicePort } from "../model.ts";
 import { meshIpv6, meshNeighbour, returnIpv6 } from "./ipv6.ts";
 import { meshElements, meshTableName } from "./sandbox-table.ts";
 import { findListener, listenerRules } from "./task-listeners.ts";
@@ -34,7 +34,7 @@ export interface MeshTask {
 
 /** The task's interface on the ingress network; undefined for endpoints without ports published by a service. */
 export function meshTaskOf(endpoint: Endpoint, sandbox: Pick<MeshTask, "path" | "named">): MeshTask | undefined {
-  const ports = endpoint.request.task?.ingressPorts ?? [];
+  const ports = meshPortsOf(endpoint.request.task);
   const address = endpoint.ipv4?.address;
   if (ports.length === 0 || address === undefined) return undefined;
   return { ...sandbox, link: endpoint.interfaceName, address, ipv6: endpoint.ipv6?.address, ports };

@@ -30,6 +30,21 @@ export function flushEarlierFlows(
   );
 }
 
+/** Ends the UDP flows that were led to `targets` from addresses at which the port is not open any more. Never throws. */
+export function flushClosedFlows(
+  { kernel, log }: FlowsDeps,
+  flows: { readonly port: number; readonly open: readonly IpAddress[]; readonly targets: readonly IpAddress[] },
+  signal: AbortSignal,
+): Promise<void> {
+  const match = {
+    protocol: "udp",
+    originalPorts: new Set([flows.port]),
+    isOriginalAddress: (ip: IpAddress) => !flows.open.includes(ip),
+    isReplySource: (ip: IpAddress) => flows.targets.includes(ip),
+  } as const;
+  return bestEffort(log, () => kernel.flushConntrack("host", match, signal));
+}
+
 /** Ends UDP flows that were led to this address, which serves nobody any more. Never throws. */
 export function flushFlowsTo({ kernel, log }: FlowsDeps, replySource: IpAddress, signal: AbortSignal): Promise<void> {
   return bestEffort(log, () => kernel.flushConntrack("host", { protocol: "udp", replySource }, signal));

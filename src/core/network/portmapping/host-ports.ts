@@ -6,6 +6,7 @@ import type { Clock } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { enterGroup, leaveGroup } from "../../../lib/base/groups.ts";
 import {
+  type Cidr,
   familyOf,
   formatHostPort,
   type IpAddress,
@@ -17,6 +18,7 @@ import type { Log } from "../../../lib/base/log.ts";
 import { rateLimitedWarn } from "../../../lib/base/rate-limited-warn.ts";
 import { isBusy, isNotFound, type Kernel, KernelError } from "../../kernel/mod.ts";
 import type { PortBinding, PortPublish } from "../model.ts";
+import { BindableAddresses } from "./bindable-addresses.ts";
 import {
   byContainerPort,
   conflicts,
@@ -75,6 +77,8 @@ export interface ReserveRequest {
 export class HostPorts implements Disposable {
   /** Reports that a port was reserved or released. */
   readonly changes = new Hub<void>();
+  /** After their change, ports with `hostRanges` must be reserved again. */
+  readonly addresses: BindableAddresses;
   readonly #kernel: Kernel;
   readonly #log: Log;
   readonly #hasIpv6: boolean;
@@ -96,6 +100,7 @@ export class HostPorts implements Disposable {
     readonly hasIpv6: boolean;
     readonly ephemeral: PortRange;
   }) {
+    this.addresses = new BindableAddresses(options.kernel);
     this.#kernel = options.kernel;
     this.#log = options.log;
     this.#warn = rateLimitedWarn(options.log, options.clock);
@@ -134,7 +139,10 @@ export class HostPorts implements Disposable {
   ): readonly PortBinding[] {
     const { defaultAddress: address, containerAddress } = request;
     const isIpv6Alone = containerAddress !== undefined && familyOf(containerAddress) === 6;
-    const allAddresses = hostAddresses(publish, { address, hasIpv6: this.#hasIpv6, isIpv6Alone });
+    const allAddresses =
+      publish.hostRanges === undefined
+        ? hostAddresses(publish, { address, hasIpv6: this.#hasIpv6, isIpv6Alone })
+        : this.#addressesIn(publish.hostRanges);
     const addresses = allAddresses.filter((one) => request.families.includes(familyOf(one)));
     if (addresses.length === 0) return [];
 
@@ -154,6 +162,11 @@ export class HostPorts implements Disposable {
     return bindings;
   }
 
+  /** Without IPv6 at its start, the host has no table that could guard such an address. */
+  #addressesIn(ranges: readonly Cidr[]): readonly IpAddress[] {
+    return this.addresses.inRanges(ranges).filter((address) => this.#hasIpv6 || familyOf(address) === 4);
+  }
+
   /** Whether another publish of the same container already has the port. */
   #isTaken(binding: PortBinding, { holder }: Holder): boolean {
     return this.#reservations.get(keyOf(binding, holder))?.isWanted === true;
@@ -162,11 +175,12 @@ export class HostPorts implements Disposable {
   /** Takes the first port of the range that is free on all addresses. The search begins at `start` and wraps around. */
   #takeFreePort({ publish, addresses, range, start }: PortSearch, request: Holder) {
     const { protocol, containerPort } = publish;
+    const limit = publish.hostRanges && ({ isLimited: true } as const);
     const size = range.last - range.first + 1;
 
     for (let i = 0; i < size; i++) {
       const hostPort = range.first + ((start - range.first + i) % size);
-      const bindings = addresses.map((hostAddress) => ({ protocol, containerPort, hostAddress, hostPort }));
+      const bindings = addresses.map((hostAddress) => ({ protocol, containerPort, hostAddress, hostPort, ...limit }));
       if (size > 1 && bindings.some((binding) => this.#isTaken(binding, request))) continue;
 
       const conflict = this.#takeAll(bindings, request);
@@ -331,6 +345,7 @@ export class HostPorts implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.addresses[Symbol.dispose]();
     for (const reservation of [...this.#reservations.values()]) this.#drop(reservation.binding, reservation.holder);
   }
 }

@@ -66,6 +66,8 @@ export interface FirewallFacts {
   readonly closedForwarding: readonly IpFamily[];
   readonly obeysInput: boolean;
   readonly directRouting: boolean;
+  /** The daemon's setting `ip`. */
+  readonly defaultAddress?: IpAddress | undefined;
   readonly isForwarding: { readonly 4: boolean; readonly 6: boolean };
 }
 
@@ -113,7 +115,7 @@ function notesOf({ earlierRules, closedForwarding }: FirewallFacts): readonly st
 
 function explainPort(port: PublishedPort, facts: FirewallFacts): PortReport {
   const { hostAddress, hostPort, protocol, containerPort, container, network, target } = port;
-  const isRouted = hostPort === 0;
+  const isRouted = hostPort === 0 && port.fault === undefined;
   const where = target === undefined ? `no IPv${familyOf(hostAddress)} address` : formatHostPort(target, containerPort);
   const clients = admittedClients(port, facts.portsWithPolicy);
   return {
@@ -152,7 +154,7 @@ function outside(port: PublishedPort, facts: FirewallFacts): Reach {
   const who = "outside";
   const { hostAddress } = port;
   if (isLoopback(hostAddress)) return { who, verdict: "no", why: `published only on ${hostAddress}` };
-  const at = isUnspecified(hostAddress) ? "any address of this host" : `${hostAddress} only`;
+  const at = port.isLimited ? `${hostAddress} only, on the interface that has it` : addressesOf(port);
   const lost = unreachable(port);
   if (lost !== undefined) return { who, ...lost };
   if (port.isRelayed) return { who, ...byInput(port, facts, `at ${at}, through weftd`) };
@@ -160,6 +162,10 @@ function outside(port: PublishedPort, facts: FirewallFacts): Reach {
     return { who, ...forwarded(port, facts, byInput(port, facts, `at ${at}, if the host's input rules allow it`)) };
   }
   return { who, ...forwarded(port, facts, { verdict: "yes", why: `at ${at}` }) };
+}
+
+function addressesOf({ hostAddress }: PublishedPort): string {
+  return isUnspecified(hostAddress) ? "any address of this host" : `${hostAddress} only`;
 }
 
 function host(port: PublishedPort, facts: FirewallFacts): Verdict {
@@ -183,7 +189,7 @@ function containers(port: PublishedPort, facts: FirewallFacts): Reach {
   }
   const lost = unreachable(port);
   if (lost !== undefined) return { who, ...lost };
-  const sent = "on networks that are not internal, at any address of this host";
+  const sent = `on networks that are not internal, at ${addressesOf(port)}`;
   if (port.isRelayed) return { who, ...byInput(port, facts, `${sent}, through weftd`) };
   const verdict: Verdict = facts.obeysInput
     ? byInput(port, facts, `${sent}, if the host's input rules allow it`)
@@ -263,11 +269,18 @@ function names(chains: readonly Pick<PassedChain, "name">[]): string {
   return chains.map(({ name }) => name).join(" and ");
 }
 
+function ignoredDefaultWarning(address: IpAddress): string {
+  const remedy = "give a service the label weft.publish-on, or a container an address in -p";
+  return `"ip": "${address}" in daemon.json applies only to the default bridge, not to this port: ${remedy}`;
+}
+
 function warningsOf(port: PublishedPort, facts: FirewallFacts): readonly string[] {
   const isOpen = isUnspecified(port.hostAddress) && port.hostPort !== 0;
   const closed = chainsOf(port, facts, "input").filter((chain) => chain.policy === "drop");
   if (port.fault !== undefined) return [];
+  const ignoresDefault = isOpen && facts.defaultAddress !== undefined && port.network !== "bridge";
   return [
+    ...(ignoresDefault ? [ignoredDefaultWarning(facts.defaultAddress)] : []),
     ...(port.remark === undefined ? [] : [port.remark]),
     ...(port.isReserved || port.hostPort === 0
       ? []

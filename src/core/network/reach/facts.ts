@@ -2,6 +2,7 @@ import { readFileSync } from "node:fs";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { familyOf, type IpFamily } from "../../../lib/base/ip.ts";
 import { type ForeignChains, KernelError } from "../../kernel/mod.ts";
+import { targetOf } from "../drivers/bridge/desired.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { hasZone } from "../firewall/firewalld.ts";
 import { foreignChain, nameOf } from "../firewall/foreign-chain.ts";
@@ -31,8 +32,8 @@ interface FactsOptions {
     endpointId: string,
     binding: PortBinding,
   ) => { readonly isReserved: boolean; readonly isRelayed: boolean };
-  /** Ports that the routing mesh publishes. */
-  readonly meshPorts: readonly PublishedPort[];
+  /** The ports that no endpoint has: those of the routing mesh, and closed ones. */
+  readonly otherPorts: readonly PublishedPort[];
   readonly portsWithPolicy: FirewallFacts["portsWithPolicy"];
   readonly obeysInput: boolean;
   readonly directRouting: boolean;
@@ -50,7 +51,7 @@ export async function firewallFacts(options: FactsOptions, signal: AbortSignal):
   return {
     ports: [
       ...options.endpoints.flatMap((one) => one.endpoint.ports.map((binding) => portOf(one, binding, options))),
-      ...options.meshPorts,
+      ...options.otherPorts,
     ],
     portsWithPolicy: options.portsWithPolicy,
     ...firewalls,
@@ -69,7 +70,7 @@ function portOf(
 ): PublishedPort {
   const family = familyOf(binding.hostAddress);
   const { gatewayMode, trustedInterfaces } = parseBridgeOptions(network.spec.options);
-  const target = (family === 4 ? endpoint.ipv4 : endpoint.ipv6)?.address;
+  const target = targetOf(endpoint, binding);
   const { isReserved, isRelayed } = stateOf(endpoint.id, binding);
   return {
     ...binding,

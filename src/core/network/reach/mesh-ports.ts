@@ -1,7 +1,8 @@
-import { anyAddress, familyOf } from "../../../lib/base/ip.ts";
+import { familyOf } from "../../../lib/base/ip.ts";
 import { gatewayBridgeName } from "../drivers/bridge/gateway-bridge.ts";
 import type { NodeMesh, PublishedMeshPort } from "../ingress/mod.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
+import { portWithoutAddress, refusedPort } from "./closed-ports.ts";
 import type { PublishedPort } from "./explain.ts";
 
 /** Why the label has no effect on a port. */
@@ -29,21 +30,18 @@ export function meshPorts(mesh: Pick<NodeMesh, "ports">, stateOf: HostPorts["sta
       return { ...binding, ...common, container: `service ${service.name}`, target, isReserved, ...relays, remark };
     }),
   );
-  const closed = refused.map(({ port, service, reason }): PublishedPort => {
-    const { protocol, publishedPort } = port;
-    return {
-      ...common,
-      protocol,
-      containerPort: publishedPort,
-      hostPort: publishedPort,
-      hostAddress: anyAddress[4],
-      container: `service ${service.name}`,
-      target: sandbox[4],
-      isReserved: false,
-      isRelayed: false,
-      isLoopbackRelayed: false,
-      fault: reason,
-    };
+  const closed = ({ port, service, hostRanges }: Pick<PublishedMeshPort, "port" | "service" | "hostRanges">) => ({
+    protocol: port.protocol,
+    containerPort: port.publishedPort,
+    hostPort: port.publishedPort,
+    hostRanges,
+    container: `service ${service.name}`,
+    network,
+    target: sandbox[4],
   });
-  return [...open, ...closed];
+  return [
+    ...open,
+    ...published.filter(({ bindings }) => bindings.length === 0).map((one) => portWithoutAddress(closed(one))),
+    ...refused.map((one) => refusedPort(closed(one), one.reason)),
+  ];
 }

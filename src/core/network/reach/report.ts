@@ -4,8 +4,10 @@ import type { NetworksConfig } from "../config.ts";
 import { type BridgeDefaults, bridgeName } from "../drivers/bridge/desired.ts";
 import type { HostForwarding } from "../firewall/forwarding.ts";
 import type { NodeMesh } from "../ingress/mod.ts";
+import type { SandboxRequest } from "../model.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
 import type { HostPorts } from "../portmapping/host-ports.ts";
+import { hostPortsWithoutAddress } from "./closed-ports.ts";
 import { explainFirewall, type FirewallReport } from "./explain.ts";
 import { firewallFacts } from "./facts.ts";
 import { meshPorts } from "./mesh-ports.ts";
@@ -18,6 +20,7 @@ interface FirewallDeps {
   readonly bridges: () => readonly string[];
   readonly hostPorts: HostPorts;
   readonly mesh: NodeMesh;
+  readonly sandboxes: { requests(): readonly SandboxRequest[] };
   readonly forwarding: HostForwarding;
   readonly policy: Pick<NetworkPolicy, "publishedPorts">;
 }
@@ -37,7 +40,10 @@ export async function reportFirewall(deps: FirewallDeps, signal: AbortSignal): P
       endpoints,
       bridges: deps.bridges(),
       stateOf,
-      meshPorts: meshPorts(mesh, stateOf),
+      otherPorts: [
+        ...meshPorts(mesh, stateOf),
+        ...hostPortsWithoutAddress(deps.sandboxes.requests(), hostPorts.addresses),
+      ],
       portsWithPolicy: policy.publishedPorts(),
       obeysInput: config.publishedPortsObeyInput,
       directRouting: config.directRouting,
@@ -45,5 +51,5 @@ export async function reportFirewall(deps: FirewallDeps, signal: AbortSignal): P
     },
     signal,
   );
-  return explainFirewall(facts);
+  return explainFirewall({ ...facts, defaultAddress: config.defaultPublishAddress });
 }

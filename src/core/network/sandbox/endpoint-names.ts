@@ -3,7 +3,7 @@ import { type Cidr, familyOf, type IpAddress, spanOf } from "../../../lib/base/i
 import { balancingOf, usualBalancing } from "../balancing.ts";
 import type { NameTable } from "../dns/dns.ts";
 import { ipv6For } from "../drivers/overlay/mod.ts";
-import type { Endpoint, TaskEndpoint } from "../model.ts";
+import { type Endpoint, meshPortsOf, type TaskEndpoint } from "../model.ts";
 import { connectsHosts } from "../scope.ts";
 import type { Discovery } from "../services/discovery.ts";
 import type { PeerTable, RemoteName } from "../swarm.ts";
@@ -113,7 +113,7 @@ function taskRecord(endpoint: Endpoint, task: TaskEndpoint, address: IpAddress):
     serviceAliases: task.aliases,
     taskAliases,
     phase: endpoint.serving ?? "active",
-    ingressPorts: task.ingressPorts,
+    ingressPorts: meshPortsOf(task),
     ...(task.ports !== undefined && { ports: task.ports }),
     isWeft: true,
     ...(endpoint.owner?.kind === "service" && endpoint.owner.isHttpProxy && { readsProxyHeader: true }),

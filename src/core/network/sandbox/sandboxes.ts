@@ -59,6 +59,8 @@ export class Sandboxes {
   readonly #mutex = new KeyedMutex();
   /** Brings services' settings into the sandboxes of their running tasks. */
   readonly #reconfiguring: KeyedLoop<string>;
+  /** Adapts running containers to the host's addresses. */
+  readonly #followingHost: KeyedLoop<string>;
   readonly #recoveries: RecoveryRetries;
   readonly #listening = new DisposableStack();
   #isStopping = false;
@@ -81,6 +83,15 @@ export class Sandboxes {
       keysPerTurn: 1,
     });
     this.#listening.use(deps.settings.changes.listen((services) => this.#reconfiguring.mark(this.#tasksOf(services))));
+
+    this.#followingHost = new KeyedLoop({
+      clock: deps.clock,
+      apply: (id, signal) => this.#mutex.run(id, () => this.#replan(id, signal)),
+      onRefused: (sandbox, error) =>
+        deps.log.warn("cannot adapt a container to the host's addresses, trying again", { sandbox, error }),
+      keysPerTurn: 1,
+    });
+    this.#listening.use(deps.hostPorts.addresses.changes.listen(() => this.#followHost(hasLimitedPorts)));
   }
 
   has(sandboxId: string): boolean {
@@ -90,6 +101,10 @@ export class Sandboxes {
   /** Whether the sandbox's processes have NET_ADMIN. */
   controlsNetwork(sandboxId: string): boolean {
     return this.#live.get(sandboxId)?.request.controlsNetwork === true;
+  }
+
+  requests(): readonly SandboxRequest[] {
+    return [...this.#live.values()].map(({ request }) => request);
   }
 
   sandbox(sandboxId: string): Sandbox | undefined {
@@ -357,6 +372,7 @@ export class Sandboxes {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#listening.dispose();
     await this.#reconfiguring.stop();
+    await this.#followingHost.stop();
     this.#applier[Symbol.dispose]();
     await Promise.all([...this.#live.values()].map((live) => live.dns?.handOver()));
     this.#live.clear();
@@ -371,13 +387,26 @@ export class Sandboxes {
   async #reconfigure(sandboxId: string, signal: AbortSignal): Promise<void> {
     const live = this.#live.get(sandboxId);
     if (live === undefined) return;
-    const kept = this.#attached(live)
-      .filter((a) => !isImplicitGateway(a))
-      .map(keep);
-    const isCurrent = kept.every((item) => this.#endpoints.currentRequest(item) === item.request);
+    const isCurrent = this.#kept(live).every((item) => this.#endpoints.currentRequest(item) === item.request);
     // A failed attempt may have stored the endpoints without applying them.
     if (isCurrent && !this.#reconfiguring.refused.has(sandboxId)) return;
-    await this.#applier.settle(live, await this.#endpoints.plan(live, kept, signal), signal);
+    await this.#replan(sandboxId, signal);
+  }
+
+  #followHost(isAffected: (live: LiveSandbox) => boolean): void {
+    this.#followingHost.mark([...this.#live.values()].filter(isAffected).map(({ id }) => id));
+  }
+
+  async #replan(sandboxId: string, signal: AbortSignal): Promise<void> {
+    const live = this.#live.get(sandboxId);
+    if (live === undefined) return;
+    await this.#applier.settle(live, await this.#endpoints.plan(live, this.#kept(live), signal), signal);
+  }
+
+  #kept(live: LiveSandbox): readonly Resolved[] {
+    return this.#attached(live)
+      .filter((a) => !isImplicitGateway(a))
+      .map(keep);
   }
 
   #refuseIfStopping(): void {
@@ -446,6 +475,10 @@ export class Sandboxes {
       this.#deps.log.error("could not undo a failed change of a sandbox", { sandbox: live.id, error });
     }
   }
+}
+
+function hasLimitedPorts({ request }: LiveSandbox): boolean {
+  return request.publish.some(({ hostRanges }) => hostRanges !== undefined);
 }
 
 /** The path of our own namespace, as the runtime can name it. weftd need not live in the machine's first one. */

@@ -57,6 +57,8 @@ export interface ServiceState extends Balancing {
   readonly formerVirtualIps?: readonly IpAddress[];
   /** The ports that replace the named ones of the tasks' records, if the manager's settings are in force. */
   readonly namedPorts?: readonly ServicePort[];
+  /** The service's label `weft.publish-on`, if the manager's settings are in force. */
+  readonly publishOn?: string;
   /** The tasks in the order of their endpoint ids; empty if the service is gone from the network. */
   readonly backends: readonly Backend[];
 }
@@ -208,6 +210,7 @@ export class ServiceTable {
       ...(virtualIpv6 !== undefined && { virtualIpv6 }),
       ...(formerVirtualIps.length > 0 && { formerVirtualIps }),
       ...(settings !== undefined && { namedPorts: settings.namedPorts }),
+      ...(settings?.publishOn !== undefined && { publishOn: settings.publishOn }),
       ...balancingOf(settings?.task ?? newestOf(tasks) ?? speaking ?? usualBalancing),
       backends: this.#backendsOf(networkId, serviceId, tasks),
     };

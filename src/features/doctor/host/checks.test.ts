@@ -225,6 +225,7 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     { encryption: { ...keys, fault: "the kernel has no ESP", networks: [{ ...sealed, isUp: false }] } },
     /cannot encrypt: .*no ESP/,
   ],
+  ["WEFT339", { closedPorts: [{ container: "db.1", containerPort: 5432 }] }, /^port 5432 of db\.1 is not published/],
   ["WEFT310", { forgetsAfterS: 600 }, /after 600 s without traffic/],
   [
     "WEFT311",

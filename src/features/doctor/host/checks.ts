@@ -78,8 +78,16 @@ export const hostChecks: readonly HostCheck[] = [
   {
     name: "published ports",
     seen: ({ takenPorts }) => `${takenPorts.length} taken by other programs`,
-    find: ([, { takenPorts }]) =>
-      takenPorts.map(({ publish, of, why: reason, holder }) =>
+    find: ([, { takenPorts, closedPorts = [] }]) => [
+      ...closedPorts.map(({ container, containerPort, fault = "" }) =>
+        cause("WEFT339", "warning", {
+          what: `port ${containerPort} of ${container} is not published on this host`,
+          evidence: [fault],
+          remedy:
+            "correct the service's label weft.publish-on, or give it a constraint for the nodes with such an address",
+        }),
+      ),
+      ...takenPorts.map(({ publish, of, why: reason, holder }) =>
         cause("WEFT311", "error", {
           what: `${holder ?? "another program"} has port ${publish} of this host, which ${of} publishes`,
           evidence: [reason],
@@ -88,6 +96,7 @@ export const hostChecks: readonly HostCheck[] = [
             : `stop that program or give it another port, then run docker restart ${of}`,
         }),
       ),
+    ],
   },
   {
     name: "idle connections",

@@ -1,6 +1,6 @@
 import type { ContainerList } from "../../../core/engine/mod.ts";
 import { canFindListeners, type Kernel } from "../../../core/kernel/mod.ts";
-import { type Endpoint, gatewayBridgeName, type Sandbox } from "../../../core/network/mod.ts";
+import { type Endpoint, gatewayBridgeName, meshPortsOf, type Sandbox } from "../../../core/network/mod.ts";
 import { isLoopback, isUnspecified } from "../../../lib/base/ip.ts";
 import { readListeners, type SocketAddress } from "../../../lib/base/socket-table.ts";
 import { listenEverywhere } from "../../../lib/problems/mod.ts";
@@ -54,7 +54,7 @@ function targetsOf(endpoints: readonly Endpoint[], kernel: ListenerSources["kern
   const named = endpoints.flatMap((one) => (one.networkName === gatewayBridgeName ? [] : (one.ipv4?.address ?? [])));
   return endpoints.flatMap(({ ports, request, ipv4, ipv6 }) => {
     const own = [ipv4, ipv6].flatMap((cidr) => cidr?.address ?? []);
-    const inMesh = request.task?.ingressPorts.filter(isTcp) ?? [];
+    const inMesh = meshPortsOf(request.task).filter(isTcp);
     return [
       ...ports.filter(isTcp).map(({ containerPort }) => ({ port: containerPort, addresses: own })),
       ...inMesh.map(({ targetPort }) => ({ port: targetPort, addresses: canFindListeners(kernel) ? named : own })),

@@ -32,7 +32,7 @@ export interface ReadOptions {
   readonly kernel: Kernel;
   readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
-  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall">;
+  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall" | "closedHostPorts">;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "resources" | "underlay">;
   readonly examiner: Pick<
     NetworkInspector,
@@ -84,6 +84,7 @@ export async function readHost(
     edge: options.edge.report(),
     encryption,
     ...firewall,
+    closedPorts: networks.closedHostPorts(),
     networks: used,
     gatewayOverlaps: gatewayOverlapsIn(await networks.list()),
     routes,

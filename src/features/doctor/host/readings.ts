@@ -1,6 +1,13 @@
 import type { MissingFiles } from "../../../core/engine/mod.ts";
 import type { GossipProblems } from "../../../core/gossip/mod.ts";
-import type { Claim, EncryptionReport, FirewallReport, GatewayOverlap, TableUsage } from "../../../core/network/mod.ts";
+import type {
+  Claim,
+  ClosedHostPort,
+  EncryptionReport,
+  FirewallReport,
+  GatewayOverlap,
+  TableUsage,
+} from "../../../core/network/mod.ts";
 import type { HostTunnels } from "../../../core/underlay/mod.ts";
 import type { Cidr, IpAddress } from "../../../lib/base/ip.ts";
 import type { SocketAddress } from "../../../lib/base/socket-table.ts";
@@ -29,6 +36,7 @@ export interface HostReadings {
   readonly firewall: Pick<FirewallReport, "chains" | "userRules">;
   /** Ports that containers or services should have published, but which another program uses. */
   readonly takenPorts: readonly TakenPort[];
+  readonly closedPorts?: readonly ClosedHostPort[];
   /** The networks of containers on this host. */
   readonly networks: readonly ReadNetwork[];
   /** The overlays whose subnets overlap that of docker_gwbridge. */

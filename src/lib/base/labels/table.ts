@@ -3,6 +3,7 @@
 // biome-ignore-all format: a label's facts are on one line, and its sentence is on the next.
 import { anyText, duration, exactly, flag, list, matching, oneOf, orOff, port, proxyDuration, rate, routePort, tcpPortOrOff } from "./grammars.ts";
 import type { Label } from "./model.ts";
+import { publishEntries } from "./publish-on.ts";
 
 type Section = Readonly<Record<string, Label>>;
 
@@ -17,6 +18,9 @@ const network = {
     about: "A client [sticks to one task](load-balancing.md#dns-names-and-virtual-ips), or prefers [tasks on its own node or in its zone](load-balancing.md#prefer-nearby-tasks)" },
   "weft.address": { ...rejected, grammar: anyText, since: "0.2.0", examples: ["192.0.2.50"],
     about: "Published ports are reachable [only at these floating addresses](public-addresses.md#publish-a-service-only-on-that-address)" },
+  "weft.publish-on": { ...rejected, grammar: publishEntries, since: "0.7.0", examples: ["127.0.0.1", "10.0.0.0/24:5432"],
+    harm: "publish the service's ports at every address: remove the ports and the label",
+    about: "Published ports are open [only at these addresses](published-ports.md#publish-a-service-on-one-address) of each node" },
   "weft.egress": { ...rejected, grammar: anyText, since: "0.2.0", examples: ["192.0.2.50", "service:vpn"],
     about: "Outgoing connections [use this address](public-addresses.md#a-fixed-outgoing-address), or [are routed through this service](public-addresses.md#send-a-service-through-a-vpn)" },
   "weft.client-address": { ...ignored, grammar: exactly("hide"), since: "0.1.0", examples: ["hide"],

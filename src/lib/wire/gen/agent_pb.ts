@@ -15,7 +15,7 @@ import { enumDesc, fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 export const file_agent: GenFile =
   /*@__PURE__*/
   fileDesc(
-    "CgthZ2VudC5wcm90bxIKbGlibmV0d29yayL+AwoORW5kcG9pbnRSZWNvcmQSDAoEbmFtZRgBIAEoCRIUCgxzZXJ2aWNlX25hbWUYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRISCgp2aXJ0dWFsX2lwGAQgASgJEhMKC2VuZHBvaW50X2lwGAUgASgJEi0KDWluZ3Jlc3NfcG9ydHMYBiADKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSDwoHYWxpYXNlcxgHIAMoCRIUCgx0YXNrX2FsaWFzZXMYCCADKAkSGAoQc2VydmljZV9kaXNhYmxlZBgJIAEoCBINCgR3ZWZ0GOkHIAEoDRIdChR3ZWZ0X3NvdXJjZV9hZmZpbml0eRjqByABKAgSGAoPd2VmdF9tYXNxdWVyYWRlGOsHIAEoCBIrCgp3ZWZ0X3BvcnRzGOwHIAMoCzIWLmxpYm5ldHdvcmsuUG9ydENvbmZpZxISCgl3ZWZ0X25lYXIY7QcgAygJEhsKEndlZnRfZW5kcG9pbnRfaXB2NhjuByABKAkSGgoRd2VmdF92aXJ0dWFsX2lwdjYY7wcgASgJEhcKDndlZnRfbmVhcl9pcHY2GPAHIAMoCRIeChV3ZWZ0X3NldHRpbmdzX3ZlcnNpb24Y8QcgASgEEiAKF3dlZnRfcmVhZHNfcHJveHlfaGVhZGVyGPIHIAEoCCKiAQoKUG9ydENvbmZpZxIMCgRuYW1lGAEgASgJEjEKCHByb3RvY29sGAIgASgOMh8ubGlibmV0d29yay5Qb3J0Q29uZmlnLlByb3RvY29sEhMKC3RhcmdldF9wb3J0GAMgASgNEhYKDnB1Ymxpc2hlZF9wb3J0GAQgASgNIiYKCFByb3RvY29sEgcKA1RDUBAAEgcKA1VEUBABEggKBFNDVFAQAmIGcHJvdG8z",
+    "CgthZ2VudC5wcm90bxIKbGlibmV0d29yayK4BAoORW5kcG9pbnRSZWNvcmQSDAoEbmFtZRgBIAEoCRIUCgxzZXJ2aWNlX25hbWUYAiABKAkSEgoKc2VydmljZV9pZBgDIAEoCRISCgp2aXJ0dWFsX2lwGAQgASgJEhMKC2VuZHBvaW50X2lwGAUgASgJEi0KDWluZ3Jlc3NfcG9ydHMYBiADKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSDwoHYWxpYXNlcxgHIAMoCRIUCgx0YXNrX2FsaWFzZXMYCCADKAkSGAoQc2VydmljZV9kaXNhYmxlZBgJIAEoCBINCgR3ZWZ0GOkHIAEoDRIdChR3ZWZ0X3NvdXJjZV9hZmZpbml0eRjqByABKAgSGAoPd2VmdF9tYXNxdWVyYWRlGOsHIAEoCBIrCgp3ZWZ0X3BvcnRzGOwHIAMoCzIWLmxpYm5ldHdvcmsuUG9ydENvbmZpZxISCgl3ZWZ0X25lYXIY7QcgAygJEhsKEndlZnRfZW5kcG9pbnRfaXB2NhjuByABKAkSGgoRd2VmdF92aXJ0dWFsX2lwdjYY7wcgASgJEhcKDndlZnRfbmVhcl9pcHY2GPAHIAMoCRIeChV3ZWZ0X3NldHRpbmdzX3ZlcnNpb24Y8QcgASgEEiAKF3dlZnRfcmVhZHNfcHJveHlfaGVhZGVyGPIHIAEoCBI4ChJ3ZWZ0X2xpbWl0ZWRfcG9ydHMY/AcgAygLMhsubGlibmV0d29yay5XZWZ0TGltaXRlZFBvcnQiTAoPV2VmdExpbWl0ZWRQb3J0EiQKBHBvcnQYASABKAsyFi5saWJuZXR3b3JrLlBvcnRDb25maWcSEwoLaG9zdF9yYW5nZXMYAiADKAkiogEKClBvcnRDb25maWcSDAoEbmFtZRgBIAEoCRIxCghwcm90b2NvbBgCIAEoDjIfLmxpYm5ldHdvcmsuUG9ydENvbmZpZy5Qcm90b2NvbBITCgt0YXJnZXRfcG9ydBgDIAEoDRIWCg5wdWJsaXNoZWRfcG9ydBgEIAEoDSImCghQcm90b2NvbBIHCgNUQ1AQABIHCgNVRFAQARIICgRTQ1RQEAJiBnByb3RvMw",
   );
 
 /**
@@ -156,6 +156,13 @@ export type EndpointRecord = Message<"libnetwork.EndpointRecord"> & {
    * @generated from field: bool weft_reads_proxy_header = 1010;
    */
   weftReadsProxyHeader: boolean;
+
+  /**
+   * not in ingress_ports, which others would open at every address
+   *
+   * @generated from field: repeated libnetwork.WeftLimitedPort weft_limited_ports = 1020;
+   */
+  weftLimitedPorts: WeftLimitedPort[];
 };
 
 /**
@@ -163,6 +170,31 @@ export type EndpointRecord = Message<"libnetwork.EndpointRecord"> & {
  * Use `create(EndpointRecordSchema)` to create a new message.
  */
 export const EndpointRecordSchema: GenMessage<EndpointRecord> = /*@__PURE__*/ messageDesc(file_agent, 0);
+
+/**
+ * Ours: a port of the routing mesh that is open only at a node's addresses in these ranges.
+ *
+ * @generated from message libnetwork.WeftLimitedPort
+ */
+export type WeftLimitedPort = Message<"libnetwork.WeftLimitedPort"> & {
+  /**
+   * @generated from field: libnetwork.PortConfig port = 1;
+   */
+  port?: PortConfig | undefined;
+
+  /**
+   * CIDR
+   *
+   * @generated from field: repeated string host_ranges = 2;
+   */
+  hostRanges: string[];
+};
+
+/**
+ * Describes the message libnetwork.WeftLimitedPort.
+ * Use `create(WeftLimitedPortSchema)` to create a new message.
+ */
+export const WeftLimitedPortSchema: GenMessage<WeftLimitedPort> = /*@__PURE__*/ messageDesc(file_agent, 1);
 
 /**
  * @generated from message libnetwork.PortConfig
@@ -193,7 +225,7 @@ export type PortConfig = Message<"libnetwork.PortConfig"> & {
  * Describes the message libnetwork.PortConfig.
  * Use `create(PortConfigSchema)` to create a new message.
  */
-export const PortConfigSchema: GenMessage<PortConfig> = /*@__PURE__*/ messageDesc(file_agent, 1);
+export const PortConfigSchema: GenMessage<PortConfig> = /*@__PURE__*/ messageDesc(file_agent, 2);
 
 /**
  * @generated from enum libnetwork.PortConfig.Protocol
@@ -223,4 +255,4 @@ export type PortConfig_Protocol = (typeof PortConfig_Protocol)[keyof typeof Port
 /**
  * Describes the enum libnetwork.PortConfig.Protocol.
  */
-export const PortConfig_ProtocolSchema: GenEnum<PortConfig_Protocol> = /*@__PURE__*/ enumDesc(file_agent, 1, 0);
+export const PortConfig_ProtocolSchema: GenEnum<PortConfig_Protocol> = /*@__PURE__*/ enumDesc(file_agent, 2, 0);

@@ -182,7 +182,7 @@ function parseEndpointSpec(body: z.output<typeof endpointBody>): EndpointSpec | 
 function refuseHostAddress(address: string, port: bigint): void {
   if (address === "") return;
   throw invalid(
-    `cannot publish port ${port} only at ${address}: ports of services are published at every address of a node`,
+    `cannot publish port ${port} only at ${address}: a service's port has no such field; use the label weft.publish-on`,
   );
 }
 

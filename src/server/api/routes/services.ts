@@ -23,6 +23,7 @@ import { withDefaults } from "../shapes/service-defaults.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
 import { refuseOldDeployClient } from "./legacy-deploy-client.ts";
 import { pinLocalImage } from "./local-image.ts";
+import { portAddressWarnings } from "./port-addresses.ts";
 import { protectionWarnings } from "./route-protection.ts";
 import { pinImage } from "./service-image.ts";
 import { withRouteProblems } from "./weft-http.ts";
@@ -121,6 +122,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
     ...(await protectionWarnings(change, modules)),
     ...labelWarnings(labels, "service"),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
+    ...(await portAddressWarnings(change, modules)),
     ...serviceVolumeWarnings(service.spec),
     ...hostAccessWarnings(service.spec),
     ...blueGreenWarnings(service.spec, await modules.swarm.nodes()),

@@ -16,6 +16,7 @@ import { UpdateStatus_UpdateState, UpdateStatusSchema, VersionSchema } from "../
 import { checkAtMostOneLabel } from "../../shared/at-most-one.ts";
 import type { Features, ServiceRequest } from "../../shared/feature.ts";
 import { checkHostAccessLabels } from "../../shared/host-access.ts";
+import { checkPublishOnLabel } from "../../shared/limited-ports.ts";
 import { withRespeltLabels } from "../../shared/service-labels.ts";
 import { checkNamedPorts } from "../../shared/state/named-ports.ts";
 import { checkVersion, type Draft } from "../../shared/state/objects.ts";
@@ -150,6 +151,7 @@ function checkLabels(draft: Draft, spec: ServiceSpec, serviceId: string): void {
     checkScheduleLabels(spec, draft);
     checkHostAccessLabels(spec, draft);
     checkNamedPorts(spec.annotations);
+    checkPublishOnLabel(draft, spec, serviceId);
   });
 }
 

@@ -8,6 +8,7 @@ import {
 import { ConfigSchema, SecretSchema, type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ResourceType, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import type { NodeFeed } from "../../shared/feature.ts";
+import { withLimitedPortsApart } from "../../shared/limited-ports.ts";
 import { isForManagersOnly } from "../../shared/state/managers-only.ts";
 import type { ClaimsView, View } from "../../shared/state/objects.ts";
 import { isLive, stateOf } from "../../shared/state/tasks.ts";
@@ -57,7 +58,7 @@ export class WorkerAssignments {
       }
       this.#tasks.set(id, task);
       if (before === undefined || hasChanged(before, task))
-        tasks.push(taskChange(UPDATE, withRegistryAuth(view, task)));
+        tasks.push(taskChange(UPDATE, withRegistryAuth(view, withLimitedPortsApart(task))));
     }
     const added: AssignmentChange[] = [];
     const removed: AssignmentChange[] = [];

@@ -3,6 +3,7 @@ import { readyPortOf } from "../../../lib/base/ready-port.ts";
 import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { EndpointSpecSchema, type TaskSpec, TaskSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { hasCurrentLimits } from "../../shared/limited-ports.ts";
 import { keepsFixedAddresses } from "../../shared/state/fixed-addresses.ts";
 import { overwritingImagesOf } from "../../shared/state/overwrite-permission.ts";
 import { withSortedLists } from "../../shared/state/sorted-spec.ts";
@@ -27,6 +28,8 @@ export function isOutdated(
 export function differsFromService(view: Pick<ServiceView, "service" | "node">, task: Task): boolean {
   const { service } = view;
   if (hasRevokedOverwrite(service, task) || awaitsFormerPort(service, task)) return true;
+  // A rollback restores the version of a spec, but may keep the later limits.
+  if (!hasCurrentLimits(task, service.spec)) return true;
   if (service.specVersion !== undefined && service.specVersion.index === task.specVersion?.index) return false;
   const keepsAddresses = keepsFixedAddresses(service.spec?.annotations, task.serviceAnnotations, task.slot);
   return !keepsAddresses || !hasSameEndpoint(service, task) || !matchesSpec(view, task);

@@ -8,6 +8,7 @@ import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState, type TaskStatus, TaskStatusSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { needsConfirmedEnd } from "../../shared/at-most-one.ts";
 import { hasCapability } from "../../shared/capabilities.ts";
+import { hasLimitedPorts } from "../../shared/limited-ports.ts";
 import type { View } from "../../shared/state/objects.ts";
 import { policyProblemOf, taskNeedsPolicy } from "../../shared/state/policy.ts";
 import { stateOf } from "../../shared/state/tasks.ts";
@@ -58,6 +59,9 @@ export function planUnprotected(view: View, nodeId: string, nowMs: number): read
       withStatus(task, { state: TaskState.REJECTED, message: "task rejected", err }, nowMs);
     if (problem !== undefined && taskNeedsPolicy(view, { ...task, serviceAnnotations })) {
       return rejected(`assigned node cannot enforce network policy: ${problem}`);
+    }
+    if (!hasCapability(node, "publish-on") && hasLimitedPorts({ ...task, serviceAnnotations })) {
+      return rejected("assigned node does not support weft.publish-on");
     }
     const leaks = !hasCapability(node, "edge") && egressOf(serviceAnnotations.labels) !== undefined;
     return leaks ? rejected("assigned node does not support weft.egress") : [];

@@ -7,6 +7,7 @@ import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { type GenericResource, Mount_Type, NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { hasCapability } from "../../shared/capabilities.ts";
 import { advertisedPermissionsOf, neededPermissionsOf } from "../../shared/host-access.ts";
+import { hasLimitedPorts } from "../../shared/limited-ports.ts";
 import { contentMountsOf } from "../../shared/state/content-mounts.ts";
 import { type DiskProblem, diskProblemOf } from "../../shared/state/disk-problem.ts";
 import { encryptionProblemOf, isEncrypted, isWindows } from "../../shared/state/encryption.ts";
@@ -70,6 +71,7 @@ const makers: readonly ((task: Task) => Filter | undefined)[] = [
   windowsOnEncrypted,
   encryption,
   egress,
+  limitedPorts,
   localImage,
   oneOff,
   content,
@@ -219,6 +221,14 @@ function egress(task: Task): Filter | undefined {
   return {
     fits: ({ node }) => hasCapability(node, "edge"),
     explain: (n) => `weft.egress is not supported on ${counted(n)}`,
+  };
+}
+
+function limitedPorts(task: Task): Filter | undefined {
+  if (!hasLimitedPorts(task)) return undefined;
+  return {
+    fits: ({ node }) => hasCapability(node, "publish-on"),
+    explain: (n) => `weft.publish-on is not supported on ${counted(n)} with dockerd or an earlier Weft`,
   };
 }
 

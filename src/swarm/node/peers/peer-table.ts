@@ -447,7 +447,10 @@ export function encodeName(name: RemoteName): Uint8Array {
       aliases: [...name.serviceAliases],
       taskAliases: [...name.taskAliases],
       serviceDisabled: name.phase === "draining",
-      ingressPorts: name.ingressPorts.map(encodePort),
+      ingressPorts: name.ingressPorts.filter(({ hostRanges }) => hostRanges === undefined).map(encodePort),
+      weftLimitedPorts: name.ingressPorts.flatMap(({ hostRanges, ...port }) =>
+        hostRanges === undefined ? [] : { port: encodePort(port), hostRanges: hostRanges.map(formatCidr) },
+      ),
       weft: name.isWeft ? weftRecordVersion : 0,
       weftSourceAffinity: name.sourceAffinity,
       weftMasquerade: name.masquerade,
@@ -479,6 +482,9 @@ function ipv6In(text: string): IpAddress | undefined {
 export function decodeName(endpointId: string, record: EndpointRecord, owner?: IpAddress): RemoteName {
   const ipv6 = ipv6In(record.weftEndpointIpv6);
   const near = [...record.weftNear, ...record.weftNearIpv6].map(parseCidr);
+  const limitedPorts = record.weftLimitedPorts.flatMap(({ port, hostRanges }) =>
+    port === undefined ? [] : { ...decodePort(port), hostRanges: hostRanges.map(parseCidr) },
+  );
   return {
     endpointId,
     name: record.name,
@@ -490,7 +496,7 @@ export function decodeName(endpointId: string, record: EndpointRecord, owner?: I
     serviceAliases: record.aliases,
     taskAliases: record.taskAliases,
     phase: record.serviceDisabled ? "draining" : "active",
-    ingressPorts: record.ingressPorts.map(decodePort),
+    ingressPorts: [...record.ingressPorts.map(decodePort), ...limitedPorts],
     ...(record.weftPorts.length > 0 && { ports: record.weftPorts.map(decodePort) }),
     ...(near.length > 0 && { near }),
     isWeft: record.weft > 0,

@@ -38,10 +38,11 @@ function deviceJson({ hostPath, containerPath, permissions }: ContainerSpec["hos
 
 function portBindings(publish: readonly PortPublish[]): Readonly<Record<string, readonly Json[]>> {
   const out: Record<string, Json[]> = {};
-  for (const { protocol, containerPort, hostPortFirst } of publish) {
+  for (const { protocol, containerPort, hostPortFirst, hostRanges } of publish) {
     const key = `${containerPort}/${protocol}`;
     const bindings = getOwn(out, key) ?? [];
-    bindings.push({ HostIp: "", HostPort: hostPortFirst === 0 ? "" : String(hostPortFirst) });
+    const HostPort = hostPortFirst === 0 ? "" : String(hostPortFirst);
+    for (const HostIp of hostRanges?.map(({ address }) => address) ?? [""]) bindings.push({ HostIp, HostPort });
     setOwn(out, key, bindings);
   }
   return out;

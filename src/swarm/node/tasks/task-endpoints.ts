@@ -7,9 +7,10 @@ import {
   type TaskEndpoint,
 } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
-import { parseCidr, tryParseCidr } from "../../../lib/base/ip.ts";
+import { parseCidr, parseIp, tryParseCidr } from "../../../lib/base/ip.ts";
 import type { NetworkAttachment, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { PortConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { limitOf, portsOfAssigned } from "../../shared/limited-ports.ts";
 import { isHostPort, protocolOf, servicePort } from "../../shared/state/ports.ts";
 import { isIngress, isPredefined } from "../../shared/state/tasks.ts";
 
@@ -26,8 +27,8 @@ export interface TaskNetworking {
  * @throws {EngineError} `invalid` if it is on the host's network and another.
  */
 export function taskNetworking(task: Task): TaskNetworking {
-  const ports = task.endpoint?.ports ?? [];
-  const publish = ports.filter(isHostPort).map(publishOf);
+  const hostPorts = portsOfAssigned(task).filter(isHostPort);
+  const publish = hostPorts.map((port) => publishOf(task, port));
   // compat: a port of the routing mesh is not among a container's exposed ports.
   const exposedPorts = [...new Set(publish.map((port) => `${port.containerPort}/${port.protocol}`))];
   if (task.networks.some(isHosts)) {
@@ -56,13 +57,16 @@ function refuseOthers(attachments: readonly NetworkAttachment[]): void {
   throw new EngineError("invalid", `${text}: the service is on host and ${others.map(nameOf).join(", ")}`);
 }
 
-function publishOf(port: PortConfig): PortPublish {
+function publishOf({ serviceAnnotations }: Task, port: PortConfig): PortPublish {
+  const hostRanges = limitOf(serviceAnnotations, port);
   return {
     protocol: protocolOf(port),
     containerPort: port.targetPort,
     hostAddress: undefined,
     hostPortFirst: port.publishedPort,
     hostPortLast: port.publishedPort,
+    // After a downgrade, release 0.6.0 reads only the address.
+    ...(hostRanges && { hostRanges, hostAddress: parseIp("127.0.0.1") }),
   };
 }
 
@@ -79,19 +83,32 @@ function taskEndpoint(task: Task, attachment: NetworkAttachment): TaskEndpoint {
   const labels = task.serviceAnnotations?.labels ?? {};
   const virtualIp = task.endpoint?.virtualIps.find(({ networkId }) => networkId === network?.id);
   const onIngress = network !== undefined && isIngress(network);
-  const published = task.endpoint?.ports ?? [];
+  const published = portsOfAssigned(task);
   const ports = onIngress ? [] : [...published.map(servicePort), ...namedPorts(task.serviceAnnotations)];
+  const inMesh = onIngress ? published.filter((port) => !isHostPort(port)) : [];
   return {
     addresses: attachment.addresses.map(parseCidr),
     serviceId: task.serviceId,
     serviceName: task.serviceAnnotations?.name ?? "",
     virtualIp: virtualIp === undefined ? undefined : tryParseCidr(virtualIp.addr)?.address,
     aliases: attachment.aliases,
-    ingressPorts: onIngress ? published.filter((port) => !isHostPort(port)).map(servicePort) : [],
+    ...meshPortFields(task, inMesh),
     ...(ports.length > 0 && { ports }),
     // The task's copy counts only while the manager sends no settings: it is dockerd, or of release 0.1.0.
     ...readTaskSettings(labels),
   };
+}
+
+function meshPortFields(
+  { serviceAnnotations }: Task,
+  ports: readonly PortConfig[],
+): Pick<TaskEndpoint, "ingressPorts" | "limitedPorts"> {
+  const ingressPorts = ports.filter((port) => limitOf(serviceAnnotations, port) === undefined).map(servicePort);
+  const limitedPorts = ports.flatMap((port) => {
+    const hostRanges = limitOf(serviceAnnotations, port);
+    return hostRanges === undefined ? [] : { ...servicePort(port), hostRanges };
+  });
+  return { ingressPorts, ...(limitedPorts.length > 0 && { limitedPorts }) };
 }
 
 function nameOf(attachment: NetworkAttachment | undefined): string {

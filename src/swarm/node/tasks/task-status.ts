@@ -6,6 +6,7 @@ import type { ContainerRecord } from "../../../core/engine/mod.ts";
 import type { PortBinding } from "../../../core/network/mod.ts";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type PortConfig, TaskState, type TaskStatus, TaskStatusSchema } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { portsOfAssigned } from "../../shared/limited-ports.ts";
 import { isHostPort, protocolOf } from "../../shared/state/ports.ts";
 
 export interface StatusFields {
@@ -43,7 +44,7 @@ export function statusOfContainer(container: ContainerRecord | undefined): Statu
 
 /** The task's actual host ports. The node chooses the dynamic ones. */
 export function statusOfPorts(task: Task, bound: readonly PortBinding[]): StatusFields {
-  const wanted = (task.endpoint?.ports ?? []).filter(isHostPort);
+  const wanted = portsOfAssigned(task).filter(isHostPort);
   if (wanted.length === 0) return {};
   const ports = wanted.map((port): PortConfig => {
     const found = bound.find(

@@ -9,6 +9,7 @@ import {
 } from "../../../../lib/base/ip.ts";
 import type { KernelObject, Netns } from "../../../kernel/mod.ts";
 import { hostElement, joined, quoted } from "../../firewall/host-table.ts";
+import { limitedPortElements } from "../../firewall/limited-port-elements.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, Network, PortBinding } from "../../model.ts";
 import { endpointSysctls } from "../endpoint-options.ts";
@@ -251,6 +252,7 @@ function portObjects(
     if (port.hostPort === 0) continue;
     add(element(family, "self", joined(target, target)));
     add(element(family, "published", joined(target, port.protocol, port.containerPort)));
+    if (port.isLimited) continue;
     if (isUnspecified(port.hostAddress)) {
       add(element(family, "everywhere", joined(port.protocol, port.hostPort), to));
       if (obeysInput) add(element(family, "obeying", joined(port.protocol, port.hostPort)));
@@ -261,7 +263,16 @@ function portObjects(
     if (isLoopback(port.hostAddress)) add(element(family, "loopback", key));
     else if (obeysInput) add(element(family, "obeyingAt", key));
   }
-  return [...byKey.values()];
+  return [...byKey.values(), ...limitedElements(endpoint)];
+}
+
+function limitedElements(endpoint: Endpoint): readonly KernelObject[] {
+  return endpoint.ports
+    .filter(({ isLimited }) => isLimited)
+    .flatMap((port) => {
+      const address = targetOf(endpoint, port);
+      return limitedPortElements(port, { set: "limited", target: address && { address, port: port.containerPort } });
+    });
 }
 
 /** The endpoint's address to which a binding leads; undefined if the families differ. */

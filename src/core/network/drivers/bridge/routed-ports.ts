@@ -19,6 +19,11 @@ export function splitRouted(
   const translated: PortPublish[] = [];
   const routed = new Map<string, PortBinding>();
   for (const port of publish) {
+    // At the container's address it would be open to everybody who can route there.
+    if (port.hostRanges !== undefined) {
+      translated.push(port);
+      continue;
+    }
     const { protocol, containerPort, hostAddress = byDefault } = port;
     const families = hostAddress === undefined ? ([4, 6] as const) : [familyOf(hostAddress)];
     for (const family of families) {

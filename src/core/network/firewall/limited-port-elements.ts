@@ -1,0 +1,20 @@
+import { familyOf, type HostPort } from "../../../lib/base/ip.ts";
+import type { KernelObject } from "../../kernel/mod.ts";
+import type { PortBinding } from "../model.ts";
+import { hostElement, joined } from "./host-table.ts";
+
+interface Destination {
+  /** The elements of `learntLimited` outlast a restart until gossip has arrived. */
+  readonly set: "limited" | "learntLimited";
+  /** Undefined if the kernel cannot translate the port. */
+  readonly target: HostPort | undefined;
+}
+
+/** The elements of the host's table for one address of a limited port (limited-ports.ts). Pure. */
+export function limitedPortElements(binding: PortBinding, { set, target }: Destination): readonly KernelObject[] {
+  const family = familyOf(binding.hostAddress);
+  const key = joined(binding.hostAddress, binding.protocol, binding.hostPort);
+  if (target === undefined) return [hostElement(family, "limitedRelayed", key)];
+
+  return [hostElement(family, set, key), hostElement(family, `${set}To`, key, joined(target.address, target.port))];
+}

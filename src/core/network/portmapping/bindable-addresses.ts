@@ -1,0 +1,83 @@
+import { closeSync } from "node:fs";
+import { isDeepStrictEqual } from "node:util";
+import { Hub } from "../../../lib/base/async.ts";
+import {
+  bitsOf,
+  type Cidr,
+  contains,
+  familyOf,
+  type IpAddress,
+  isLinkLocal,
+  isLoopback,
+} from "../../../lib/base/ip.ts";
+import { type Kernel, KernelError } from "../../kernel/mod.ts";
+
+type AddressKernel = Pick<Kernel, "links" | "watchAddresses" | "openSocket">;
+
+interface HostAddress {
+  readonly address: IpAddress;
+  /** Whether it is on one of Weft's bridges. A subnet such as 172.16.0.0/12 does not mean those. */
+  readonly isForContainers: boolean;
+}
+
+/** Finds the host's addresses at which a limited port is open. The kernel is watched from the first search on. */
+export class BindableAddresses implements Disposable {
+  readonly changes = new Hub<void>();
+  readonly #kernel: AddressKernel;
+  #watch: Disposable | undefined;
+  #addresses: readonly HostAddress[] = [];
+
+  constructor(kernel: AddressKernel) {
+    this.#kernel = kernel;
+  }
+
+  inRanges(ranges: readonly Cidr[]): readonly IpAddress[] {
+    if (this.#watch === undefined) {
+      this.#watch = this.#kernel.watchAddresses("host", () => this.#refresh());
+      this.#addresses = this.#read();
+    }
+
+    const singles = ranges.filter(isSingle);
+    const found = this.#addresses
+      .filter(({ address, isForContainers }) =>
+        (isForContainers ? singles : ranges).some((one) => contains(one, address)),
+      )
+      .map(({ address }) => address);
+    // The host has all of 127.0.0.0/8, although its interface lists only one address.
+    const loopback = singles.map(({ address }) => address).filter((one) => familyOf(one) === 4 && isLoopback(one));
+    return [...new Set([...found, ...loopback])];
+  }
+
+  [Symbol.dispose](): void {
+    this.#watch?.[Symbol.dispose]();
+  }
+
+  #refresh(): void {
+    const before = this.#addresses;
+    this.#addresses = this.#read();
+    if (!isDeepStrictEqual(this.#addresses, before)) this.changes.emit();
+  }
+
+  #read(): readonly HostAddress[] {
+    return this.#kernel.links("host").flatMap(({ isOurs, type, addresses }) => {
+      const usable = addresses.filter(({ address }) => familyOf(address) === 4 || this.#isUsable(address));
+      return usable.map(({ address }) => ({ address, isForContainers: isOurs && type !== "wireguard" }));
+    });
+  }
+
+  /** False for an IPv6 address during duplicate address detection, whose end the kernel reports. */
+  #isUsable(address: IpAddress): boolean {
+    if (isLinkLocal(address)) return false;
+    try {
+      closeSync(this.#kernel.openSocket("host", { type: "udp", address, portHostOrder: 0 }));
+      return true;
+    } catch (error) {
+      if (error instanceof KernelError) return false;
+      throw error;
+    }
+  }
+}
+
+function isSingle({ address, prefix }: Cidr): boolean {
+  return prefix === bitsOf(familyOf(address));
+}

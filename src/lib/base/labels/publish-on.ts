@@ -1,0 +1,116 @@
+// The service label `weft.publish-on`, which limits published ports to some of each node's addresses. Pure.
+import {
+  bitsOf,
+  type Cidr,
+  familyOf,
+  formatCidr,
+  formatHostPort,
+  isUnspecified,
+  networkOf,
+  tryParseCidr,
+  tryParseIp,
+} from "../ip.ts";
+import { type Grammar, port as portGrammar } from "./grammars.ts";
+import type { Labels } from "./model.ts";
+
+export const publishOnLabel = "weft.publish-on";
+
+/** A port of a service. The number is 0 if the swarm or the node chooses it. */
+export interface PublishedPort {
+  readonly protocol: string;
+  readonly publishedPort: number;
+}
+
+/** One part of the label, such as `10.0.0.0/24:53/udp`. Without a port or protocol, it applies to all. */
+export interface PublishEntry {
+  readonly text: string;
+  readonly range: Cidr;
+  readonly publishedPort?: number;
+  readonly protocol?: string;
+}
+
+export const publishEntries: Grammar<readonly PublishEntry[]> = {
+  expected: "a list of addresses or subnets, each with an optional published port, such as 127.0.0.1:8080,10.0.0.0/24",
+  parse: (text) => {
+    const entries = text.split(",").map((part) => parseEntry(part.trim()));
+    return entries.every((entry) => entry !== undefined) ? entries : undefined;
+  },
+};
+
+function parseEntry(text: string): PublishEntry | undefined {
+  const whole = parseRange(text);
+  if (whole !== undefined) return { text, range: whole };
+
+  const [, rangeText = "", portText = ""] = /^(.+):([^:]+)$/.exec(text) ?? [];
+  const range = parseRange(rangeText);
+  const port = portGrammar.parse(portText);
+  if (range === undefined || port === undefined) return undefined;
+
+  const hasProtocol = portText.includes("/");
+  return { text, range, publishedPort: port.number, ...(hasProtocol && { protocol: port.protocol }) };
+}
+
+/** 0.0.0.0 and :: are refused, because they would limit nothing. */
+function parseRange(text: string): Cidr | undefined {
+  const bare = text.replace(/^\[(.*)\]$/, "$1");
+  const address = tryParseIp(bare);
+  const cidr = address === undefined ? tryParseCidr(bare) : { address, prefix: bitsOf(familyOf(address)) };
+  const range = cidr && networkOf(cidr);
+  return range === undefined || isUnspecified(range.address) ? undefined : range;
+}
+
+export function appliesTo(entry: PublishEntry, port: PublishedPort): boolean {
+  const { publishedPort = port.publishedPort, protocol = port.protocol } = entry;
+  return publishedPort === port.publishedPort && protocol === port.protocol;
+}
+
+/**
+ * The ranges in which a node's addresses must be for the port to be open there; undefined if it is open at all of them.
+ * An invalid label, which only a manager of an earlier release accepts, opens no port.
+ */
+export function hostRangesOf(label: string | undefined, port: PublishedPort): readonly Cidr[] | undefined {
+  if (label === undefined) return undefined;
+  const entries = publishEntries.parse(label);
+  if (entries === undefined) return [];
+
+  const ranges = entries.filter((entry) => appliesTo(entry, port)).map(({ range }) => range);
+  return ranges.length === 0 ? undefined : ranges;
+}
+
+/** Writes single addresses without a prefix length. */
+export function formatHostRanges(ranges: readonly Cidr[]): readonly string[] {
+  const isSingle = ({ address, prefix }: Cidr) => prefix === bitsOf(familyOf(address));
+  return ranges.map((range) => (isSingle(range) ? range.address : formatCidr(range)));
+}
+
+/** The labels with further entries in `weft.publish-on`. */
+export function withPublishEntries(labels: Labels, entries: readonly string[]): Labels {
+  if (entries.length === 0) return labels;
+  const all = [labels[publishOnLabel] ?? [], entries].flat();
+  return { ...labels, [publishOnLabel]: [...new Set(all)].join() };
+}
+
+/** The entries that limit one port to these ranges. A port without a number can only be limited together with all others. */
+export function entriesFor({ protocol, publishedPort }: PublishedPort, ranges: readonly Cidr[]): readonly string[] {
+  const texts = formatHostRanges(ranges);
+  return publishedPort === 0 ? texts : texts.map((text) => `${formatHostPort(text, publishedPort)}/${protocol}`);
+}
+
+interface LabelledPorts {
+  readonly labels: Labels;
+  readonly ports: readonly PublishedPort[];
+}
+
+/** The labels for a rollback to `earlier`, which must not open a port at every address that is limited now. */
+export function withKeptLimits(earlier: LabelledPorts, current: LabelledPorts): Labels {
+  const isPublishedNow = ({ protocol, publishedPort }: PublishedPort) =>
+    current.ports.some((port) => port.protocol === protocol && port.publishedPort === publishedPort);
+  const kept = earlier.ports
+    .filter((port) => isPublishedNow(port) && hostRangesOf(earlier.labels[publishOnLabel], port) === undefined)
+    .flatMap((port) => entriesFor(port, hostRangesOf(current.labels[publishOnLabel], port) ?? []));
+  return withPublishEntries(earlier.labels, kept);
+}
+
+export function keptLimitsNote(labels: Labels): string {
+  return `the rollback keeps ${publishOnLabel}=${labels[publishOnLabel]}: to open these ports, update the service without it`;
+}

@@ -1,0 +1,48 @@
+// Warnings about the addresses at which a service's ports are open.
+
+import type { ServiceChange } from "../../../features/policy/mod.ts";
+import { formatHostRanges, keptLimitsNote, publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
+import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { isHostPort, limitedPortWarnings, limitOf } from "../../../swarm/shared/mod.ts";
+import type { ApiModules } from "../modules.ts";
+
+export async function portAddressWarnings(change: ServiceChange, modules: ApiModules): Promise<readonly string[]> {
+  const service = change.after;
+  return [
+    ...limitedPortWarnings(service.spec, await modules.swarm.nodes()),
+    ...unknownAddressWarnings(service, modules),
+    ...keptLimitWarnings(change),
+    ...defaultAddressWarnings(service, modules),
+  ];
+}
+
+/** It is no error, because the address may come later. */
+function unknownAddressWarnings({ spec }: Service, { networks }: ApiModules): readonly string[] {
+  const unknown = (spec?.endpoint?.ports ?? []).flatMap((port) => {
+    const ranges = limitOf(spec?.annotations, port);
+    return ranges === undefined || networks.knowsHostIn(ranges) ? [] : formatHostRanges(ranges).join(" or ");
+  });
+  return [...new Set(unknown)].map(
+    (ranges) => `label ${publishOnLabel}: no node is known to have ${ranges}, so a port may be open nowhere`,
+  );
+}
+
+function keptLimitWarnings({ before, after }: ServiceChange): readonly string[] {
+  const labels = after.spec?.annotations?.labels ?? {};
+  const isRollback = after.updateStatus?.state === UpdateStatus_UpdateState.ROLLBACK_STARTED;
+  const isKept = labels[publishOnLabel] !== before?.previousSpec?.annotations?.labels[publishOnLabel];
+  return isRollback && isKept ? [keptLimitsNote(labels)] : [];
+}
+
+/** As in Docker, the daemon's setting `ip` applies only to tasks on the default bridge. Operators expect more of it. */
+function defaultAddressWarnings({ spec }: Service, { networks }: ApiModules): readonly string[] {
+  const address = networks.defaultPublishAddress();
+  const ports = spec?.endpoint?.ports ?? [];
+  const isOnDefaultBridge = ports.every(isHostPort) && (spec?.task?.networks ?? []).length === 0;
+  const hasOpenPort = ports.some((port) => limitOf(spec?.annotations, port) === undefined);
+  if (address === undefined || isOnDefaultBridge || !hasOpenPort) return [];
+
+  const remedy = `the label ${publishOnLabel} limits all of them, or single ones`;
+  return [`the service's ports are open at every address, in spite of "ip": "${address}" in daemon.json: ${remedy}`];
+}

@@ -1,0 +1,118 @@
+// The swarm's rules for ports that `weft.publish-on` limits to some addresses. Pure.
+import { isDeepStrictEqual } from "node:util";
+import type { Cidr } from "../../lib/base/ip.ts";
+import {
+  appliesTo,
+  hostRangesOf,
+  publishEntries,
+  publishOnLabel,
+  withKeptLimits,
+} from "../../lib/base/labels/publish-on.ts";
+import type { Node, Task } from "../../lib/wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../lib/wire/gen/swarm_specs_pb.ts";
+import { type Annotations, type PortConfig, TaskState } from "../../lib/wire/gen/swarm_types_pb.ts";
+import { earlierManagerOf, hasCapability } from "./capabilities.ts";
+import type { View } from "./state/draft.ts";
+import { servicePort } from "./state/ports.ts";
+import { isLive, isPredefined, stateOf } from "./state/tasks.ts";
+
+/** Undefined for a port that is open at all addresses. */
+export function limitOf(annotations: Annotations | undefined, port: PortConfig): readonly Cidr[] | undefined {
+  return hostRangesOf(annotations?.labels[publishOnLabel], servicePort(port));
+}
+
+export function hasLimitedPorts({ serviceAnnotations, endpoint }: Task): boolean {
+  return (endpoint?.ports ?? []).some((port) => limitOf(serviceAnnotations, port) !== undefined);
+}
+
+/** A task keeps the limits with which it was made, as it keeps its ports. */
+export function hasCurrentLimits({ serviceAnnotations }: Task, spec: ServiceSpec | undefined): boolean {
+  if (serviceAnnotations?.labels[publishOnLabel] === spec?.annotations?.labels[publishOnLabel]) return true;
+  const isSame = (port: PortConfig) =>
+    isDeepStrictEqual(limitOf(serviceAnnotations, port), limitOf(spec?.annotations, port));
+  return (spec?.endpoint?.ports ?? []).every(isSame);
+}
+
+/** The task as it is sent to its node. An engine that does not know the label does not see the limited ports. */
+export function withLimitedPortsApart(task: Task): Task {
+  const { endpoint, serviceAnnotations } = task;
+  if (endpoint === undefined || !hasLimitedPorts(task)) return task;
+
+  const { open = [], limited = [] } = Object.groupBy(endpoint.ports, (port) =>
+    limitOf(serviceAnnotations, port) === undefined ? "open" : "limited",
+  );
+  return { ...task, endpoint: { ...endpoint, ports: open, weftLimitedPorts: limited } };
+}
+
+/** All ports of a task that a node has received. */
+export function portsOfAssigned({ endpoint }: Task): readonly PortConfig[] {
+  return [...(endpoint?.ports ?? []), ...(endpoint?.weftLimitedPorts ?? [])];
+}
+
+/** The spec that a rollback restores: `earlier`, unless that would open a limited port at every address. */
+export function withLimitsOf(current: ServiceSpec | undefined, earlier: ServiceSpec): ServiceSpec {
+  const { annotations } = earlier;
+  if (annotations === undefined) return earlier;
+
+  const labels = withKeptLimits(labelledPortsOf(earlier), labelledPortsOf(current));
+  return labels === annotations.labels ? earlier : { ...earlier, annotations: { ...annotations, labels } };
+}
+
+function labelledPortsOf(spec: ServiceSpec | undefined) {
+  return { labels: spec?.annotations?.labels ?? {}, ports: (spec?.endpoint?.ports ?? []).map(servicePort) };
+}
+
+/** @throws {Error} that names the label, if it would not limit what it seems to. `serviceId` is empty for a new service. */
+export function checkPublishOnLabel(view: View, spec: ServiceSpec, serviceId: string): void {
+  const { labels, ports } = labelledPortsOf(spec);
+  const entries = publishEntries.parse(labels[publishOnLabel] ?? "");
+  if (entries === undefined) return;
+  const refuse = (reason: string) => new Error(`label ${publishOnLabel}: ${reason}`);
+
+  const withPort = entries.filter(({ publishedPort }) => publishedPort !== undefined);
+  const unused = withPort.find((entry) => !ports.some((port) => appliesTo(entry, port)));
+  if (unused !== undefined) {
+    throw refuse(
+      `the service does not publish the port of ${unused.text}: name the port on the host, as 8080 in 8080:80`,
+    );
+  }
+
+  if ("weft.address" in labels) throw refuse("it cannot be combined with weft.address: remove one of them");
+
+  const networks = [...(spec.task?.networks ?? []), ...spec.networks].map(({ target }) => view.get("network", target));
+  if (networks.some((network) => network && isPredefined(network) && network.spec?.annotations?.name === "host")) {
+    throw refuse("on the host's network, the program itself chooses its addresses: set them there");
+  }
+
+  const earlier = earlierManagerOf(view.list("node"), "publish-on");
+  if (earlier !== undefined) throw refuse(`manager ${earlier.description?.hostname} would ignore it: upgrade it first`);
+
+  const tasks = serviceId === "" ? [] : view.tasksOf("service", serviceId);
+  const started = tasks.filter((task) => isLive(task) && stateOf(task) >= TaskState.ASSIGNED);
+  const unable = started.map(({ nodeId }) => view.get("node", nodeId)).find((node) => node && isUnable(node));
+  if (unable !== undefined) {
+    throw refuse(`node ${unable.description?.hostname} would keep the ports open: move the service's tasks away first`);
+  }
+}
+
+/** Says if the label limits no port, or names the nodes that do not know it. */
+export function limitedPortWarnings(spec: ServiceSpec | undefined, nodes: readonly Node[]): readonly string[] {
+  const isLimited = spec?.endpoint?.ports.some((port) => limitOf(spec.annotations, port) !== undefined) === true;
+  const names = nodes.filter(isUnable).map(({ description }) => description?.hostname);
+  if (!isLimited) {
+    const hasLabel = spec?.annotations?.labels[publishOnLabel] !== undefined;
+    const reason = "the service publishes no port. To limit its HTTP routes, use weft.allow.clients";
+    return hasLabel ? [`label ${publishOnLabel} has no effect: ${reason}`] : [];
+  }
+  if (names.length === 0) return [];
+
+  const where = `dockerd or an earlier release of Weft runs on ${names.slice(0, 10).join(", ")}`;
+  return [
+    `${where}: the service's tasks run elsewhere, and its limited ports are closed there once all tasks have the label`,
+  ];
+}
+
+/** A node that has just joined has not described itself yet. */
+function isUnable(node: Node): boolean {
+  return node.description !== undefined && !hasCapability(node, "publish-on");
+}
