@@ -12,9 +12,9 @@ export function hostHasIpv6(): boolean {
 }
 
 /** Whether bridged frames pass netfilter in weftd's own namespace. The file exists once br_netfilter is loaded. */
-export function filtersBridgedFrames(): boolean {
+export function filtersBridgedFrames(tables: "iptables" | "ip6tables" = "iptables"): boolean {
   try {
-    return readFileSync("/proc/sys/net/bridge/bridge-nf-call-iptables", "utf8").trim() === "1";
+    return readFileSync(`/proc/sys/net/bridge/bridge-nf-call-${tables}`, "utf8").trim() === "1";
   } catch {
     return false;
   }

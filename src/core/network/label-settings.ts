@@ -81,6 +81,12 @@ const ofTasks = {
     stored: trueOrAbsent,
     read: (labels) => readLabel(labels, "weft.ipv6") === "direct" || undefined,
   }),
+  /** Whether the task's outgoing connections stay on IPv4, although its overlay has IPv6. */
+  withoutIpv6Egress: taskSetting({
+    label: "weft.ipv6-egress",
+    stored: trueOrAbsent,
+    read: (labels) => readLabel(labels, "weft.ipv6-egress") === false || undefined,
+  }),
   /** How long requests that have begun may go on after the task has left. */
   drainMs: taskSetting({
     label: "weft.http.drain",

@@ -117,6 +117,7 @@ async function close(components: Components): Promise<void> {
   await components.shared[Symbol.asyncDispose]();
   await components.policy[Symbol.asyncDispose]();
   await components.settings[Symbol.asyncDispose]();
+  components.ipv6Egress[Symbol.dispose]();
   components.remote[Symbol.dispose]();
   components.hostPorts[Symbol.dispose]();
 }

@@ -25,8 +25,7 @@ import { PublicAddresses } from "./firewall/public-addresses.ts";
 import { SourceGuard } from "./firewall/source-guard.ts";
 import { ephemeralPorts, filtersBridgedFrames, hostHasIpv6 } from "./host-facts.ts";
 import { FloatingPorts } from "./ingress/floating-ports.ts";
-import { meshPrefix } from "./ingress/ipv6.ts";
-import { NodeMesh } from "./ingress/mod.ts";
+import { meshPrefix, NodeMesh } from "./ingress/mod.ts";
 import { InheritedState } from "./inherited-state.ts";
 import { openInspector } from "./inspector.ts";
 import { LocalNetworks } from "./local/local-networks.ts";
@@ -47,6 +46,7 @@ import { Attachments } from "./sandbox/attachments.ts";
 import { EndpointApplier } from "./sandbox/endpoint-applier.ts";
 import { EndpointNames } from "./sandbox/endpoint-names.ts";
 import { SandboxEndpoints } from "./sandbox/endpoints.ts";
+import { Ipv6Egress } from "./sandbox/ipv6-egress.ts";
 import { Sandboxes } from "./sandbox/sandboxes.ts";
 import { Balancers } from "./services/balancers.ts";
 import { DeclaredServices } from "./services/declared-services.ts";
@@ -131,7 +131,13 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
     log,
   });
   const builtIn: readonly Driver[] = [
-    bridgeDriver({ kernel, defaults: bridgeDefaults, forwarding, sourceGuard }),
+    bridgeDriver({
+      kernel,
+      defaults: bridgeDefaults,
+      forwarding,
+      sourceGuard,
+      endpointsOn: (id) => catalogue.endpointsOn(id),
+    }),
     emptyDriver("host"),
     emptyDriver("null"),
     macvlanDriver({ kernel }),
@@ -270,6 +276,15 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
   const findNetwork = (term: string) => known.tryFindFor(term);
   const endpointNames = new EndpointNames({ names, discovery, peerTable });
   const attachments = new Attachments({ catalogue, swarm, findNetwork, log });
+  // Where the host's table separates a bridge's containers, it must see their IPv6 frames too.
+  const separatesIpv6 = !earlier.bridgeDefaults.filtersBridged || filtersBridgedFrames("ip6tables");
+  const ipv6Egress = new Ipv6Egress({
+    kernel,
+    isSupported: hasIpv6 && separatesIpv6,
+    mtuBytes: config.mtuBytes,
+    forwardIpv6: (signal) => earlier.forwarding.ensureIpv6(signal),
+    log,
+  });
   const endpoints = new SandboxEndpoints({
     catalogue,
     driverOf,
@@ -277,6 +292,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
     settings,
     random,
     hasIpv6,
+    ipv6Egress,
     isBeingRemoved: (id) => local.isBeingRemoved(id),
     ensureGatewayBridge: (signal) => predefined.ensureGatewayBridge(signal),
   });
@@ -295,10 +311,10 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
     { attachments, names: endpointNames },
   );
   const sandboxes = new Sandboxes(
-    { ...common, settings, netnsDirectory, findNetwork },
+    { ...common, settings, ipv6Egress, netnsDirectory, findNetwork },
     { names: endpointNames, attachments, endpoints, applier },
   );
-  return { events, sandboxes };
+  return { events, ipv6Egress, sandboxes };
 }
 
 /** Networks that this host shares with others, and the recovery after a restart. */

@@ -4,8 +4,8 @@ import { ipv6Sysctls } from "../drivers/bridge/desired.ts";
 import { hostElement, quoted } from "../firewall/host-table.ts";
 
 /**
- * The pair of interfaces by which IPv6 clients come from the host to the ingress sandbox. IPv6 on docker_gwbridge would
- * concern every container there.
+ * The pair of interfaces by which IPv6 clients come from the host to the ingress sandbox. On docker_gwbridge, IPv6 only
+ * leads out.
  */
 export const ipv6Uplink = {
   host: { link: "weft-mesh6", address: parseIp("fd77:6566:7400:1::1") },

@@ -16,6 +16,7 @@ import {
 } from "../../../lib/base/ip.ts";
 import { type Kernel, sourceRanges } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
+import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
 import type { ServiceState } from "../services/service-table.ts";
 
 /** Reserved addresses (RFC 1112 s4). The mesh forwards nothing from them. */
@@ -48,8 +49,8 @@ export function connectToProxy(
   if (proxies.length === 0 || service.masquerade) return undefined;
   const [from, to] = [withoutZone(client.remoteAddress), withoutZone(client.localAddress)];
   const bridges = catalogue?.networks().filter(({ spec }) => spec.driver === "bridge") ?? [];
-  if (isLoopback(from) || bridges.some(({ pools }) => pools.some(({ subnet }) => contains(subnet, from))))
-    return undefined;
+  const isOnBridge = bridges.flatMap(poolsWithEgress).some(({ subnet }) => contains(subnet, from));
+  if (isLoopback(from) || isOnBridge) return undefined;
   const taking = proxies.filter((address) => buckets.includes(address));
   // The mesh would hold the client until a proxy comes, and that would take it for this host.
   if (buckets.length === 0) throw new EngineError("unavailable", "all proxies are stopping");

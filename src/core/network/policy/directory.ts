@@ -1,4 +1,5 @@
 import { contains } from "../../../lib/base/ip.ts";
+import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
 import { type FlowDirectory, type FlowWorkload, formerMemberMs } from "../flows/model.ts";
 import type { Network } from "../model.ts";
 import { classOf } from "./address-classes.ts";
@@ -37,7 +38,7 @@ export function flowDirectory(
   const { members, former, hosts } = sources;
   const ids = new Set(networks.map(({ id }) => id));
   const isHere = ({ networkId }: { readonly networkId: string }) => ids.has(networkId);
-  const pools = networks.flatMap((network) => network.pools);
+  const pools = networks.flatMap(poolsWithEgress);
   return {
     workloadAt: (address, atMs) => {
       const left = former.at(address).find((one) => isHere(one) && one.leftAtMs >= atMs);

@@ -2,6 +2,7 @@ import { valueFor } from "../../../lib/base/groups.ts";
 import { contains, familyOf, formatCidr, type IpAddress, isUnspecified } from "../../../lib/base/ip.ts";
 import type { HeaderWrites, KernelObject, Netns, NftElement, NftTable } from "../../kernel/mod.ts";
 import { vethName } from "../drivers/bridge/desired.ts";
+import { poolsWithEgress } from "../drivers/bridge/egress-addresses.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import type { OpenConnection } from "../flows/open-connections.ts";
 import type { Network } from "../model.ts";
@@ -158,7 +159,7 @@ export class NamespacePlanner {
   #addNetwork(draft: Draft, { network, bridges }: PlannedNetwork, withPolicy: readonly MemberWithPolicy[]): void {
     const { state, parts } = draft;
     const { byKey, elements } = this.#membersOf(draft, network);
-    const subnets = network.pools.map(({ subnet }) => subnet);
+    const subnets = poolsWithEgress(network).map(({ subnet }) => subnet);
     const byAddress = new Map<IpAddress, readonly NftElement[]>();
     for (const { member, policy } of withPolicy) {
       const id = state.members.workloadOf(member.endpoint.owner)?.identity.id ?? member.id;

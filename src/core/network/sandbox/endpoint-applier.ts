@@ -6,6 +6,7 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import { canWriteHeaders, type Kernel, type KernelObject } from "../../kernel/mod.ts";
 import type { NetworksConfig } from "../config.ts";
+import { publishedIpv6Of } from "../drivers/bridge/egress-addresses.ts";
 import type { Driver } from "../drivers/driver.ts";
 import type { EgressRoutes } from "../egress/task-routes.ts";
 import type { SourceGuard } from "../firewall/source-guard.ts";
@@ -121,7 +122,7 @@ export class EndpointApplier implements Disposable {
     for (const a of next) {
       this.#deps.hostPorts.release(a.endpoint.id, a.endpoint.ports);
       if (this.#deps.config.userlandProxy)
-        this.#deps.hostPorts.startRelays(a.endpoint.id, a.endpoint.ipv4?.address, a.endpoint.ipv6?.address);
+        this.#deps.hostPorts.startRelays(a.endpoint.id, a.endpoint.ipv4?.address, publishedIpv6Of(a.endpoint));
       this.#deps.hostPorts.refuseOthers(a.endpoint.id);
       this.#names.announce(a, next);
       if (live.fresh.delete(a.endpoint.id)) this.#greet(live, a);

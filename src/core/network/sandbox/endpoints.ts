@@ -19,6 +19,7 @@ import type { SettingsTable } from "../services/settings-table.ts";
 import type { Resolved } from "./attachments.ts";
 import { type Attached, gatewayEndpointName, needsGatewayBridge } from "./gateway.ts";
 import { macFor, nextInterface } from "./identity.ts";
+import type { Ipv6Egress } from "./ipv6-egress.ts";
 import { refusesIpv6 } from "./ipv6-off.ts";
 import { attachedOf, isImplicitGateway, type LiveSandbox } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
@@ -31,6 +32,7 @@ export interface SandboxEndpointsDeps {
   readonly settings: Pick<SettingsTable, "get">;
   readonly random: Random;
   readonly hasIpv6: boolean;
+  readonly ipv6Egress: Pick<Ipv6Egress, "plan">;
   readonly isBeingRemoved: (networkId: string) => boolean;
   readonly ensureGatewayBridge: (signal: AbortSignal) => Promise<Network>;
 }
@@ -80,12 +82,13 @@ export class SandboxEndpoints {
           await add({ request: plainEndpoint(gatewayBridgeName), network: bridge, kept, attachment: undefined });
         }
       }
+      const complete = await this.#deps.ipv6Egress.plan(live, planned, signal);
+      for (const { endpoint } of fresh) live.fresh.add(endpoint.id);
+      return complete;
     } catch (error) {
       for (const attached of fresh) await this.#giveBack(attached);
       throw error;
     }
-    for (const { endpoint } of fresh) live.fresh.add(endpoint.id);
-    return planned;
   }
 
   /**

@@ -1,6 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { NetworksConfig } from "../config.ts";
+import { publishedIpv6Of } from "../drivers/bridge/egress-addresses.ts";
 import { parseBridgeOptions } from "../drivers/bridge/options.ts";
 import { splitRouted } from "../drivers/bridge/routed-ports.ts";
 import type { RemotePorts } from "../drivers/driver.ts";
@@ -31,7 +32,8 @@ export function publishPorts(
     const { publishAddress: defaultAddress } = parseBridgeOptions(gateway.network.spec.options);
     try {
       const { translated, routed } = splitRouted(gateway, publish);
-      const { id: holder, ipv4, ipv6 } = gateway.endpoint;
+      const { id: holder, ipv4 } = gateway.endpoint;
+      const ipv6 = publishedIpv6Of(gateway.endpoint);
       // compat: only a relay leads to a container that has no address of the host address's family.
       const families = ([4, 6] as const).filter(
         (family) => config.userlandProxy || (family === 4 ? ipv4 : ipv6) !== undefined,

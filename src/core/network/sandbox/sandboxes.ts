@@ -20,6 +20,7 @@ import type { EndpointApplier, EndpointApplierDeps } from "./endpoint-applier.ts
 import type { EndpointNames } from "./endpoint-names.ts";
 import type { SandboxEndpoints } from "./endpoints.ts";
 import type { Attached } from "./gateway.ts";
+import { type Ipv6Egress, wantsIpv6Egress } from "./ipv6-egress.ts";
 import { attachedOf, isImplicitGateway, type LiveSandbox, newLiveSandbox, withOwner } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 import { RecoveryRetries } from "./recovery-retries.ts";
@@ -33,6 +34,7 @@ interface SandboxesDeps
   readonly remote: RemoteNetworks;
   readonly balancers: Balancers;
   readonly settings: Pick<SettingsTable, "get" | "changes">;
+  readonly ipv6Egress: Pick<Ipv6Egress, "changes">;
   readonly netnsDirectory: string;
   readonly findNetwork: (term: string) => Network | undefined;
 }
@@ -59,7 +61,7 @@ export class Sandboxes {
   readonly #mutex = new KeyedMutex();
   /** Brings services' settings into the sandboxes of their running tasks. */
   readonly #reconfiguring: KeyedLoop<string>;
-  /** Adapts running containers to the host's addresses. */
+  /** Adapts running containers to the host's addresses and routes. */
   readonly #followingHost: KeyedLoop<string>;
   readonly #recoveries: RecoveryRetries;
   readonly #listening = new DisposableStack();
@@ -92,6 +94,8 @@ export class Sandboxes {
       keysPerTurn: 1,
     });
     this.#listening.use(deps.hostPorts.addresses.changes.listen(() => this.#followHost(hasLimitedPorts)));
+    const wantsEgress = (live: LiveSandbox) => wantsIpv6Egress(live, this.#attached(live));
+    this.#listening.use(deps.ipv6Egress.changes.listen(() => this.#followHost(wantsEgress)));
   }
 
   has(sandboxId: string): boolean {

@@ -27,6 +27,8 @@ const network = {
     about: "Tasks [see the node's address](load-balancing.md#the-clients-address) instead of the client's" },
   "weft.ipv6": { ...ignored, grammar: exactly("direct"), since: "0.1.0", examples: ["direct"],
     about: "[IPv6 clients](load-balancing.md#ipv6-clients) of published ports reach the tasks over IPv6, with their real address" },
+  "weft.ipv6-egress": { ...rejected, on: ["service", "container"], grammar: flag, default: "true", since: "0.7.0", examples: ["false"],
+    about: "On an overlay with IPv6, it [reaches IPv6 servers outside](ipv6.md#from-an-overlay-to-the-outside)" },
   "weft.ip.NETWORK": { ...rejected, grammar: anyText, since: "0.1.0", examples: ["10.0.5.10"],
     about: "The service's [virtual IP](services.md#static-ip-addresses) on that network" },
   "weft.slot-ip.NETWORK": { ...rejected, grammar: anyText, since: "0.1.0", examples: ["10.0.5.20-10.0.5.29"],

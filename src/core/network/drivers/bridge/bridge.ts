@@ -5,7 +5,7 @@ import type { Kernel } from "../../../kernel/mod.ts";
 import type { HostForwarding } from "../../firewall/forwarding.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
 import { guardTable } from "../../firewall/source-guard-table.ts";
-import type { Network, NetworkSpec } from "../../model.ts";
+import type { Endpoint, Network, NetworkSpec } from "../../model.ts";
 import type { Driver } from "../driver.ts";
 import {
   type BridgeDefaults,
@@ -16,6 +16,8 @@ import {
   networkObjects,
   ownBridge,
 } from "./desired.ts";
+import { hasEgressAddress, poolsWithEgress } from "./egress-addresses.ts";
+import { isGatewayBridge } from "./gateway-bridge.ts";
 import { parseBridgeOptions } from "./options.ts";
 
 /**
@@ -26,26 +28,35 @@ export function bridgeDriver(options: {
   readonly defaults: BridgeDefaults;
   readonly forwarding: Pick<HostForwarding, "ensure">;
   readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
+  /** A network's stored endpoints. A new one is stored before it joins. */
+  readonly endpointsOn: (networkId: string) => readonly Endpoint[];
 }): Driver {
-  const { kernel, defaults, forwarding, sourceGuard } = options;
+  const { kernel, defaults, forwarding, sourceGuard, endpointsOn } = options;
   const ownerships = new Map<string, BridgeOwnership>();
+
+  async function ensureNetwork(stored: Network, signal: AbortSignal): Promise<void> {
+    const found = ownerships.get(stored.id) ?? ownershipOf(kernel, stored, defaults);
+    ownerships.set(stored.id, found);
+
+    const hasEgress = isGatewayBridge(stored) && endpointsOn(stored.id).some(hasEgressAddress);
+    const network = hasEgress ? { ...stored, pools: poolsWithEgress(stored) } : stored;
+    if (network.pools.some(({ subnet }) => familyOf(subnet.address) === 6)) await forwarding.ensure(6, signal);
+    await kernel.reconcile(`network/${network.id}`, networkObjects(network, defaults, found), signal);
+  }
+
   return {
     name: "bridge",
     addresses: true,
     check: checkBridge,
     // Nothing uses an isolated bridge as its gateway.
     hasGateway: (spec, family) => parseBridgeOptions(spec.options).gatewayMode[family] !== "isolated",
-    async ensureNetwork(network, signal) {
-      const found = ownerships.get(network.id) ?? ownershipOf(kernel, network, defaults);
-      ownerships.set(network.id, found);
-      if (network.pools.some(({ subnet }) => familyOf(subnet.address) === 6)) await forwarding.ensure(6, signal);
-      await kernel.reconcile(`network/${network.id}`, networkObjects(network, defaults, found), signal);
-    },
+    ensureNetwork,
     async removeNetwork(network, signal) {
       await kernel.reconcile(`network/${network.id}`, [], signal);
       ownerships.delete(network.id);
     },
     async join(network, endpoint, path, signal) {
+      if (hasEgressAddress(endpoint)) await ensureNetwork(network, signal);
       const port = guardedPort(network, endpoint, ownerships.get(network.id) ?? ownershipOf(kernel, network, defaults));
       if (port !== undefined) await sourceGuard.ensure(endpoint, port, signal);
       await kernel.reconcile(`endpoint/${endpoint.id}`, endpointObjects(network, endpoint, path, defaults), signal);

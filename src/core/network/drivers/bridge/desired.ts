@@ -13,6 +13,7 @@ import { limitedPortElements } from "../../firewall/limited-port-elements.ts";
 import { type GuardedPort, hasSourceGuard } from "../../firewall/source-guard.ts";
 import type { Endpoint, Network, PortBinding } from "../../model.ts";
 import { endpointSysctls } from "../endpoint-options.ts";
+import { publishedIpv6Of } from "./egress-addresses.ts";
 import { isGatewayBridge } from "./gateway-bridge.ts";
 import { type BridgeOptions, parseBridgeOptions } from "./options.ts";
 
@@ -277,7 +278,7 @@ function limitedElements(endpoint: Endpoint): readonly KernelObject[] {
 
 /** The endpoint's address to which a binding leads; undefined if the families differ. */
 export function targetOf(endpoint: Endpoint, port: PortBinding): IpAddress | undefined {
-  return familyOf(port.hostAddress) === 4 ? endpoint.ipv4?.address : endpoint.ipv6?.address;
+  return familyOf(port.hostAddress) === 4 ? endpoint.ipv4?.address : publishedIpv6Of(endpoint);
 }
 
 function element(...args: Parameters<typeof hostElement>): KernelObject & { readonly kind: "nft-element" } {

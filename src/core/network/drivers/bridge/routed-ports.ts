@@ -1,5 +1,6 @@
 import { anyAddress, familyOf } from "../../../../lib/base/ip.ts";
 import type { Endpoint, Network, PortBinding, PortPublish } from "../../model.ts";
+import { publishedIpv6Of } from "./egress-addresses.ts";
 import { parseBridgeOptions } from "./options.ts";
 
 /**
@@ -13,7 +14,7 @@ export function splitRouted(
   const { gatewayMode, publishAddress } = parseBridgeOptions(network.spec.options);
   const isRouted = { 4: gatewayMode[4] === "routed", 6: gatewayMode[6] === "routed" };
   if (!isRouted[4] && !isRouted[6]) return { translated: publish, routed: [] };
-  const has = { 4: endpoint.ipv4 !== undefined, 6: endpoint.ipv6 !== undefined };
+  const has = { 4: endpoint.ipv4 !== undefined, 6: publishedIpv6Of(endpoint) !== undefined };
   // compat: 0.0.0.0 as the default means [::] too.
   const byDefault = publishAddress === anyAddress[4] ? undefined : publishAddress;
   const translated: PortPublish[] = [];

@@ -13,14 +13,14 @@ import type { IpamPool, Network } from "../../model.ts";
 import { parseOverlayOptions } from "./options.ts";
 
 /** Linux switches IPv6 off on a link with a smaller MTU (RFC 8200 s5). */
-const minMtuBytes = 1280;
+export const minIpv6MtuBytes = 1280;
 
 const firstPool = ({ pools }: Network, family: 4 | 6) =>
   pools.find(({ subnet }) => familyOf(subnet.address) === family);
 
 /** Whether the overlay's MTU is large enough for IPv6. */
 export function carriesIpv6(network: Network): boolean {
-  return parseOverlayOptions(network.spec.options).mtuBytes >= minMtuBytes;
+  return parseOverlayOptions(network.spec.options).mtuBytes >= minIpv6MtuBytes;
 }
 
 /** The overlay's IPv6 subnet; undefined if it has none, or cannot carry IPv6. */

@@ -162,7 +162,7 @@ inOwnMachine(import.meta.filename, () => {
                 ]);
               }
             }
-            // Overlays have no way out for IPv6.
+            // This host has no default route for IPv6, so its overlays have none either.
             for (const address of [...Object.values(outside), hostIp, hostIpv6].filter(
               (one) => driver === "bridge" || !one.includes(":"),
             )) {
