@@ -2,6 +2,7 @@
 
 import { settingLabels } from "../src/core/network/label-settings.ts";
 import type { Label } from "../src/lib/base/labels/model.ts";
+import { publishOnLabel } from "../src/lib/base/labels/publish-on.ts";
 import { labelSections } from "../src/lib/base/labels/table.ts";
 
 export function labelsPage(): string {
@@ -9,7 +10,9 @@ export function labelsPage(): string {
     ([title, labels]) =>
       `## ${title}\n\n| label | example | effect |\n|---|---|---|\n${Object.entries(labels).map(rowOf).join("")}`,
   );
-  const quoted = [...settingLabels].sort((a, b) => a.localeCompare(b)).map((label) => `\`${label}\``);
+  // All nodes get this label too, but its change also replaces the tasks.
+  const followed = [...settingLabels].filter((label) => label !== publishOnLabel);
+  const quoted = followed.sort((a, b) => a.localeCompare(b)).map((label) => `\`${label}\``);
   const changedAtOnce = new Intl.ListFormat("en-GB").format(quoted);
   return `# Labels
 
