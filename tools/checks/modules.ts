@@ -83,6 +83,7 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
       "security",
       "netns",
       "announce",
+      "probes",
       "conntrack",
       "files",
       "socket-store",

@@ -30,6 +30,7 @@ export { notifyServiceManager } from "./notify.ts";
 export { type HostKernel, openKernel } from "./open.ts";
 export { type KernelOperations, kernelOperations } from "./operations.ts";
 export { linkOfSysctl } from "./plan.ts";
+export type { KernelProbes } from "./probes/model.ts";
 export { recordedHolder } from "./socket-store/holder.ts";
 export { type SocketFile, SocketFiles } from "./socket-store/socket-files.ts";
 export { openSocketStore, type SocketStore, type StoredSockets } from "./socket-store/socket-store.ts";

@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { KeyedMutex } from "../../lib/base/async.ts";
 import { type Clock, systemClock } from "../../lib/base/clock.ts";
-import type { IpAddress, IpFamily, MacAddress } from "../../lib/base/ip.ts";
+import { familyOf, type IpAddress, type IpFamily, type MacAddress } from "../../lib/base/ip.ts";
 import type { Log } from "../../lib/base/log.ts";
 import { type Meter, noMeter } from "../../lib/base/meter.ts";
 import { announcement } from "./announce/codec.ts";
@@ -47,6 +47,11 @@ import { removeOrphanedCopies } from "./nftables/legacy-guard-copies.ts";
 import { tableComment, tableId } from "./nftables/script.ts";
 import { commentOf, hasChain, ownedTables } from "./nftables/tables.ts";
 import { observeLinks, observePeers, observeRoutes } from "./observe.ts";
+import { sendArpRequest } from "./probes/arp.ts";
+import { sendHandshake } from "./probes/handshake.ts";
+import type { KernelProbes } from "./probes/model.ts";
+import { sendPings } from "./probes/pings.ts";
+import { readQueueCounters } from "./probes/queue.ts";
 import { Reconciler } from "./reconciler.ts";
 import { ensureRedirect, redirectsFrom, removeRedirect } from "./redirects.ts";
 import { observeSecurityAssociations } from "./security/observe.ts";
@@ -84,13 +89,20 @@ export async function openKernel(
   return kernel;
 }
 
-/** Also gives access to other firewalls' chains. */
+/** Also gives access to other firewalls' chains, and sends probes. */
 export interface HostKernel extends Kernel {
   readonly foreignChains: ForeignChains;
+  readonly probes: KernelProbes;
 }
 
 class LinuxKernel implements HostKernel, AsyncDisposable {
   readonly foreignChains: ForeignChains;
+  readonly probes: KernelProbes = {
+    sendPings: (ns, request) => sendPings(this.openUnbound(ns, "icmp4"), request),
+    sendHandshake: (ns, to, port) => sendHandshake(this.openUnbound(ns, `tcp${familyOf(to)}`), to, port),
+    sendArpRequest,
+    queueCounters: (linkIndex) => readQueueCounters(this.#namespaces.get("host").route(), linkIndex),
+  };
   readonly #log: Log;
   readonly #namespaces: Namespaces;
   readonly #low: LowDescriptors;

@@ -18,6 +18,7 @@ export const errno = {
   EMFILE: 24,
   ENOSPC: 28,
   EROFS: 30,
+  EPIPE: 32,
   ERANGE: 34,
   ELOOP: 40,
   ENOSYS: 38,
@@ -31,9 +32,12 @@ export const errno = {
   EADDRNOTAVAIL: 99,
   ENETDOWN: 100,
   ENETUNREACH: 101,
+  ECONNRESET: 104,
   ENOBUFS: 105,
   ETIMEDOUT: 110,
+  ECONNREFUSED: 111,
   EHOSTUNREACH: 113,
+  EINPROGRESS: 115,
 } as const;
 
 const words: Readonly<Record<number, string>> = {

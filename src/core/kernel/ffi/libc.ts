@@ -244,9 +244,18 @@ export function connectedAddress(fd: number, destination: Uint8Array): Uint8Arra
 
 /** Reads an integer option; undefined if the descriptor is no socket. */
 export function socketOption(fd: number, option: readonly [level: number, name: number]): number | undefined {
-  const [bytes, length] = [new Uint8Array(4), Uint8Array.of(4, 0, 0, 0)];
+  return socketOptionBytes(fd, option, 4)?.getInt32(0, true);
+}
+
+/** Reads the beginning of an option, up to 255 bytes; undefined if the descriptor is no socket. */
+export function socketOptionBytes(
+  fd: number,
+  option: readonly [level: number, name: number],
+  sizeBytes: number,
+): DataView | undefined {
+  const [bytes, length] = [new Uint8Array(sizeBytes), Uint8Array.of(sizeBytes, 0, 0, 0)];
   if (call("getsockopt", fd, option[0], option[1], bytes, length) < 0) return undefined;
-  return new DataView(bytes.buffer).getInt32(0, true);
+  return new DataView(bytes.buffer);
 }
 
 /** The address that a socket is bound to, as in ../sockets.ts; zeros when the descriptor is no socket. */
