@@ -1733,7 +1733,7 @@ paths:
   /weft/links:
     get:
       operationId: getLinks
-      summary: Measure the links between all hosts of the swarm
+      summary: Measure the links between hosts
       responses:
         "200":
           description: One JSON value
@@ -4627,7 +4627,7 @@ components:
       properties:
         id:
           type: string
-          description: The node's ID.
+          description: The node's ID; with a cluster store, the host's address.
         name:
           type: string
         address:
@@ -4656,10 +4656,12 @@ components:
           enum:
             - ok
             - partly-checked
+            - lossy
+            - slow
             - small-mtu
             - broken
             - unchecked
-          description: "`ok`: probes from both ends come back. `partly-checked`: they do, but miss IPsec or plain VXLAN. `small-mtu`: large ones get lost."
+          description: "`ok`: probes from both ends come back. `partly-checked`: they do, but miss IPsec or plain VXLAN. `lossy`: some get lost. `slow`: they take much longer than usual. `small-mtu`: large ones get lost."
         paths:
           type: array
           items:
@@ -4700,6 +4702,26 @@ components:
           type:
             - number
             - "null"
+        lossPercent:
+          description: Of the latest probes. If a problem hits only one kind, of that kind.
+          type:
+            - number
+            - "null"
+        probes:
+          anyOf:
+            - $ref: "#/components/schemas/LinkProbes"
+            - type: "null"
+          description: The latest probes of both ends.
+        since:
+          description: When the link's problem began, in RFC 3339; null without one, or if unknown.
+          type:
+            - string
+            - "null"
+        history:
+          type: array
+          items:
+            $ref: "#/components/schemas/LinkMinute"
+          description: The last hour, oldest first. Each host reports it for its eight worst links, since weftd started.
         notes:
           type: array
           items:
@@ -4720,8 +4742,60 @@ components:
         - roundTripMs
         - mtuBytes
         - bytesPerSecond
+        - lossPercent
+        - probes
+        - since
+        - history
         - notes
         - finding
+    LinkProbes:
+      type: object
+      properties:
+        small:
+          description: Pings of 100 bytes.
+          $ref: "#/components/schemas/ProbeCount"
+        large:
+          description: Pings of the full MTU.
+          $ref: "#/components/schemas/ProbeCount"
+        tcp:
+          description: TCP handshakes.
+          $ref: "#/components/schemas/ProbeCount"
+      required:
+        - small
+        - large
+        - tcp
+    ProbeCount:
+      type: object
+      properties:
+        sent:
+          type: number
+        lost:
+          type: number
+          description: Those that got no answer. Either direction may have lost them.
+      required:
+        - sent
+        - lost
+    LinkMinute:
+      type: object
+      properties:
+        time:
+          type: string
+          description: The start of the minute, in RFC 3339.
+        sent:
+          type: number
+          description: Probes of all kinds, from both ends.
+        lost:
+          type: number
+        roundTripMs:
+          description: The median.
+          type:
+            - number
+            - "null"
+      required:
+        - time
+        - sent
+        - lost
+        - roundTripMs
     NotificationReceiver:
       type: object
       properties:

@@ -50,11 +50,12 @@ async function takeIn(lab: TestLab, browser: Browser): Promise<void> {
     await page.getByText("1 link broken").waitFor();
     await take("map-broken", { outcome: "Packets end here", height: 860 });
   });
+  await page.getByText("3 links ok").waitFor();
   await must(command(["env", `DOCKER_HOST=unix://${socket}`, ...weft, "underlay", "enable"]));
   await page
     .locator(".arc-label.ok", { hasText: /WireGuard\s*encrypted.*kB\/s/ })
     .nth(2)
     .waitFor();
-  await page.getByText("no reply").first().waitFor({ state: "detached" });
+  await page.locator(".unanswered-line").first().waitFor({ state: "detached" });
   await take("map", { outcome: "The test packets arrive", height: 760 });
 }

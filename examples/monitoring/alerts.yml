@@ -64,6 +64,13 @@ groups:
         annotations:
           summary: "Network {{ $labels.network }} has given away {{ $value | humanizePercentage }} of its addresses"
           action: Without an address no task starts. Create a network with a larger subnet and move services there.
+      # A link is also silent while its other host is down.
+      - alert: WeftLinkHasProblem
+        expr: time() - weft_link_problem_start_timestamp_seconds{problem!="silent"} > 120
+        labels: { severity: warning }
+        annotations:
+          summary: "The link from {{ $labels.instance }} to {{ $labels.peer }} has a problem: {{ $labels.problem }}"
+          action: Run 'weft doctor --links' on a manager. It tells a bad host from a bad link.
       - alert: WeftTableIsNearlyFull
         expr: weft_conntrack_used_ratio > 0.8 or weft_neighbours_used_ratio > 0.8
         for: 1m

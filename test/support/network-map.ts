@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import type { Page } from "playwright-core";
 import type { LinksReport } from "../../src/server/api/mod.ts";
 import { doctor, must, onTheWire } from "./doctor.ts";
-import { eventually, type TestLab } from "./lab.ts";
+import { command, eventually, type TestLab } from "./lab.ts";
 
 export async function linksOf(lab: TestLab): Promise<LinksReport> {
   const { stdout, output } = await doctor(lab, 1, "--links", "--json");
@@ -18,7 +18,8 @@ export async function testMap(
   { lab, page }: { readonly lab: TestLab; readonly page: Page },
 ): Promise<void> {
   const open = (name: string) => page.getByRole("link", { name, exact: true }).click();
-  const shows = (selector: string, hasText: string | RegExp) => page.locator(selector, { hasText }).first().waitFor();
+  const shows = (selector: string, hasText: string | RegExp) =>
+    page.locator(selector, { hasText }).first().waitFor({ timeout: 90_000 });
   const vxlan = (from: number, to: number) =>
     `ip saddr ${lab.host(from).address} ip daddr ${lab.host(to).address} udp dport 4789`;
 
@@ -61,6 +62,71 @@ export async function testMap(
   await t.test("links are red while gossip is blocked, although VXLAN passes", async () => {
     const gossip = `${lab.host(3).address} meta l4proto { tcp, udp } th dport 7946`;
     await onTheWire(lab, [`ip saddr ${gossip}`, `ip daddr ${gossip}`], () => shows(".problem", /host3.*WEFT406/));
+    await shows("h1", "3 links ok");
+  });
+
+  await t.test("loss at one host is put down to that host, and the map shows its last hour", async () => {
+    const loss = [1, 2].map((other) => `${vxlan(3, other)} numgen random mod 100 < 10`);
+    await onTheWire(lab, loss, async () => {
+      await shows(".problem", /% of packets have been lost between host3 and host1, host2 since .*WEFT230/);
+      await shows(".arc-label.lossy", /host2 ↔ host3.*Loses [\d.]+ %.*since/);
+      await page.locator(".recent .link-hour rect.lost").first().waitFor();
+      const { code, output } = await doctor(lab, 1, "--links");
+      assert.equal(code, 1, output);
+      assert.match(output, /^host1 +host2 +ok .*\n^host1 +host3 +lossy /m);
+    });
+    await shows("h1", "3 links ok");
+  });
+
+  await t.test("loss that spares pings shows", async () => {
+    // The protocol of the inner packet follows UDP, VXLAN, Ethernet and nine bytes of its IP header.
+    const isTcp = `@th,${(16 + 14 + 9) * 8},8 6`;
+    await onTheWire(lab, [`${vxlan(2, 3)} ${isTcp} numgen random mod 100 < 30`], () =>
+      shows(".problem", /% of TCP packets have been lost between host2 and host3.*WEFT231/),
+    );
+    await shows("h1", "3 links ok");
+  });
+
+  await t.test("a saturated link is named with its host", async () => {
+    const tc = (words: string) => must(lab.inHost(3, "tc", "qdisc", ...words.split(" ")));
+    await tc("add dev eth0 root tbf rate 2mbit burst 16k latency 400ms");
+    const onHost3 = await lab.ok(3, "ps", "-q", "--filter", "name=web");
+    const format = "{{.NetworkSettings.Networks.cloth.IPAddress}}";
+    const server = await lab.ok(3, "inspect", "-f", format, onHost3.split("\n")[0] ?? "");
+    const download = `while :; do wget -q -O /dev/null http://${server}/busybox; done`;
+    await lab.ok(
+      2,
+      "run",
+      "-d",
+      "--name=greedy",
+      "--network=cloth",
+      "toolbox:latest",
+      "sh",
+      "-c",
+      `${download} & ${download}`,
+    );
+    try {
+      await shows(".problem", /link of host3 is saturated.*WEFT233/);
+    } finally {
+      await lab.ok(2, "rm", "-f", "greedy");
+      await tc("delete dev eth0 root");
+    }
+    await shows("h1", "3 links ok");
+  });
+
+  await t.test("a second machine with a host's address is named", async () => {
+    const { address } = lab.host(3);
+    const inSwitch = (words: string) =>
+      must(command(["nsenter", `--net=/run/netns/${lab.lab.switchNamespace}`, "ip", ...words.split(" ")]));
+    await inSwitch(`address add ${address}/32 dev br0`);
+    try {
+      // Which of the two a host believes is chance, so this one is made to lose its packets.
+      await must(lab.inHost(2, "sh", "-c", `ip neighbour replace ${address} dev eth0 lladdr 02:00:00:00:00:99`));
+      await shows(".problem", /Another machine uses the address [\d.]+ of host3.*WEFT234/);
+    } finally {
+      await inSwitch(`address delete ${address}/32 dev br0`);
+      for (const host of [1, 2]) await must(lab.inHost(host, "ip", "neighbour", "flush", "to", address, "nud", "all"));
+    }
     await shows("h1", "3 links ok");
   });
 

@@ -29,7 +29,8 @@ If B is an address, it only looks for an overlay network that hides it.`,
       port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, ignoredWithout: ["A", "B"] },
       production: { about: "check the production checklist instead", excludes: ["A"] },
       links: {
-        about: "on a manager, list the links between all hosts instead: state, path, round trip, MTU, traffic",
+        about:
+          "on a manager or with a cluster store, list the links between hosts instead: state, path, round trip, MTU, traffic, loss",
         excludes: ["A", "production"],
       },
       all: { about: "also list the checks that passed" },

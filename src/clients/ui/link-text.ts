@@ -4,6 +4,8 @@ import { rate } from "./page/format.ts";
 const states = {
   ok: "ok",
   "partly-checked": "partly checked",
+  lossy: "lossy",
+  slow: "slow",
   "small-mtu": "MTU too small",
   broken: "broken",
   unchecked: "not checked",
@@ -27,13 +29,22 @@ export function linkText(link: HostLink) {
     roundTrip: link.roundTripMs === null ? "" : `${link.roundTripMs} ms`,
     mtu: String(link.mtuBytes ?? ""),
     traffic: link.bytesPerSecond === null ? "" : rate(link.bytesPerSecond),
+    // A manager of 0.6.0 does not send the field.
+    loss: typeof link.lossPercent === "number" ? `${link.lossPercent} %` : "",
   };
+}
+
+/** Minutes count alike, although a lossy one has more probes. Empty without a history. Pure. */
+export function lastHourLoss({ history = [] }: Partial<Pick<HostLink, "history">>): string {
+  if (history.length === 0) return "";
+  const meanRatio = history.reduce((sum, { sent, lost }) => sum + lost / sent, 0) / history.length;
+  return `${Number((100 * meanRatio).toPrecision(2))} %`;
 }
 
 /** All known values of a link as a text that only wraps between them. Pure. */
 export function linkSummary(link: HostLink): string {
-  const { path, encryption, roundTrip, mtu, traffic } = linkText(link);
-  return [path, encryption, roundTrip, mtu && `MTU ${mtu}`, traffic]
+  const { path, encryption, roundTrip, mtu, traffic, loss } = linkText(link);
+  return [link.state === "lossy" ? `${loss} lost` : "", path, encryption, roundTrip, mtu && `MTU ${mtu}`, traffic]
     .filter((part) => part !== "")
     .map((part) => part.replaceAll(" ", "\u00a0"))
     .join(" · ");

@@ -3,6 +3,6 @@
  * requests to the daemon while a page is open.
  */
 export type { Daemon } from "./follow.ts";
-export { linkText } from "./link-text.ts";
+export { lastHourLoss, linkText } from "./link-text.ts";
 export { buildPage, readPage } from "./page-files.ts";
 export { type Dashboard, type DashboardOptions, openDashboard } from "./server.ts";

@@ -4,6 +4,7 @@ import type { Random } from "../../lib/base/random.ts";
 import { addressesIn, askForAddresses, rcode, responseCode } from "../../lib/wire/dns/mod.ts";
 import type { Kernel, Netns } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
+import type { ProbePaths } from "./data-path/mod.ts";
 import { queryOverUdp } from "./dns/exchange.ts";
 import { hostNameServers, type NameServer } from "./dns/host-resolv-conf.ts";
 import { resolverAddress } from "./dns/server.ts";
@@ -43,10 +44,10 @@ export interface NetworkInspector {
     | {
         readonly ns: Netns;
         readonly mtuBytes: number;
-        readonly isEncrypted: boolean;
         readonly hosts: readonly { readonly host: IpAddress; readonly address: IpAddress }[];
       }
     | undefined;
+  readonly probePaths: ProbePaths;
   /** The data path addresses of the hosts that do not reply to this node's regular probes. */
   blockedHosts(): readonly IpAddress[];
   /** The running containers whose networks could not be set up again after a restart of weftd. */
@@ -73,6 +74,7 @@ interface ExaminerDeps {
   readonly catalogue: Catalogue;
   readonly remotePeers: OverlayDriver["remotePeers"];
   readonly direct: OverlayDriver["direct"];
+  readonly probePaths: ProbePaths;
   readonly blockedHosts: NetworkInspector["blockedHosts"];
   readonly unrecovered: NetworkInspector["unrecovered"];
   readonly netnsDirectory: string;
@@ -118,12 +120,11 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
       const network = catalogue.networks().find(({ spec }) => spec.ingress);
       const own = sandbox(ingressSandboxId);
       if (network === undefined || own === undefined) return undefined;
-      const { mtuBytes, encrypted } = parseOverlayOptions(network.spec.options);
+      const { mtuBytes } = parseOverlayOptions(network.spec.options);
       const byHost = Map.groupBy(remotePeers(network.id), ({ vtep }) => vtep);
       return {
         ns: { path: own.netnsPath },
         mtuBytes,
-        isEncrypted: encrypted,
         // A Weft node marks its own endpoint. Behind a dockerd any endpoint will do.
         hosts: [...byHost].flatMap(([host, peers]) => {
           const peer = peers.find(({ isEntry }) => isEntry) ?? peers[0];
@@ -131,6 +132,7 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
         }),
       };
     },
+    probePaths: deps.probePaths,
     blockedHosts: deps.blockedHosts,
     tableUsage: () => readTableUsage(deps),
     outsideServers: hostNameServers,

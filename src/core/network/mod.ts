@@ -8,6 +8,7 @@ export { networkCodec } from "./catalogue/records.ts";
 export { defaultNetworksConfig, type NetworksConfig } from "./config.ts";
 export { checkConfiningLabels } from "./confining-labels.ts";
 export type { ContainerNetworks } from "./containers.ts";
+export type { ProbePath, ProbePaths } from "./data-path/mod.ts";
 export { localDomain } from "./dns/dns.ts";
 export { parseResolvConf } from "./dns/host-resolv-conf.ts";
 export { type PeerResolvers, peerZone } from "./dns/peer-resolver.ts";

@@ -5,7 +5,7 @@ import { noMeter } from "../../lib/base/meter.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
 import { HostContainers } from "./containers.ts";
-import { DataPathMonitor, openEchoSocket } from "./data-path/mod.ts";
+import { DataPathMonitor, openEchoSocket, ProbePaths } from "./data-path/mod.ts";
 import { AnswerCache, openDnsServer, openNameTable } from "./dns/mod.ts";
 import { openPeerResolver } from "./dns/peer-resolver.ts";
 import { bridgeDriver } from "./drivers/bridge/bridge.ts";
@@ -455,6 +455,7 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     remotePeers: (networkId) => overlay.remotePeers(networkId),
     direct: overlay.direct,
     unrecovered: () => sandboxes.unrecovered(),
+    probePaths: new ProbePaths({ monitor: earlier.dataPath, catalogue, sandbox: (id) => sandboxes.sandbox(id) }),
     blockedHosts: () => earlier.dataPath.blockedHosts(),
     sandbox: (id) => sandboxes.sandbox(id),
   });

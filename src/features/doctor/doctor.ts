@@ -1,6 +1,6 @@
 import type { MissingFiles } from "../../core/engine/mod.ts";
 import type { Gossip } from "../../core/gossip/mod.ts";
-import type { NetworkInspector } from "../../core/network/mod.ts";
+import type { NetworkInspector, SwarmNetworks } from "../../core/network/mod.ts";
 import type { Instant } from "../../lib/base/clock.ts";
 import type { DoctorCalls } from "../../lib/wire/gen/node_doctor_pb.ts";
 import type { NodeHandlers } from "../../swarm/shared/mod.ts";
@@ -22,9 +22,12 @@ import { readRuleFiles, savedRulesCheck } from "./host/saved-rules.ts";
 import { leaderless } from "./host/swarm.ts";
 import { tunnelPathCheck } from "./host/tunnel-paths.ts";
 import { isLost } from "./host/underlay.ts";
-import { examineLinks } from "./links/examine.ts";
-import { LinkMeter } from "./links/meter.ts";
-import type { LinksReport } from "./links/model.ts";
+import { diagnoseLinks } from "./links/diagnose.ts";
+import { type LinkSources, readLinkHosts } from "./links/examine.ts";
+import { gaugesOf, type LinkGauges } from "./links/gauges.ts";
+import { LinkMeter, type LinkMeterOptions } from "./links/meter.ts";
+import { type LinksReport, maxHosts } from "./links/model.ts";
+import { surveyOfLinks } from "./links/survey.ts";
 import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
@@ -61,8 +64,10 @@ export interface Doctor extends AsyncDisposable {
    * @throws {EngineError} `not-found`
    */
   examinePath(request: PathRequest, signal: AbortSignal): Promise<PathReport>;
-  /** On a manager: measures the links between all hosts. */
+  /** Measures the links between all hosts on a manager, and this host's own with a cluster store. */
   examineLinks(signal: AbortSignal): Promise<LinksReport>;
+  /** This host's links as they are known. It sends no probes. */
+  linkGauges(): readonly LinkGauges[];
   /** This node's side of managers' calls. */
   readonly handlers: NodeHandlers<typeof DoctorCalls>;
   /**
@@ -76,16 +81,21 @@ export interface Doctor extends AsyncDisposable {
   surveyRoutes(signal: AbortSignal): Promise<Survey>;
   /** On a manager: the problems of each node's host. It calls the nodes. */
   surveyNodes(signal: AbortSignal): Promise<Survey>;
+  /** On a manager: the faults of links that no host reports by itself. It calls the nodes. */
+  surveyLinks(signal: AbortSignal): Promise<Survey>;
   /** Has one problem while this host is a manager without a leader. */
   surveyQuorum(): Promise<Survey>;
 }
 
-type Shared = "containers" | "examiner" | "gossip" | "networks";
+type Shared = "containers" | "examiner" | "gossip" | "kernel" | "networks";
 
 export interface DoctorOptions
   extends Omit<ReadOptions, Shared | "load">,
     Omit<PathHandlersOptions, Shared | "swarm" | "findings" | "links"> {
+  readonly kernel: ReadOptions["kernel"] & LinkMeterOptions["kernel"];
   readonly examiner: NetworkInspector;
+  /** Set if this host shares its networks by a cluster store. */
+  readonly storeNetworks: Pick<SwarmNetworks, "dataPath"> | undefined;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
   readonly containers: PathHandlersOptions["containers"];
@@ -97,8 +107,12 @@ export interface DoctorOptions
 }
 
 export function openDoctor(options: DoctorOptions): Doctor {
-  const { clock, swarm } = options;
-  const links = new LinkMeter(options);
+  const { clock, swarm, storeNetworks } = options;
+  const hasClusterStore = storeNetworks !== undefined;
+  const dataPath = () => storeNetworks?.dataPath ?? options.dataPath();
+  const links = new LinkMeter({ ...options, dataPath, hasClusterStore });
+  links.start();
+  const linkSources: LinkSources = { ...options, hasClusterStore, meter: links };
   const handlers = new PathHandlers({
     ...options,
     links,
@@ -132,7 +146,12 @@ export function openDoctor(options: DoctorOptions): Doctor {
     return [...(await examineSwarm(cheap, options, signal)), ...lastCostly.outcomes];
   };
   return {
-    examineLinks: (signal) => examineLinks(swarm, signal),
+    examineLinks: async (signal) => diagnoseLinks(await readLinkHosts(linkSources, "measure", signal), clock.wall()),
+    linkGauges: () => gaugesOf(links.figures()),
+    surveyLinks: async (signal) => {
+      const canRead = swarm.info().controlAvailable && (await swarm.nodes()).length <= maxHosts;
+      return surveyOfLinks(canRead ? await readLinkHosts(linkSources, "read", signal) : [], clock.wall());
+    },
     examinePath: (request, signal) => examinePath(request, { ...options, handlers }, signal),
     handlers,
     surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
@@ -162,7 +181,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const [first, tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] =
         await Promise.all([
           readHost(sources, signal),
-          isTrying ? probeHost(options, signal) : undefined,
+          isTrying ? probeHost({ ...options, measureLinks: () => links.measure() }, signal) : undefined,
           isWanted(listenersCheck) ? readMissedListeners(options, limited) : undefined,
           isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
           isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,

@@ -5,6 +5,7 @@
 export { type CauseCode, causes } from "./causes.ts";
 export { type Doctor, type DoctorOptions, type HostSummary, openDoctor } from "./doctor.ts";
 export type { Runtime } from "./host/readings.ts";
+export type { LinkGauges } from "./links/gauges.ts";
 export type * from "./model.ts";
 export type { PathRequest } from "./path/examine.ts";
 export type { Problem, Survey } from "./survey.ts";

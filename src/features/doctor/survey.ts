@@ -106,7 +106,8 @@ export function surveyOfHosts(nodes: readonly NodeFindings[]): Survey {
   };
 }
 
-function problemOf(key: string, found: ReportedFinding, node: string | null): Problem {
+/** Pure. */
+export function problemOf(key: string, found: ReportedFinding, node: string | null): Problem {
   return {
     key,
     code: found.code,

@@ -59,6 +59,9 @@ const worker: MetricSources = {
   proxies: { traffic: async () => [] },
   members: () => [],
   doctor: {
+    linkGauges: () => [
+      { peer: "192.0.2.3", lossRatios: [["tcp", 0.05]], roundTripMs: 2, problem: { kind: "tcp-loss", forMs: 0 } },
+    ],
     glance: async () => ({
       findings: [
         { code: "WEFT306", severity: "warning", what: "", evidence: [], remedy: "", node: "host1" },
@@ -115,6 +118,8 @@ describe("metrics", () => {
       'weft_dns_requests_total{source="external",rcode="nxdomain"} 1',
       'weft_doctor_findings{code="WEFT306",severity="warning"} 2',
       'weft_drift_repairs_total{kind="fdb"} 1',
+      'weft_link_loss_ratio{peer="192.0.2.3",probe="tcp"} 0.05',
+      'weft_link_round_trip_seconds{peer="192.0.2.3"} 0.002',
       "weft_conntrack_used_ratio 0.75",
       'weft_build_info{version="1"} 1',
       "swarm_raft_snapshot_latency_seconds_count 0",

@@ -29,5 +29,5 @@ export interface MetricSources {
   };
   readonly proxies: Pick<HttpProxy, "traffic">;
   readonly members: () => readonly GossipMember[];
-  readonly doctor: Pick<Doctor, "glance">;
+  readonly doctor: Pick<Doctor, "glance" | "linkGauges">;
 }

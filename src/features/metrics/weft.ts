@@ -1,7 +1,7 @@
 import { Counter, Gauge, Histogram, type Registry } from "prom-client";
 import type { Occurrence } from "../../lib/base/meter.ts";
 import { usedRatio } from "../../swarm/shared/mod.ts";
-import type { Finding, HostSummary } from "../doctor/mod.ts";
+import type { Finding, HostSummary, LinkGauges } from "../doctor/mod.ts";
 import { backupAges } from "./backups.ts";
 import type { MetricSources } from "./sources.ts";
 import type { SwarmView } from "./swarm-view.ts";
@@ -23,7 +23,7 @@ export interface Sample {
 }
 
 /**
- * Weft's own metrics. No label has a different value for each container, task or address, because there could be too
+ * Weft's own metrics. No label has a different value for each container or task, because there could be too
  * many.
  */
 export class WeftMetrics {
@@ -117,6 +117,7 @@ export class WeftMetrics {
     );
     this.#sampleTables(glance);
     this.#sampleLoad(glance);
+    this.#sampleLinks(sources.doctor.linkGauges());
     this.#sampleCertificates(sources, swarm);
     const peers = members();
     this.#set(
@@ -171,6 +172,29 @@ export class WeftMetrics {
     set("weft_cpu_steal_ratio", "Fraction of CPU time that the hypervisor withheld", load.cpuSteal);
     set("weft_io_pressure_ratio", "Fraction of time that all work waited for a disk", load.ioPressure);
     set("weft_store_slowest_write_seconds", "The longest write of weftd's store", load.slowestWriteMs / 1000);
+  }
+
+  #sampleLinks(links: readonly LinkGauges[]): void {
+    this.#set(
+      "weft_link_loss_ratio",
+      "Fraction of the latest probes to another host that got no answer",
+      links.flatMap(({ peer, lossRatios }) => lossRatios.map(([probe, ratio]) => [{ peer, probe }, ratio] as const)),
+    );
+    this.#set(
+      "weft_link_round_trip_seconds",
+      "Round trip to another host through an overlay",
+      links.flatMap(({ peer, roundTripMs }) =>
+        roundTripMs === undefined ? [] : [[{ peer }, roundTripMs / 1000] as const],
+      ),
+    );
+    this.#set(
+      "weft_link_problem_start_timestamp_seconds",
+      "Since when the link to another host has had a problem, as Unix time",
+      links.flatMap(({ peer, problem }) => {
+        if (problem === undefined) return [];
+        return [[{ peer, problem: problem.kind }, Math.round((Date.now() - problem.forMs) / 1000)] as const];
+      }),
+    );
   }
 
   #sampleCertificates({ swarm }: MetricSources, { hostCertificates }: SwarmView): void {

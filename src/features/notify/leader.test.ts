@@ -46,7 +46,12 @@ function setUp(t: TestContext) {
       world.changed = listener;
       return { [Symbol.dispose]: () => {} };
     },
-    doctor: { surveyRecords: async () => survey(world.found), surveyRoutes: hang, surveyNodes: hang },
+    doctor: {
+      surveyRecords: async () => survey(world.found),
+      surveyRoutes: hang,
+      surveyNodes: hang,
+      surveyLinks: hang,
+    },
     send: async ({ name }, { started, ended }, signal) => {
       if (name === "hung") await hang(signal);
       sent.push(`${clock.now() / 1000} ${name} +${started.length} -${ended.length}`);

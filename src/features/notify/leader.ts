@@ -15,7 +15,7 @@ export interface LeaderOptions {
   readonly receivers: (signal: AbortSignal) => Promise<readonly Receiver[]>;
   /** Calls the listener when a secret has changed. */
   readonly onChange: (listener: () => void) => Disposable;
-  readonly doctor: Pick<Doctor, "surveyRecords" | "surveyRoutes" | "surveyNodes">;
+  readonly doctor: Pick<Doctor, "surveyRecords" | "surveyRoutes" | "surveyNodes" | "surveyLinks">;
   readonly send: (receiver: Receiver, message: Message, signal: AbortSignal) => Promise<DeliveryFailure | undefined>;
   readonly clock: Clock;
   readonly log: Log;
@@ -53,6 +53,7 @@ async function surveyAndSend(options: LeaderOptions, signal: AbortSignal): Promi
   };
   scope.keep("notify-routes", repeat(doctor.surveyRoutes, routesIntervalMs));
   scope.keep("notify-nodes", repeat(doctor.surveyNodes, nodesIntervalMs));
+  scope.keep("notify-links", repeat(doctor.surveyLinks, nodesIntervalMs));
   do {
     senders.observe(await doctor.surveyRecords(signal));
     await clock.sleep(recordsIntervalMs, signal);

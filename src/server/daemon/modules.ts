@@ -228,6 +228,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
+      storeNetworks: clusterStore?.networks,
       edge,
       policy,
       slowestWriteMs: () => store.slowestWriteMs(),

@@ -5,3 +5,4 @@
 
 export { openEchoSocket } from "./echo-socket.ts";
 export { DataPathMonitor } from "./monitor.ts";
+export { type ProbePath, ProbePaths } from "./probe-paths.ts";

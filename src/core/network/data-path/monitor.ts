@@ -36,6 +36,9 @@ interface ProbedHost {
 export class DataPathMonitor implements Disposable {
   /** Emits the endpoints for which `isBlocked` may have changed. */
   readonly changes = new Hub<readonly { readonly networkId: string; readonly endpointId: string }[]>();
+  /** Emits after each step, with the hosts that needed another probe. Others can share the wake-up. */
+  readonly steps = new Hub<readonly IpAddress[]>();
+  readonly peerChanges = new Hub<void>();
   readonly #deps: DataPathMonitorDeps;
   readonly #machine = new DataPathMachine();
   readonly #hosts = new RemoteHosts();
@@ -51,6 +54,10 @@ export class DataPathMonitor implements Disposable {
 
   constructor(deps: DataPathMonitorDeps) {
     this.#deps = deps;
+  }
+
+  get remoteHosts(): Pick<RemoteHosts, "hosts" | "endpointsOn"> {
+    return this.#hosts;
   }
 
   /** Called when the ingress sandbox is up, which may be a new namespace at the same path. Idempotent. */
@@ -76,6 +83,7 @@ export class DataPathMonitor implements Disposable {
     this.#updateHosts(this.#hosts.put(overlayNetworkOf(network), endpointId, peer));
     if (this.isBlocked(network.id, endpointId) !== wasBlocked)
       this.changes.emit([{ networkId: network.id, endpointId }]);
+    this.peerChanges.emit();
   }
 
   /** Whether packets to the endpoint, or its replies, are known to get lost. */
@@ -127,8 +135,10 @@ export class DataPathMonitor implements Disposable {
     this.#timer = undefined;
     const { probes, blocked } = this.#machine.step(this.#deps.clock.now());
     this.#report(blocked, "overlay packets to these hosts get lost, so other tasks are preferred");
+    const missed = probes.filter((host) => this.#probed.get(host)?.hasReplied === false);
     for (const host of probes) this.#probe(host);
     this.#schedule();
+    this.steps.emit(missed);
   }
 
   /** After a probe without a reply the next address is tried, because a task of dockerd may have ended. */

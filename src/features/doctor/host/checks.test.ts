@@ -297,6 +297,13 @@ describe("diagnoseHost()", () => {
     assert.ok(checks.every(({ outcome }) => outcome === "ok"));
   });
 
+  it("advises the MTU that a path was measured to have", () => {
+    const remedyFor = (bytes: number) =>
+      diagnoseHost([healthy, { ...healthy, ...back(1450, bytes) }]).findings[0]?.remedy;
+    assert.match(remedyFor(1230) ?? "", /via GATEWAY mtu 1280$/);
+    assert.doesNotMatch(remedyFor(100) ?? "", /GATEWAY/);
+  });
+
   for (const [code, now, what] of planted) {
     it(`names ${code} alone: ${what.source}`, () => {
       const { findings } = diagnoseHost([healthy, { ...healthy, ...now }]);

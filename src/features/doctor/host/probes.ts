@@ -13,6 +13,8 @@ export interface ProbeOptions {
   readonly networks: Pick<Networks, "list">;
   /** The servers that `--dns` names. */
   readonly dnsServers: () => readonly IpAddress[];
+  /** Finds the largest packet that each link carries. */
+  readonly measureLinks: () => Promise<{ readonly links: TriedTunnels["hosts"] }>;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -36,13 +38,19 @@ async function tryTunnels(options: ProbeOptions, signal: AbortSignal): Promise<T
   const sizes = [smallProbeBytes, mtuBytes];
   const addresses = hosts.map(({ address }) => address);
   const answered = hosts.length === 0 ? new Map() : await sendPings(kernel, { ns, addresses, sizes }, clock, signal);
-  return {
-    mtuBytes,
-    hosts: hosts.map(({ host, address }) => ({
-      host,
-      largestBytes: Math.max(0, ...(answered.get(address)?.keys() ?? [])),
-    })),
-  };
+  const tried = hosts.map(({ host, address }) => ({
+    host,
+    largestBytes: Math.max(0, ...(answered.get(address)?.keys() ?? [])),
+  }));
+
+  const isLimited = ({ largestBytes }: TriedTunnels["hosts"][number]) => largestBytes > 0 && largestBytes < mtuBytes;
+  if (!tried.some(isLimited)) return { mtuBytes, hosts: tried };
+
+  // Advice needs the exact limit. Without one, the small probe remains the largest that is known.
+  const measured = await options.measureLinks().catch(() => ({ links: [] }));
+  const limits = measured.links.filter(isLimited);
+  const withLimit = (one: TriedTunnels["hosts"][number]) => limits.find(({ host }) => host === one.host) ?? one;
+  return { mtuBytes, hosts: tried.map((one) => (isLimited(one) ? withLimit(one) : one)) };
 }
 
 async function findSilent(options: ProbeOptions, signal: AbortSignal): Promise<readonly IpAddress[]> {

@@ -1,5 +1,6 @@
-import type { IpAddress } from "../../../lib/base/ip.ts";
-import { advise, run } from "../remedy.ts";
+import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
+import { smallProbeBytes } from "../probes.ts";
+import { advise, type Remedy, run } from "../remedy.ts";
 import { groupPairs } from "./blocked-paths.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import { hasIngressConflict } from "./gateway-bridge.ts";
@@ -69,6 +70,23 @@ export function allowVxlan(port: number | undefined, between: string): string {
   return `allow UDP ${port} ${between}, both ways, in cloud firewalls and security groups too; ${howToFindDirection}`;
 }
 
+/** The bytes that VXLAN adds to a packet for this host (RFC 7348 s5). */
+export function vxlanBytes(host: IpAddress): number {
+  return familyOf(host) === 4 ? 50 : 70;
+}
+
+/** The remedy for a path that drops large packets. Both sizes include VXLAN's headers. */
+export function fitMtu({
+  pathBytes,
+  wantedBytes,
+}: {
+  readonly pathBytes: number;
+  readonly wantedBytes: number;
+}): Remedy {
+  const route = run`ip route replace OTHER_HOST via GATEWAY mtu ${pathBytes}`;
+  return advise`raise the MTU between the hosts to ${wantedBytes}, or run at both ends: ${route}`;
+}
+
 /** The doctor's own pings are newer than the node's regular probes, which count for the hosts that it has not tried. */
 function blockedHere(now: HostReadings): readonly Cause[] {
   const { swarm, blockedHosts = [], strayPackets = 0n } = now;
@@ -124,13 +142,25 @@ function blockedElsewhere(now: HostReadings): readonly Cause[] {
 
 function tooLarge(now: HostReadings): readonly Cause[] {
   const mtuBytes = now.tries?.tunnels?.mtuBytes ?? 0;
-  const hosts = triedHosts(now).flatMap(({ host, largestBytes: bytes }) => (bytes > 0 && bytes < mtuBytes ? host : []));
-  if (hosts.length === 0) return [];
-  return [
-    cause("WEFT208", "error", {
-      what: `packets of ${mtuBytes} bytes between containers here and those on ${named(hosts, now)} get lost, but smaller ones arrive`,
-      evidence: [`VXLAN adds 50 bytes, so the network between the hosts must carry ${mtuBytes + 50}`],
-      remedy: `raise the MTU between the hosts, or create the networks with a smaller one: docker network create --opt com.docker.network.driver.mtu=${mtuBytes - 100} …`,
-    }),
-  ];
+  const limited = triedHosts(now).filter(({ largestBytes }) => largestBytes > 0 && largestBytes < mtuBytes);
+
+  return [...Map.groupBy(limited, ({ largestBytes }) => largestBytes)].map(([largestBytes, alike]) => {
+    const hosts = alike.map(({ host }) => host);
+    const headerBytes = Math.max(...hosts.map(vxlanBytes));
+    const sizes = { pathBytes: largestBytes + headerBytes, wantedBytes: mtuBytes + headerBytes };
+    const what = `packets of ${mtuBytes} bytes between containers here and those on ${named(hosts, now)} get lost, but smaller ones arrive`;
+
+    if (largestBytes === smallProbeBytes) {
+      return cause("WEFT208", "error", {
+        what,
+        evidence: ["the exact limit is still being measured"],
+        remedy: advise`raise the MTU between the hosts to ${sizes.wantedBytes}, or run ${run`weft doctor`} again for a route that fits`,
+      });
+    }
+    return cause("WEFT208", "error", {
+      what,
+      evidence: [`the path carries ${sizes.pathBytes} bytes, of which VXLAN takes ${headerBytes}`],
+      remedy: fitMtu(sizes),
+    });
+  });
 }

@@ -1,9 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseIp } from "../../../lib/base/ip.ts";
-import { diagnoseLinks, type MeasuredHost } from "./diagnose.ts";
-import type { LinkReading } from "./model.ts";
+import { diagnoseLinks } from "./diagnose.ts";
+import type { LinkReading, MeasuredHost } from "./model.ts";
 
+// These hosts report as 0.6.0 does. sampler.test.ts has those that measure all the time.
+
+const reportOf = (hosts: readonly MeasuredHost[]) => diagnoseLinks(hosts, new Date());
 const addressOf = (number: number) => parseIp(`192.0.2.${number}`);
 
 function silent(number: number): MeasuredHost {
@@ -48,7 +51,7 @@ function host(
 const lost = { largestBytes: 0 };
 
 test("a link is only ok if both ends have measured it", () => {
-  const stateOf = (...hosts: readonly MeasuredHost[]) => diagnoseLinks(hosts).links[0]?.state;
+  const stateOf = (...hosts: readonly MeasuredHost[]) => reportOf(hosts).links[0]?.state;
   assert.equal(stateOf(host(1, { 2: {} }), host(2, { 1: {} })), "ok");
   assert.equal(stateOf(host(1, { 2: {} }), host(2, { 1: lost })), "broken");
   assert.equal(stateOf(host(1, { 2: {} }), host(2, {})), "unchecked");
@@ -63,20 +66,19 @@ test("a link is not ok if ingress is encrypted, because plain VXLAN is then not 
     assert.ok(one.measured);
     return { ...one, measured: { ...one.measured, isIngressEncrypted: true } };
   });
-  const [link] = diagnoseLinks(hosts).links;
+  const [link] = reportOf(hosts).links;
   assert.equal(link?.state, "partly-checked");
   assert.match(link.notes.join(), /Plain VXLAN is not probed/);
 });
 
-test("a working link says that packet loss is not measured", () => {
-  const notesOf = (reading: Partial<LinkReading>) =>
-    diagnoseLinks([host(1, { 2: reading }), host(2, { 1: reading })]).links.flatMap(({ notes }) => notes);
-  assert.match(notesOf({}).join(), /Packet loss is not measured/);
-  assert.deepEqual(notesOf(lost), []);
+test("a link says that an earlier release does not measure loss", () => {
+  const [link] = reportOf([host(1, { 2: {} }), host(2, { 1: {} })]).links;
+  assert.equal(link?.lossPercent, null);
+  assert.match(link.notes.join(), /host1 does not measure loss.*host2 does not measure loss/);
 });
 
 test("one closed firewall is one finding, beside another link's problem", () => {
-  const { links, findings } = diagnoseLinks([
+  const { links, findings } = reportOf([
     host(1, { 2: { largestBytes: 1300 }, 3: lost }),
     host(2, { 1: {}, 3: lost }),
     host(3, { 1: lost, 2: lost }),
@@ -107,24 +109,30 @@ test("each kind of path has its encryption, MTU and finding", () => {
     const {
       links: [link],
       findings,
-    } = diagnoseLinks([host(1, { 2: reading }), host(2, { 1: reading })]);
+    } = reportOf([host(1, { 2: reading }), host(2, { 1: reading })]);
     assert.equal(`${link?.paths} ${link?.encryption} ${link?.mtuBytes} ${findings[0]?.code ?? link?.state}`, expected);
   }
 });
 
+test("the advice for blocked gossip names its port and the advertised addresses", () => {
+  const [finding] = reportOf([host(1, {}), host(2, {})]).findings;
+  assert.match(finding?.remedy ?? "", /^allow TCP and UDP 7946 between 198\.51\.100\.1 and 198\.51\.100\.2,/);
+  assert.deepEqual(reportOf([host(1, {}), { ...host(2, {}), isNew: true }]).findings, []);
+});
+
 test("a link is broken if both hosts respond and neither knows the other", () => {
-  const { links, findings } = diagnoseLinks([host(1, {}), host(2, {})]);
+  const { links, findings } = reportOf([host(1, {}), host(2, {})]);
   assert.deepEqual([links[0]?.state, findings[0]?.code], ["broken", "WEFT406"]);
 });
 
 test("a link whose probes return is broken if gossip has lost a host that responds", () => {
   const first = host(1, { 2: {} }, [silent(2).advertised]);
-  assert.equal(diagnoseLinks([first, host(2, { 1: {} })]).findings[0]?.code, "WEFT406");
-  assert.equal(diagnoseLinks([host(2, { 1: {} }), first]).findings[0]?.code, "WEFT406");
-  assert.deepEqual(diagnoseLinks([first, silent(2)]).findings, []);
+  assert.equal(reportOf([first, host(2, { 1: {} })]).findings[0]?.code, "WEFT406");
+  assert.equal(reportOf([host(2, { 1: {} }), first]).findings[0]?.code, "WEFT406");
+  assert.deepEqual(reportOf([first, silent(2)]).findings, []);
 });
 
 test("a host that may have lost power is named before its firewall", () => {
-  const [finding] = diagnoseLinks([host(1, { 2: lost }), silent(2)]).findings;
+  const [finding] = reportOf([host(1, { 2: lost }), silent(2)]).findings;
   assert.match(finding?.evidence[0] ?? "", /host2 .* check that it is running/);
 });

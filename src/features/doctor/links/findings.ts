@@ -1,100 +1,117 @@
+// The words for a fault of links. Pure.
 import { type Cause, cause } from "../host/check.ts";
-import { allowVxlan } from "../host/tunnel-paths.ts";
+import { allowVxlan, fitMtu } from "../host/tunnel-paths.ts";
+import type { Finding } from "../model.ts";
 import { advise, run } from "../remedy.ts";
-import { type HostLinks, type LinkHost, type LinkReading, vxlanBytes } from "./model.ts";
+import { delayCause, lossCause } from "./degraded-findings.ts";
+import type { LinkFault } from "./faults.ts";
+import { between, hostsOf, mainHostOf, maxNamed, sinceText } from "./wording.ts";
 
-/** Equal problems on the links of one host become one finding. */
-export type LinkProblem =
-  | { readonly kind: "no-gossip" }
-  | { readonly kind: "no-tunnel" }
-  | { readonly kind: "ipsec"; readonly reason: string }
-  | { readonly kind: "esp-lost" }
-  | { readonly kind: "vxlan-lost"; readonly port: number; readonly isInTunnel: boolean }
-  | {
-      readonly kind: "small-mtu";
-      readonly largestBytes: number;
-      readonly wantedBytes: number;
-      readonly headerBytes: number;
-      readonly isInTunnel: boolean;
-    };
-
-/** The worst problem that an end of a link has found. Pure. */
-export function problemOf(readings: readonly (LinkReading & Omit<HostLinks, "links">)[]): LinkProblem | undefined {
-  const [worst] = readings.toSorted((a, b) => a.largestBytes - b.largestBytes);
-  if (worst === undefined) return undefined;
-  const { host, largestBytes, mtuBytes, tunnel, dataPort, isIngressEncrypted } = worst;
-  const isInTunnel = tunnel !== undefined;
-  if (largestBytes === 0) {
-    if (readings.some((one) => one.tunnel === "none")) return { kind: "no-tunnel" };
-    return isIngressEncrypted ? { kind: "esp-lost" } : { kind: "vxlan-lost", port: dataPort, isInTunnel };
-  }
-  const reason = readings.find(({ ipsecProblem }) => ipsecProblem !== undefined)?.ipsecProblem;
-  if (reason !== undefined) return { kind: "ipsec", reason };
-  if (largestBytes >= mtuBytes) return undefined;
-  return { kind: "small-mtu", largestBytes, wantedBytes: mtuBytes, headerBytes: vxlanBytes(host), isInTunnel };
+export function findingOf(fault: LinkFault, now: Date): Finding {
+  return { ...causeOf(fault, now), node: mainHostOf(fault).name };
 }
 
-const maxNamed = 4;
-
-/** Pure. */
-export function findingOf(
-  problem: LinkProblem,
-  { host, others }: { readonly host: LinkHost; readonly others: readonly LinkHost[] },
-): Cause {
-  const between = (field: "name" | "address") => {
-    const rest = others.length > maxNamed ? `${others.length} other hosts` : others.map((one) => one[field]).join(", ");
-    return `between ${host[field]} and ${rest}`;
-  };
-  const evidence = [
-    ...[host, ...others]
-      .filter(({ unchecked }) => unchecked !== null)
-      .slice(0, maxNamed)
-      .map(({ name }) => `${name} sends no measurements, so check that it is running`),
-    others.length > 1
-      ? `probes get no reply on ${others.length} links of ${host.name}, so check its own firewall`
-      : "probes get no reply",
-  ];
+function causeOf(fault: LinkFault, now: Date): Cause {
+  const { problem } = fault;
+  const host = mainHostOf(fault);
+  const names = between(fault, "name");
+  const addresses = between(fault, "address");
   const checkTunnels = advise`run ${run`weft doctor`} on ${host.name}, which checks its WireGuard tunnels`;
+
   switch (problem.kind) {
+    case "duplicate-address":
+      return duplicateCause(fault, problem.address);
     case "no-gossip":
       return cause("WEFT406", "error", {
-        what: `gossip does not pass ${between("name")}`,
-        evidence: ["the hosts respond to the manager, but do not know each other's containers"],
-        remedy: advise`unless a host has just started or joined, run ${run`weft doctor`} on ${host.name}; gossip needs TCP and UDP 7946 between the hosts`,
+        what: `gossip does not pass ${names}`,
+        evidence: ["the hosts respond to the manager, but not to each other's gossip"],
+        remedy: `allow TCP and UDP 7946 ${between(fault, "advertised")}, both ways, in cloud firewalls and security groups too`,
       });
     case "no-tunnel":
       return cause("WEFT702", "error", {
-        what: `WireGuard finds no path ${between("name")}`,
-        evidence,
+        what: `WireGuard finds no path ${names}`,
+        evidence: silenceEvidence(fault, now),
         remedy: checkTunnels,
       });
     case "ipsec":
       return cause("WEFT504", "error", {
-        what: `encrypted networks carry no traffic ${between("name")}`,
+        what: `encrypted networks carry no traffic ${names}`,
         evidence: [problem.reason],
         remedy: advise`run ${run`weft doctor encryption`} on these hosts`,
       });
     case "esp-lost":
       return cause("WEFT501", "error", {
-        what: `IPsec packets get lost ${between("name")}`,
-        evidence,
-        remedy: `allow IP protocol 50 (ESP) ${between("address")}, in cloud firewalls and security groups too`,
+        what: `IPsec packets get lost ${names}`,
+        evidence: silenceEvidence(fault, now),
+        remedy: `allow IP protocol 50 (ESP) ${addresses}, in cloud firewalls and security groups too`,
       });
     case "vxlan-lost":
       return cause("WEFT204", "error", {
-        what: `VXLAN packets get lost ${between("name")}`,
-        evidence,
-        remedy: problem.isInTunnel ? checkTunnels : allowVxlan(problem.port, between("address")),
+        what: `VXLAN packets get lost ${names}`,
+        evidence: silenceEvidence(fault, now),
+        remedy: problem.isInTunnel ? checkTunnels : allowVxlan(problem.port, addresses),
       });
     case "small-mtu": {
       const { largestBytes, wantedBytes, headerBytes } = problem;
+      const sizes = { pathBytes: largestBytes + headerBytes, wantedBytes: wantedBytes + headerBytes };
       return cause("WEFT208", "error", {
-        what: `packets over ${largestBytes} bytes get lost ${between("name")}`,
+        what: `packets over ${largestBytes} bytes get lost ${names}`,
         evidence: [`containers send up to ${wantedBytes} bytes, so small requests work and large ones hang`],
-        remedy: problem.isInTunnel
-          ? checkTunnels
-          : advise`raise the MTU between the hosts to ${wantedBytes + headerBytes}, or run at both ends: ${run`ip route replace OTHER_HOST via GATEWAY mtu ${largestBytes + headerBytes}`}`,
+        remedy: problem.isInTunnel ? checkTunnels : fitMtu(sizes),
       });
     }
+    case "delay":
+      return delayCause(fault, now);
+    case "loss":
+    case "tcp-loss":
+    case "large-loss":
+      return lossCause(fault, now);
   }
+}
+
+function duplicateCause(fault: LinkFault, address: string): Cause {
+  const { name, measured } = mainHostOf(fault);
+  const duplicates = fault.links.flatMap(({ figures }) => figures.flatMap(({ duplicate }) => duplicate ?? []));
+  const macs = [...new Set(duplicates.flatMap((one) => (one.address === address ? one.macs : [])))].slice(0, maxNamed);
+  const answers = `ARP requests for it are answered by ${macs.join(" and ")}`;
+  const renumber = "give the other machine another address; the switch's table of hardware addresses shows where it is";
+
+  const ownMacs = measured?.sampling?.macs.filter((mac) => macs.includes(mac));
+  if (ownMacs === undefined) {
+    return cause("WEFT234", "error", {
+      what: `${name} is cut off, and two cards have its address ${address}: one is another machine's, unless it has both`,
+      evidence: [answers],
+      remedy: `${renumber}. If ${name} has both, check that its weftd runs and that its firewall allows VXLAN`,
+    });
+  }
+  return cause("WEFT234", "error", {
+    what: `another machine uses the address ${address} of ${name}, and gets some of its packets`,
+    evidence: [answers, ...ownMacs.map((mac) => `${name} has ${mac}`)],
+    remedy: renumber,
+  });
+}
+
+function silenceEvidence(fault: LinkFault, now: Date): readonly string[] {
+  const silences = fault.links.flatMap(({ figures }) => figures.flatMap(({ silence }) => silence ?? []));
+  const isAnswering = silences.some(({ isHostAnswering }) => isHostAnswering);
+  const unchecked = hostsOf(fault).filter((host) => host.unchecked !== null);
+  const evidence: string[] = [];
+
+  if (!isAnswering) {
+    for (const { name } of unchecked.slice(0, maxNamed)) {
+      evidence.push(`${name} sends no measurements, so check that it is running`);
+    }
+  }
+
+  const probes = silences.reduce((sum, silence) => sum + silence.probes, 0);
+  evidence.push(probes === 0 ? "probes get no reply" : `${probes} probes got no reply${sinceText(fault, now)}`);
+
+  if (isAnswering) evidence.push("the hosts reach each other outside the overlay");
+  if (unchecked.some(({ isOfStore }) => isOfStore)) {
+    evidence.push("the probes are pings between containers, whose own firewalls may drop them too");
+  }
+  if (fault.place.kind === "host") {
+    evidence.push(`the links between other hosts work, so check the firewall of ${fault.place.host.name} first`);
+  }
+  return evidence;
 }

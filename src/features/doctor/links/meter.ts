@@ -1,38 +1,74 @@
-import { type Kernel, type Netns, routeMtuBytes } from "../../../core/kernel/mod.ts";
+import { type HostKernel, routeMtuBytes } from "../../../core/kernel/mod.ts";
 import type { NetworkInspector, Networks, SwarmNetworks } from "../../../core/network/mod.ts";
+import type { Instant } from "../../../lib/base/clock.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { Swarm } from "../../../swarm/shared/mod.ts";
-import { sendPings } from "../host/pings.ts";
 import { type ReadOptions, silentAddresses } from "../host/read.ts";
-import { type HostLinks, type LinkReading, maxHosts, vxlanBytes } from "./model.ts";
-import { type Ping, probeLink } from "./probe.ts";
+import { vxlanBytes } from "../host/tunnel-paths.ts";
+import type { LinkFigures } from "./figures.ts";
+import { KernelTransport, type Route } from "./kernel-transport.ts";
+import { type HostLinks, type LinkReading, maxHosts } from "./model.ts";
+import { readingOf, worstFirst } from "./readings.ts";
+import { LinkSampler } from "./sampler.ts";
 import { TrafficCounter, type TrafficCounterOptions } from "./traffic-counter.ts";
+import { UplinkReader } from "./uplink.ts";
 
-interface LinkMeterOptions extends TrafficCounterOptions, Pick<ReadOptions, "gossip"> {
-  readonly kernel: Pick<Kernel, "openUnbound" | "reconcile" | "nftCounters">;
-  readonly examiner: Pick<NetworkInspector, "ingress" | "directHosts">;
+export interface LinkMeterOptions extends TrafficCounterOptions, Pick<ReadOptions, "gossip"> {
+  readonly kernel: Pick<HostKernel, "links" | "reconcile" | "nftCounters" | "probes">;
+  readonly examiner: Pick<NetworkInspector, "probePaths" | "directHosts">;
   readonly networks: Pick<Networks, "encryption">;
   readonly swarm: Pick<Swarm, "underlay">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
+  readonly hasClusterStore: boolean;
 }
 
-/** Probes start one after another, so that a round trip does not include the work for other hosts. */
-const probesApartMs = 4;
-
-/** Measures this host's links to the others, on request. */
+/** This host's links to the others: the sampler's figures, with the path and the traffic of each. */
 export class LinkMeter implements AsyncDisposable {
   readonly #options: LinkMeterOptions;
   readonly #traffic: TrafficCounter;
+  readonly #uplink: UplinkReader;
+  readonly #transport: KernelTransport;
+  readonly #sampler: LinkSampler;
+  readonly #listeners = new DisposableStack();
   readonly #stop = new AbortController();
+  readonly #startedAt: Instant;
   #running: Promise<HostLinks> | undefined;
 
   constructor(options: LinkMeterOptions) {
+    const { kernel, examiner, clock, log } = options;
     this.#options = options;
     this.#traffic = new TrafficCounter(options);
+    this.#uplink = new UplinkReader(options);
+    this.#transport = new KernelTransport({
+      kernel: kernel.probes,
+      paths: examiner.probePaths,
+      uplink: this.#uplink,
+      routeTo: (host) => this.#routeTo(host),
+      log,
+    });
+    this.#sampler = new LinkSampler({ clock, transport: this.#transport });
+    this.#startedAt = clock.now();
   }
 
-  /** Callers share a running measurement, so any number of them causes at most one each second. */
+  start(): void {
+    const { probePaths } = this.#options.examiner;
+    this.#listeners.use(probePaths.onChange(() => this.#sampler.start()));
+    this.#listeners.use(probePaths.onProbes((missed) => this.#sampler.wake(missed)));
+    this.#sampler.start();
+  }
+
+  /** The worst links first. */
+  figures(): readonly LinkFigures[] {
+    return worstFirst(this.#sampler.figures());
+  }
+
+  /** Reports what is known, without probes and without the traffic. @throws {EngineError} if no overlay can carry probes. */
+  async read(): Promise<HostLinks> {
+    return await this.#report(() => 0);
+  }
+
+  /** Probes all links first. Callers share a running measurement, so they cause at most one each second. */
   measure(): Promise<HostLinks> {
     this.#running ??= this.#measure().finally(() => {
       this.#running = undefined;
@@ -42,33 +78,68 @@ export class LinkMeter implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort(new EngineError("unavailable", "weftd is stopping"));
+    this.#listeners.dispose();
     await Promise.allSettled([this.#running]);
+    this.#sampler[Symbol.dispose]();
     await this.#traffic[Symbol.asyncDispose]();
   }
 
   async #measure(): Promise<HostLinks> {
-    const { examiner, networks, swarm, clock } = this.#options;
     const { signal } = this.#stop;
     signal.throwIfAborted();
-    const [dataPath, ingress] = [this.#options.dataPath(), examiner.ingress()];
-    if (dataPath === undefined || ingress === undefined) {
-      throw new EngineError("unavailable", "it has no ingress network, which the probes use");
-    }
-    const sentTo = await this.#traffic.read(dataPath, signal);
+    const { dataPath } = this.#path();
+
+    await this.#uplink.read();
+    const [traffic, probes] = [this.#traffic.read(dataPath, signal), this.#sampler.measure(signal)];
+    // Neither may still run when the next measurement begins.
+    await Promise.allSettled([traffic, probes]);
+    await probes;
+    return await this.#report(await traffic);
+  }
+
+  #path() {
+    const { examiner, hasClusterStore } = this.#options;
+    const [dataPath, overlay] = [this.#options.dataPath(), examiner.probePaths.overlay()];
+    if (dataPath !== undefined && overlay !== undefined) return { dataPath, overlay };
+
+    const reason = hasClusterStore
+      ? "Cannot check the links between hosts: the probes need a running container on an overlay network without policy, and this host has none"
+      : "it has no ingress network, which the probes use";
+    throw new EngineError("unavailable", reason);
+  }
+
+  #routeTo(host: IpAddress, tunnel = this.#tunnelTo(host)): Route {
+    const routeMtu = routeMtuBytes(host);
+    return {
+      mtuBytes: tunnel?.mtuBytes ?? (routeMtu && routeMtu - vxlanBytes(host)),
+      tunnel: tunnel && `${tunnel.path} ${tunnel.via}`,
+    };
+  }
+
+  #tunnelTo(host: IpAddress) {
+    return this.#options.swarm.underlay.here()?.peers.find(({ address }) => address === host);
+  }
+
+  async #report(sentTo: (host: IpAddress) => number): Promise<HostLinks> {
+    const { examiner, networks, swarm, gossip, clock } = this.#options;
+    const { dataPath, overlay } = this.#path();
+    const uplink = await this.#uplink.read();
     const direct = await examiner.directHosts();
     const ipsec = Map.groupBy(
       (await networks.encryption()).networks.flatMap(({ peers }) => peers),
       ({ vtep }) => vtep,
     );
     const tunnels = new Map(swarm.underlay.here()?.peers.map((peer) => [peer.address, peer]));
-    const readings = ingress.hosts.slice(0, maxHosts).map(async ({ host, address }, at): Promise<LinkReading> => {
-      await clock.sleep(at * probesApartMs, signal);
+
+    const figures = this.figures().slice(0, maxHosts);
+    const hosts = this.#transport.hosts().filter((host) => this.#transport.pathTo(host) !== undefined);
+    const links = hosts.slice(0, maxHosts).map((host): LinkReading => {
+      const own = figures.find((one) => one.host === host);
       const tunnel = tunnels.get(host);
-      const routeMtu = routeMtuBytes(host);
       return {
         host,
-        ...(await probeLink(this.#pingTo(ingress.ns, address), ingress.mtuBytes)),
-        pathMtuBytes: tunnel?.mtuBytes ?? (routeMtu && routeMtu - vxlanBytes(host)),
+        ...readingOf(own, overlay.mtuBytes),
+        pathMtuBytes: this.#routeTo(host, tunnel).mtuBytes,
         sentBytesPerSecond: sentTo(host),
         tunnel: tunnel?.path,
         relay: tunnel?.path === "relayed" ? tunnel.via : undefined,
@@ -77,22 +148,21 @@ export class LinkMeter implements AsyncDisposable {
         ipsecProblem: ipsec.get(host)?.find(({ isEncrypted }) => !isEncrypted)?.reason,
       };
     });
+
     return {
       dataPath: dataPath.address,
       dataPort: dataPath.portHostOrder,
-      mtuBytes: ingress.mtuBytes,
-      isIngressEncrypted: ingress.isEncrypted,
-      links: await Promise.all(readings),
-      withoutGossip: [...new Set(silentAddresses(this.#options.gossip()))].slice(0, maxHosts),
-    };
-  }
-
-  /** Each host gets its own socket, because packets for one that does not answer ARP fill the socket's buffer. */
-  #pingTo(ns: Netns, address: IpAddress): Ping {
-    const { kernel, clock } = this.#options;
-    return async (sizes, tries) => {
-      const replies = await sendPings(kernel, { ns, addresses: [address], sizes, tries }, clock, this.#stop.signal);
-      return replies.get(address) ?? new Map();
+      mtuBytes: overlay.mtuBytes,
+      isIngressEncrypted: overlay.isEncrypted,
+      links,
+      withoutGossip: [...new Set(silentAddresses(gossip()))].slice(0, maxHosts),
+      sampling: {
+        runningMs: clock.now() - this.#startedAt,
+        figures,
+        macs: this.#uplink.macs(),
+        uplink,
+        withoutGossipUdp: gossip()?.problems().withoutUdp.slice(0, maxHosts) ?? [],
+      },
     };
   }
 }

@@ -1,15 +1,10 @@
 import * as z from "zod";
-import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import { ipField } from "../../../lib/wire/json/fields.ts";
 import type { Finding } from "../model.ts";
+import { type Count, figuresSchema, macsSchema, uplinkSchema } from "./figures.ts";
 
 /** The number of links grows with the square of this. */
 export const maxHosts = 100;
-
-/** The bytes that VXLAN adds to a packet for this host (RFC 7348 s5). */
-export function vxlanBytes(host: IpAddress): number {
-  return familyOf(host) === 4 ? 50 : 70;
-}
 
 const text = z.string().transform((whole) => whole.slice(0, 300));
 const amount = z.number().nonnegative();
@@ -28,6 +23,14 @@ const readingSchema = z.object({
 });
 export type LinkReading = z.infer<typeof readingSchema>;
 
+const samplingSchema = z.object({
+  runningMs: amount,
+  figures: z.array(figuresSchema).max(maxHosts),
+  macs: macsSchema,
+  uplink: uplinkSchema.optional(),
+  withoutGossipUdp: z.array(text).max(maxHosts),
+});
+
 /** The measurements of one node. node_doctor.proto explains the fields. */
 export const hostLinksSchema = z.object({
   dataPath: ipField,
@@ -36,8 +39,19 @@ export const hostLinksSchema = z.object({
   isIngressEncrypted: z.boolean(),
   links: z.array(readingSchema).max(maxHosts),
   withoutGossip: z.array(text).max(maxHosts),
+  sampling: samplingSchema.optional(),
 });
 export type HostLinks = z.infer<typeof hostLinksSchema>;
+
+export interface MeasuredHost extends LinkHost {
+  readonly advertised: string;
+  readonly isDown: boolean;
+  /** Set if it has just joined or returned, so that other hosts may not know it yet. */
+  readonly isNew?: boolean;
+  /** Set if it shares a cluster store with this host. Nobody can request its measurements. */
+  readonly isOfStore?: boolean;
+  readonly measured?: HostLinks;
+}
 
 /** The response of `GET /weft/links`, whose contract explains the fields. */
 export interface LinksReport {
@@ -56,13 +70,17 @@ export interface LinkHost {
 export interface HostLink {
   readonly from: string;
   readonly to: string;
-  readonly state: "ok" | "partly-checked" | "small-mtu" | "broken" | "unchecked";
+  readonly state: "ok" | "partly-checked" | "lossy" | "slow" | "small-mtu" | "broken" | "unchecked";
   readonly paths: readonly ("vxlan" | "direct" | "ipsec" | "wireguard" | "wireguard-tcp" | "relay")[];
   readonly relay: string | null;
   readonly encryption: "all" | "some" | "none" | null;
   readonly roundTripMs: number | null;
   readonly mtuBytes: number | null;
   readonly bytesPerSecond: number | null;
+  readonly lossPercent: number | null;
+  readonly probes: Readonly<Record<"small" | "large" | "tcp", Count>> | null;
+  readonly since: string | null;
+  readonly history: readonly (Count & { readonly time: string; readonly roundTripMs: number | null })[];
   readonly notes: readonly string[];
   readonly finding: number | null;
 }

@@ -2,6 +2,7 @@ import { baseChain, type Kernel, type NftTable, nftLines, nftTables } from "../.
 import type { Clock, Instant } from "../../../lib/base/clock.ts";
 import { familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
+import { closedPort } from "./kernel-transport.ts";
 
 export interface TrafficCounterOptions {
   readonly kernel: Pick<Kernel, "reconcile" | "nftCounters">;
@@ -63,10 +64,16 @@ export class TrafficCounter implements AsyncDisposable {
 }
 
 /**
- * Matches ICMP inside VXLAN, so that probes do not count as traffic. After UDP and VXLAN, 16 bytes, the EtherType is at
- * byte 12 of the frame and the IPv4 protocol at byte 23 (RFC 7348 s5).
+ * Matches the probes inside VXLAN, so that they do not count as traffic. After UDP and VXLAN, 16 bytes, the frame has the
+ * EtherType at byte 12, the IPv4 protocol at 23, and TCP's ports at 34 and 36 (RFC 7348 s5).
  */
-const carriesIcmp = `@th,${(16 + 12) * 8},16 0x0800 @th,${(16 + 23) * 8},8 1`;
+const field = (atByte: number, bits: number) => `@th,${(16 + atByte) * 8},${bits}`;
+const hasProtocol = (protocol: number) => `${field(12, 16)} 0x0800 ${field(23, 8)} ${protocol}`;
+const probeMatches = [
+  hasProtocol(1),
+  `${hasProtocol(6)} ${field(34, 16)} ${closedPort}`,
+  `${hasProtocol(6)} ${field(36, 16)} ${closedPort}`,
+];
 
 function counterTable({ address, portHostOrder }: DataPath): NftTable {
   const family = familyOf(address) === 4 ? "ip" : "ip6";
@@ -76,7 +83,7 @@ function counterTable({ address, portHostOrder }: DataPath): NftTable {
     body: nftLines([
       `set sent { type ipv${familyOf(address)}_addr; size 1024; flags dynamic; }`,
       baseChain(nftTables.doctor, "out", [
-        `udp dport ${portHostOrder} ${carriesIcmp} return`,
+        ...probeMatches.map((match) => `udp dport ${portHostOrder} ${match} return`),
         `udp dport ${portHostOrder} add @sent { ${family} daddr counter }`,
       ]),
     ]),

@@ -32,7 +32,7 @@ export interface PathHandlersOptions extends DescribeOptions {
   readonly examiner: NetworkInspector;
   readonly random: Random;
   readonly log: Log;
-  readonly links: Pick<LinkMeter, "measure">;
+  readonly links: Pick<LinkMeter, "measure" | "read">;
   /** The findings of the host's own regular checks. */
   readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
 }
@@ -95,6 +95,10 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
 
   measureLinks() {
     return this.#options.links.measure();
+  }
+
+  readLinks() {
+    return this.#options.links.read();
   }
 
   async listBlockedHosts() {

@@ -19,7 +19,7 @@ import { file_node_tunnels } from "./node_tunnels_pb.ts";
 export const file_node_doctor: GenFile =
   /*@__PURE__*/
   fileDesc(
-    "ChFub2RlX2RvY3Rvci5wcm90bxIJd2VmdC5ub2RlIh8KD0Rlc2NyaWJlUmVxdWVzdBIMCgR0ZXJtGAEgASgJIi4KDVNvY2tldEFkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIMCgRwb3J0GAIgASgNIsICCg9Ib3N0RGVzY3JpcHRpb24SDAoEbm9kZRgBIAEoCRIOCgZtZW1iZXIYAiABKAkSMAoJY29udGFpbmVyGAMgASgLMh0ud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lchIWCglkYXRhX3BhdGgYBCABKAlIAIgBARIRCglkYXRhX3BvcnQYBSABKA0SEAoIY2xvY2tfbXMYBiABKAESEQoJYWRkcmVzc2VzGAcgAygJEhcKD2ZpbHRlcnNfYnJpZGdlZBgIIAEoCBIOCgZ2ZW5kb3IYCSABKAkSKAoIdW5kZXJsYXkYCiABKAsyFi53ZWZ0Lm5vZGUuSG9zdFR1bm5lbHMSGwoObGlua19tdHVfYnl0ZXMYCyABKA1IAYgBAUIMCgpfZGF0YV9wYXRoQhEKD19saW5rX210dV9ieXRlcyLZBQoSRGVzY3JpYmVkQ29udGFpbmVyEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBIOCgZoZWFsdGgYBCABKAkSOQoJZW5kcG9pbnRzGAUgAygLMiYud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5FbmRwb2ludBIrCglsaXN0ZW5lcnMYBiADKAsyGC53ZWZ0Lm5vZGUuU29ja2V0QWRkcmVzcxIRCglvdmVyZmxvd3MYByABKAESDwoHZXhwb3NlZBgIIAMoDRI4CghyZXNvbHZlchgJIAEoCzImLndlZnQubm9kZS5EZXNjcmliZWRDb250YWluZXIuUmVzb2x2ZXIaOAoGRGlnZXN0Eg0KBW93bmVyGAEgASgJEg8KB2VudHJpZXMYAiABKA0SDgoGZGlnZXN0GAMgASgJGj8KB1NlcnZpY2USDAoEbmFtZRgBIAEoCRIXCgp2aXJ0dWFsX2lwGAIgASgJSACIAQFCDQoLX3ZpcnR1YWxfaXAamAIKCEVuZHBvaW50Eg8KB25ldHdvcmsYASABKAkSFAoMbmV0d29ya19uYW1lGAIgASgJEg4KBmRyaXZlchgDIAEoCRIPCgdhZGRyZXNzGAQgASgJEg0KBW5hbWVzGAUgAygJEg0KBWlzX3VwGAYgASgIEhEKCW10dV9ieXRlcxgHIAEoDRIUCgxpc19lbmNyeXB0ZWQYCCABKAgSEQoJaXNfY2xvc2VkGAkgASgIEjIKBHRvbGQYCiADKAsyJC53ZWZ0Lm5vZGUuRGVzY3JpYmVkQ29udGFpbmVyLkRpZ2VzdBI2CgdzZXJ2aWNlGAsgASgLMiUud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5TZXJ2aWNlGikKCFJlc29sdmVyEg0KBW5kb3RzGAEgASgBEg4KBnNlYXJjaBgCIAMoCSJrCg1MaXN0ZW5SZXF1ZXN0EhEKCWNvbnRhaW5lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhEKBHBlZXIYAyABKAlIAIgBARIRCgRmcm9tGAQgASgJSAGIAQFCBwoFX3BlZXJCBwoFX2Zyb20iLQoNUHJvYmVMaXN0ZW5lchIOCgZ0aWNrZXQYASABKAkSDAoEcG9ydBgCIAEoDSImChRTdG9wTGlzdGVuaW5nUmVxdWVzdBIOCgZ0aWNrZXQYASABKAkiOQoLRnJhbWVDb3VudHMSCwoDb3V0GAEgASgBEgoKAmluGAIgASgBEhEKCXN0cmFuZ2VycxgDIAMoCSI2Cg5SZWZ1c2VkUGFja2V0cxIPCgdkYW1hZ2VkGAEgASgBEhMKC3VuZGVjcnlwdGVkGAIgASgBInMKDlJlY2VpdmVkUHJvYmVzEg0KBXNpemVzGAEgAygNEiYKBmZyYW1lcxgCIAEoCzIWLndlZnQubm9kZS5GcmFtZUNvdW50cxIqCgdyZWZ1c2VkGAMgASgLMhkud2VmdC5ub2RlLlJlZnVzZWRQYWNrZXRzItEBCgxQcm9iZVJlcXVlc3QSEQoJY29udGFpbmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIOCgZ0aWNrZXQYBCABKAkSEgoKcHJvYmVfcG9ydBgFIAEoDRIRCgRwZWVyGAYgASgJSACIAQESDAoEbmFtZRgHIAEoCRIpCgd0YXJnZXRzGAggAygLMhgud2VmdC5ub2RlLlNvY2tldEFkZHJlc3MSEwoLaXNfdGNwX29ubHkYCSABKAhCBwoFX3BlZXIiwAUKC1Byb2JlUmVzdWx0Ei0KBmxvb2t1cBgBIAEoCzIdLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5Mb29rdXASKAoDd2F5GAIgASgLMhsud2VmdC5ub2RlLlByb2JlUmVzdWx0LlBhdGgSFwoKc2VhbF9mYXVsdBgDIAEoCUgAiAEBEgwKBHNlbnQYBCADKA0SEAoIYW5zd2VyZWQYBSADKA0SNgoLY29ubmVjdGlvbnMYBiADKAsyIS53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ29ubmVjdGlvbhImCgZmcmFtZXMYByABKAsyFi53ZWZ0Lm5vZGUuRnJhbWVDb3VudHMSKgoHcmVmdXNlZBgIIAEoCzIZLndlZnQubm9kZS5SZWZ1c2VkUGFja2V0cxIzCgdjcm93ZGVkGAkgAygLMiIud2VmdC5ub2RlLlByb2JlUmVzdWx0LkNyb3dkZWRQb3J0EjEKBmRpcmVjdBgKIAEoCzIhLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5EaXJlY3RQYXRoGjAKBkxvb2t1cBITCgtpc19hbnN3ZXJlZBgBIAEoCBIRCglhZGRyZXNzZXMYAiADKAkaPAoEUGF0aBIQCgNtYWMYASABKAlIAIgBARIRCgRob3N0GAIgASgJSAGIAQFCBgoEX21hY0IHCgVfaG9zdBo8CgpDb25uZWN0aW9uEg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIPCgdvdXRjb21lGAMgASgJGkEKC0Nyb3dkZWRQb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRITCgtjb25uZWN0aW9ucxgDIAEoDRorCgpEaXJlY3RQYXRoEg0KBXN0YXRlGAEgASgJEg4KBnJlYXNvbhgCIAEoCUINCgtfc2VhbF9mYXVsdCJBChBQcm9iZUhvc3RSZXF1ZXN0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIOCgZ0aWNrZXQYAyABKAkiJgoPUHJvYmVIb3N0UmVzdWx0EhMKC2lzX2Fuc3dlcmVkGAEgASgIImEKDEJsb2NrZWRIb3N0cxIWCglkYXRhX3BhdGgYASABKAlIAIgBARINCgVob3N0cxgCIAMoCRIcChRoYXNfaW5ncmVzc19jb25mbGljdBgDIAEoCEIMCgpfZGF0YV9wYXRoIpwBCgxIb3N0RmluZGluZ3MSMQoIZmluZGluZ3MYASADKAsyHy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzLkZpbmRpbmcaWQoHRmluZGluZxIMCgRjb2RlGAEgASgJEhAKCHNldmVyaXR5GAIgASgJEgwKBHdoYXQYAyABKAkSEAoIZXZpZGVuY2UYBCADKAkSDgoGcmVtZWR5GAUgASgJInAKC0ZhaWxpbmdKb2JzEjIKBmVycm9ycxgBIAMoCzIiLndlZnQubm9kZS5GYWlsaW5nSm9icy5FcnJvcnNFbnRyeRotCgtFcnJvcnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIukDCg1NZWFzdXJlZExpbmtzEhEKCWRhdGFfcGF0aBgBIAEoCRIRCglkYXRhX3BvcnQYAiABKA0SEQoJbXR1X2J5dGVzGAMgASgNEhwKFGlzX2luZ3Jlc3NfZW5jcnlwdGVkGAQgASgIEiwKBWxpbmtzGAUgAygLMh0ud2VmdC5ub2RlLk1lYXN1cmVkTGlua3MuTGluaxIWCg53aXRob3V0X2dvc3NpcBgGIAMoCRq6AgoETGluaxIMCgRob3N0GAEgASgJEhUKDWxhcmdlc3RfYnl0ZXMYAiABKA0SGgoNcm91bmRfdHJpcF9tcxgDIAEoAUgAiAEBEhsKDnBhdGhfbXR1X2J5dGVzGAQgASgNSAGIAQESHQoVc2VudF9ieXRlc19wZXJfc2Vjb25kGAUgASgBEhMKBnR1bm5lbBgGIAEoCUgCiAEBEhIKBXJlbGF5GAcgASgJSAOIAQESEQoJaXNfZGlyZWN0GAggASgIEhEKCWhhc19pcHNlYxgJIAEoCBIaCg1pcHNlY19wcm9ibGVtGAogASgJSASIAQFCEAoOX3JvdW5kX3RyaXBfbXNCEQoPX3BhdGhfbXR1X2J5dGVzQgkKB190dW5uZWxCCAoGX3JlbGF5QhAKDl9pcHNlY19wcm9ibGVtMuUFCgtEb2N0b3JDYWxscxJICghEZXNjcmliZRIaLndlZnQubm9kZS5EZXNjcmliZVJlcXVlc3QaGi53ZWZ0Lm5vZGUuSG9zdERlc2NyaXB0aW9uIgSAtRgBEkIKBkxpc3RlbhIYLndlZnQubm9kZS5MaXN0ZW5SZXF1ZXN0Ghgud2VmdC5ub2RlLlByb2JlTGlzdGVuZXIiBIC1GAESRgoMTGlzdGVuT25Ib3N0EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghgud2VmdC5ub2RlLlByb2JlTGlzdGVuZXIiBIC1GAESUQoNU3RvcExpc3RlbmluZxIfLndlZnQubm9kZS5TdG9wTGlzdGVuaW5nUmVxdWVzdBoZLndlZnQubm9kZS5SZWNlaXZlZFByb2JlcyIEgLUYARI+CgVQcm9iZRIXLndlZnQubm9kZS5Qcm9iZVJlcXVlc3QaFi53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQiBIC1GAESSgoJUHJvYmVIb3N0Ehsud2VmdC5ub2RlLlByb2JlSG9zdFJlcXVlc3QaGi53ZWZ0Lm5vZGUuUHJvYmVIb3N0UmVzdWx0IgSAtRgBEkkKEExpc3RCbG9ja2VkSG9zdHMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuQmxvY2tlZEhvc3RzIgSAtRgBEkYKDE1lYXN1cmVMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkUKDExpc3RGaW5kaW5ncxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoXLndlZnQubm9kZS5Ib3N0RmluZGluZ3MiBIC1GAESRwoPTGlzdEZhaWxpbmdKb2JzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5ub2RlLkZhaWxpbmdKb2JzIgSAtRgBYgZwcm90bzM",
+    "ChFub2RlX2RvY3Rvci5wcm90bxIJd2VmdC5ub2RlIh8KD0Rlc2NyaWJlUmVxdWVzdBIMCgR0ZXJtGAEgASgJIi4KDVNvY2tldEFkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIMCgRwb3J0GAIgASgNIsICCg9Ib3N0RGVzY3JpcHRpb24SDAoEbm9kZRgBIAEoCRIOCgZtZW1iZXIYAiABKAkSMAoJY29udGFpbmVyGAMgASgLMh0ud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lchIWCglkYXRhX3BhdGgYBCABKAlIAIgBARIRCglkYXRhX3BvcnQYBSABKA0SEAoIY2xvY2tfbXMYBiABKAESEQoJYWRkcmVzc2VzGAcgAygJEhcKD2ZpbHRlcnNfYnJpZGdlZBgIIAEoCBIOCgZ2ZW5kb3IYCSABKAkSKAoIdW5kZXJsYXkYCiABKAsyFi53ZWZ0Lm5vZGUuSG9zdFR1bm5lbHMSGwoObGlua19tdHVfYnl0ZXMYCyABKA1IAYgBAUIMCgpfZGF0YV9wYXRoQhEKD19saW5rX210dV9ieXRlcyLZBQoSRGVzY3JpYmVkQ29udGFpbmVyEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBIOCgZoZWFsdGgYBCABKAkSOQoJZW5kcG9pbnRzGAUgAygLMiYud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5FbmRwb2ludBIrCglsaXN0ZW5lcnMYBiADKAsyGC53ZWZ0Lm5vZGUuU29ja2V0QWRkcmVzcxIRCglvdmVyZmxvd3MYByABKAESDwoHZXhwb3NlZBgIIAMoDRI4CghyZXNvbHZlchgJIAEoCzImLndlZnQubm9kZS5EZXNjcmliZWRDb250YWluZXIuUmVzb2x2ZXIaOAoGRGlnZXN0Eg0KBW93bmVyGAEgASgJEg8KB2VudHJpZXMYAiABKA0SDgoGZGlnZXN0GAMgASgJGj8KB1NlcnZpY2USDAoEbmFtZRgBIAEoCRIXCgp2aXJ0dWFsX2lwGAIgASgJSACIAQFCDQoLX3ZpcnR1YWxfaXAamAIKCEVuZHBvaW50Eg8KB25ldHdvcmsYASABKAkSFAoMbmV0d29ya19uYW1lGAIgASgJEg4KBmRyaXZlchgDIAEoCRIPCgdhZGRyZXNzGAQgASgJEg0KBW5hbWVzGAUgAygJEg0KBWlzX3VwGAYgASgIEhEKCW10dV9ieXRlcxgHIAEoDRIUCgxpc19lbmNyeXB0ZWQYCCABKAgSEQoJaXNfY2xvc2VkGAkgASgIEjIKBHRvbGQYCiADKAsyJC53ZWZ0Lm5vZGUuRGVzY3JpYmVkQ29udGFpbmVyLkRpZ2VzdBI2CgdzZXJ2aWNlGAsgASgLMiUud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5TZXJ2aWNlGikKCFJlc29sdmVyEg0KBW5kb3RzGAEgASgBEg4KBnNlYXJjaBgCIAMoCSJrCg1MaXN0ZW5SZXF1ZXN0EhEKCWNvbnRhaW5lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhEKBHBlZXIYAyABKAlIAIgBARIRCgRmcm9tGAQgASgJSAGIAQFCBwoFX3BlZXJCBwoFX2Zyb20iLQoNUHJvYmVMaXN0ZW5lchIOCgZ0aWNrZXQYASABKAkSDAoEcG9ydBgCIAEoDSImChRTdG9wTGlzdGVuaW5nUmVxdWVzdBIOCgZ0aWNrZXQYASABKAkiOQoLRnJhbWVDb3VudHMSCwoDb3V0GAEgASgBEgoKAmluGAIgASgBEhEKCXN0cmFuZ2VycxgDIAMoCSI2Cg5SZWZ1c2VkUGFja2V0cxIPCgdkYW1hZ2VkGAEgASgBEhMKC3VuZGVjcnlwdGVkGAIgASgBInMKDlJlY2VpdmVkUHJvYmVzEg0KBXNpemVzGAEgAygNEiYKBmZyYW1lcxgCIAEoCzIWLndlZnQubm9kZS5GcmFtZUNvdW50cxIqCgdyZWZ1c2VkGAMgASgLMhkud2VmdC5ub2RlLlJlZnVzZWRQYWNrZXRzItEBCgxQcm9iZVJlcXVlc3QSEQoJY29udGFpbmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIOCgZ0aWNrZXQYBCABKAkSEgoKcHJvYmVfcG9ydBgFIAEoDRIRCgRwZWVyGAYgASgJSACIAQESDAoEbmFtZRgHIAEoCRIpCgd0YXJnZXRzGAggAygLMhgud2VmdC5ub2RlLlNvY2tldEFkZHJlc3MSEwoLaXNfdGNwX29ubHkYCSABKAhCBwoFX3BlZXIiwAUKC1Byb2JlUmVzdWx0Ei0KBmxvb2t1cBgBIAEoCzIdLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5Mb29rdXASKAoDd2F5GAIgASgLMhsud2VmdC5ub2RlLlByb2JlUmVzdWx0LlBhdGgSFwoKc2VhbF9mYXVsdBgDIAEoCUgAiAEBEgwKBHNlbnQYBCADKA0SEAoIYW5zd2VyZWQYBSADKA0SNgoLY29ubmVjdGlvbnMYBiADKAsyIS53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ29ubmVjdGlvbhImCgZmcmFtZXMYByABKAsyFi53ZWZ0Lm5vZGUuRnJhbWVDb3VudHMSKgoHcmVmdXNlZBgIIAEoCzIZLndlZnQubm9kZS5SZWZ1c2VkUGFja2V0cxIzCgdjcm93ZGVkGAkgAygLMiIud2VmdC5ub2RlLlByb2JlUmVzdWx0LkNyb3dkZWRQb3J0EjEKBmRpcmVjdBgKIAEoCzIhLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5EaXJlY3RQYXRoGjAKBkxvb2t1cBITCgtpc19hbnN3ZXJlZBgBIAEoCBIRCglhZGRyZXNzZXMYAiADKAkaPAoEUGF0aBIQCgNtYWMYASABKAlIAIgBARIRCgRob3N0GAIgASgJSAGIAQFCBgoEX21hY0IHCgVfaG9zdBo8CgpDb25uZWN0aW9uEg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIPCgdvdXRjb21lGAMgASgJGkEKC0Nyb3dkZWRQb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRITCgtjb25uZWN0aW9ucxgDIAEoDRorCgpEaXJlY3RQYXRoEg0KBXN0YXRlGAEgASgJEg4KBnJlYXNvbhgCIAEoCUINCgtfc2VhbF9mYXVsdCJBChBQcm9iZUhvc3RSZXF1ZXN0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIOCgZ0aWNrZXQYAyABKAkiJgoPUHJvYmVIb3N0UmVzdWx0EhMKC2lzX2Fuc3dlcmVkGAEgASgIImEKDEJsb2NrZWRIb3N0cxIWCglkYXRhX3BhdGgYASABKAlIAIgBARINCgVob3N0cxgCIAMoCRIcChRoYXNfaW5ncmVzc19jb25mbGljdBgDIAEoCEIMCgpfZGF0YV9wYXRoIpwBCgxIb3N0RmluZGluZ3MSMQoIZmluZGluZ3MYASADKAsyHy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzLkZpbmRpbmcaWQoHRmluZGluZxIMCgRjb2RlGAEgASgJEhAKCHNldmVyaXR5GAIgASgJEgwKBHdoYXQYAyABKAkSEAoIZXZpZGVuY2UYBCADKAkSDgoGcmVtZWR5GAUgASgJInAKC0ZhaWxpbmdKb2JzEjIKBmVycm9ycxgBIAMoCzIiLndlZnQubm9kZS5GYWlsaW5nSm9icy5FcnJvcnNFbnRyeRotCgtFcnJvcnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIpQECg1NZWFzdXJlZExpbmtzEhEKCWRhdGFfcGF0aBgBIAEoCRIRCglkYXRhX3BvcnQYAiABKA0SEQoJbXR1X2J5dGVzGAMgASgNEhwKFGlzX2luZ3Jlc3NfZW5jcnlwdGVkGAQgASgIEiwKBWxpbmtzGAUgAygLMh0ud2VmdC5ub2RlLk1lYXN1cmVkTGlua3MuTGluaxIWCg53aXRob3V0X2dvc3NpcBgGIAMoCRIpCghzYW1wbGluZxgHIAEoCzIXLndlZnQubm9kZS5MaW5rU2FtcGxpbmcaugIKBExpbmsSDAoEaG9zdBgBIAEoCRIVCg1sYXJnZXN0X2J5dGVzGAIgASgNEhoKDXJvdW5kX3RyaXBfbXMYAyABKAFIAIgBARIbCg5wYXRoX210dV9ieXRlcxgEIAEoDUgBiAEBEh0KFXNlbnRfYnl0ZXNfcGVyX3NlY29uZBgFIAEoARITCgZ0dW5uZWwYBiABKAlIAogBARISCgVyZWxheRgHIAEoCUgDiAEBEhEKCWlzX2RpcmVjdBgIIAEoCBIRCgloYXNfaXBzZWMYCSABKAgSGgoNaXBzZWNfcHJvYmxlbRgKIAEoCUgEiAEBQhAKDl9yb3VuZF90cmlwX21zQhEKD19wYXRoX210dV9ieXRlc0IJCgdfdHVubmVsQggKBl9yZWxheUIQCg5faXBzZWNfcHJvYmxlbSKgAQoMTGlua1NhbXBsaW5nEhIKCnJ1bm5pbmdfbXMYASABKAESJwoHZmlndXJlcxgCIAMoCzIWLndlZnQubm9kZS5MaW5rRmlndXJlcxIMCgRtYWNzGAMgAygJEikKBnVwbGluaxgEIAEoCzIZLndlZnQubm9kZS5VcGxpbmtDb3VudGVycxIaChJ3aXRob3V0X2dvc3NpcF91ZHAYBSADKAkiqAcKC0xpbmtGaWd1cmVzEgwKBGhvc3QYASABKAkSKwoFc21hbGwYAiABKAsyHC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuQ291bnQSKwoFbGFyZ2UYAyABKAsyHC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuQ291bnQSKQoDdGNwGAQgASgLMhwud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkNvdW50Eg4KBnJvdW5kcxgFIAEoDRIUCgxsb3NzeV9yb3VuZHMYBiABKA0SFgoOZGVsYXllZF9yb3VuZHMYByABKA0SGgoNcm91bmRfdHJpcF9tcxgIIAEoAUgAiAEBEiAKE3VzdWFsX3JvdW5kX3RyaXBfbXMYCSABKAFIAYgBARIvCgd0cm91YmxlGAogASgLMh4ud2VmdC5ub2RlLkxpbmtGaWd1cmVzLlRyb3VibGUSLwoHc2lsZW5jZRgLIAEoCzIeLndlZnQubm9kZS5MaW5rRmlndXJlcy5TaWxlbmNlEjQKCnNpemVfbGltaXQYDCABKAsyIC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuU2l6ZUxpbWl0EjMKCWR1cGxpY2F0ZRgNIAEoCzIgLndlZnQubm9kZS5MaW5rRmlndXJlcy5EdXBsaWNhdGUSLgoHaGlzdG9yeRgOIAMoCzIdLndlZnQubm9kZS5MaW5rRmlndXJlcy5NaW51dGUaIwoFQ291bnQSDAoEc2VudBgBIAEoARIMCgRsb3N0GAIgASgBGjUKB1Ryb3VibGUSDAoEc2VudBgBIAEoARIMCgRsb3N0GAIgASgBEg4KBmZvcl9tcxgDIAEoARpECgdTaWxlbmNlEg4KBmZvcl9tcxgBIAEoARIOCgZwcm9iZXMYAiABKAESGQoRaXNfaG9zdF9hbnN3ZXJpbmcYAyABKAgaLAoJU2l6ZUxpbWl0Eg0KBWJ5dGVzGAEgASgNEhAKCGlzX2V4YWN0GAIgASgIGioKCUR1cGxpY2F0ZRIPCgdhZGRyZXNzGAEgASgJEgwKBG1hY3MYAiADKAkaZwoGTWludXRlEhMKC21pbnV0ZXNfYWdvGAEgASgNEgwKBHNlbnQYAiABKA0SDAoEbG9zdBgDIAEoDRIaCg1yb3VuZF90cmlwX21zGAQgASgCSACIAQFCEAoOX3JvdW5kX3RyaXBfbXNCEAoOX3JvdW5kX3RyaXBfbXNCFgoUX3VzdWFsX3JvdW5kX3RyaXBfbXMikQEKDlVwbGlua0NvdW50ZXJzEgwKBG5hbWUYASABKAkSHQoVc2VudF9ieXRlc19wZXJfc2Vjb25kGAIgASgBEiEKGXJlY2VpdmVkX2J5dGVzX3Blcl9zZWNvbmQYAyABKAESFwoPZHJvcHBlZF9wYWNrZXRzGAQgASgBEhYKDnF1ZXVlZF9wYWNrZXRzGAUgASgBMqoGCgtEb2N0b3JDYWxscxJICghEZXNjcmliZRIaLndlZnQubm9kZS5EZXNjcmliZVJlcXVlc3QaGi53ZWZ0Lm5vZGUuSG9zdERlc2NyaXB0aW9uIgSAtRgBEkIKBkxpc3RlbhIYLndlZnQubm9kZS5MaXN0ZW5SZXF1ZXN0Ghgud2VmdC5ub2RlLlByb2JlTGlzdGVuZXIiBIC1GAESRgoMTGlzdGVuT25Ib3N0EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghgud2VmdC5ub2RlLlByb2JlTGlzdGVuZXIiBIC1GAESUQoNU3RvcExpc3RlbmluZxIfLndlZnQubm9kZS5TdG9wTGlzdGVuaW5nUmVxdWVzdBoZLndlZnQubm9kZS5SZWNlaXZlZFByb2JlcyIEgLUYARI+CgVQcm9iZRIXLndlZnQubm9kZS5Qcm9iZVJlcXVlc3QaFi53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQiBIC1GAESSgoJUHJvYmVIb3N0Ehsud2VmdC5ub2RlLlByb2JlSG9zdFJlcXVlc3QaGi53ZWZ0Lm5vZGUuUHJvYmVIb3N0UmVzdWx0IgSAtRgBEkkKEExpc3RCbG9ja2VkSG9zdHMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuQmxvY2tlZEhvc3RzIgSAtRgBEkYKDE1lYXN1cmVMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkMKCVJlYWRMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkUKDExpc3RGaW5kaW5ncxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoXLndlZnQubm9kZS5Ib3N0RmluZGluZ3MiBIC1GAESRwoPTGlzdEZhaWxpbmdKb2JzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5ub2RlLkZhaWxpbmdKb2JzIgSAtRgBYgZwcm90bzM",
     [file_callers, file_google_protobuf_empty, file_node_tunnels],
   );
 
@@ -904,6 +904,13 @@ export type MeasuredLinks = Message<"weft.node.MeasuredLinks"> & {
    * @generated from field: repeated string without_gossip = 6;
    */
   withoutGossip: string[];
+
+  /**
+   * Releases up to 0.5.0 measure only on request, and leave this out.
+   *
+   * @generated from field: weft.node.LinkSampling sampling = 7;
+   */
+  sampling?: LinkSampling | undefined;
 };
 
 /**
@@ -986,6 +993,325 @@ export const MeasuredLinks_LinkSchema: GenMessage<MeasuredLinks_Link> =
   messageDesc(file_node_doctor, 17, 0);
 
 /**
+ * @generated from message weft.node.LinkSampling
+ */
+export type LinkSampling = Message<"weft.node.LinkSampling"> & {
+  /**
+   * The time since weftd started.
+   *
+   * @generated from field: double running_ms = 1;
+   */
+  runningMs: number;
+
+  /**
+   * @generated from field: repeated weft.node.LinkFigures figures = 2;
+   */
+  figures: LinkFigures[];
+
+  /**
+   * The host's own hardware addresses.
+   *
+   * @generated from field: repeated string macs = 3;
+   */
+  macs: string[];
+
+  /**
+   * @generated from field: weft.node.UplinkCounters uplink = 4;
+   */
+  uplink?: UplinkCounters | undefined;
+
+  /**
+   * The advertised addresses of living nodes that do not answer gossip by UDP.
+   *
+   * @generated from field: repeated string without_gossip_udp = 5;
+   */
+  withoutGossipUdp: string[];
+};
+
+/**
+ * Describes the message weft.node.LinkSampling.
+ * Use `create(LinkSamplingSchema)` to create a new message.
+ */
+export const LinkSamplingSchema: GenMessage<LinkSampling> = /*@__PURE__*/ messageDesc(file_node_doctor, 18);
+
+/**
+ * doctor/links/figures.ts explains the fields of this message and the next.
+ *
+ * @generated from message weft.node.LinkFigures
+ */
+export type LinkFigures = Message<"weft.node.LinkFigures"> & {
+  /**
+   * @generated from field: string host = 1;
+   */
+  host: string;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.Count small = 2;
+   */
+  small?: LinkFigures_Count | undefined;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.Count large = 3;
+   */
+  large?: LinkFigures_Count | undefined;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.Count tcp = 4;
+   */
+  tcp?: LinkFigures_Count | undefined;
+
+  /**
+   * @generated from field: uint32 rounds = 5;
+   */
+  rounds: number;
+
+  /**
+   * @generated from field: uint32 lossy_rounds = 6;
+   */
+  lossyRounds: number;
+
+  /**
+   * @generated from field: uint32 delayed_rounds = 7;
+   */
+  delayedRounds: number;
+
+  /**
+   * @generated from field: optional double round_trip_ms = 8;
+   */
+  roundTripMs?: number | undefined;
+
+  /**
+   * @generated from field: optional double usual_round_trip_ms = 9;
+   */
+  usualRoundTripMs?: number | undefined;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.Trouble trouble = 10;
+   */
+  trouble?: LinkFigures_Trouble | undefined;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.Silence silence = 11;
+   */
+  silence?: LinkFigures_Silence | undefined;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.SizeLimit size_limit = 12;
+   */
+  sizeLimit?: LinkFigures_SizeLimit | undefined;
+
+  /**
+   * @generated from field: weft.node.LinkFigures.Duplicate duplicate = 13;
+   */
+  duplicate?: LinkFigures_Duplicate | undefined;
+
+  /**
+   * @generated from field: repeated weft.node.LinkFigures.Minute history = 14;
+   */
+  history: LinkFigures_Minute[];
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.
+ * Use `create(LinkFiguresSchema)` to create a new message.
+ */
+export const LinkFiguresSchema: GenMessage<LinkFigures> = /*@__PURE__*/ messageDesc(file_node_doctor, 19);
+
+/**
+ * @generated from message weft.node.LinkFigures.Count
+ */
+export type LinkFigures_Count = Message<"weft.node.LinkFigures.Count"> & {
+  /**
+   * @generated from field: double sent = 1;
+   */
+  sent: number;
+
+  /**
+   * @generated from field: double lost = 2;
+   */
+  lost: number;
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.Count.
+ * Use `create(LinkFigures_CountSchema)` to create a new message.
+ */
+export const LinkFigures_CountSchema: GenMessage<LinkFigures_Count> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 19, 0);
+
+/**
+ * @generated from message weft.node.LinkFigures.Trouble
+ */
+export type LinkFigures_Trouble = Message<"weft.node.LinkFigures.Trouble"> & {
+  /**
+   * @generated from field: double sent = 1;
+   */
+  sent: number;
+
+  /**
+   * @generated from field: double lost = 2;
+   */
+  lost: number;
+
+  /**
+   * @generated from field: double for_ms = 3;
+   */
+  forMs: number;
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.Trouble.
+ * Use `create(LinkFigures_TroubleSchema)` to create a new message.
+ */
+export const LinkFigures_TroubleSchema: GenMessage<LinkFigures_Trouble> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 19, 1);
+
+/**
+ * @generated from message weft.node.LinkFigures.Silence
+ */
+export type LinkFigures_Silence = Message<"weft.node.LinkFigures.Silence"> & {
+  /**
+   * @generated from field: double for_ms = 1;
+   */
+  forMs: number;
+
+  /**
+   * @generated from field: double probes = 2;
+   */
+  probes: number;
+
+  /**
+   * @generated from field: bool is_host_answering = 3;
+   */
+  isHostAnswering: boolean;
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.Silence.
+ * Use `create(LinkFigures_SilenceSchema)` to create a new message.
+ */
+export const LinkFigures_SilenceSchema: GenMessage<LinkFigures_Silence> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 19, 2);
+
+/**
+ * @generated from message weft.node.LinkFigures.SizeLimit
+ */
+export type LinkFigures_SizeLimit = Message<"weft.node.LinkFigures.SizeLimit"> & {
+  /**
+   * @generated from field: uint32 bytes = 1;
+   */
+  bytes: number;
+
+  /**
+   * @generated from field: bool is_exact = 2;
+   */
+  isExact: boolean;
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.SizeLimit.
+ * Use `create(LinkFigures_SizeLimitSchema)` to create a new message.
+ */
+export const LinkFigures_SizeLimitSchema: GenMessage<LinkFigures_SizeLimit> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 19, 3);
+
+/**
+ * @generated from message weft.node.LinkFigures.Duplicate
+ */
+export type LinkFigures_Duplicate = Message<"weft.node.LinkFigures.Duplicate"> & {
+  /**
+   * @generated from field: string address = 1;
+   */
+  address: string;
+
+  /**
+   * @generated from field: repeated string macs = 2;
+   */
+  macs: string[];
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.Duplicate.
+ * Use `create(LinkFigures_DuplicateSchema)` to create a new message.
+ */
+export const LinkFigures_DuplicateSchema: GenMessage<LinkFigures_Duplicate> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 19, 4);
+
+/**
+ * @generated from message weft.node.LinkFigures.Minute
+ */
+export type LinkFigures_Minute = Message<"weft.node.LinkFigures.Minute"> & {
+  /**
+   * @generated from field: uint32 minutes_ago = 1;
+   */
+  minutesAgo: number;
+
+  /**
+   * @generated from field: uint32 sent = 2;
+   */
+  sent: number;
+
+  /**
+   * @generated from field: uint32 lost = 3;
+   */
+  lost: number;
+
+  /**
+   * @generated from field: optional float round_trip_ms = 4;
+   */
+  roundTripMs?: number | undefined;
+};
+
+/**
+ * Describes the message weft.node.LinkFigures.Minute.
+ * Use `create(LinkFigures_MinuteSchema)` to create a new message.
+ */
+export const LinkFigures_MinuteSchema: GenMessage<LinkFigures_Minute> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 19, 5);
+
+/**
+ * @generated from message weft.node.UplinkCounters
+ */
+export type UplinkCounters = Message<"weft.node.UplinkCounters"> & {
+  /**
+   * @generated from field: string name = 1;
+   */
+  name: string;
+
+  /**
+   * @generated from field: double sent_bytes_per_second = 2;
+   */
+  sentBytesPerSecond: number;
+
+  /**
+   * @generated from field: double received_bytes_per_second = 3;
+   */
+  receivedBytesPerSecond: number;
+
+  /**
+   * @generated from field: double dropped_packets = 4;
+   */
+  droppedPackets: number;
+
+  /**
+   * @generated from field: double queued_packets = 5;
+   */
+  queuedPackets: number;
+};
+
+/**
+ * Describes the message weft.node.UplinkCounters.
+ * Use `create(UplinkCountersSchema)` to create a new message.
+ */
+export const UplinkCountersSchema: GenMessage<UplinkCounters> = /*@__PURE__*/ messageDesc(file_node_doctor, 20);
+
+/**
  * @generated from service weft.node.DoctorCalls
  */
 export const DoctorCalls: GenService<{
@@ -1063,6 +1389,16 @@ export const DoctorCalls: GenService<{
    * @generated from rpc weft.node.DoctorCalls.MeasureLinks
    */
   measureLinks: {
+    methodKind: "unary";
+    input: typeof EmptySchema;
+    output: typeof MeasuredLinksSchema;
+  };
+  /**
+   * Like `MeasureLinks`, but at once: it sends no further probes, and has no traffic.
+   *
+   * @generated from rpc weft.node.DoctorCalls.ReadLinks
+   */
+  readLinks: {
     methodKind: "unary";
     input: typeof EmptySchema;
     output: typeof MeasuredLinksSchema;

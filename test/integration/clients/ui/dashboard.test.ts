@@ -147,7 +147,7 @@ test("by keyboard alone", async () => {
 });
 
 test("every page is accessible, in light and dark, and fits a telephone", async (t) => {
-  await using dashboard = await serve(withLinks(shop(), { "1-2": 0, "3-5": 1350 }));
+  await using dashboard = await serve(withLinks(shop(), { "1-2": 0, "3-5": 1350 }, { "2-4": 0.05 }));
   for (const colorScheme of ["light", "dark"] as const) {
     await using opened = await openPage(browser, dashboard.url, { colorScheme });
     for (const route of [...lists, "/services/shop", "/nodes/loom-1", "/networks/back", "/traffic/shop"]) {
@@ -247,7 +247,7 @@ test("the map of 30 hosts and 100 projects names its problems, and only measures
   assert.equal(await page.locator(".map .cell").count(), 500);
   assert.ok(await page.locator(".map-frame").evaluate((frame) => frame.scrollWidth <= frame.clientWidth));
   await page.locator(".host", { hasText: "loom-19" }).click();
-  await page.waitForFunction(() => document.querySelectorAll(".host-links p").length === 29);
+  await page.waitForFunction(() => document.querySelectorAll(".host-link").length === 29);
   await page.getByLabel("Project").selectOption("team7");
   await page.waitForFunction(() => document.querySelectorAll(".map .cell").length === 5);
   assert.deepEqual(faults, []);

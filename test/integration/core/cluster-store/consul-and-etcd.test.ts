@@ -15,6 +15,7 @@ import { attachRequest, openTestHost, overlaySpec } from "../../../../src/core/c
 import { systemClock } from "../../../../src/lib/base/clock.ts";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { missingStore, openRealStore, withStore } from "../../../support/cluster-store.ts";
+import { doctor, onTheWire } from "../../../support/doctor.ts";
 import { eventually } from "../../../support/lab.ts";
 import { makeTlsFiles } from "../../../support/tls-files.ts";
 
@@ -167,6 +168,17 @@ for (const kind of kinds) {
           await eventually(`${from} fetches from ${to}`, async () => (await fetched()).stdout.trim() === said);
         }
         assert.equal((await lab.inHost(2, "curl", "-sS", "-m", "5", "http://10.30.10.111:8080/")).stdout.trim(), "one");
+      });
+
+      await t.test("a host measures its links", async () => {
+        const links = async () => (await doctor(lab, 1, "--links")).output;
+        assert.match(await links(), /^host1 +10\.30\.10\.112 +ok +VXLAN .* 0 % /m);
+        if (kind !== "consul") return;
+
+        await onTheWire(lab, ["udp dport 4789"], async () => {
+          await eventually("the blocked port is named", async () => /WEFT204/.test(await links()));
+        });
+        await eventually("the link works again", async () => / ok /.test(await links()));
       });
 
       await t.test("the store away: traffic, names and restarts go on", async () => {

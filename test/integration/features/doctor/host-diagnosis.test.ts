@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { readFile, stat } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
 import type { DoctorReport } from "../../../../src/server/api/mod.ts";
-import { between, doctor, found, must, onTheWire, weft } from "../../../support/doctor.ts";
+import { between, doctor, found, must, onTheWire, reported, weft } from "../../../support/doctor.ts";
 import { command, eventually, restartWith, type TestLab, withLab } from "../../../support/lab.ts";
 
 test("weft doctor names what is wrong with a host", async (t) => {
@@ -91,6 +91,9 @@ test("weft doctor names what is wrong with a host", async (t) => {
       await onTheWire(lab, [tunnels], async () => assert.deepEqual(await found(lab, 1), ["WEFT204"]));
       await onTheWire(lab, [`${tunnels} meta length > 1400`], async () => {
         assert.deepEqual(await found(lab, 2), ["WEFT208"]);
+      });
+      await onTheWire(lab, [`${tunnels} ip length > 1280`], async () => {
+        assert.match(await reported(lab, 2, "WEFT208"), /via GATEWAY mtu 1280$/);
       });
       assert.deepEqual(await found(lab, 2), []);
     });

@@ -2,6 +2,7 @@ import type { HostLink } from "../../../../server/api/mod.ts";
 import { linkSummary, linkText } from "../../link-text.ts";
 import type { NodeView } from "../../model.ts";
 import { rate } from "../format.ts";
+import { timeOfDay } from "./link-hour.tsx";
 
 interface ArcsProps {
   readonly nodes: readonly NodeView[];
@@ -16,7 +17,7 @@ const maxDenseLabels = 4;
 const levelsIfDense = 3.5;
 /** The parts of the picture's width and height that a label takes in a dense map. */
 const denseLabel = { width: 0.2, height: 0.22 } as const;
-const drawingOrder = ["ok", "partly-checked", "unchecked", "small-mtu", "broken"] as const;
+const drawingOrder = ["ok", "partly-checked", "unchecked", "slow", "lossy", "small-mtu", "broken"] as const;
 
 /** Draws each link as an arc between its hosts' columns. Arcs over more columns are higher, so their labels stay apart. */
 export function Arcs({ nodes, links, chosen }: ArcsProps) {
@@ -101,7 +102,8 @@ function loadOf({ bytesPerSecond }: HostLink): string {
 }
 
 function Label({ link, isShort }: { readonly link: HostLink; readonly isShort: boolean }) {
-  const { path, encryption, roundTrip, mtu, traffic } = linkText(link);
+  const { path, encryption, roundTrip, mtu, traffic, loss } = linkText(link);
+  const since = link.since ? `since ${timeOfDay(link.since)}` : "";
   const { title, lines } = {
     ok: {
       title: path,
@@ -117,6 +119,8 @@ function Label({ link, isShort }: { readonly link: HostLink; readonly isShort: b
         [roundTrip, traffic],
       ],
     },
+    lossy: { title: `▲ Loses ${loss}`, lines: [[since], [roundTrip, traffic]] },
+    slow: { title: `▲ Takes ${roundTrip}`, lines: [[since], [traffic]] },
     "small-mtu": {
       title: `▲ MTU only ${mtu}`,
       lines: [

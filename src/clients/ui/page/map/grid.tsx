@@ -11,7 +11,7 @@ import type { Index } from "../state.ts";
 import { Arcs } from "./arcs.tsx";
 import { type Choice, choiceOfLine, deniedPorts, noChoice, withWorkload } from "./choice.ts";
 import { isDenied, type PublishedPort, type Row, type Workload } from "./rows.ts";
-import type { Trace } from "./trace.ts";
+import { crossesBadLink, type Trace } from "./trace.ts";
 
 interface GridProps {
   readonly index: Index;
@@ -157,6 +157,7 @@ function PortsRow({ index, nodes, ports, trace, choose }: GridProps) {
 function NetworkRow({
   nodes,
   index,
+  report,
   row,
   gridRow,
   trace,
@@ -218,7 +219,12 @@ function NetworkRow({
       {connections.length > 0 && (
         <div class="connections">
           {connections.slice(0, maxConnections).map((line) => (
-            <Connection key={line.key} line={line} choose={choose} />
+            <Connection
+              key={line.key}
+              line={line}
+              hasBadLink={crossesBadLink(line, row, report?.links ?? [])}
+              choose={choose}
+            />
           ))}
           {connections.length > maxConnections && (
             <a href={linkTo("traffic")}>{connections.length - maxConnections} more</a>
@@ -229,12 +235,17 @@ function NetworkRow({
   );
 }
 
-function Connection({ line, choose }: { readonly line: Line; readonly choose: GridProps["choose"] }) {
+interface ConnectionProps extends Pick<GridProps, "choose"> {
+  readonly line: Line;
+  readonly hasBadLink: boolean;
+}
+
+function Connection({ line, hasBadLink, choose }: ConnectionProps) {
   const choice = choiceOfLine(line);
   const ports = line.ports.slice(0, 3).join(",");
   const working =
     line.silent > 0
-      ? ["unanswered-line", `${ports} no reply`]
+      ? ["unanswered-line", `${ports} ${hasBadLink ? "over a bad link" : "no reply"}`]
       : ["", `${ports} ${line.rate > 0 ? `· ${rate(line.rate)}` : ""}`];
   const [kind, detail] = isDenied(line) ? ["denied", `${deniedPorts(line)} ✕ denied by policy`] : working;
   return (

@@ -1,4 +1,4 @@
-import type { Finding, LinksReport } from "../../../../server/api/mod.ts";
+import type { Finding, HostLink, LinksReport } from "../../../../server/api/mod.ts";
 import { linkSummary, linkText } from "../../link-text.ts";
 import type { DetailReply } from "../../model.ts";
 import { State } from "../components.tsx";
@@ -8,6 +8,7 @@ import { Card } from "../overview.tsx";
 import { findingProblem } from "../problems.ts";
 import { linkTo } from "../route.ts";
 import type { Index } from "../state.ts";
+import { hadTrouble, LinkHour } from "./link-hour.tsx";
 import { linkTones } from "./trace.ts";
 
 /** Measures the links while its component is shown. A large swarm is measured less often. */
@@ -33,27 +34,54 @@ export function FindingCard({ finding }: { readonly finding: Finding }) {
 
 /** All values of one host's links, problems first. */
 export function HostLinks({ id, report }: { readonly id: string; readonly report: LinksReport }) {
-  const nameOf = (node: string) => report.hosts.find((host) => host.id === node)?.name ?? node;
-  const links = report.links
-    .filter(({ from, to }) => from === id || to === id)
-    .sort((a, b) => Number(a.state === "ok") - Number(b.state === "ok"));
+  const links = problemsFirst(report.links.filter(({ from, to }) => from === id || to === id));
   return (
     <section class="host-links">
       <h2>
         Links of{" "}
         <a class="link" href={linkTo("nodes", id)}>
-          {nameOf(id)}
+          {nameOf(report, id)}
         </a>
       </h2>
       {links.map((link) => {
         const other = link.from === id ? link.to : link.from;
-        return (
-          <p key={other} class="host-link">
-            <b>{nameOf(other)}</b> <State tone={linkTones[link.state]}>{linkText(link).state}</State>
-            <small>{linkSummary(link)}</small>
-          </p>
-        );
+        return <LinkDetails key={other} name={nameOf(report, other)} link={link} />;
       })}
     </section>
   );
+}
+
+const maxRecentLinks = 4;
+
+/** The links that have lost or delayed packets within the last hour, also if they work again. */
+export function RecentLinks({ report }: { readonly report: LinksReport }) {
+  const links = problemsFirst(report.links.filter(hadTrouble)).slice(0, maxRecentLinks);
+  if (links.length === 0) return null;
+  return (
+    <section class="host-links recent">
+      <h2>The last hour</h2>
+      {links.map((link) => {
+        const name = `${nameOf(report, link.from)} ↔ ${nameOf(report, link.to)}`;
+        return <LinkDetails key={`${link.from} ${link.to}`} name={name} link={link} />;
+      })}
+    </section>
+  );
+}
+
+function LinkDetails({ name, link }: { readonly name: string; readonly link: HostLink }) {
+  return (
+    <div class="host-link">
+      <b>{name}</b> <State tone={linkTones[link.state]}>{linkText(link).state}</State>
+      <small>{linkSummary(link)}</small>
+      <LinkHour link={link} />
+    </div>
+  );
+}
+
+function problemsFirst(links: readonly HostLink[]): readonly HostLink[] {
+  return links.toSorted((a, b) => Number(a.state === "ok") - Number(b.state === "ok"));
+}
+
+function nameOf({ hosts }: LinksReport, id: string): string {
+  return hosts.find((host) => host.id === id)?.name ?? id;
 }

@@ -11,7 +11,7 @@ import { linkTo } from "../route.ts";
 import type { Index } from "../state.ts";
 import { deniedFlows, deniedPorts, noChoice } from "./choice.ts";
 import { Grid } from "./grid.tsx";
-import { HostLinks, useLinks } from "./links.tsx";
+import { HostLinks, RecentLinks, useLinks } from "./links.tsx";
 import { PathPanel, Select } from "./path-panel.tsx";
 import { isDenied, portsOf, rowsOf } from "./rows.ts";
 import { linkTones, traceOfPort, traceOfReport, withOtherTasks } from "./trace.ts";
@@ -88,6 +88,7 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
               ]}
             />
           )}
+          {report !== undefined && choice.host === "" && <RecentLinks report={report} />}
           {notes.map((note) => (
             <p key={note} class="note">
               {note}.
@@ -95,7 +96,7 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
           ))}
           <p class="note">
             Columns are hosts, and rows are overlay networks. Arcs are links, and get thicker with traffic. Click a host
-            to list its links.
+            to list its links, with their last hour.
           </p>
         </div>
       </div>
@@ -106,6 +107,8 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
 const countedStates = [
   ["ok", "ok"],
   ["broken", "broken"],
+  ["lossy", "lossy"],
+  ["slow", "slow"],
   ["small-mtu", "with a small MTU"],
   ["partly-checked", "partly checked"],
   ["unchecked", "not checked"],

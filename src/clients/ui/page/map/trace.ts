@@ -3,6 +3,7 @@ import type { Finding, HostLink, PathReport } from "../../../../server/api/mod.t
 import { linkSummary, linkText } from "../../link-text.ts";
 import type { Tone } from "../components.tsx";
 import { plural } from "../format.ts";
+import type { Line } from "../lines.ts";
 import type { Index } from "../state.ts";
 import type { Choice } from "./choice.ts";
 import type { PublishedPort, Row } from "./rows.ts";
@@ -36,6 +37,8 @@ export interface MapData {
 export const linkTones = {
   ok: "good",
   "partly-checked": "off",
+  lossy: "warning",
+  slow: "warning",
   "small-mtu": "warning",
   broken: "trouble",
   unchecked: "off",
@@ -43,6 +46,25 @@ export const linkTones = {
 
 function linkBetween(links: readonly HostLink[], a: string | undefined, b: string | undefined): HostLink | undefined {
   return links.find(({ from, to }) => (from === a && to === b) || (from === b && to === a));
+}
+
+function isDegraded(link: HostLink | undefined): boolean {
+  return link?.state === "lossy" || link?.state === "slow";
+}
+
+/** Whether a bad link between the hosts of a connection's two ends may be why it gets no reply. Pure. */
+export function crossesBadLink({ from, to }: Line, { workloads }: Row, links: readonly HostLink[]): boolean {
+  const nodesOf = ({ key }: Line["from"]) =>
+    new Set(workloads.flatMap(({ owner, node }) => (owner === key ? node : [])));
+  return badLinksBetween(nodesOf(from), nodesOf(to), links).length > 0;
+}
+
+type Nodes = ReadonlySet<string | undefined>;
+
+function badLinksBetween(near: Nodes, far: Nodes, links: readonly HostLink[]): readonly HostLink[] {
+  return links
+    .filter(({ finding }) => finding !== null)
+    .filter(({ from, to }) => (near.has(from) && far.has(to)) || (near.has(to) && far.has(from)));
 }
 
 const stages = ["source", "network", "policy", "link", "destination"] as const;
@@ -80,6 +102,8 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
     destination: [to?.name ?? report.to.container, `on ${report.to.node}: ${application}`],
   } as const;
   const error = report.findings.find(({ severity }) => severity === "error");
+  // Some packets pass a lossy link, so the path does not end there.
+  const isLinkLossy = /^WEFT23[012]$/.test(error?.code ?? "");
   const isTested = error !== undefined || report.untried === null;
   const lastAt = error === undefined ? stages.length : stages.indexOf(stageOf(error, report));
   // The doctor skips the stages before a destination that does not run.
@@ -87,10 +111,12 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
     stage === "source" || (stage === "link" ? seen("packets") : network) !== undefined;
   const hops = stages.map((stage, at): Hop => {
     const [title, detail] = texts[stage];
+    if (stage === "link" && (isLinkLossy || (at < lastAt && isDegraded(link))))
+      return { title, detail, tone: "warning" };
     if (!isTested || (at < lastAt && !isPassed(stage))) return { title, detail: "not checked", tone: "off" };
     const isConfirmed = stage !== "destination" || applicationCheckReason(application) === "answers";
     if (at < lastAt) return { title, detail, tone: isConfirmed ? "good" : "off" };
-    if (at > lastAt) return { title, detail: "not reached", tone: "off" };
+    if (at > lastAt) return { title, detail: isLinkLossy ? "not checked" : "not reached", tone: "off" };
     return {
       title,
       detail: error?.code === "WEFT208" ? "Large packets end here" : "Packets end here",
@@ -120,9 +146,7 @@ export function withOtherTasks(trace: Trace, choice: Pick<Choice, "from" | "to">
   if (sources.length <= 1 && destinations.length <= 1) return trace;
   const near = new Set([...sources, trace.ends[0]?.node]);
   const far = new Set([...destinations, trace.ends[1]?.node]);
-  const failing = links
-    .filter((link) => link.finding !== null && !trace.links.includes(link))
-    .filter(({ from, to }) => (near.has(from) && far.has(to)) || (near.has(to) && far.has(from)));
+  const failing = badLinksBetween(near, far, links).filter((link) => !trace.links.includes(link));
   const others: Hop =
     failing.length === 0
       ? { title: "Other tasks", detail: "not checked: click two tasks to test them", tone: "off" }

@@ -1,0 +1,198 @@
+// The rounds of probes on one link, as one end sees them:
+//
+//   working ── a probe is lost or delayed ──► trouble ── enough clean probes, or very little loss ──► working
+//
+// Rounds without any answer are set aside as silence. A short silence was loss. A long one was an interruption, such as
+// a reboot, which only the history keeps.
+import type { Instant } from "../../../lib/base/clock.ts";
+import { type Count, type Duplicate, type LinkFigures, sumOf } from "./figures.ts";
+import { LinkHistory, medianOf } from "./history.ts";
+import { isLossy, minDelayedRounds } from "./quality.ts";
+import { SizeSearch } from "./size-search.ts";
+import type { HostAnswers } from "./transport.ts";
+
+/** Probes that were sent together. */
+export interface Round {
+  readonly sentAt: Instant;
+  readonly route: string | undefined;
+  readonly small: Count;
+  readonly large: Count;
+  readonly tcp: Count;
+  /** The shortest; undefined if no small ping came back. */
+  readonly roundTripMs: number | undefined;
+  readonly triedBytes: readonly number[];
+  readonly answeredBytes: readonly number[];
+}
+
+interface CountedRound extends Round {
+  readonly total: Count;
+  readonly isDelayed: boolean;
+}
+
+interface Silence {
+  readonly since: Instant;
+  probes: number;
+  /** Only the first ones, which may still turn out to be loss. */
+  readonly rounds: Round[];
+  host: "unchecked" | "answering" | "missed";
+}
+
+const maxRounds = 30;
+const roundsForRoundTrip = 5;
+/** A silence of so many probes is no accident. */
+export const probesOfInterruption = 10;
+/** A round is delayed if it takes this much longer than usual, and at least twice as long. */
+const minDelayMs = 30;
+/** Trouble is over when its rate of loss would have hit this many of the clean probes since. Chance does that once in 20,000 times. */
+const expectedLosses = 10;
+/** Added to the probes of a trouble, so that its first loss does not count as a high rate, which a few clean probes would refute. */
+const priorProbes = 60;
+/** Two hosts that have just met may not know each other's endpoints for this long. */
+const meetingMs = 10_000;
+/** A duplicate address interrupts a link only at times, so it is reported this long after a silence. */
+const duplicateMs = 600_000;
+
+/** Pure. */
+export class LinkRecord {
+  readonly search = new SizeSearch();
+  readonly #history = new LinkHistory();
+  #hasAnswered = false;
+  #route: string | undefined;
+  #rounds: CountedRound[] = [];
+  #trouble: { readonly since: Instant; count: Count } | undefined;
+  #silence: Silence | undefined;
+  #duplicate: (Duplicate & { readonly silentAt: Instant }) | undefined;
+
+  get isInTrouble(): boolean {
+    return this.#trouble !== undefined;
+  }
+
+  get silentProbes(): number {
+    return this.#silence?.probes ?? 0;
+  }
+
+  get hasDuplicate(): boolean {
+    return this.#duplicate !== undefined;
+  }
+
+  /** Takes rounds in the order in which they were sent. */
+  add(round: Round, wallMs: number): void {
+    if (round.route !== this.#route) this.#history.forgetFastest();
+    this.#route = round.route;
+
+    const total = totalOf(round);
+    if (total.lost === total.sent) {
+      this.#silence ??= { since: round.sentAt, probes: 0, rounds: [], host: "unchecked" };
+      this.#silence.probes += total.sent;
+      if (this.#silence.probes < probesOfInterruption) this.#silence.rounds.push(round);
+    } else {
+      this.#endSilence(round.sentAt);
+      this.#count(round);
+      this.search.add(round.large, round.triedBytes, round.answeredBytes);
+      this.#hasAnswered = true;
+    }
+    this.#history.add(wallMs, total, round.roundTripMs);
+  }
+
+  addHostCheck({ isAnswering, duplicate }: HostAnswers, now: Instant): void {
+    const silence = this.#silence;
+    if (silence !== undefined && silence.host !== "missed") silence.host = isAnswering ? "answering" : "missed";
+
+    const silentAt = silence === undefined && isAnswering ? this.#duplicate?.silentAt : now;
+    const isRelevant = duplicate !== undefined && silentAt !== undefined && now - silentAt < duplicateMs;
+    this.#duplicate = isRelevant ? { ...duplicate, silentAt } : undefined;
+  }
+
+  /** Called when no probe can be sent to the host. What is known of its faults would get stale. */
+  losePath(): void {
+    this.#silence = undefined;
+    this.#trouble = undefined;
+    this.#rounds = [];
+  }
+
+  figures(now: Instant, wallMs: number): Omit<LinkFigures, "host"> {
+    const rounds = this.#rounds;
+    const trouble = this.#trouble;
+    const silence = this.#silence;
+    const duplicate = this.#duplicate;
+    return {
+      small: sumOf(rounds.map(({ small }) => small)),
+      large: sumOf(rounds.map(({ large }) => large)),
+      tcp: sumOf(rounds.map(({ tcp }) => tcp)),
+      rounds: rounds.length,
+      lossyRounds: rounds.filter(({ total }) => total.lost > 0).length,
+      delayedRounds: rounds.filter(({ isDelayed }) => isDelayed).length,
+      roundTripMs: medianOf(rounds.flatMap(({ roundTripMs }) => roundTripMs ?? []).slice(-roundsForRoundTrip)),
+      usualRoundTripMs: this.#history.fastestMs(),
+      trouble: trouble && { ...trouble.count, forMs: now - trouble.since },
+      silence: silence && {
+        forMs: now - silence.since,
+        probes: silence.probes,
+        isHostAnswering: silence.host === "answering",
+      },
+      sizeLimit: trouble && this.search.limit(),
+      duplicate: duplicate && { address: duplicate.address, macs: duplicate.macs },
+      history: this.#history.read(wallMs),
+    };
+  }
+
+  #endSilence(now: Instant): void {
+    const silence = this.#silence;
+    if (silence === undefined) return;
+    this.#silence = undefined;
+
+    if (!this.#hasAnswered && now - silence.since < meetingMs) this.#history.clear();
+    else if (silence.probes < probesOfInterruption) for (const round of silence.rounds) this.#count(round);
+  }
+
+  #count(round: Round): void {
+    const { roundTripMs = 0 } = round;
+    const usualMs = this.#history.fastestMs() ?? roundTripMs;
+    const counted = {
+      ...round,
+      total: totalOf(round),
+      isDelayed: roundTripMs - usualMs >= Math.max(minDelayMs, usualMs),
+    };
+
+    if (this.#trouble === undefined && isBad(counted)) {
+      this.#trouble = { since: round.sentAt, count: { sent: 0, lost: 0 } };
+      this.#rounds = [];
+    }
+    this.#rounds.push(counted);
+    if (this.#rounds.length > maxRounds) this.#rounds.shift();
+    if (this.#trouble === undefined) return;
+
+    this.#trouble.count = sumOf([this.#trouble.count, counted.total]);
+    const firstClean = this.#rounds.findLastIndex(isBad) + 1;
+    if (!isOver(this.#rounds, firstClean)) return;
+
+    this.#trouble = undefined;
+    this.#rounds = this.#rounds.slice(firstClean);
+  }
+}
+
+function totalOf({ small, large, tcp }: Round): Count {
+  return sumOf([small, large, tcp]);
+}
+
+function isBad({ total, isDelayed }: CountedRound): boolean {
+  return total.lost > 0 || isDelayed;
+}
+
+function isHarmless(rounds: readonly CountedRound[]): boolean {
+  const kinds = (["small", "large", "tcp"] as const).map((kind) => sumOf(rounds.map((round) => round[kind])));
+  return !kinds.some(isLossy) && rounds.filter(({ isDelayed }) => isDelayed).length < minDelayedRounds;
+}
+
+function isOver(rounds: readonly CountedRound[], firstClean: number): boolean {
+  if (firstClean === rounds.length) return false;
+  if (rounds.length === maxRounds && isHarmless(rounds)) return true;
+
+  // A delay hits all probes of its round.
+  const hit = rounds
+    .slice(0, firstClean)
+    .map(({ total, isDelayed }) => (isDelayed ? { ...total, lost: total.sent } : total));
+  const before = sumOf(hit);
+  const clean = sumOf(rounds.slice(firstClean).map(({ total }) => total));
+  return (clean.sent * before.lost) / (before.sent + priorProbes) >= expectedLosses;
+}

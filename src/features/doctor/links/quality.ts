@@ -1,0 +1,73 @@
+// Whether a link that carries packets is lossy or slow, by the counts of one end or both. Pure.
+import { type Count, type LinkFigures, sumOf } from "./figures.ts";
+
+export type Degradation = "loss" | "tcp-loss" | "large-loss" | "delay";
+
+/** With so many, loss that hits all kinds of probes looks like the loss of one kind once in 10,000 times. */
+const minLost = 12;
+/** One bad moment is no verdict. */
+const minLossyRounds = 3;
+const minLossRatio = 0.02;
+export const minDelayedRounds = 8;
+/** A short transfer may fill a queue. */
+const minDelayForMs = 10_000;
+/** One kind of probe is blamed if it has this share of the lost ones. */
+const shareOfOneKind = 0.9;
+
+/** An end that has lost nothing yet still has its counts from before the trouble, which would hide the rate. */
+export function countingEnds<T extends LinkFigures>(ends: readonly T[]): readonly T[] {
+  const troubled = ends.filter(({ trouble }) => trouble !== undefined);
+  return troubled.length > 0 ? troubled : ends;
+}
+
+export function probesOf(ends: readonly LinkFigures[]): Readonly<Record<"small" | "large" | "tcp", Count>> {
+  const counting = countingEnds(ends);
+  return {
+    small: sumOf(counting.map(({ small }) => small)),
+    large: sumOf(counting.map(({ large }) => large)),
+    tcp: sumOf(counting.map(({ tcp }) => tcp)),
+  };
+}
+
+/** Undefined if the link works, or the counts are still too small. A full queue also loses packets, so delay comes first. */
+export function degradationOf(ends: readonly LinkFigures[]): Degradation | undefined {
+  const troubled = ends.filter(({ trouble }) => trouble !== undefined);
+  if (troubled.some(isDelayed)) return "delay";
+
+  const { small, large, tcp } = probesOf(troubled);
+  const { lost } = sumOf([small, large, tcp]);
+  const lossyRounds = Math.max(0, ...troubled.map((end) => end.lossyRounds));
+  if (lost < minLost || lossyRounds < minLossyRounds) return undefined;
+
+  const mayBeDelay = troubled.some(({ rounds, delayedRounds }) => delayedRounds * 2 >= rounds);
+  const mayBeMtu = troubled.some(({ sizeLimit }) => sizeLimit !== undefined);
+  if (mayBeDelay || mayBeMtu) return undefined;
+
+  let kind: Degradation = "loss";
+  if (tcp.lost >= lost * shareOfOneKind) kind = "tcp-loss";
+  if (large.lost >= lost * shareOfOneKind) kind = "large-loss";
+  return isLossy(affectedProbes(troubled, kind)) ? kind : undefined;
+}
+
+/** Less loss is ordinary between providers. */
+export function isLossy({ sent, lost }: Count): boolean {
+  return lost > 0 && lost >= sent * minLossRatio;
+}
+
+function isDelayed({ rounds, delayedRounds, trouble }: LinkFigures): boolean {
+  const hasLasted = trouble !== undefined && trouble.forMs >= minDelayForMs;
+  return hasLasted && delayedRounds >= minDelayedRounds && delayedRounds * 2 >= rounds;
+}
+
+/** The latest probes of the kinds that a problem hits. */
+export function affectedProbes(ends: readonly LinkFigures[], kind: string | undefined): Count {
+  const { small, large, tcp } = probesOf(ends);
+  if (kind === "tcp-loss") return tcp;
+  if (kind === "large-loss" || kind === "small-mtu") return large;
+  return sumOf([small, large, tcp]);
+}
+
+/** With two significant digits. */
+export function percentOf({ sent, lost }: Count): number {
+  return sent === 0 ? 0 : Number(((100 * lost) / sent).toPrecision(2));
+}

@@ -1,0 +1,274 @@
+// Decides which links get how many probes, and when. A set is a small ping, a ping of the full MTU and a TCP handshake.
+//
+// |            | every  | links in turn        | links in doubt     |
+// |------------|--------|----------------------|--------------------|
+// | always     | 2 s    | one, with one set    | two, with ten sets |
+// | on request | 250 ms | up to 40, for 1 s    | four, for 3 s      |
+//
+// So the cost is the same in a swarm of any size. Answers are read at the next round, and wake nobody.
+import type { Clock, Instant } from "../../../lib/base/clock.ts";
+import type { IpAddress } from "../../../lib/base/ip.ts";
+import { smallProbeBytes } from "../probes.ts";
+import { historyMinutes, type LinkFigures } from "./figures.ts";
+import { LinkRecord, probesOfInterruption, type Round } from "./link-record.ts";
+import type { Answers, HostAnswers, LinkTransport, Sent } from "./transport.ts";
+
+const roundMs = 2000;
+/** A round may be this much earlier to share another timer's wake-up, and waits this much longer for one. */
+const slackMs = 250;
+const setsInDoubt = 10;
+const doubtedPerRound = 2;
+const request = { stepMs: 250, steps: 4, setsPerStep: 40, doubtedPerStep: 4, doubtMs: 3000 } as const;
+
+/** How long probes are awaited if none of their round is answered. */
+const timeoutMs = 1750;
+/** Otherwise they are awaited this long, and four times the longest round trip. */
+const minTimeoutMs = 200;
+/** After so many probes without an answer, one set a round is enough to notice the link's return. */
+const probesOfLongSilence = 60;
+
+interface PendingRound {
+  readonly sentAt: Instant;
+  readonly sets: number;
+  readonly handshakes: number;
+  readonly triedBytes: readonly number[];
+  readonly sent: Sent<Answers | undefined>;
+}
+
+interface Link {
+  readonly host: IpAddress;
+  readonly record: LinkRecord;
+  readonly pending: PendingRound[];
+  hostCheck?: { readonly sentAt: Instant; readonly sent: Sent<HostAnswers> } | undefined;
+  probedAt: Instant;
+}
+
+export interface SamplerOptions {
+  readonly clock: Clock;
+  readonly transport: LinkTransport;
+}
+
+/** Measures this host's links all the time. It has no effects but through its clock and transport. */
+export class LinkSampler implements Disposable {
+  readonly #clock: Clock;
+  readonly #transport: LinkTransport;
+  readonly #links = new Map<IpAddress, Link>();
+  /** The links whose probes have not been counted yet. */
+  readonly #waiting = new Set<Link>();
+  /** Begins with the link that has waited longest. */
+  readonly #doubted = new Set<Link>();
+  /** The hosts that have not had their turn in this pass. */
+  #turns: IpAddress[] = [];
+  #roundAt: Instant = Number.NEGATIVE_INFINITY;
+  #timer: Disposable | undefined;
+  #isClosed = false;
+
+  constructor({ clock, transport }: SamplerOptions) {
+    this.#clock = clock;
+    this.#transport = transport;
+  }
+
+  /** Call it when the transport may have got hosts. Without any, the sampler stops its timer. Idempotent. */
+  start(): void {
+    if (!this.#isClosed) this.#timer ??= this.#clock.after(roundMs + slackMs, () => this.#round());
+  }
+
+  /**
+   * Offers the wake-up of another timer.
+   * @param missed the hosts that have left somebody else's probe unanswered.
+   */
+  wake(missed: readonly IpAddress[]): void {
+    if (this.#isClosed) return;
+    for (const host of missed) this.#doubted.add(this.#linkTo(host));
+    if (this.#clock.now() - this.#roundAt >= roundMs - slackMs) this.#round();
+  }
+
+  /** Probes all links now. It takes one second, and up to five if some link is in doubt. Calls must not overlap. */
+  async measure(signal: AbortSignal): Promise<void> {
+    const startedAt = this.#clock.now();
+    const hosts = this.#transport.hosts();
+    const sets = Math.max(1, Math.min(setsInDoubt, Math.floor(request.setsPerStep / hosts.length)));
+    const hostsPerStep = Math.min(hosts.length, request.setsPerStep);
+    this.start();
+
+    for (let step = 0; ; step++) {
+      const inTurn = step < request.steps ? this.#takeTurns(hostsPerStep) : [];
+      const isInTime = this.#clock.now() - startedAt < request.doubtMs;
+      const doubted = isInTime ? this.#takeDoubted(request.doubtedPerStep) : [];
+      this.#probeAll({ inTurn, sets, doubted });
+
+      await this.#clock.sleep(request.stepMs, signal);
+      this.#collect();
+
+      if (step + 1 < request.steps) continue;
+      const elapsedMs = this.#clock.now() - startedAt;
+      const isFinished = this.#waiting.size === 0 && (this.#doubted.size === 0 || elapsedMs >= request.doubtMs);
+      if (isFinished || elapsedMs >= request.doubtMs + timeoutMs) return;
+    }
+  }
+
+  /** All links that were probed within the last hour. */
+  figures(): LinkFigures[] {
+    const now = this.#clock.now();
+    const wallMs = this.#clock.wall().getTime();
+    return [...this.#links.values()].map(({ host, record }) => {
+      if (this.#transport.pathTo(host) === undefined) record.losePath();
+      return { host, ...record.figures(now, wallMs) };
+    });
+  }
+
+  [Symbol.dispose](): void {
+    this.#isClosed = true;
+    this.#timer?.[Symbol.dispose]();
+    for (const link of this.#waiting) {
+      for (const { sent } of link.pending.splice(0)) sent[Symbol.dispose]();
+      link.hostCheck?.sent[Symbol.dispose]();
+    }
+    this.#waiting.clear();
+  }
+
+  #round(): void {
+    this.#timer?.[Symbol.dispose]();
+    this.#timer = undefined;
+    this.#roundAt = this.#clock.now();
+
+    this.#collect();
+    const inTurn = this.#takeTurns(1);
+    this.#probeAll({ inTurn, sets: 1, doubted: this.#takeDoubted(doubtedPerRound) });
+    if (inTurn.length > 0 || this.#waiting.size > 0) this.start();
+  }
+
+  #takeTurns(count: number): readonly Link[] {
+    if (this.#turns.length < count) {
+      this.#forgetOldLinks();
+      this.#turns = [...new Set([...this.#turns, ...this.#transport.hosts()])];
+    }
+    return this.#turns.splice(0, count).map((host) => this.#linkTo(host));
+  }
+
+  /** They return to the set when their probes are counted, if there is still a reason. */
+  #takeDoubted(count: number): readonly Link[] {
+    const taken = [...this.#doubted.values().take(count)];
+    for (const link of taken) this.#doubted.delete(link);
+    return taken;
+  }
+
+  #linkTo(host: IpAddress): Link {
+    const link = this.#links.get(host) ?? { host, record: new LinkRecord(), pending: [], probedAt: this.#clock.now() };
+    this.#links.set(host, link);
+    return link;
+  }
+
+  #forgetOldLinks(): void {
+    const oldest = this.#clock.now() - historyMinutes * 60_000;
+    for (const link of this.#links.values()) {
+      if (link.probedAt < oldest && !this.#waiting.has(link)) this.#links.delete(link.host);
+    }
+  }
+
+  #probeAll(plan: {
+    readonly inTurn: readonly Link[];
+    readonly sets: number;
+    readonly doubted: readonly Link[];
+  }): void {
+    for (const link of plan.inTurn) {
+      if (!plan.doubted.includes(link)) this.#probe(link, plan.sets);
+    }
+    for (const link of plan.doubted) {
+      const { silentProbes, isInTrouble, hasDuplicate } = link.record;
+      const isDecided = silentProbes >= probesOfLongSilence || (hasDuplicate && !isInTrouble);
+      this.#probe(link, isDecided ? 1 : setsInDoubt);
+      if (silentProbes >= probesOfInterruption || hasDuplicate) this.#checkHost(link);
+    }
+  }
+
+  #probe(link: Link, sets: number): void {
+    const path = this.#transport.pathTo(link.host);
+    if (path === undefined) {
+      link.record.losePath();
+      return;
+    }
+
+    const triedBytes = link.record.search.sizes(path.mtuBytes);
+    const handshakes = path.answersTcp ? sets : 0;
+    // The sizes take turns, so that a queue which overflows does not hit only one of them.
+    const pingBytes = [...Array.from({ length: sets }, () => [smallProbeBytes, path.mtuBytes]).flat(), ...triedBytes];
+    const sent = this.#transport.send(link.host, { pingBytes, handshakes });
+    if (sent === undefined) {
+      link.record.losePath();
+      return;
+    }
+
+    link.probedAt = this.#clock.now();
+    link.pending.push({ sentAt: link.probedAt, sets, handshakes, triedBytes, sent });
+    this.#waiting.add(link);
+  }
+
+  #checkHost(link: Link): void {
+    link.hostCheck ??= { sent: this.#transport.checkHost(link.host), sentAt: this.#clock.now() };
+    this.#waiting.add(link);
+  }
+
+  #collect(): void {
+    for (const link of this.#waiting) {
+      this.#collectRounds(link);
+      this.#collectHostCheck(link);
+
+      const { record, pending, hostCheck } = link;
+      const hasLateProbes = pending.length > 0;
+      if (hasLateProbes || record.isInTrouble || record.silentProbes > 0 || record.hasDuplicate)
+        this.#doubted.add(link);
+      if (!hasLateProbes && hostCheck === undefined) this.#waiting.delete(link);
+    }
+  }
+
+  #collectRounds({ pending, record }: Link): void {
+    for (let first = pending[0]; first !== undefined; first = pending[0]) {
+      // The age is taken first, so that a stall of this process cannot make an answer look late.
+      const ageMs = this.#clock.now() - first.sentAt;
+      const answers = first.sent.read();
+      if (answers !== undefined && !isComplete(first, answers, ageMs)) return;
+
+      pending.shift();
+      first.sent[Symbol.dispose]();
+      if (answers !== undefined) record.add(roundOf(first, answers), this.#clock.wall().getTime());
+    }
+  }
+
+  #collectHostCheck(link: Link): void {
+    if (link.hostCheck === undefined) return;
+    const { sent, sentAt } = link.hostCheck;
+    const now = this.#clock.now();
+    const answers = sent.read();
+    const hasResult = answers.isAnswering || answers.duplicate !== undefined;
+    if (now - sentAt < (hasResult ? minTimeoutMs : timeoutMs)) return;
+
+    link.hostCheck = undefined;
+    sent[Symbol.dispose]();
+    link.record.addHostCheck(answers, now);
+  }
+}
+
+function isComplete(round: PendingRound, answers: Answers, ageMs: number): boolean {
+  const roundTripsMs = answers.roundTripsMs.filter((ms) => ms !== undefined);
+  const hasAll = roundTripsMs.length === answers.roundTripsMs.length && answers.handshakes === round.handshakes;
+  if (hasAll || ageMs >= timeoutMs) return true;
+  return roundTripsMs.length > 0 && ageMs >= minTimeoutMs + 4 * Math.max(...roundTripsMs);
+}
+
+function roundOf({ sentAt, sets, handshakes, triedBytes }: PendingRound, answers: Answers): Round {
+  const ofSets = answers.roundTripsMs.slice(0, 2 * sets);
+  const ofSearch = answers.roundTripsMs.slice(2 * sets);
+  const small = ofSets.filter((_, at) => at % 2 === 0).filter((ms) => ms !== undefined);
+  const large = ofSets.filter((_, at) => at % 2 === 1).filter((ms) => ms !== undefined);
+  return {
+    sentAt,
+    route: answers.route,
+    small: { sent: sets, lost: sets - small.length },
+    large: { sent: sets, lost: sets - large.length },
+    tcp: { sent: handshakes, lost: handshakes - answers.handshakes },
+    roundTripMs: small.length === 0 ? undefined : Math.min(...small),
+    triedBytes,
+    answeredBytes: triedBytes.filter((_, at) => ofSearch[at] !== undefined),
+  };
+}
