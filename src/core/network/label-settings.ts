@@ -124,6 +124,12 @@ const ofService = {
     stored: trueOrAbsent,
     read: ({ labels }) => alwaysResolves(labels) || undefined,
   }),
+  /** Whether a reverse lookup of a task's address gives its host name. */
+  reversesToHostName: serviceSetting({
+    label: "weft.reverse-name",
+    stored: trueOrAbsent,
+    read: ({ labels }) => readLabel(labels, "weft.reverse-name") === "hostname" || undefined,
+  }),
 };
 
 /** The KEY of `weft.affinity=label:KEY`. */

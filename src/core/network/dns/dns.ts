@@ -20,7 +20,7 @@ export interface NameView {
    * it. An empty list: no such port or task.
    */
   lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined;
-  /** `<name>.<network>` or undefined. */
+  /** `<name>.<network>`, or a task's host name if its service asks for that. Undefined: not our address. */
   reverse(ip: IpAddress): string | undefined;
   /** Calls `listener` after a name was added, because a forwarded query may now have an answer here. */
   onAdded(listener: () => void): Disposable;
@@ -119,6 +119,8 @@ export interface DeclaredService {
   readonly member: StackMember | undefined;
   /** Set if the names resolve while no task has them. */
   readonly virtualIp: IpAddress | undefined;
+  /** Set if a reverse lookup of a task's address gives its host name. */
+  readonly reversesToHostName?: true | undefined;
 }
 
 export interface NameRecord {

@@ -275,3 +275,20 @@ test("a service without a task does not hide a working one on a later network", 
   table.set("green", "e", task(["green.1"], "10.0.2.9", { virtualIp: parseIp("10.0.2.2") }));
   assert.deepEqual(view.lookup("web", 4), ips("10.0.2.2"));
 });
+
+test("a reverse lookup gives a task's host name only while its service asks for that", () => {
+  const table = openNameTable();
+  const view = table.view(() => [{ ...net("n", "queue"), serviceId: "svc" }]);
+  const reverse = (...addresses: string[]) => ips(...addresses).map((address) => view.reverse(address));
+  const declared = { names: ["web"], member: undefined, virtualIp: undefined };
+  table.set("n", "a", task(["web.1.a", "0123456789ab", "rabbit-1"], "10.0.0.3", { virtualIp: parseIp("10.0.0.2") }));
+  table.set("n", "b", task(["web.2.b", "123456789abc", "rabbit-2"], "10.0.0.4", { traffic: "starting" }));
+  table.set("n", "c", task(["db.1.c", "23456789abcd", "db-1"], "10.0.0.5", { id: "other", names: ["db"] }));
+
+  table.declare("n", "svc", { ...declared, reversesToHostName: true });
+  assert.deepEqual(reverse("10.0.0.3", "10.0.0.4"), ["rabbit-1", "rabbit-2"]);
+  assert.deepEqual(reverse("10.0.0.2", "10.0.0.5"), ["web.queue", "db.1.c.queue"]);
+
+  table.declare("n", "svc", declared);
+  assert.deepEqual(reverse("10.0.0.3", "10.0.0.4"), ["web.1.a.queue", "web.2.b.queue"]);
+});

@@ -148,8 +148,12 @@ class View implements NameView {
   reverse(ip: IpAddress): string | undefined {
     for (const network of this.#networks()) {
       for (const names of this.#namesOf(network)) {
-        const name = names.reverse(ip);
-        if (name !== undefined) return `${name}.${network.name}`;
+        const found = names.reverse(ip);
+        if (found === undefined) continue;
+
+        const { name, task } = found;
+        const wantsHostName = task !== undefined && this.#table.get(network.id)?.reversesToHostName(task.serviceId);
+        return wantsHostName ? task.hostName : `${name}.${network.name}`;
       }
     }
     return undefined;

@@ -89,8 +89,10 @@ export class NetworkNames {
   readonly #entries = new Map<string, Entry>();
   /** The keys of the entries of each endpoint and declared service. */
   readonly #keys = new Map<string, string[]>();
-  /** The first name of each endpoint, by address. The oldest endpoint answers. */
-  readonly #reverse = new Map<IpAddress, Map<string, string>>();
+  /** By address and endpoint. The oldest endpoint answers. */
+  readonly #reverse = new Map<IpAddress, Map<string, ReverseName>>();
+  /** The ids of the declared services with `reversesToHostName`. */
+  readonly #reversingToHostName = new Set<string>();
 
   set(endpointId: string, record: NameRecord): void {
     this.delete(endpointId);
@@ -100,18 +102,19 @@ export class NetworkNames {
     for (const { name, addresses, use } of namesOf(record)) {
       if (use !== "no") this.#add(endpointId, name, { ownerId, member, addresses, isFallback: use === "fallback" });
     }
-    for (const { address, name } of reverseNamesOf(record)) {
-      valueFor(this.#reverse, address, () => new Map<string, string>()).set(endpointId, name);
+    for (const reverseName of reverseNamesOf(record)) {
+      valueFor(this.#reverse, reverseName.address, () => new Map<string, ReverseName>()).set(endpointId, reverseName);
     }
   }
 
-  declare(serviceId: string, { names, member, virtualIp }: DeclaredService): void {
+  declare(serviceId: string, { names, member, virtualIp, reversesToHostName }: DeclaredService): void {
     this.delete(serviceId);
     const reserved: Given = { ownerId: serviceId, member, addresses: undefined, isFallback: true, isDeclared: true };
     for (const name of names) {
       this.#add(serviceId, name, { ...reserved, addresses: virtualIp && [virtualIp] });
       this.#add(serviceId, `tasks.${name}`, reserved);
     }
+    if (reversesToHostName) this.#reversingToHostName.add(serviceId);
   }
 
   #add(id: string, name: string, given: Given): void {
@@ -127,6 +130,7 @@ export class NetworkNames {
       if (entry?.isEmpty()) this.#entries.delete(key);
     }
     this.#keys.delete(id);
+    this.#reversingToHostName.delete(id);
     const record = this.#records.get(id);
     if (record === undefined) return;
     this.#records.delete(id);
@@ -152,9 +156,20 @@ export class NetworkNames {
     return tasks.length === 0 ? undefined : tasks;
   }
 
-  reverse(ip: IpAddress): string | undefined {
+  reverse(ip: IpAddress): ReverseName | undefined {
     return this.#reverse.get(ip)?.values().next().value;
   }
+
+  reversesToHostName(serviceId: string): boolean {
+    return this.#reversingToHostName.has(serviceId);
+  }
+}
+
+interface ReverseName {
+  readonly address: IpAddress;
+  readonly name: string;
+  /** Set for a task's own address. */
+  readonly task?: { readonly serviceId: string; readonly hostName: string };
 }
 
 interface EndpointName {
@@ -184,14 +199,22 @@ export function canonicalNameOf({ names, service }: NameRecord): string | undefi
   return isHidden ? undefined : names[0];
 }
 
-function reverseNamesOf(record: NameRecord): { readonly address: IpAddress; readonly name: string }[] {
-  const { service } = record;
-  const name = canonicalNameOf(record);
-  const own = name === undefined ? [] : record.addresses.map((address) => ({ address, name }));
-  const serviceName = service?.names[0];
+function reverseNamesOf(record: NameRecord): readonly ReverseName[] {
+  const own = ownReverseNamesOf(record);
+  const serviceName = record.service?.names[0];
   // Docker has no reverse name for a virtual IP, and forwards the query to an upstream that may not be reachable.
   if (serviceName === undefined) return own;
   return [...own, ...virtualIpsOf(record).map((address) => ({ address, name: serviceName }))];
+}
+
+function ownReverseNamesOf(record: NameRecord): readonly ReverseName[] {
+  const { names, addresses, service } = record;
+  const name = canonicalNameOf(record);
+  if (name === undefined) return [];
+  if (service === undefined) return addresses.map((address) => ({ address, name }));
+
+  const task = { serviceId: service.id, hostName: names.at(-1) ?? name };
+  return addresses.map((address) => ({ address, name, task }));
 }
 
 function virtualIpsOf({ service }: NameRecord): readonly IpAddress[] {

@@ -62,7 +62,12 @@ export class DeclaredServices {
     const names = getOwn(settings?.names, network.id);
     const virtualIp = names && settings?.alwaysResolves && getOwn(settings.virtualIps, network.id);
     if (names === undefined) this.#deps.names.delete(network.id, serviceId);
-    else this.#deps.names.declare(network.id, serviceId, { names, virtualIp, member: settings?.workload?.identity });
+    else {
+      const member = settings?.workload?.identity;
+      const reversesToHostName = settings?.reversesToHostName;
+      this.#deps.names.declare(network.id, serviceId, { names, virtualIp, member, reversesToHostName });
+    }
+
     if (permanentIps.get(serviceId)?.[0] === virtualIp) return;
     if (virtualIp === undefined) permanentIps.delete(serviceId);
     else

@@ -37,6 +37,8 @@ const network = {
     about: "The port in answers to [SRV queries](dns.md#all-names) for `_NAME._tcp` or `_NAME._udp`" },
   "weft.resolve": { ...ignored, grammar: exactly("always", "ready"), since: "0.5.0", examples: ["always", "ready"],
     about: "The name and virtual IP [exist without a healthy task](load-balancing.md#a-service-without-a-healthy-task), or only with one" },
+  "weft.reverse-name": { ...ignored, grammar: exactly("hostname"), since: "0.7.0", examples: ["hostname"],
+    about: "A reverse lookup of a task's address gives its host name, as [RabbitMQ's discovery](clusters.md#rabbitmq) needs" },
   "weft.allow.from": { ...rejected, on: ["service", "container", "network"], grammar: anyText, since: "0.2.0", examples: ["api:5432"],
     about: "[Who may connect](network-policy.md) to it" },
   "weft.allow.to": { ...rejected, on: ["service", "container"], grammar: anyText, since: "0.2.0", examples: ["db:5432"],
