@@ -1743,6 +1743,46 @@ paths:
                 $ref: "#/components/schemas/LinksReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/lookups:
+    get:
+      operationId: getLookups
+      summary: List the DNS names that services did not get
+      parameters:
+        - in: query
+          name: service
+          required: false
+          schema:
+            description: Its name or ID. By default all services.
+            type: string
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/LookupsReport"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/lookups/live:
+    get:
+      operationId: getLookupsLive
+      summary: Follow the DNS queries of a service
+      parameters:
+        - in: query
+          name: service
+          required: true
+          schema:
+            type: string
+            description: Its name or ID.
+      responses:
+        "200":
+          description: A stream with one JSON value per line
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/DnsQueries"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/notifications:
     get:
       operationId: getNotifications
@@ -4796,6 +4836,136 @@ components:
         - sent
         - lost
         - roundTripMs
+    LookupsReport:
+      type: object
+      properties:
+        failures:
+          type: array
+          items:
+            $ref: "#/components/schemas/FailedLookup"
+          description: Those with a hint come first, and then the most frequent.
+        missingNodes:
+          type: array
+          items:
+            $ref: "#/components/schemas/MissingNode"
+      required:
+        - failures
+        - missingNodes
+    FailedLookup:
+      type: object
+      properties:
+        service:
+          type: string
+        name:
+          type: string
+          description: Printable ASCII. Other bytes are written as `\DDD`, in decimal.
+        count:
+          type: number
+          description: Queries for IPv4 addresses. It can be too low after a flood of other names.
+        status:
+          type: string
+          description: The last response code, such as `NXDOMAIN`, or `NODATA` for an empty answer.
+        firstSeenMs:
+          type: number
+          description: Milliseconds since 1970, like `lastSeenMs`.
+        lastSeenMs:
+          type: number
+        nodes:
+          type: array
+          items:
+            type: string
+        isCurrent:
+          type: boolean
+          description: False if only tasks with earlier settings have asked last.
+        hint:
+          anyOf:
+            - type: object
+              properties:
+                kind:
+                  type: string
+                  enum:
+                    - similar
+                    - other-network
+                    - no-task
+                  description: A service has a similar name, has this one on another network, or has no healthy task.
+                name:
+                  type: string
+                  description: The similar name, or else that of the service.
+                network:
+                  type: string
+                  description: The overlay on which that name exists.
+              required:
+                - kind
+                - name
+                - network
+            - type: "null"
+      required:
+        - service
+        - name
+        - count
+        - status
+        - firstSeenMs
+        - lastSeenMs
+        - nodes
+        - isCurrent
+        - hint
+    DnsQueries:
+      type: object
+      properties:
+        node:
+          type: string
+        queries:
+          type: array
+          items:
+            $ref: "#/components/schemas/DnsQuery"
+          description: Empty in a node's first line, which means that it listens.
+        dropped:
+          type: number
+          description: The number of further queries that the node has left out.
+        error:
+          description: Why the node's queries are missing, until its next line.
+          type:
+            - string
+            - "null"
+      required:
+        - node
+        - queries
+        - dropped
+        - error
+    DnsQuery:
+      type: object
+      properties:
+        timeMs:
+          type: number
+          description: Milliseconds since 1970, by the node's clock.
+        task:
+          type: string
+          description: The name of the task's container.
+        type:
+          type: string
+          description: Such as `A`, `AAAA` or `PTR`.
+        name:
+          type: string
+          description: Printable ASCII. Other bytes are written as `\DDD`, in decimal.
+        status:
+          type: string
+          description: The response code, such as `NOERROR`, `NXDOMAIN` or `SERVFAIL`.
+        records:
+          type: number
+          description: The number of records in the answer.
+        addresses:
+          type: array
+          items:
+            type: string
+          description: The first eight addresses among them.
+      required:
+        - timeMs
+        - task
+        - type
+        - name
+        - status
+        - records
+        - addresses
     NotificationReceiver:
       type: object
       properties:

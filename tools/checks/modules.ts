@@ -8,6 +8,7 @@ const layers: Readonly<Record<string, readonly string[]>> = {
     "metrics",
     "notify",
     "doctor",
+    "lookups",
     "policy",
     "policy/flow-log",
     "edge",

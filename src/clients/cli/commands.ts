@@ -23,6 +23,7 @@ import { httpAddressesCommand } from "./http-addresses.ts";
 import { initCommand } from "./init.ts";
 import { labCommands } from "./lab.ts";
 import { logsCommand } from "./logs.ts";
+import { lookupsCommand } from "./lookups.ts";
 import { notifyCommands } from "./notify.ts";
 import { peerCommands } from "./peer.ts";
 import { policyCommands } from "./policy.ts";
@@ -63,7 +64,11 @@ export const sections: readonly Section[] = [
       schedulesCommand,
     ],
   },
-  { topic: "Applications", title: "Find problems", commands: [...doctorCommands, dashboardCommand, ...notifyCommands] },
+  {
+    topic: "Applications",
+    title: "Find problems",
+    commands: [...doctorCommands, lookupsCommand, dashboardCommand, ...notifyCommands],
+  },
   { topic: "Applications", title: "Back up a swarm", commands: swarmBackupCommands },
   {
     topic: "Applications",

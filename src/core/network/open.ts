@@ -6,6 +6,7 @@ import { canWriteHeaders, type KernelObject } from "../kernel/mod.ts";
 import { Catalogue } from "./catalogue/catalogue.ts";
 import type { ContainerNetworks } from "./containers.ts";
 import { hostNameServers, hostResolvConfPaths } from "./dns/host-resolv-conf.ts";
+import type { HostQueries } from "./dns/query-log.ts";
 import { watchResolvConf } from "./dns/watch-resolv-conf.ts";
 import type { EdgeNetworks } from "./edge.ts";
 import { storedElements, storedOwner } from "./egress/host-table.ts";
@@ -28,6 +29,7 @@ export interface NetworkModule extends AsyncDisposable {
   readonly node: NodeNetworks;
   readonly policy: HostPolicy;
   readonly examiner: NetworkInspector;
+  readonly queries: HostQueries;
   readonly edge: EdgeNetworks;
 }
 
@@ -39,14 +41,14 @@ export async function openNetworks(options: NetworksOptions, signal: AbortSignal
   await mkdir(join(options.execRoot, "netns"), { recursive: true, mode: 0o755 });
   const components = wire(options, await Catalogue.load(options.store, options.seal));
   await start(options, components, signal);
-  const { networks, containers, node, examiner, edge } = components;
+  const { networks, containers, node, examiner, queries, edge } = components;
   const following = followResolvConf(options, components);
   const dispose = () => {
     following[Symbol.dispose]();
     return close(components);
   };
   const policy = hostPolicy(components);
-  return { networks, containers, node, policy, examiner, edge, [Symbol.asyncDispose]: dispose };
+  return { networks, containers, node, policy, examiner, queries, edge, [Symbol.asyncDispose]: dispose };
 }
 
 function followResolvConf(options: NetworksOptions, { sandboxes }: Components): Disposable {

@@ -6,7 +6,7 @@ import type { Catalogue } from "./catalogue/catalogue.ts";
 import { KnownNetworks } from "./catalogue/known-networks.ts";
 import { HostContainers } from "./containers.ts";
 import { DataPathMonitor, openEchoSocket, ProbePaths } from "./data-path/mod.ts";
-import { AnswerCache, openDnsServer, openNameTable } from "./dns/mod.ts";
+import { AnswerCache, openDnsServer, openNameTable, QueryLog } from "./dns/mod.ts";
 import { openPeerResolver } from "./dns/peer-resolver.ts";
 import { bridgeDriver } from "./drivers/bridge/bridge.ts";
 import { type BridgeDefaults, bridgeName } from "./drivers/bridge/desired.ts";
@@ -272,6 +272,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
     silentUpstreams: new Set<string>(),
     cache: config.dnsCache ? new AnswerCache(clock) : undefined,
   };
+  const queries = new QueryLog(clock);
   const driverOf = (network: Network) => driver(network.spec.driver);
   const findNetwork = (term: string) => known.tryFindFor(term);
   const endpointNames = new EndpointNames({ names, discovery, peerTable });
@@ -302,6 +303,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
       ...common,
       hasIpv6,
       names,
+      queries,
       settings,
       meshTasks: mesh.tasks,
       sourceGuard,
@@ -314,7 +316,7 @@ function wireSandboxes(options: NetworksOptions, earlier: ServiceStage) {
     { ...common, settings, ipv6Egress, netnsDirectory, findNetwork },
     { names: endpointNames, attachments, endpoints, applier },
   );
-  return { events, ipv6Egress, sandboxes };
+  return { events, ipv6Egress, queries, sandboxes };
 }
 
 /** Networks that this host shares with others, and the recovery after a restart. */

@@ -13,6 +13,8 @@ export const causes = {
   WEFT105: "a container's DNS resolver does not respond",
   WEFT106: "a name server does not respond",
   WEFT107: "a name leads to services of several stacks",
+  WEFT108: "a service keeps asking for a name that looks misspelt",
+  WEFT109: "a service keeps asking for a service on another network",
   WEFT201: "a service's virtual IP is unreachable",
   WEFT202: "a node does not know where a container is",
   WEFT203: "a node sends a container's traffic to the wrong host",

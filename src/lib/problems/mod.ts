@@ -6,6 +6,7 @@ export { backupProblemOf } from "./backups.ts";
 export { advanceComparison, beginComparison, type Comparison, neededSinceMs } from "./comparison.ts";
 export * from "./condition.ts";
 export { describeData, isUnsaved } from "./data.ts";
+export { describeFailedLookup, describeHint, type FailedLookup, type LookupHint } from "./failed-lookup.ts";
 export { findWorkloadProblems } from "./find.ts";
 export { listenEverywhere } from "./listen-address.ts";
 export * from "./model.ts";

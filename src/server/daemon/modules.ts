@@ -114,7 +114,16 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
   const swarm = stack.use(
     await openNode(
       context,
-      { ...later, kernel, images, volumes, routes, hostFlows, policy: () => network.policy },
+      {
+        ...later,
+        kernel,
+        images,
+        volumes,
+        routes,
+        hostFlows,
+        policy: () => network.policy,
+        queries: () => network.queries,
+      },
       signal,
     ),
   );

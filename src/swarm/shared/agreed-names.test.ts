@@ -16,6 +16,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "policy-updates",
     "local-images",
     "task-calls",
+    "lookups",
     "permanent-names",
     "volume-moves",
     "prepared-moves",

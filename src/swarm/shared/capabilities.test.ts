@@ -16,6 +16,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "policy-updates",
     "local-images",
     "task-calls",
+    "lookups",
     "permanent-names",
     "volume-moves",
     "prepared-moves",

@@ -13,6 +13,8 @@ const capabilities = [
   "local-images",
   /** Takes `docker exec` and the like for its tasks from managers, and reports what the tasks use. */
   "task-calls",
+  /** Records its tasks' DNS queries. A call cannot show that, because dockerd fails it like a node that is away. */
+  "lookups",
   /** Follows `weft.resolve`, and balances a virtual IP that the stopping tasks of a removed service have too. */
   "permanent-names",
   /** Sends and receives volumes. */

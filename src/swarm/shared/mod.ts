@@ -67,7 +67,7 @@ export { allowsRemoteCommands, publicAddressLabel, reportsReadiness, stackLabel,
 export { allocatedAddresses, usedRatio } from "./state/address-usage.ts";
 export { awaitsSwitch, isIdle, isPrevious } from "./state/blue-green.ts";
 export { networksOfService } from "./state/claims.ts";
-export { evidenceIn, evidenceOf, workloadFactsOf } from "./state/conditions.ts";
+export { evidenceIn, evidenceOf, isCurrentTask, workloadFactsOf } from "./state/conditions.ts";
 export { type DiskProblem, diskLabel, diskProblemOf } from "./state/disk-problem.ts";
 export type { Draft, ObjectChange, View } from "./state/draft.ts";
 export { currentLocalImageOf, localImageLabel, localImagesOf, wantsLocalImage } from "./state/local-image.ts";

@@ -1,9 +1,10 @@
 // The lines that a rollout prints while it runs.
 
 import { EngineError } from "../../../lib/base/errors.ts";
+import { visible } from "../../../lib/base/foreign-text.ts";
 import { readyPortLabel, readyPortOf } from "../../../lib/base/ready-port.ts";
-import { updateMessagePrefixes, updateReason } from "../../../lib/problems/mod.ts";
-import type { FlowsReport } from "../../../server/api/contract/mod.ts";
+import { describeFailedLookup, updateMessagePrefixes, updateReason } from "../../../lib/problems/mod.ts";
+import type { FlowsReport, LookupsReport } from "../../../server/api/contract/mod.ts";
 import { type DockerApi, orRefusal } from "../observe/docker-api.ts";
 import { lastLogLines } from "../observe/task-log.ts";
 import { type FailedCheck, taskProbes } from "../observe/task-probes.ts";
@@ -14,6 +15,7 @@ import { formatRemark, type Remark, type Report, reportRemark } from "./report-l
 import { describe } from "./verdict.ts";
 
 const maxLines = 10;
+const maxLookups = 5;
 
 /** @returns a function that reports what is new since its last call. */
 export function progressReporter(report: Report) {
@@ -61,7 +63,10 @@ function isOnlyCount({ reason, status, task }: Progress): boolean {
   return reason === "starting" && !hasGivenUp && (task?.task.error ?? "") === "";
 }
 
-/** The lines that explain a failure: the task's log, its health check, and the connections that a policy has refused. */
+/**
+ * The lines that explain a failure: the task's log, its health check, the names that did not resolve, and the
+ * connections that a policy has refused.
+ */
 export async function describeFailure(api: DockerApi, failure: Progress, { state, services }: Observation) {
   const { name, text } = failure;
   // The leader has stopped the tasks whose pages failed, and they are the newest.
@@ -73,6 +78,7 @@ export async function describeFailure(api: DockerApi, failure: Progress, { state
   const details = await Promise.all([
     lastLogLines(api, task).then(quote),
     taskProbes(api, name).failedCheck(task).then(describeCheck),
+    failedLookups(api, { name, since: task.CreatedAt }),
     refusedConnections(api, { name, since: task.CreatedAt }),
   ]);
   return [heading, ...details.flat()];
@@ -81,6 +87,18 @@ export async function describeFailure(api: DockerApi, failure: Progress, { state
 function describeCheck(check: FailedCheck | undefined): readonly string[] {
   if (check === undefined) return [];
   return [`  its health check has failed with status ${check.exitCode}`, ...quote(check.lines.slice(-maxLines))];
+}
+
+async function failedLookups(
+  api: DockerApi,
+  { name, since }: { readonly name: string; readonly since: string },
+): Promise<readonly string[]> {
+  const query = new URLSearchParams({ service: name });
+  const report = await orRefusal(api.call<LookupsReport>("GET", `/weft/lookups?${query}`));
+  if (report instanceof EngineError) return [];
+
+  const recent = report.failures.filter(({ lastSeenMs }) => lastSeenMs >= Date.parse(since));
+  return recent.slice(0, maxLookups).map((failure) => `  ${visible(describeFailedLookup(failure))}`);
 }
 
 async function refusedConnections(

@@ -1,5 +1,5 @@
 import type { IpAddress, IpFamily } from "../../../lib/base/ip.ts";
-import type { ServiceTarget } from "../../../lib/wire/dns/mod.ts";
+import type { Query, ServiceTarget } from "../../../lib/wire/dns/mod.ts";
 import type { Netns } from "../../kernel/mod.ts";
 import type { ServicePort } from "../model.ts";
 import type { Identity } from "../owner.ts";
@@ -82,6 +82,18 @@ export interface DnsServerOptions {
   searchesFirst(): boolean;
   /** The search domains that the resolver tries itself for an unknown name without a dot. */
   fallbackDomains?(): readonly string[];
+  /** Called with each answer before the client gets it. It must be fast, and must not keep the bytes. */
+  onAnswer?(query: Query, answer: Uint8Array): void;
+}
+
+/** A service's task that has sent a query. */
+export interface QueryingTask {
+  readonly serviceId: string;
+  readonly containerName: string;
+  /** Whether its programs try the search domains before the name itself. */
+  readonly searchesFirst: boolean;
+  /** The domains that its programs append to names, as its resolv.conf has them. */
+  readonly searchDomains: readonly string[];
 }
 
 /**

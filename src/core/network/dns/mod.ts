@@ -6,4 +6,5 @@
 export { AnswerCache } from "./cache.ts";
 export type * from "./dns.ts";
 export { openNameTable } from "./name-table.ts";
+export { QueryLog } from "./query-log.ts";
 export { type DnsServerDeps, openDnsServer } from "./server.ts";

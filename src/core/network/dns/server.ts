@@ -198,12 +198,13 @@ class Resolver implements DnsServer {
     const limit = transport === "udp" ? Math.min(query.ednsSize ?? plainUdpSize, capacity) : capacity;
     try {
       const local = this.#answerLocally(query, limit);
-      if (local !== undefined) return this.#counted(local, "internal");
+      if (local !== undefined) return this.#counted(query, local, "internal");
       const cached = this.#domainsFor(query).length > 0 ? undefined : this.#answerFromCache(query, transport);
-      if (cached instanceof Uint8Array) return this.#counted(cached, "external");
+      if (cached instanceof Uint8Array) return this.#counted(query, cached, "external");
       if (cached === undefined && this.#forwarded.size >= maxForwarded)
-        return this.#counted(this.#refuseBusy(query), "external");
-      return (cached ?? this.#forward(query, transport, limit)).then((answer) => this.#counted(answer, "external"));
+        return this.#counted(query, this.#refuseBusy(query), "external");
+      const pending = cached ?? this.#forward(query, transport, limit);
+      return pending.then((answer) => this.#counted(query, answer, "external"));
     } catch (error) {
       return this.#fail(query, error);
     }
@@ -236,9 +237,10 @@ class Resolver implements DnsServer {
     return transport === "udp" ? this.#options.cacheScope?.() : undefined;
   }
 
-  #counted(answer: Uint8Array, source: "internal" | "external"): Uint8Array {
+  #counted(query: Query, answer: Uint8Array, source: "internal" | "external"): Uint8Array {
     // RFC 1035 s4.1.1: the low half of the fourth byte.
     this.#deps.meter?.count({ kind: "dns", source, rcode: (answer[3] ?? 0) & 0xf });
+    this.#options.onAnswer?.(query, answer);
     return answer;
   }
 

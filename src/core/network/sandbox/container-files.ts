@@ -30,6 +30,7 @@ export interface ContainerFiles {
   /** The upstream servers. The container's namespace is for servers that are asked from inside it. */
   upstreams(namespacePath: string): readonly Upstream[];
   readonly searchesFirst: boolean;
+  readonly searchDomains: readonly string[];
   readonly fallbackDomains: readonly string[];
 }
 
@@ -94,6 +95,7 @@ function privateModeFiles(options: {
             : [{ ...server, portHostOrder: 53, from: { path: namespacePath } }],
         ),
     searchesFirst: resolv.searchesFirst,
+    searchDomains: resolv.searchDomains,
     fallbackDomains: resolv.fallbackDomains,
   };
 }
@@ -146,6 +148,7 @@ function hostModeFiles(options: {
       : resolvConf,
     upstreams: () => [],
     searchesFirst: false,
+    searchDomains: [],
     fallbackDomains: [],
   };
 }

@@ -100,6 +100,7 @@ export class EndpointApplier implements Disposable {
       const joining = join(plain).then(() => join(publishing));
       live.upstreams = files.upstreams(live.path);
       live.searchesFirst = files.searchesFirst;
+      live.searchDomains = files.searchDomains;
       live.fallbackDomains = files.fallbackDomains;
       await Promise.all([joining, settleResolver(this.#deps, { live, attached: next }, signal)]);
       // For a new sandbox, a setting for a link that does not exist is a mistake, and fails.
@@ -152,6 +153,7 @@ export class EndpointApplier implements Disposable {
     });
     live.upstreams = files.upstreams(live.path);
     live.searchesFirst = files.searchesFirst;
+    live.searchDomains = files.searchDomains;
     live.fallbackDomains = files.fallbackDomains;
     rewriteResolvConf(live.request.filesDirectory, files);
   }

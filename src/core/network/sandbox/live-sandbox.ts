@@ -16,6 +16,7 @@ export interface LiveSandbox {
   dns: DnsServer | undefined;
   upstreams: readonly Upstream[];
   searchesFirst: boolean;
+  searchDomains: readonly string[];
   fallbackDomains: readonly string[];
   /** The endpoints as the kernel has them. */
   readonly applied: Map<string, Endpoint>;
@@ -36,6 +37,7 @@ export function newLiveSandbox({ request, kind, path }: Pick<LiveSandbox, "reque
     dns: undefined,
     upstreams: [],
     searchesFirst: false,
+    searchDomains: [],
     fallbackDomains: [],
     applied: new Map(),
     attachments: new Set(),

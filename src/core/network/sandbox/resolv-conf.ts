@@ -9,6 +9,7 @@ interface ResolvPlan {
   readonly upstreams: readonly (NameServer & { readonly from: "host" | "container"; readonly timeoutMs?: number })[];
   /** Whether the embedded resolver's clients try their search domains before a name without a dot. */
   readonly searchesFirst: boolean;
+  readonly searchDomains: readonly string[];
   /** The search domains that our own `ndots:0` hides from musl. */
   readonly fallbackDomains: readonly string[];
 }
@@ -66,6 +67,7 @@ export function embeddedResolvConf(input: ResolvInput): ResolvPlan {
     }),
     upstreams: withTimeouts(upstreams, options),
     searchesFirst,
+    searchDomains: others,
     fallbackDomains: ndotsConfigured ? [] : others,
   };
 }
@@ -112,6 +114,7 @@ export function plainResolvConf(input: ResolvInput): ResolvPlan {
     }),
     upstreams: [],
     searchesFirst: false,
+    searchDomains: [],
     fallbackDomains: [],
   };
 }

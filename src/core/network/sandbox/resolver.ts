@@ -1,7 +1,8 @@
 import { contains, familyOf, type IpAddress, isLoopback } from "../../../lib/base/ip.ts";
 import type { Kernel } from "../../kernel/mod.ts";
 import type { Catalogue } from "../catalogue/catalogue.ts";
-import type { DnsServer, DnsServerOptions, NameTable, Upstream } from "../dns/dns.ts";
+import type { DnsServer, DnsServerOptions, NameTable, QueryingTask, Upstream } from "../dns/dns.ts";
+import type { QueryLog } from "../dns/query-log.ts";
 import type { EgressRoutes } from "../egress/task-routes.ts";
 import type { Owner } from "../owner.ts";
 import type { NetworkPolicy } from "../policy/network-policy.ts";
@@ -13,6 +14,7 @@ import { hasNames, linksOf, nameOrder } from "./names.ts";
 export interface SandboxResolverDeps {
   readonly catalogue: Catalogue;
   readonly names: NameTable;
+  readonly queries: Pick<QueryLog, "record">;
   readonly settings: Pick<SettingsTable, "get">;
   readonly policy: NetworkPolicy;
   readonly egress: Pick<EgressRoutes, "queryOrigin">;
@@ -26,7 +28,7 @@ export async function settleResolver(
   { live, attached }: { live: LiveSandbox; attached: readonly Attached[] },
   signal: AbortSignal,
 ): Promise<void> {
-  const { catalogue, names, openDns, policy } = deps;
+  const { catalogue, names, openDns, policy, queries } = deps;
   const isNeeded = live.kind === "container" && attached.some(({ network }) => hasNames(network));
   if (!isNeeded) {
     await live.dns?.[Symbol.asyncDispose]();
@@ -53,9 +55,20 @@ export async function settleResolver(
       },
       searchesFirst: () => live.searchesFirst,
       fallbackDomains: () => live.fallbackDomains,
+      onAnswer: (query, answer) => {
+        const task = queryingTaskOf(live);
+        if (task !== undefined) queries.record(task, query, answer);
+      },
     },
     signal,
   );
+}
+
+/** Undefined for a plain container. One that was taken over from Docker has its service only in its endpoints. */
+function queryingTaskOf({ request, searchesFirst, searchDomains }: LiveSandbox): QueryingTask | undefined {
+  const { service, endpoints, containerName } = request;
+  const serviceId = service?.id ?? endpoints.find(({ task }) => task !== undefined)?.task?.serviceId;
+  return serviceId === undefined ? undefined : { serviceId, containerName, searchesFirst, searchDomains };
 }
 
 function stackOf(owner: Owner | undefined, { settings }: SandboxResolverDeps): string | undefined {

@@ -2,6 +2,7 @@ import { messageOf } from "../../../lib/base/errors.ts";
 import { backupsCheck } from "./backups.ts";
 import type { SwarmCheck, SwarmResult, SwarmSources } from "./check.ts";
 import { dataCheck } from "./data.ts";
+import { failedLookupsCheck } from "./failed-lookups.ts";
 import { freeAddressesCheck } from "./free-addresses.ts";
 import { httpProxiesCheck } from "./http-proxies.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
@@ -21,6 +22,7 @@ export const swarmChecks: readonly SwarmCheck[] = [
   freeAddressesCheck,
   httpRoutesCheck,
   httpProxiesCheck,
+  failedLookupsCheck,
   workloadCheck,
   namesCheck,
   schedulesCheck,

@@ -354,6 +354,11 @@ export function responseCode(response: Uint8Array): Rcode {
   return ((response[3] as number) & 0x0f) as Rcode;
 }
 
+/** The number of records in the answer section. */
+export function answerCount(response: Uint8Array): number {
+  return u16(response, 6);
+}
+
 export function idOf(message: Uint8Array): number {
   return u16(message, 0);
 }

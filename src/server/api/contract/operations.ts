@@ -10,6 +10,7 @@ import { flowsOperations } from "./flows.ts";
 import { forwardOperations } from "./forward.ts";
 import { httpOperations } from "./http.ts";
 import { linkOperations } from "./links.ts";
+import { lookupOperations } from "./lookups.ts";
 import { notificationOperations } from "./notifications.ts";
 import { peerOperations } from "./peers.ts";
 import { policyOperations } from "./policy.ts";
@@ -35,6 +36,7 @@ export const operations = {
   ...forwardOperations,
   ...httpOperations,
   ...linkOperations,
+  ...lookupOperations,
   ...notificationOperations,
   ...peerOperations,
   ...policyOperations,

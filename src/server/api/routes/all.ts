@@ -45,6 +45,7 @@ import { weftFlowsRoutes } from "./weft-flows.ts";
 import { weftForwardRoutes } from "./weft-forward.ts";
 import { weftHttpRoutes } from "./weft-http.ts";
 import { weftLogsRoutes } from "./weft-logs.ts";
+import { weftLookupsRoutes } from "./weft-lookups.ts";
 import { weftNotificationRoutes } from "./weft-notifications.ts";
 import { weftPeerRoutes } from "./weft-peers.ts";
 import { weftPolicyRoutes } from "./weft-policy.ts";
@@ -112,6 +113,7 @@ export const allRoutes: readonly Route[] = [
   ...weftUnderlayRoutes,
   ...weftTrafficRoutes,
   ...weftFlowsRoutes,
+  ...weftLookupsRoutes,
   ...weftPolicyRoutes,
   ...unsupportedRoutes,
 ].map((route) => withRemoteTasks(withDiskReserve(route)));

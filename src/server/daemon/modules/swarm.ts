@@ -13,7 +13,7 @@ import {
 } from "../../../core/engine/mod.ts";
 import { type GossipOptions, openGossip } from "../../../core/gossip/mod.ts";
 import type { HostKernel } from "../../../core/kernel/mod.ts";
-import type { HostPolicy, NodeNetworks } from "../../../core/network/mod.ts";
+import type { HostPolicy, HostQueries, NodeNetworks } from "../../../core/network/mod.ts";
 import { openTunnels } from "../../../core/underlay/mod.ts";
 import type { SwarmBackups } from "../../../features/backups/swarm/mod.ts";
 import type { Doctor } from "../../../features/doctor/mod.ts";
@@ -25,6 +25,7 @@ import {
   type ReceivedRoutes,
   supervisorVersion,
 } from "../../../features/http-routing/mod.ts";
+import { lookupHandlers } from "../../../features/lookups/mod.ts";
 import { flowHandlers, type HostFlows } from "../../../features/policy/flow-log/mod.ts";
 import { policyHandlers } from "../../../features/policy/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
@@ -35,6 +36,7 @@ import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../../lib/wire/gen/node_flows_pb.ts";
 import { HttpCalls } from "../../../lib/wire/gen/node_http_pb.ts";
+import { LookupCalls } from "../../../lib/wire/gen/node_lookups_pb.ts";
 import { PolicyCalls } from "../../../lib/wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../../lib/wire/gen/node_traffic_pb.ts";
@@ -68,6 +70,7 @@ export function openNode(
     }>;
     readonly routes: ReceivedRoutes;
     readonly policy: () => HostPolicy;
+    readonly queries: () => HostQueries;
     readonly hostFlows: HostFlows;
   },
   signal: AbortSignal,
@@ -142,6 +145,7 @@ export function openNode(
             })),
           }),
         }),
+        provide(LookupCalls, lookupHandlers(later.queries)),
         provide(PolicyCalls, policyHandlers(later.policy)),
         provide(TaskCalls, options.apiModules.then(taskHandlers)),
         provide(

@@ -4,6 +4,7 @@ import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
 import { EdgeCalls } from "../../../lib/wire/gen/node_edge_pb.ts";
 import { FlowCalls } from "../../../lib/wire/gen/node_flows_pb.ts";
 import { HttpCalls } from "../../../lib/wire/gen/node_http_pb.ts";
+import { LookupCalls } from "../../../lib/wire/gen/node_lookups_pb.ts";
 import { PolicyCalls } from "../../../lib/wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
 import { TrafficCalls } from "../../../lib/wire/gen/node_traffic_pb.ts";
@@ -17,6 +18,7 @@ export const nodeServices: readonly DescService[] = [
   EdgeCalls,
   FlowCalls,
   HttpCalls,
+  LookupCalls,
   PolicyCalls,
   TaskCalls,
   TrafficCalls,

@@ -77,7 +77,7 @@ function taskFacts(task: Task, service: Service | undefined): TaskFacts {
   const msOf = (time: Timestamp | undefined) => (time === undefined ? 0 : timestampMs(time));
   return {
     id,
-    revision: service !== undefined && isCurrent(task, service) ? "current" : "earlier",
+    revision: service !== undefined && isCurrentTask(task, service) ? "current" : "earlier",
     service: serviceId,
     slot: Number(slot),
     node: nodeId,
@@ -91,7 +91,7 @@ function taskFacts(task: Task, service: Service | undefined): TaskFacts {
 }
 
 /** A change of labels, replicas or placement gives the service another version, and keeps its tasks. */
-function isCurrent(task: Task, { spec, specVersion, jobStatus }: Service): boolean {
+export function isCurrentTask(task: Task, { spec, specVersion, jobStatus }: Service): boolean {
   if (jobStatus !== undefined) return task.jobIteration?.index === jobStatus.jobIteration?.index;
   if (task.specVersion?.index === specVersion?.index) return true;
   const unplaced = ({ placement: _, ...rest }: TaskSpec) => rest;

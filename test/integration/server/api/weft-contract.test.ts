@@ -66,6 +66,13 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
       await call("GET /weft/doctor/path", { query: { from: "client", to: "web", port: 81 } });
       await call("GET /weft/tasks", { query: { usage: true } });
       await call("GET /weft/links", {});
+      await lab.docker(1, "exec", client, "nslookup", "-type=a", "-timeout=1", "webb.");
+      await call("GET /weft/lookups", { query: {} });
+      for await (const line of (await open("GET /weft/lookups/live", { query: { service: "client" } })).lines()) {
+        check("GET /weft/lookups/live", line);
+        if (line.queries.length > 0) break;
+        await fetchPage();
+      }
       await call("GET /weft/firewall", {});
       await call("GET /weft/encryption", {});
       await call("POST /weft/rotate-keys", {});

@@ -1,0 +1,128 @@
+// Counts the names for which services got no address. Only queries for IPv4 addresses count: programs send one with
+// every lookup, and many names that work have no other record.
+import type { Clock } from "../../../lib/base/clock.ts";
+import {
+  answerCount,
+  nameText,
+  type Query,
+  rcode,
+  recordType,
+  responseCode,
+  statusText,
+} from "../../../lib/wire/dns/mod.ts";
+import { localDomain, type QueryingTask } from "./dns.ts";
+import { FrequentNames } from "./frequent-names.ts";
+
+/** A name that a service's tasks on this host have not got since they first asked for it. */
+export interface HostFailure {
+  readonly serviceId: string;
+  readonly name: string;
+  readonly count: number;
+  /** The response code of the last answer, such as `NXDOMAIN`, or `NODATA` if it was only empty. */
+  readonly status: string;
+  /** The name of the container that has asked last. */
+  readonly task: string;
+  /** These are ages, because the clocks of hosts may differ. */
+  readonly firstAgeMs: number;
+  readonly lastAgeMs: number;
+}
+
+interface ServiceFailures {
+  /** These are kept apart, so that many external names cannot hide them. */
+  readonly local: FrequentNames;
+  readonly external: FrequentNames;
+}
+
+export class FailedLookups {
+  readonly #clock: Clock;
+  readonly #services = new Map<string, ServiceFailures>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  record(task: QueryingTask, query: Query, answer: Uint8Array): void {
+    if (query.type !== recordType.A) return;
+
+    if (answerCount(answer) > 0) this.#forget(task, query);
+    else this.#count(task, query, answer);
+  }
+
+  list(): readonly HostFailure[] {
+    const now = this.#clock.now();
+    this.#removeExpired();
+
+    return [...this.#services].flatMap(([serviceId, { local, external }]) =>
+      [...local.list(now), ...external.list(now)].map(({ name, count, firstAt, last }) => {
+        const { status, task, at } = last;
+        return { serviceId, name, count, status, task, firstAgeMs: now - firstAt, lastAgeMs: now - at };
+      }),
+    );
+  }
+
+  /** An answer for `wiki.example.com` also ends the failure of `wiki`, if that is a search domain. */
+  #forget(task: QueryingTask, query: Query): void {
+    const failures = this.#services.get(task.serviceId);
+    if (failures === undefined) return;
+
+    const asked = nameText(query);
+    for (const name of [asked, withoutSearchDomain(asked, task)]) {
+      failures.local.delete(name);
+      failures.external.delete(name);
+    }
+  }
+
+  #count(task: QueryingTask, query: Query, answer: Uint8Array): void {
+    const name = nameText(query);
+    const isLocal = isLocalName(name);
+    const isEmpty = responseCode(answer) === rcode.noError;
+    // For an unknown name without a dot, a container with `ndots` gets an empty answer instead of an error.
+    const existsWithoutAddress = isEmpty && !isLocal;
+    if (existsWithoutAddress || this.#isSearchAttempt(task, name)) return;
+
+    const failures = this.#services.get(task.serviceId) ?? this.#addService(task.serviceId);
+    const names = isLocal ? failures.local : failures.external;
+    const status = isEmpty ? "NODATA" : statusText(answer);
+    names.add(name, { at: this.#clock.now(), status, task: task.containerName });
+  }
+
+  /** Whether the program has appended a search domain by itself. Without `ndots`, the name alone has then just failed. */
+  #isSearchAttempt(task: QueryingTask, name: string): boolean {
+    const alone = withoutSearchDomain(name, task);
+    if (alone === name) return false;
+    if (task.searchesFirst) return true;
+
+    const failures = this.#services.get(task.serviceId);
+    return failures !== undefined && (failures.local.has(alone) || failures.external.has(alone));
+  }
+
+  #addService(serviceId: string): ServiceFailures {
+    this.#removeExpired();
+
+    const failures = { local: new FrequentNames(), external: new FrequentNames() };
+    this.#services.set(serviceId, failures);
+    return failures;
+  }
+
+  #removeExpired(): void {
+    const now = this.#clock.now();
+    for (const [serviceId, { local, external }] of this.#services) {
+      if (local.list(now).length + external.list(now).length === 0) this.#services.delete(serviceId);
+    }
+  }
+}
+
+/** Whether the name looks like that of a container or service: it has no dot, other than after `tasks`. */
+export function isLocalName(name: string): boolean {
+  return !name.replace(/^tasks\./, "").includes(".");
+}
+
+function withoutSearchDomain(name: string, task: QueryingTask): string {
+  if (!name.includes(".")) return name;
+
+  for (const domain of [localDomain, ...task.searchDomains]) {
+    const suffix = `.${domain.toLowerCase().replace(/\.$/, "")}`;
+    if (name.endsWith(suffix)) return name.slice(0, -suffix.length);
+  }
+  return name;
+}

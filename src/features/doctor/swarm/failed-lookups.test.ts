@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import type { FailedLookup } from "../../../lib/problems/mod.ts";
+import { findMistakenLookups } from "./failed-lookups.ts";
+
+const nowMs = 10_000_000;
+const misspelt: FailedLookup = {
+  service: "shop_web",
+  name: "reddis",
+  count: 10,
+  status: "NXDOMAIN",
+  firstSeenMs: nowMs - 900_000,
+  lastSeenMs: nowMs - 300_000,
+  nodes: ["a"],
+  isCurrent: true,
+  hint: { kind: "similar", name: "redis", network: "front" },
+};
+
+function causesOf(changes: Partial<FailedLookup>) {
+  const report = { failures: [{ ...misspelt, ...changes }], missingNodes: [], isComplete: true };
+  return findMistakenLookups(report, nowMs).causes;
+}
+
+test("a misspelt name and a missing network are findings", () => {
+  const [typo] = causesOf({});
+  assert.deepEqual(
+    [typo?.code, typo?.what],
+    ["WEFT108", 'shop_web asked for "reddis" 10 times; did you mean "redis"?'],
+  );
+
+  const [apart] = causesOf({ name: "db", hint: { kind: "other-network", name: "shop_db", network: "back" } });
+  assert.equal(apart?.code, "WEFT109");
+  assert.deepEqual(apart?.commands, [{ line: "docker service update --network-add back shop_web" }]);
+});
+
+test("failures that are unexplained, rare, over, of earlier tasks or of short names are none", () => {
+  assert.deepEqual(causesOf({ hint: null, count: 100_000 }), []);
+  assert.deepEqual(causesOf({ hint: { kind: "no-task", name: "shop_db", network: "front" } }), []);
+  assert.deepEqual(causesOf({ count: 9 }), []);
+  assert.deepEqual(causesOf({ lastSeenMs: nowMs - 300_001 }), []);
+  assert.deepEqual(causesOf({ isCurrent: false }), []);
+  assert.deepEqual(causesOf({ name: "api", hint: { kind: "similar", name: "app", network: "front" } }), []);
+});

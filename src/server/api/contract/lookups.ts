@@ -1,0 +1,64 @@
+import * as z from "zod";
+import { missingNode } from "./flows.ts";
+import { type JsonOf, namedObject, type Operations } from "./schema.ts";
+
+const name = z.string().describe("Printable ASCII. Other bytes are written as `\\DDD`, in decimal.");
+
+const failedLookup = namedObject("FailedLookup", {
+  service: z.string(),
+  name,
+  count: z.number().describe("Queries for IPv4 addresses. It can be too low after a flood of other names."),
+  status: z.string().describe("The last response code, such as `NXDOMAIN`, or `NODATA` for an empty answer."),
+  firstSeenMs: z.number().describe("Milliseconds since 1970, like `lastSeenMs`."),
+  lastSeenMs: z.number(),
+  nodes: z.array(z.string()),
+  isCurrent: z.boolean().describe("False if only tasks with earlier settings have asked last."),
+  hint: z
+    .object({
+      kind: z
+        .enum(["similar", "other-network", "no-task"])
+        .describe("A service has a similar name, has this one on another network, or has no healthy task."),
+      name: z.string().describe("The similar name, or else that of the service."),
+      network: z.string().describe("The overlay on which that name exists."),
+    })
+    .nullable(),
+});
+
+const lookupsReport = namedObject("LookupsReport", {
+  failures: z.array(failedLookup).describe("Those with a hint come first, and then the most frequent."),
+  missingNodes: z.array(missingNode),
+});
+export type LookupsReport = JsonOf<typeof lookupsReport>;
+
+const dnsQuery = namedObject("DnsQuery", {
+  timeMs: z.number().describe("Milliseconds since 1970, by the node's clock."),
+  task: z.string().describe("The name of the task's container."),
+  type: z.string().describe("Such as `A`, `AAAA` or `PTR`."),
+  name,
+  status: z.string().describe("The response code, such as `NOERROR`, `NXDOMAIN` or `SERVFAIL`."),
+  records: z.number().describe("The number of records in the answer."),
+  addresses: z.array(z.string()).describe("The first eight addresses among them."),
+});
+export type DnsQuery = JsonOf<typeof dnsQuery>;
+
+const dnsQueries = namedObject("DnsQueries", {
+  node: z.string(),
+  queries: z.array(dnsQuery).describe("Empty in a node's first line, which means that it listens."),
+  dropped: z.number().describe("The number of further queries that the node has left out."),
+  error: z.string().nullable().describe("Why the node's queries are missing, until its next line."),
+});
+export type DnsQueries = JsonOf<typeof dnsQueries>;
+
+export const lookupOperations = {
+  "GET /weft/lookups": {
+    summary: "List the DNS names that services did not get",
+    query: z.object({ service: z.string().optional().describe("Its name or ID. By default all services.") }),
+    response: lookupsReport,
+  },
+  "GET /weft/lookups/live": {
+    summary: "Follow the DNS queries of a service",
+    query: z.object({ service: z.string().describe("Its name or ID.") }),
+    response: dnsQueries,
+    stream: "lines",
+  },
+} satisfies Operations;
