@@ -53,6 +53,7 @@ export const slowUnitFiles: readonly string[] = [
 /** Integration files that keep a processor busy. Fewer others run beside them (tools/test-runner/jobs.ts). */
 export const heavyFiles: readonly string[] = [
   "integration/core/cluster-store/consul-and-etcd",
+  "integration/core/network/dns/clusters",
   "integration/clients/deploy/node-app",
   "integration/clients/deploy/shop-months",
   "integration/core/engine/builds/against-dockerd",

@@ -426,14 +426,14 @@ setup_backup_servers() {
   install_conda s3-server rclone
 }
 
-# install_conda NAME PROGRAM: installs a program from conda-forge into .weft/tools/NAME. Without micromamba its tests
-# are skipped.
+# install_conda NAME PROGRAM [PACKAGE]: installs a program from conda-forge into .weft/tools/NAME. Without micromamba
+# its tests are skipped.
 install_conda() (
   lock_tool "$1"
   [ ! -x "$home/.weft/tools/$1/bin/$2" ] && command -v micromamba >/dev/null || return 0
   say "installing $2 into .weft/tools/$1 (micromamba)"
   rm -rf "$home/.weft/tools/$1"
-  micromamba create -q -y -p "$home/.weft/tools/$1" -c conda-forge "$2" >"$home/.weft/unpack.log" 2>&1 </dev/null ||
+  micromamba create -q -y -p "$home/.weft/tools/$1" -c conda-forge "${3:-$2}" >"$home/.weft/unpack.log" 2>&1 </dev/null ||
     say "could not install $2, so its tests are skipped (full output: $home/.weft/unpack.log)"
 )
 
@@ -467,7 +467,18 @@ setup_test_apps() {
   need_packages redis-tools wrk openssh-client sqlite3
   unpack_packages here nginx nginx
   setup_postgres
+  setup_clustered_programs
   PATH="$PATH:$home/.weft/tools/nginx/usr/sbin"
+}
+
+# Gets the programs of docs/clusters.md.
+setup_clustered_programs() {
+  unpack_packages trixie rabbitmq rabbitmq-server +erlang-base +erlang-crypto erlang-asn1 erlang-eldap erlang-inets \
+    erlang-mnesia erlang-os-mon erlang-parsetools erlang-public-key erlang-runtime-tools erlang-ssl \
+    erlang-syntax-tools erlang-tools erlang-xmerl
+  # Debian has no MongoDB. conda-forge has no mongosh, but old releases include the shell that came before it.
+  install_conda mongodb mongod mongodb=8
+  install_conda mongo-shell mongo mongodb=4.2
 }
 
 setup_postgres() {
