@@ -81,11 +81,11 @@ const ofTasks = {
     stored: trueOrAbsent,
     read: (labels) => readLabel(labels, "weft.ipv6") === "direct" || undefined,
   }),
-  /** Whether the task's outgoing connections stay on IPv4, although its overlay has IPv6. */
-  withoutIpv6Egress: taskSetting({
+  /** Whether the task reaches IPv6 servers outside, by its host's route. */
+  ipv6Egress: taskSetting({
     label: "weft.ipv6-egress",
     stored: trueOrAbsent,
-    read: (labels) => readLabel(labels, "weft.ipv6-egress") === false || undefined,
+    read: (labels) => readLabel(labels, "weft.ipv6-egress") || undefined,
   }),
   /** How long requests that have begun may go on after the task has left. */
   drainMs: taskSetting({

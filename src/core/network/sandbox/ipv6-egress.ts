@@ -27,7 +27,7 @@ interface Ipv6EgressDeps {
 const anyGlobalAddress = parseIp("2000::");
 
 /**
- * Gives containers on an overlay with IPv6 an address and a default route on docker_gwbridge, for as long as the host
+ * Gives containers with `weft.ipv6-egress` an address and a default route on docker_gwbridge, for as long as the host
  * itself has a route to the IPv6 internet. Without one, their connections fail at once and programs go on to IPv4.
  */
 export class Ipv6Egress implements Disposable {
@@ -44,8 +44,7 @@ export class Ipv6Egress implements Disposable {
   /** The sandbox's endpoints, with or without that address. Enables forwarding if necessary. */
   async plan(live: LiveSandbox, planned: readonly Attached[], signal: AbortSignal): Promise<readonly Attached[]> {
     const gateway = planned.find(isImplicitGateway);
-    // A container with NET_ADMIN may run a VPN, which a new default route would bypass.
-    if (gateway === undefined || live.request.controlsNetwork === true) return planned;
+    if (gateway === undefined) return planned;
 
     const isWanted = wantsIpv6Egress(live, planned) && this.#canCarry(gateway.network);
     const isGiven = isWanted && (await this.#isAvailable(signal));
@@ -100,19 +99,15 @@ export class Ipv6Egress implements Disposable {
   }
 }
 
-/** Whether the container has IPv6 on an overlay that is not internal, and no setting keeps it on IPv4. */
+/** Whether the container or its service has the label, and no other setting keeps it on IPv4. */
 export function wantsIpv6Egress({ kind, request }: LiveSandbox, attached: readonly Attached[]): boolean {
   const gateway = attached.find(isImplicitGateway)?.endpoint;
   if (kind !== "container" || gateway === undefined) return false;
   if (refusesIpv6(request, gateway.request, gateway.interfaceName)) return false;
-  if (readLabel(request.labels, "weft.ipv6-egress") === false) return false;
 
   // The gateways of `weft.egress` carry only IPv4.
   const tasks = attached.flatMap(({ endpoint }) => endpoint.request.task ?? []);
-  if (tasks.some(({ egress, withoutIpv6Egress }) => egress !== undefined || withoutIpv6Egress)) return false;
+  if (tasks.some(({ egress }) => egress !== undefined)) return false;
 
-  return attached.some(
-    ({ endpoint, network: { spec } }) =>
-      spec.driver === "overlay" && !spec.internal && !spec.ingress && endpoint.ipv6 !== undefined,
-  );
+  return readLabel(request.labels, "weft.ipv6-egress") ?? tasks.some(({ ipv6Egress }) => ipv6Egress);
 }

@@ -93,7 +93,7 @@ function ipv6(): void {
     assert.equal((await call6(entry, "fd00:68::9")).client, entry6Of(entry));
     assert.equal((await call6(entry)).client, world.outsideIpv6);
     // With a default route of its own, the task would answer datagrams from another address.
-    shell(`nsenter --net=${task.ns.path} ip -6 route replace default dev eth1`);
+    shell(`nsenter --net=${task.ns.path} ip -6 route add default dev eth1`);
     using _server = udpServer(world.kernel, task.ns, 53, 6);
     assert.equal(await udpCall(world.kernel, world.outside, { ip: entry.ipv6, port: 8056 }), world.outsideIpv6);
     await world.close(task);

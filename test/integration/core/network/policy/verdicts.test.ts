@@ -162,7 +162,7 @@ inOwnMachine(import.meta.filename, () => {
                 ]);
               }
             }
-            // This host has no default route for IPv6, so its overlays have none either.
+            // Without weft.ipv6-egress, overlays have no way out for IPv6.
             for (const address of [...Object.values(outside), hostIp, hostIpv6].filter(
               (one) => driver === "bridge" || !one.includes(":"),
             )) {

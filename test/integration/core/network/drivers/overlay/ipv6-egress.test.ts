@@ -1,4 +1,4 @@
-// Tests that tasks on an overlay with IPv6 reach IPv6 servers while their host does, with policy and a small MTU. The
+// Tests that tasks with weft.ipv6-egress reach IPv6 servers while their host does, with policy and a small MTU. The
 // lab's switch is the router, and a namespace behind it is the internet.
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
@@ -81,20 +81,14 @@ test("IPv6 from an overlay to the outside", { timeout: 600_000 }, async (t) => {
       await lab.ok(1, ...webService(name, ...options));
       return await taskNamespace(lab, 1, name);
     };
-    const plain = await start("plain", "--network", "both", "-p", "mode=host,published=8081,target=80");
-    const limited = await start(
-      "limited",
-      "--network",
-      "both",
-      "--label",
-      "weft.allow.to=private,[2001:db8:5::1]:8000",
-    );
-    const without = [
-      await start("four", "--network", "four"),
-      await start("internal", "--network", "closed", "--network", "four"),
-      await start("vpn", "--network", "both", "--cap-add", "NET_ADMIN"),
-      await start("mail", "--network", "both", "--label", "weft.ipv6-egress=false"),
-    ];
+    const asking = ["--label", "weft.ipv6-egress=true"];
+    const port = ["-p", "mode=host,published=8081,target=80"];
+    const rules = ["--label", "weft.allow.to=private,[2001:db8:5::1]:8000"];
+    const plain = await start("plain", "--network", "both", ...asking, ...port);
+    const limited = await start("limited", "--network", "four", ...asking, ...rules);
+    const internal = await start("internal", "--network", "closed", ...asking);
+    const unasked = await start("unasked", "--network", "both", "--cap-add", "NET_ADMIN");
+    const mail = await start("mail", "--network", "both");
     const bridgeIndex = () => inHost("ip -o link show docker_gwbridge | cut -d: -f1");
     const bridge = await bridgeIndex();
 
@@ -120,11 +114,11 @@ test("IPv6 from an overlay to the outside", { timeout: 600_000 }, async (t) => {
       assert.equal(await pageAt(plain, unlisted), hostAddress);
       const onHost = "http://[fd77:6566:7400:4::1]:8081/";
       assert.deepEqual([await pageAt(plain, onHost), await pageAt(limited, onHost)], ["host1", undefined]);
-      for (const task of without) assert.equal(await hasRoute(task), false);
+      for (const task of [internal, unasked, mail]) assert.equal(await hasRoute(task), false);
     });
 
     await t.test("nobody reaches a task's new address, and its published port is still relayed", async () => {
-      const later = await start("later", "--network", "both");
+      const later = await start("later", "--network", "four", "--container-label", "weft.ipv6-egress=true");
       assert.equal(await pageAt(later, listed, "-m", "10"), hostAddress);
       const [address] = /fd77:[\w:]+/.exec((await inNamespace(plain, "ip", "-6", "address")).stdout) ?? [];
       const url = `http://[${address}]/`;
@@ -133,6 +127,13 @@ test("IPv6 from an overlay to the outside", { timeout: 600_000 }, async (t) => {
       assert.deepEqual([await pageAt(router, url), await pageAt(later, url)], [undefined, undefined]);
       await untilPage(router, `http://[${hostAddress}]:8081/`, /host1/);
       assert.doesNotMatch(await inHost("nft list map ip6 weft everywhere"), /8081/);
+    });
+
+    await t.test("a running task follows the label, also with NET_ADMIN", async () => {
+      await lab.ok(1, "service", "update", "--detach", "--label-add", "weft.ipv6-egress=true", "unasked");
+      await untilPage(unasked, listed, asHost);
+      await lab.ok(1, "service", "update", "--detach", "--label-rm", "weft.ipv6-egress", "unasked");
+      await eventually("it has no route", async () => !(await hasRoute(unasked)));
     });
 
     await t.test("they keep it over a restart of weftd, and lose it with weft.egress", async () => {
