@@ -139,6 +139,8 @@ export const tags = {
   /** For an address, by the route that the kernel adds with it. */
   subnet: (ns: Netns, subnet: string) => `net ${nsKey(ns)} ${subnet}`,
   route: (ns: Netns, table: number, destination: string) => `to ${nsKey(ns)} ${table} ${destination}`,
+  /** For a route, by its source address. */
+  source: (ns: Netns, address: string) => `from ${nsKey(ns)} ${address}`,
   /** For neighbours, by their address, and for forwarding entries, by their hardware address. */
   peer: (ns: Netns, address: string) => `peer ${nsKey(ns)} ${address}`,
   /** For a security association as the kernel names it, or for all of a namespace. */
@@ -176,6 +178,7 @@ export function tagsOf(object: KernelObject): readonly string[] {
       const destination = networkOf(route.destination);
       out.push(tags.on(linkKey(ns, route.link)));
       out.push(tags.route(ns, route.table ?? 254, `${destination.address}/${destination.prefix}`));
+      if (route.source !== undefined) out.push(tags.source(ns, route.source));
       return out;
     }
     case "bridge-filter":

@@ -111,6 +111,18 @@ test("an address that is gone took the routes on its link along, or went by a se
   assert.deepEqual(doubted([gone(inside, "0.0.0.0/0")]), ["route 254 0.0.0.0/0"]);
 });
 
+test("a route is doubted when its source address is gone, also from another link", () => {
+  const claims = new Claims();
+  const route = { destination: parseCidr("192.0.2.9/32"), link: "br0", source };
+  claims.record("network/n", { kind: "route", ns: "host", route }, true);
+  const ours = { claims, isOwnPort: () => false, isOwnSecurityPort: () => false, isOtherLink: () => false };
+  const afterLossOf = (cidr: string) =>
+    claimsToVerify([{ kind: "address-gone", ns: "host", address: parseCidr(cidr) }], ours).size;
+
+  assert.equal(afterLossOf("192.0.2.1/24"), 1);
+  assert.equal(afterLossOf("192.0.2.2/24"), 0);
+});
+
 test("a table that others touched is doubted, one that we changed is not", () => {
   const touched = (port: number): DriftEvent => ({ kind: "table", ns: "host", family: "ip", name: "weft", port });
   assert.deepEqual(doubted([touched(7)]), ["nft-table ip weft"]);

@@ -120,6 +120,9 @@ function claimsAffectedBy(event: Exclude<DriftEvent, { kind: "link" }>, ours: Ou
 }
 
 function* claimsGoneWithAddress({ ns, address }: EventOf<"address-gone">, { claims }: Ours): Iterable<Claim> {
+  // Routes disappear with their source address, on any link, and older kernels send no event for them.
+  yield* claims.tagged(tags.source(ns, address.address));
+
   for (const claim of claims.tagged(tags.address(ns, `${address.address}/${address.prefix}`))) {
     yield claim;
     if (claim.leaving || claim.object.kind !== "address") continue;
