@@ -13,6 +13,7 @@ import { openApiFile } from "./api/openapi.ts";
 import { apiPage } from "./api/reference-page.ts";
 import { chainsPage, dataPlanePage } from "./data-plane-page.ts";
 import { labelsPage } from "./labels-page.ts";
+import { networkOptionsPage } from "./network-options-page.ts";
 import { anchorOf } from "./site/anchor.ts";
 
 const home = fileURLToPath(new URL("..", import.meta.url));
@@ -21,6 +22,7 @@ const generated = Object.entries({
   "docs/data-plane.md": dataPlanePage,
   "docs/protocols/chains.md": chainsPage,
   "docs/labels.md": labelsPage,
+  "docs/network-options.md": networkOptionsPage,
   "docs/api.md": apiPage,
   "docs/openapi.yaml": openApiFile,
 });

@@ -106,6 +106,7 @@ export const folders: Readonly<Record<string, readonly string[]>> = {
   ],
   "core/network": [
     ...[
+      "ignored-settings",
       "reach",
       "shared",
       "sandbox",

@@ -21,6 +21,7 @@ export { setUserTimeout } from "./ffi/user-timeout.ts";
 export * from "./kernel.ts";
 export * from "./model.ts";
 export { moduleRemedy } from "./modules.ts";
+export { weftGroup } from "./netlink/link.ts";
 export { mainTable } from "./netlink/route.ts";
 export type { ForeignChainName, ForeignChains } from "./nftables/foreign.ts";
 export { dropUnlessReady, readyMarker, returnIfReady } from "./nftables/ready-marker.ts";

@@ -13,6 +13,8 @@ import { overlayNamespace } from "./drivers/overlay/desired.ts";
 import type { DirectPathReport } from "./drivers/overlay/direct/mod.ts";
 import type { OverlayDriver } from "./drivers/overlay/driver.ts";
 import { parseOverlayOptions } from "./drivers/overlay/options.ts";
+import { type IgnoredSetting, ignoredEndpointSettings } from "./ignored-settings/mod.ts";
+import { type LanAddress, lanAddresses } from "./lan-addresses.ts";
 import type { Sandbox } from "./model.ts";
 import { ingressSandboxId } from "./scope.ts";
 import { readTableUsage, type TableUsage } from "./table-usage.ts";
@@ -36,6 +38,9 @@ export interface NetworkInspector {
   directHosts(): Promise<ReadonlySet<IpAddress>>;
   /** Who has which address on a network: endpoints of this host, and those that other hosts announced. */
   claims(networkId: string): readonly Claim[];
+  lanAddresses(): readonly LanAddress[];
+  /** The endpoints of this host that have settings without effect. */
+  ignoredEndpointSettings(): readonly EndpointWarnings[];
   /**
    * Tunnels can be tried without a container from here: this node's own place on ingress, with an address behind each
    * other host. Undefined if this node has no such place.
@@ -67,6 +72,12 @@ export interface Claim {
   readonly mac: MacAddress;
   /** The container, if it is on this host; otherwise the other host. */
   readonly owner: { readonly container: string } | { readonly host: IpAddress };
+}
+
+export interface EndpointWarnings {
+  readonly container: string;
+  readonly network: string;
+  readonly warnings: readonly IgnoredSetting[];
 }
 
 interface ExaminerDeps {
@@ -116,6 +127,13 @@ export function openInspector(deps: ExaminerDeps): NetworkInspector {
         return { endpointId, address, mac, owner: { host: vtep } };
       }),
     ],
+    lanAddresses: () => lanAddresses(catalogue),
+    ignoredEndpointSettings: () =>
+      catalogue.endpoints().flatMap(({ networkId, networkName, containerName, request }) => {
+        const network = catalogue.network(networkId);
+        const warnings = network === undefined ? [] : ignoredEndpointSettings(network, request);
+        return warnings.length === 0 ? [] : { container: containerName, network: networkName, warnings };
+      }),
     ingress: () => {
       const network = catalogue.networks().find(({ spec }) => spec.ingress);
       const own = sandbox(ingressSandboxId);

@@ -17,7 +17,7 @@ export type { HostQueries, QueryBatch } from "./dns/query-log.ts";
 export { gatewayBridgeName } from "./drivers/bridge/gateway-bridge.ts";
 export { builtInDrivers } from "./drivers/driver.ts";
 export type * from "./drivers/overlay/encryption/model.ts";
-export { cannotEncrypt, hasMulticast } from "./drivers/overlay/mod.ts";
+export { cannotEncrypt, hasMulticast, multicastChoiceOf } from "./drivers/overlay/mod.ts";
 export type { EdgeNetworks } from "./edge.ts";
 export type { MissingGateway } from "./egress/task-routes.ts";
 export { addressGatewayName, egressOf } from "./egress-label.ts";
@@ -29,8 +29,9 @@ export { removeChainsForShorewall } from "./firewall/shorewall.ts";
 export { userChain } from "./firewall/user-chain.ts";
 export { addressClasses, type FlowEnd, type FlowEvent, maxAliases, probeHopLimit } from "./flows/model.ts";
 export { flowSides, flowVerdicts } from "./flows/report-rules.ts";
+export { type IgnoredSetting, ignoredEndpointSettings, whyPortsAreIgnored } from "./ignored-settings/mod.ts";
 export { relaySources } from "./ingress/proxy-relay.ts";
-export type { Claim, NetworkInspector } from "./inspector.ts";
+export type { Claim, EndpointWarnings, NetworkInspector } from "./inspector.ts";
 export { assignPools } from "./ipam/addresses.ts";
 export {
   findGatewayOverlaps,
@@ -49,7 +50,6 @@ export {
   readWholeServiceSettings,
 } from "./label-settings.ts";
 export { predefinedNames } from "./local/check-spec.ts";
-export { misspeltOptions } from "./misspelt-options.ts";
 export type * from "./model.ts";
 export { bareSandbox, meshPortsOf, plainEndpoint, unlessIdPrefixMatch } from "./model.ts";
 export type { ClosedHostPort, NetworkMember, Networks } from "./networks.ts";

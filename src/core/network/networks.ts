@@ -11,13 +11,15 @@ import { checkConfiningLabels } from "./confining-labels.ts";
 import type { Driver } from "./drivers/driver.ts";
 import type { EncryptionReport } from "./drivers/overlay/encryption/model.ts";
 import { checkOverlaySwitches } from "./drivers/overlay/mod.ts";
+import { connectHostKey } from "./drivers/parent/host-link.ts";
+import type { HostLinks } from "./drivers/parent/host-links.ts";
 import { checkSourceGuardOption, type SourceGuard } from "./firewall/source-guard.ts";
+import { type IgnoredSetting, ignoredSettings } from "./ignored-settings/mod.ts";
 import { checkSpec, predefinedNames } from "./local/check-spec.ts";
 import { withConfigFrom } from "./local/config-from.ts";
 import { withDefaultOptions } from "./local/default-options.ts";
 import type { LocalNetworks } from "./local/local-networks.ts";
 import { isRemote } from "./local/remote-networks.ts";
-import { misspeltOptions } from "./misspelt-options.ts";
 import type { Network, NetworkEvent, NetworkSpec, Sandbox } from "./model.ts";
 import { checkNetworkPolicy } from "./policy/mod.ts";
 import type { FirewallReport, PublishedPort } from "./reach/explain.ts";
@@ -53,8 +55,13 @@ export interface Networks {
   find(term: string): Promise<Network>;
   /** Like `find`, but only for the swarm's networks. On a manager this includes the swarm's `bridge` and `host`. */
   findInSwarm(term: string): Promise<Network>;
-  /** @throws {EngineError} in Docker's words (reference: network-data-plane 15). A refusal changes nothing. */
+  /**
+   * `warning` has a line for each of the `ignoredSettings`.
+   * @throws {EngineError} in Docker's words (reference: network-data-plane 15). A refusal changes nothing.
+   */
   create(spec: NetworkSpec, signal: AbortSignal): Promise<{ readonly network: Network; readonly warning: string }>;
+  /** Warnings about the settings of a network that have no effect. */
+  ignoredSettings(network: Network): readonly IgnoredSetting[];
   remove(term: string, signal: AbortSignal): Promise<void>;
   /** Removes unused user-made networks that `accepts` takes; returns their names. */
   prune(accepts: (network: Network) => boolean, signal: AbortSignal): Promise<readonly string[]>;
@@ -113,6 +120,7 @@ interface HostNetworksDeps {
   readonly closedHostPorts: Networks["closedHostPorts"];
   readonly encryption: () => Promise<EncryptionReport>;
   readonly sourceGuard: Pick<SourceGuard, "warning">;
+  readonly hostLinks: Pick<HostLinks, "problem">;
   readonly events: Hub<NetworkEvent>;
   /** The lock that makes networks be created and removed one at a time. */
   readonly mutex: KeyedMutex;
@@ -170,10 +178,27 @@ export class HostNetworks implements Networks {
         ? await this.#createInSwarm(requested, signal)
         : await local.create(requested, signal, (act) => this.#exclusively(requested, act));
       events.emit({ action: "create", network });
-      const warning = misspeltOptions(requested).join(" ");
-      if (warning !== "") this.#deps.log.warn("a network has a misspelt option", { network: requested.name, warning });
+      const warning = this.#ignoredIn(requested, network)
+        .map(({ text }) => text)
+        .join("\n");
+      if (warning !== "") this.#deps.log.warn("a network's setting has no effect", { network: spec.name, warning });
       return { network, warning };
     });
+  }
+
+  ignoredSettings(network: Network): readonly IgnoredSetting[] {
+    const requested = isOfSwarm(network) ? this.#deps.swarm().requestedSpec?.(network.id) : undefined;
+    return this.#ignoredIn(requested ?? network.spec, withVisibleScope(network));
+  }
+
+  #ignoredIn(spec: NetworkSpec, { id, scope }: Network): readonly IgnoredSetting[] {
+    const { catalogue, config, hostLinks } = this.#deps;
+    const source = catalogue.named(spec.configFrom ?? "").find((other) => other.spec.configOnly);
+    const warnings = ignoredSettings({ spec, scope }, { config: source?.spec, defaults: config.networkOptions });
+
+    const problem = hostLinks.problem(id);
+    if (problem === undefined) return warnings;
+    return [...warnings, { kind: "pending", text: `${connectHostKey} has no effect now: ${problem}` }];
   }
 
   async remove(term: string, signal: AbortSignal): Promise<void> {

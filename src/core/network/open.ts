@@ -116,6 +116,7 @@ async function close(components: Components): Promise<void> {
   components.drainAcks[Symbol.dispose]();
   await components.balancers[Symbol.asyncDispose]();
   await components.sandboxes[Symbol.asyncDispose]();
+  await components.hostLinks[Symbol.asyncDispose]();
   await components.shared[Symbol.asyncDispose]();
   await components.policy[Symbol.asyncDispose]();
   await components.settings[Symbol.asyncDispose]();

@@ -19,6 +19,8 @@ export interface SwarmNetworks {
   readonly hasTunnels?: boolean;
   /** Every network of the cluster, except the predefined ones. Only managers know them. */
   list(): readonly Network[];
+  /** A network as the user requested it. The allocator leaves some settings out. Only managers know it. */
+  requestedSpec?(networkId: string): NetworkSpec | undefined;
   /** `bridge` and `host`, as services name them. Only managers know them. */
   predefined(): readonly Network[];
   /** The overlays that containers may attach to. Workers know them too, if the leader runs Weft. */

@@ -15,6 +15,7 @@ import { emptyDriver } from "./drivers/empty.ts";
 import { ipvlanDriver } from "./drivers/ipvlan/ipvlan.ts";
 import { macvlanDriver } from "./drivers/macvlan/macvlan.ts";
 import { hasMulticast, openOverlayDriver } from "./drivers/overlay/mod.ts";
+import { HostLinks } from "./drivers/parent/host-links.ts";
 import type { EdgeNetworks } from "./edge.ts";
 import { EgressGateways } from "./egress/gateways.ts";
 import { EgressHostTable } from "./egress/host-table.ts";
@@ -130,6 +131,7 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
     clock,
     log,
   });
+  const hostLinks = new HostLinks({ kernel, clock, log });
   const builtIn: readonly Driver[] = [
     bridgeDriver({
       kernel,
@@ -140,8 +142,8 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
     }),
     emptyDriver("host"),
     emptyDriver("null"),
-    macvlanDriver({ kernel }),
-    ipvlanDriver({ kernel }),
+    macvlanDriver({ kernel, hostLinks }),
+    ipvlanDriver({ kernel, hostLinks }),
     overlay,
   ];
   const drivers = new Map(builtIn.map((driver) => [driver.name, driver]));
@@ -169,6 +171,7 @@ function wireDrivers(options: NetworksOptions, catalogue: Catalogue, later: () =
     inherited,
     dataPath,
     overlay,
+    hostLinks,
     remote,
     driver,
   };
@@ -433,6 +436,7 @@ function wireInterfaces(options: NetworksOptions, earlier: SwarmStage) {
     },
     closedHostPorts: () => hostPortsWithoutAddress(sandboxes.requests(), hostPorts.addresses),
     encryption: () => overlay.encryption(),
+    hostLinks: earlier.hostLinks,
     sourceGuard,
   });
   const containers = new HostContainers({

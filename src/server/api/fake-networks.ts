@@ -57,6 +57,9 @@ export class FakeNetworks implements Networks {
     this.networks.push(network);
     return { network, warning: "" };
   }
+  ignoredSettings() {
+    return [];
+  }
   async remove(term: string) {
     const network = await this.find(term);
     this.networks.splice(this.networks.indexOf(network), 1);

@@ -11,7 +11,7 @@ import { noLeader, type RunningManager } from "../manager/mod.ts";
 import { defaultDataPathPort } from "../shared/defaults.ts";
 import type { Member } from "../shared/membership.ts";
 import { isUnanswered, rpcText } from "../shared/rpc-errors.ts";
-import { decodeNetwork, encodeNetworkSpec } from "../shared/state/network-codec.ts";
+import { decodeNetwork, decodeNetworkSpec, encodeNetworkSpec } from "../shared/state/network-codec.ts";
 import { refusal } from "../shared/texts.ts";
 import type { ActiveNode } from "./active-node.ts";
 import { knownAddress } from "./advertised-addresses.ts";
@@ -70,6 +70,11 @@ export class ClusterNetworks implements SwarmNetworks {
 
   list(): readonly Network[] {
     return this.#options.managing()?.control.networks().map(decodeOnce) ?? [];
+  }
+
+  requestedSpec(networkId: string): NetworkSpec | undefined {
+    const spec = this.#options.managing()?.control.network(networkId)?.spec;
+    return spec && decodeNetworkSpec(spec);
   }
 
   predefined(): readonly Network[] {

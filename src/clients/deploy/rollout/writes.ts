@@ -34,7 +34,8 @@ export async function createObjects({ api, stack, changes, report }: PlannedDepl
   for (const network of stack.networks.filter(({ Name }) => isNew("network", Name))) {
     const spec = withDynamicRange(network, stack);
     const created = await api.call<{ readonly Warning?: string }>("POST", "/networks/create", spec);
-    if (created.Warning) reportRemark(report, { subject: network.Name, kind: "warning", text: created.Warning });
+    const warnings = created.Warning ? created.Warning.split("\n") : [];
+    for (const text of warnings) reportRemark(report, { subject: network.Name, kind: "warning", text });
   }
   for (const { kind, spec } of stack.files)
     if (isNew(kind, spec.Name)) await api.call("POST", `/${kind}s/create`, spec);

@@ -134,6 +134,10 @@ export const nftTables = {
     translated: { hook: "prerouting", priority: dstnat + 10, purpose: "Repeats that mark for connections to published ports" },
     output: { hook: "output", priority: dstnat - 5, purpose: "Marks the host's own connections from such an address" },
   } },
+  hostLink: { name: "weft-host-", where: ["host"], when: "with `weft.connect-host`", chains: {
+    arriving: { hook: "prerouting", priority: raw - 3, purpose: "Lets only the network's containers use the host's link" },
+    source: { type: "nat", hook: "postrouting", priority: srcnat - 3, purpose: "Gives bridges' containers the host's address on that network" },
+  } },
   anchor: { name: "weft-anchor", where: ["host"], when: "while weftd runs", chains: {
     postrouting: { type: "nat", hook: "postrouting", priority: srcnat + 50, purpose: "Keeps NAT active during a flush" },
   } },

@@ -14,6 +14,8 @@ export interface Driver {
   readonly addresses: boolean;
   /** Refuses a spec that this driver cannot follow, in Docker's words. Pure. @throws {EngineError} */
   check(spec: NetworkSpec, existing: readonly Network[]): void;
+  /** Like `check`, for a new network that has its subnets and gateways. Pure. @throws {EngineError} */
+  checkPools?(network: Network): void;
   /** Whether networks get a gateway address if none was requested. Default: yes. */
   hasGateway?(spec: NetworkSpec, family: IpFamily): boolean;
   /** Creates what the network needs before its first endpoint, such as a bridge. Overlays do nothing here. */

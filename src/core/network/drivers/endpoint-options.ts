@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import type { EndpointRequest } from "../model.ts";
 
-const endpointOptionKeys = {
+export const endpointOptionKeys = {
   sysctls: "com.docker.network.endpoint.sysctls",
   interfaceName: "com.docker.network.endpoint.ifname",
 } as const;

@@ -21,6 +21,10 @@ export function withConfigFrom(spec: NetworkSpec, existing: readonly Network[]):
     const text = "user specified configurations are not supported if the network depends on a configuration network";
     throw new EngineError("forbidden", text);
   }
-  const { ipam, options, enableIpv4, enableIpv6 } = source.spec;
-  return { ...spec, ipam, options, enableIpv4, enableIpv6, labels: { ...source.spec.labels, ...spec.labels } };
+  return mergeConfig(spec, source.spec);
+}
+
+export function mergeConfig(spec: NetworkSpec, config: NetworkSpec): NetworkSpec {
+  const { ipam, options, enableIpv4, enableIpv6 } = config;
+  return { ...spec, ipam, options, enableIpv4, enableIpv6, labels: { ...config.labels, ...spec.labels } };
 }

@@ -123,6 +123,7 @@ export class LocalNetworks {
         pools,
         (candidate) => {
           if (part === undefined) this.refuseSameName(spec.name);
+          driver.checkPools?.(candidate);
           if (spec.driver === "bridge") {
             checkBridgeConflicts(candidate, catalogue.networks(), this.#deps.bridgeDefaults);
           }

@@ -19,7 +19,6 @@ const settings = {
   "com.docker.network.advertise_addr_ms": { min: 100, max: 2000, byDefault: 1000 },
 } as const satisfies Readonly<Record<string, Limits>>;
 type Setting = keyof typeof settings;
-export const advertisingKeys: readonly string[] = Object.keys(settings);
 
 /** Refuses the values that dockerd refuses. Pure. @throws {EngineError} in its words. */
 export function checkAdvertising({ options }: Pick<NetworkSpec, "options">): void {

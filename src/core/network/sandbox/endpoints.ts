@@ -24,6 +24,7 @@ import { refusesIpv6 } from "./ipv6-off.ts";
 import { attachedOf, isImplicitGateway, type LiveSandbox } from "./live-sandbox.ts";
 import { namesOf } from "./names.ts";
 import { remotePorts } from "./publish.ts";
+import { takenOnLan } from "./taken-on-lan.ts";
 
 export interface SandboxEndpointsDeps {
   readonly catalogue: Catalogue;
@@ -231,11 +232,12 @@ export class SandboxEndpoints {
     if (!driver.addresses) return noAddresses;
     if (attachment === undefined || isNodeLocal(network)) {
       const taken = catalogue.takenOn(network.id);
+      const isTakenOnLan = takenOnLan(network, catalogue);
       // compat: the lowest free address, as in Docker 28. A released address can be reused at once.
       const assigned = assignAddresses(
         network,
         request,
-        (ip) => taken.has(ip),
+        (ip) => taken.has(ip) || isTakenOnLan(ip),
         (subnet) => taken.fullUpTo(subnet),
       );
       // compat: if the kernel routes, nobody has the named gateway's address.

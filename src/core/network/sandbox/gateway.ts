@@ -8,20 +8,35 @@ export interface Attached {
   readonly network: Network;
 }
 
+export interface GatewayCandidate {
+  readonly network: Network;
+  readonly priority: number;
+  /** The number of its address families. */
+  readonly families: number;
+}
+
 /**
- * Endpoints in the order in which they are considered for the default route: priority, not docker_gwbridge, not
- * internal, more address families, network name (reference: network-data-plane 7.5).
+ * The order in which networks are considered for the default route: priority, not docker_gwbridge, not internal, more
+ * address families, network name (reference: network-data-plane 7.5).
  */
-export function gatewayOrder(attached: readonly Attached[]): readonly Attached[] {
-  const families = (a: Attached) => Number(a.endpoint.ipv4 !== undefined) + Number(a.endpoint.ipv6 !== undefined);
-  return [...attached].sort(
-    (a, b) =>
-      b.endpoint.request.gatewayPriority - a.endpoint.request.gatewayPriority ||
-      Number(isGatewayBridge(a.network)) - Number(isGatewayBridge(b.network)) ||
-      Number(a.network.spec.internal) - Number(b.network.spec.internal) ||
-      families(b) - families(a) ||
-      (a.network.spec.name < b.network.spec.name ? -1 : 1),
+export function compareGateways(a: GatewayCandidate, b: GatewayCandidate): number {
+  return (
+    b.priority - a.priority ||
+    Number(isGatewayBridge(a.network)) - Number(isGatewayBridge(b.network)) ||
+    Number(a.network.spec.internal) - Number(b.network.spec.internal) ||
+    b.families - a.families ||
+    (a.network.spec.name < b.network.spec.name ? -1 : 1)
   );
+}
+
+/** Endpoints in the order of `compareGateways`. */
+export function gatewayOrder(attached: readonly Attached[]): readonly Attached[] {
+  const candidateOf = ({ network, endpoint }: Attached): GatewayCandidate => ({
+    network,
+    priority: endpoint.request.gatewayPriority,
+    families: Number(endpoint.ipv4 !== undefined) + Number(endpoint.ipv6 !== undefined),
+  });
+  return attached.toSorted((a, b) => compareGateways(candidateOf(a), candidateOf(b)));
 }
 
 /** The endpoint with the default route of a family. Ports are published to the address of IPv4's. */
@@ -57,7 +72,8 @@ export function needsGatewayBridge(joined: readonly Joined[]): boolean {
   return !hasGateway && others.some(({ network }) => network.spec.driver === "overlay" && !network.spec.internal);
 }
 
-function leadsOut({ network, endpoint }: Joined): boolean {
+/** Whether the network has a gateway for the endpoint, unless it is internal. An overlay has none. */
+export function leadsOut({ network, endpoint }: Joined): boolean {
   if (network.spec.driver === "bridge") return true;
   const wire = parentAttachmentOf(network);
   if (wire === undefined || wire.isClosed) return false;

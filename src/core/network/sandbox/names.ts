@@ -7,7 +7,7 @@ import type { Attached } from "./gateway.ts";
 export function hasNames(network: Network): boolean {
   const { driver, options, ingress } = network.spec;
   if (driver === "host" || driver === "null" || ingress || isGatewayBridge(network)) return false;
-  return options["com.docker.network.bridge.default_bridge"] !== "true";
+  return driver !== "bridge" || options["com.docker.network.bridge.default_bridge"] !== "true";
 }
 
 /**

@@ -60,7 +60,7 @@ const web = {
   members: 1,
   vnis: [],
   isEncrypted: false,
-  optionWarnings: [],
+  optionWarnings: [{ kind: "leftover", text: "no effect" } as const],
   bridge: undefined,
   claims: [claim("c1", "172.18.0.2", "02:42:ac:12:00:02"), claim("c2", "172.18.0.3", "02:42:ac:12:00:03")],
 };
@@ -260,7 +260,20 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     { runtimes: [{ name: "runc", version: "1.1.11", source: "v1.1.11-0-g4bccb38c" }] },
     /^runc 1\.1\.11 has known vulnerabilities: CVE-2024-21626, CVE-2025-31133/,
   ],
-  ["WEFT335", { networks: [{ ...web, optionWarnings: ["no effect"] }] }, /has a misspelt option/],
+  [
+    "WEFT335",
+    { networks: [{ ...web, optionWarnings: [{ kind: "mistake", text: "no effect" }] }] },
+    /network web has a setting without/,
+  ],
+  [
+    "WEFT335",
+    {
+      ignoredEndpointSettings: [
+        { container: "c1", network: "web", warnings: [{ kind: "mistake", text: "no effect" }] },
+      ],
+    },
+    /container c1 has a setting without effect on network web/,
+  ],
   [
     "WEFT316",
     { volumeRemarks: [{ of: "db", remark: 'volume "data" was made with other driver options' }] },

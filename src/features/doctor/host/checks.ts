@@ -13,6 +13,7 @@ import { kernelFeatureCheck } from "./kernel-features.ts";
 import { listenersCheck } from "./listeners.ts";
 import { loadChecks } from "./load-checks.ts";
 import { missingFilesCheck } from "./missing-files.ts";
+import { networkSettingsCheck } from "./network-settings.ts";
 import { networkChecks } from "./networks.ts";
 import { operatorProgramsCheck } from "./operator-programs.ts";
 import { otherFirewallsCheck } from "./other-firewalls.ts";
@@ -74,6 +75,7 @@ export const hostChecks: readonly HostCheck[] = [
     },
   },
   ...networkChecks,
+  networkSettingsCheck,
   gatewayBridgeCheck,
   {
     name: "published ports",

@@ -84,20 +84,6 @@ export const networkChecks: readonly HostCheck[] = [
           ),
       ),
   },
-  {
-    name: "network options",
-    seen: ({ networks }) => `${networks.flatMap(({ optionWarnings }) => optionWarnings).length} misspelt`,
-    find: ([, { networks }]) =>
-      networks
-        .filter(({ optionWarnings }) => optionWarnings.length > 0)
-        .map(({ name, optionWarnings }) =>
-          cause("WEFT335", "warning", {
-            what: `network ${name} has a misspelt option`,
-            evidence: optionWarnings,
-            remedy: "options cannot be changed: remove the network, and create it again with the right one",
-          }),
-        ),
-  },
 ];
 
 function silent({ addresses }: HostReadings["nameservers"], tries: HostReadings["tries"]): readonly Cause[] {

@@ -6,7 +6,6 @@ import { canWriteHeaders, cardCounters, type Kernel, nftTables } from "../../../
 import {
   type FirewallReport,
   misroutedCounter,
-  misspeltOptions,
   type NetworkInspector,
   type Networks,
   type SwarmNetworks,
@@ -32,11 +31,14 @@ export interface ReadOptions {
   readonly kernel: Kernel;
   readonly load: Pick<LoadReader, "read">;
   readonly containers: Pick<ContainerList, "list">;
-  readonly networks: Pick<Networks, "list" | "endpoints" | "encryption" | "firewall" | "closedHostPorts">;
+  readonly networks: Pick<
+    Networks,
+    "list" | "endpoints" | "encryption" | "firewall" | "closedHostPorts" | "ignoredSettings"
+  >;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "resources" | "underlay">;
   readonly examiner: Pick<
     NetworkInspector,
-    "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers"
+    "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers" | "ignoredEndpointSettings"
   >;
   readonly edge: Pick<Edge, "report" | "peers">;
   readonly dataPath: () => SwarmNetworks["dataPath"];
@@ -86,6 +88,7 @@ export async function readHost(
     ...firewall,
     closedPorts: networks.closedHostPorts(),
     networks: used,
+    ignoredEndpointSettings: options.examiner.ignoredEndpointSettings(),
     gatewayOverlaps: gatewayOverlapsIn(await networks.list()),
     routes,
     tunnels: links.flatMap(({ name, isOurs, vni, tunnelPort: port }) =>
@@ -209,17 +212,20 @@ const withOwnMacs = new Set(["bridge", "macvlan", "overlay"]);
 
 async function readNetworks({ networks, examiner }: ReadOptions): Promise<readonly ReadNetwork[]> {
   const all = await networks.list();
-  return all.map(({ id, spec, pools, vnis }) => ({
-    name: spec.name,
-    driver: spec.driver,
-    bridge: spec.options["com.docker.network.bridge.name"],
-    subnets: pools.map(({ subnet }) => subnet),
-    members: networks.endpoints(id).length,
-    vnis,
-    isEncrypted: spec.driver === "overlay" && spec.options["encrypted"] !== undefined,
-    optionWarnings: misspeltOptions(spec),
-    claims: withOwnMacs.has(spec.driver) ? examiner.claims(id) : [],
-  }));
+  return all.map((network) => {
+    const { id, spec, pools, vnis } = network;
+    return {
+      name: spec.name,
+      driver: spec.driver,
+      bridge: spec.options["com.docker.network.bridge.name"],
+      subnets: pools.map(({ subnet }) => subnet),
+      members: networks.endpoints(id).length,
+      vnis,
+      isEncrypted: spec.driver === "overlay" && spec.options["encrypted"] !== undefined,
+      optionWarnings: networks.ignoredSettings(network),
+      claims: withOwnMacs.has(spec.driver) ? examiner.claims(id) : [],
+    };
+  });
 }
 
 function readNameservers({ dnsServers, examiner }: ReadOptions): HostReadings["nameservers"] {

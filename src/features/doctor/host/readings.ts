@@ -4,8 +4,10 @@ import type {
   Claim,
   ClosedHostPort,
   EncryptionReport,
+  EndpointWarnings,
   FirewallReport,
   GatewayOverlap,
+  IgnoredSetting,
   TableUsage,
 } from "../../../core/network/mod.ts";
 import type { HostTunnels } from "../../../core/underlay/mod.ts";
@@ -39,6 +41,7 @@ export interface HostReadings {
   readonly closedPorts?: readonly ClosedHostPort[];
   /** The networks of containers on this host. */
   readonly networks: readonly ReadNetwork[];
+  readonly ignoredEndpointSettings?: readonly EndpointWarnings[];
   /** The overlays whose subnets overlap that of docker_gwbridge. */
   readonly gatewayOverlaps?: readonly GatewayOverlap[];
   /** The routes of the host that are not Weft's, without default routes. */
@@ -161,7 +164,7 @@ export interface ReadNetwork {
   /** The VNIs of an overlay; empty for other networks. */
   readonly vnis: readonly number[];
   readonly isEncrypted: boolean;
-  readonly optionWarnings: readonly string[];
+  readonly optionWarnings: readonly IgnoredSetting[];
   /** The addresses of containers. Empty where containers share a hardware address by design. */
   readonly claims: readonly Claim[];
 }

@@ -10,6 +10,7 @@ import type { ApiModules } from "../modules.ts";
 import { parseContainer } from "../parse/container.ts";
 import { publishForContainer } from "./container-event.ts";
 import { networkFinder } from "./network-finder.ts";
+import { containerNetworkWarnings } from "./network-warnings.ts";
 
 export const containerCreateRoutes: readonly Route[] = [{ method: "POST", path: "/containers/create", handle: create }];
 
@@ -37,7 +38,9 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
   if (policy.opened.length > 0) {
     publishForContainer(modules, modules.containers.find(made.id), "update", openingAttributes(policy.opened));
   }
-  return json({ Id: made.id, Warnings: [...warnings, ...foreign, ...made.warnings, ...policy.warnings] }, 201);
+  const ofNetworks = await containerNetworkWarnings(complete, modules.networks);
+  const Warnings = [...warnings, ...foreign, ...made.warnings, ...ofNetworks, ...policy.warnings];
+  return json({ Id: made.id, Warnings }, 201);
 }
 
 /** compat: dockerd's warning about an image for another platform. */

@@ -103,7 +103,7 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
   const nodes =
     hasMulticast(made.network.spec) && modules.swarm.info().controlAvailable ? await modules.swarm.nodes() : [];
   const warning = unsupportedNodesWarning(nodes, "multicast and broadcast from containers there stay on their host");
-  return json({ Id: made.network.id, Warning: `${made.warning} ${warning ?? ""}`.trim() }, 201);
+  return json({ Id: made.network.id, Warning: [made.warning, warning ?? ""].join("\n").trim() }, 201);
 }
 
 async function remove(call: Call, modules: ApiModules): Promise<Reply> {

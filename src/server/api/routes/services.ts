@@ -23,6 +23,7 @@ import { withDefaults } from "../shapes/service-defaults.ts";
 import { parseBoolParameter } from "./bool-parameter.ts";
 import { refuseOldDeployClient } from "./legacy-deploy-client.ts";
 import { pinLocalImage } from "./local-image.ts";
+import { serviceNetworkWarnings } from "./network-warnings.ts";
 import { portAddressWarnings } from "./port-addresses.ts";
 import { protectionWarnings } from "./route-protection.ts";
 import { pinImage } from "./service-image.ts";
@@ -113,7 +114,7 @@ async function awaitPolicy(
   return behind.map(({ node, reason }) => `node ${node} does not enforce the new rules yet: ${reason}`);
 }
 
-/** Adds warnings about protection that the service has lost, and about labels and ports that have no effect. */
+/** Adds warnings about protection that the service has lost, and about labels, ports and options that have no effect. */
 async function withProblems(warnings: readonly string[] | null, change: ServiceChange, modules: ApiModules) {
   const service = change.after;
   const labels = service.spec?.annotations?.labels ?? {};
@@ -123,6 +124,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
     ...labelWarnings(labels, "service"),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...(await portAddressWarnings(change, modules)),
+    ...(await serviceNetworkWarnings(change, modules.networks)),
     ...serviceVolumeWarnings(service.spec),
     ...hostAccessWarnings(service.spec),
     ...blueGreenWarnings(service.spec, await modules.swarm.nodes()),

@@ -249,6 +249,10 @@ export class Control {
     return this.#manager.objects.list("network").filter((network) => !isPredefined(network));
   }
 
+  network(id: string): Network | undefined {
+    return this.#manager.objects.get("network", id);
+  }
+
   /** `bridge` and `host`, which only services use. */
   predefinedNetworks(): readonly Network[] {
     return this.#manager.objects.list("network").filter(isPredefined);

@@ -210,7 +210,7 @@ export function endpointObjects(
   return [...objects, ...portObjects(endpoint, { directs, obeysInput: defaults.obeysInput })];
 }
 
-/** Addresses and settings of the container's end, for every driver. */
+/** Addresses and settings of the container's end, on bridges, macvlan and ipvlan. */
 export function interfaceObjects(endpoint: Endpoint, ns: Netns): readonly KernelObject[] {
   const { interfaceName: link, request } = endpoint;
   const linkLocal = (request.linkLocal ?? []).map(
@@ -226,10 +226,17 @@ export function interfaceObjects(endpoint: Endpoint, ns: Netns): readonly Kernel
   for (const address of [endpoint.ipv4, endpoint.ipv6, ...linkLocal]) {
     if (address !== undefined) objects.push({ kind: "address", ns, link, address, noDad: true });
   }
-  for (const { key, value } of endpointSysctls(request.driverOptions)) {
-    objects.push({ kind: "sysctl", ns, key: key.replace(/\.(IFNAME|ifname)\./, `.${link}.`), value });
-  }
-  return objects;
+  return [...objects, ...requestedSysctls(endpoint, ns)];
+}
+
+/** The settings that the endpoint's driver options ask for. */
+export function requestedSysctls({ interfaceName, request }: Endpoint, ns: Netns): readonly KernelObject[] {
+  return endpointSysctls(request.driverOptions).map(({ key, value }) => ({
+    kind: "sysctl",
+    ns,
+    key: key.replace(/\.(IFNAME|ifname)\./, `.${interfaceName}.`),
+    value,
+  }));
 }
 
 /**

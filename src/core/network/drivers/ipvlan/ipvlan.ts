@@ -1,7 +1,6 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
-import type { Kernel } from "../../../kernel/mod.ts";
 import type { Driver } from "../driver.ts";
-import { parentDriver } from "../parent/driver.ts";
+import { type ParentDriverDeps, parentDriver } from "../parent/driver.ts";
 import { dummyName } from "../parent/parent.ts";
 import { parseIpvlanOptions } from "./options.ts";
 
@@ -9,7 +8,7 @@ import { parseIpvlanOptions } from "./options.ts";
  * The driver for containers with their own IP address behind the hardware address of a host's interface (reference:
  * network-data-plane 10.3).
  */
-export function ipvlanDriver(options: { readonly kernel: Kernel }): Driver {
+export function ipvlanDriver(deps: ParentDriverDeps): Driver {
   return parentDriver(
     {
       name: "ipvlan",
@@ -24,6 +23,6 @@ export function ipvlanDriver(options: { readonly kernel: Kernel }): Driver {
         return { type: "ipvlan", name, parent, mode, flag, ...(mtuBytes !== undefined && { mtuBytes }) };
       },
     },
-    options,
+    deps,
   );
 }

@@ -1,13 +1,12 @@
-import type { Kernel } from "../../../kernel/mod.ts";
 import type { Driver } from "../driver.ts";
-import { parentDriver } from "../parent/driver.ts";
+import { type ParentDriverDeps, parentDriver } from "../parent/driver.ts";
 import { parseMacvlanOptions } from "./options.ts";
 
 /**
  * The driver for containers with their own hardware address on the network of a host's interface (reference:
  * network-data-plane 10.2).
  */
-export function macvlanDriver(options: { readonly kernel: Kernel }): Driver {
+export function macvlanDriver(deps: ParentDriverDeps): Driver {
   return parentDriver(
     {
       name: "macvlan",
@@ -35,6 +34,6 @@ export function macvlanDriver(options: { readonly kernel: Kernel }): Driver {
         };
       },
     },
-    options,
+    deps,
   );
 }

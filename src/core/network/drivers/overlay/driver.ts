@@ -7,12 +7,13 @@ import { EngineError } from "../../../../lib/base/errors.ts";
 import { familyOf, formatCidr } from "../../../../lib/base/ip.ts";
 import type { Log } from "../../../../lib/base/log.ts";
 import { rateLimitedWarn } from "../../../../lib/base/rate-limited-warn.ts";
-import type { Kernel } from "../../../kernel/mod.ts";
+import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
 import type { InheritedState } from "../../inherited-state.ts";
 import type { Endpoint, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
 import type { OverlayPeer, PeerTable, SwarmNetworks } from "../../swarm.ts";
+import { requestedSysctls } from "../bridge/desired.ts";
 import type { Driver } from "../driver.ts";
 import {
   endpointObjects,
@@ -314,7 +315,7 @@ class Overlays implements OverlayDriver {
       await this.#encryption.admit(network, endpoint, namespacePath, signal);
     }
     return this.#mutex.run(network.id, async () => {
-      const { kernel, netnsDirectory } = this.#deps;
+      const { netnsDirectory } = this.#deps;
       const dataPath = this.#dataPath(network);
       const objects = endpointObjects(network, endpoint, namespacePath, netnsDirectory);
       if (!this.#installed.has(network.id)) await this.ensureNetwork(network, signal);
@@ -328,7 +329,7 @@ class Overlays implements OverlayDriver {
         await this.#deps.policy?.openOverlay(network.id, overlayNamespace(network, netnsDirectory), bridges);
         const port = guardedPort(network, endpoint, netnsDirectory);
         if (port !== undefined) await this.#deps.sourceGuard.ensure(endpoint, port, signal);
-        await kernel.reconcile(`endpoint/${endpoint.id}`, objects, signal);
+        await this.#ensureEndpoint({ endpoint, namespacePath, objects }, signal);
         crashPoint("overlay.endpoint");
       } catch (error) {
         // A failed endpoint must not keep an unused namespace.
@@ -462,6 +463,29 @@ class Overlays implements OverlayDriver {
     if (!hasMulticast(spec)) return { netnsDirectory };
     this.#filtersBridges ??= kernel.tableError(arpTable) === undefined;
     return { netnsDirectory, carriesArp: this.#filtersBridges };
+  }
+
+  /**
+   * Releases up to 0.6 ignored the kernel settings in an endpoint's options. A running container does not lose its network
+   * because the kernel refuses one of them.
+   */
+  async #ensureEndpoint(
+    wanted: { readonly endpoint: Endpoint; readonly namespacePath: string; readonly objects: readonly KernelObject[] },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { kernel, log } = this.#deps;
+    const { endpoint, objects } = wanted;
+    const ns = { path: wanted.namespacePath };
+    const unit = `endpoint/${endpoint.id}`;
+    const sysctls = requestedSysctls(endpoint, ns);
+    const mayOmit = sysctls.length > 0 && kernel.linkIndex(ns, endpoint.interfaceName) !== undefined;
+    try {
+      await kernel.reconcile(unit, [...objects, ...sysctls], signal);
+    } catch (error) {
+      if (!mayOmit) throw error;
+      await kernel.reconcile(unit, objects, signal);
+      log.warn("a running container's kernel settings are left out", { container: endpoint.containerName, error });
+    }
   }
 
   #dataPath(network: Network): DataPath {

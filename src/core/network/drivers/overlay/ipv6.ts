@@ -19,7 +19,7 @@ const firstPool = ({ pools }: Network, family: 4 | 6) =>
   pools.find(({ subnet }) => familyOf(subnet.address) === family);
 
 /** Whether the overlay's MTU is large enough for IPv6. */
-export function carriesIpv6(network: Network): boolean {
+export function carriesIpv6(network: Pick<Network, "spec">): boolean {
   return parseOverlayOptions(network.spec.options).mtuBytes >= minIpv6MtuBytes;
 }
 

@@ -8,6 +8,6 @@ export { overlayNamespace, subnetFor, subnetsOf, unfilteredBridges } from "./des
 export { type OverlayDeps, type OverlayDriver, openOverlayDriver } from "./driver.ts";
 export { cannotEncrypt } from "./encryption/mod.ts";
 export { carriesIpv6, ipv6For, minIpv6MtuBytes } from "./ipv6.ts";
-export { hasMulticast, multicastRoutes } from "./multicast.ts";
+export { hasMulticast, multicastChoiceOf, multicastRoutes } from "./multicast.ts";
 export { checkOverlaySwitches } from "./options.ts";
 export type { OverlayPolicy } from "./policy.ts";

@@ -5,8 +5,13 @@ import { baseChain, type KernelObject, type Netns, type NftTable, nftLines, nftT
 import type { NetworkSpec } from "../../model.ts";
 import { overlayOptionKeys } from "./options.ts";
 
-export function hasMulticast({ driver, options }: Pick<NetworkSpec, "driver" | "options">): boolean {
-  return driver === "overlay" && parseGoBool(options[overlayOptionKeys.multicast] ?? "") === true;
+export function hasMulticast(spec: Pick<NetworkSpec, "driver" | "options">): boolean {
+  return multicastChoiceOf(spec) === true;
+}
+
+/** The value of an overlay's option; undefined if the user has not set it. */
+export function multicastChoiceOf({ driver, options }: Pick<NetworkSpec, "driver" | "options">): boolean | undefined {
+  return driver === "overlay" ? parseGoBool(options[overlayOptionKeys.multicast] ?? "") : undefined;
 }
 
 /** Without these routes, IPv4 groups and broadcasts would leave by the container's default route. */

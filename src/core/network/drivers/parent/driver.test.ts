@@ -12,6 +12,7 @@ import { parseSubInterface } from "./parent.ts";
 const signal = new AbortController().signal;
 const path = "/run/wmv/c1";
 const mac = parseMac("02:42:0a:01:00:02");
+const hostLinks = { open: async () => {}, close: async () => {}, add: async () => {}, remove: async () => {} };
 
 function network(name: string, driver: "macvlan" | "ipvlan", options: NetworkSpec["options"]): Network {
   return testNetwork(name, { driver, options });
@@ -48,7 +49,7 @@ test("parseSubInterface() takes name.vlan_id and refuses the rest in Docker's wo
 
 test("check() refuses modes, flags, loopback and the other driver's spelling", async () => {
   const kernel = openFakeKernel();
-  const drivers = { macvlan: macvlanDriver({ kernel }), ipvlan: ipvlanDriver({ kernel }) };
+  const drivers = { macvlan: macvlanDriver({ kernel, hostLinks }), ipvlan: ipvlanDriver({ kernel, hostLinks }) };
   const refused: readonly (readonly ["macvlan" | "ipvlan", NetworkSpec["options"], RegExp])[] = [
     [
       "macvlan",
@@ -76,9 +77,10 @@ test("check() refuses modes, flags, loopback and the other driver's spelling", a
 test("check(): ipvlans have a parent to themselves, macvlans share it unless one passes through", () => {
   const kernel = openFakeKernel();
   const check = (driver: "macvlan" | "ipvlan", options: NetworkSpec["options"], other: Network) =>
-    (driver === "macvlan" ? macvlanDriver : ipvlanDriver)({ kernel }).check(testSpec("x", { driver, options }), [
-      other,
-    ]);
+    (driver === "macvlan" ? macvlanDriver : ipvlanDriver)({ kernel, hostLinks }).check(
+      testSpec("x", { driver, options }),
+      [other],
+    );
   const ip = network("ip", "ipvlan", { parent: "eth0" });
   assert.throws(() => check("ipvlan", { parent: "eth0" }, ip), {
     code: "forbidden",
@@ -99,13 +101,13 @@ test("check(): ipvlans have a parent to themselves, macvlans share it unless one
 
 test("a sub-interface is made once, shared, found again by another process, and goes with the last network", async () => {
   const kernel = await kernelWithEth0();
-  const driver = macvlanDriver({ kernel });
+  const driver = macvlanDriver({ kernel, hostLinks });
   const [a, b] = [network("a", "macvlan", { parent: "eth0.50" }), network("b", "macvlan", { parent: "eth0.50" })];
   await driver.ensureNetwork(a, signal);
   await driver.ensureNetwork(b, signal);
   assert.deepEqual(names(kernel), ["eth0", "eth0.50", "lo"]);
   const next = kernel.restart();
-  const after = macvlanDriver({ kernel: next });
+  const after = macvlanDriver({ kernel: next, hostLinks });
   await after.ensureNetwork(a, signal);
   await after.ensureNetwork(b, signal);
   assert.deepEqual(await next.sweep("/run/wmv", signal), [{ kind: "netns", path }]);
@@ -118,7 +120,7 @@ test("a sub-interface is made once, shared, found again by another process, and 
 test("a sub-interface that was there before stays; a parent that is not there is refused", async () => {
   const kernel = await kernelWithEth0();
   kernel.addForeignLink("host", "eth0.60");
-  const driver = ipvlanDriver({ kernel });
+  const driver = ipvlanDriver({ kernel, hostLinks });
   const own = network("own", "ipvlan", { parent: "eth0.60" });
   await driver.ensureNetwork(own, signal);
   await driver.removeNetwork(own, signal);
@@ -133,7 +135,7 @@ test("a sub-interface that was there before stays; a parent that is not there is
 
 test("without a parent a network stands on a dummy of its own and is closed", async () => {
   const kernel = await kernelWithEth0();
-  const driver = macvlanDriver({ kernel });
+  const driver = macvlanDriver({ kernel, hostLinks });
   const closed = network("closed", "macvlan", {});
   await driver.ensureNetwork(closed, signal);
   assert.deepEqual(names(kernel), [`dm-${closed.id.slice(0, 12)}`, "eth0", "lo"]);
@@ -144,7 +146,7 @@ test("without a parent a network stands on a dummy of its own and is closed", as
 
 test("join() makes the interface, leave() takes it; a parent that has gone is named", async () => {
   const kernel = await kernelWithEth0();
-  const driver = macvlanDriver({ kernel });
+  const driver = macvlanDriver({ kernel, hostLinks });
   const net = network("net", "macvlan", { parent: "eth0", macvlan_mode: "private" });
   await driver.ensureNetwork(net, signal);
   const member = endpoint(net);

@@ -13,6 +13,8 @@ import type { Endpoint, Network, NetworkSpec } from "../../model.ts";
 import { interfaceObjects } from "../bridge/desired.ts";
 import type { Driver } from "../driver.ts";
 import { hasRouter } from "./attachment.ts";
+import { checkConnectHost } from "./host-link.ts";
+import type { HostLinks } from "./host-links.ts";
 import { dummyName, type ParentDriverName, parseSubInterface } from "./parent.ts";
 
 /** The parts in which macvlan and ipvlan differ. */
@@ -38,8 +40,13 @@ interface Standing {
   readonly objects: readonly KernelObject[];
 }
 
+export interface ParentDriverDeps {
+  readonly kernel: Kernel;
+  readonly hostLinks: Pick<HostLinks, "open" | "close" | "add" | "remove">;
+}
+
 /** The driver for networks whose containers are directly on the network of a host's interface. */
-export function parentDriver(kind: ParentDriverKind, { kernel }: { readonly kernel: Kernel }): Driver {
+export function parentDriver(kind: ParentDriverKind, { kernel, hostLinks }: ParentDriverDeps): Driver {
   const standings = new Map<string, Standing>();
   const stand = async (network: Network, signal: AbortSignal): Promise<Standing> => {
     const standing = standings.get(network.id) ?? standingOf(kind, network, kernel);
@@ -49,17 +56,20 @@ export function parentDriver(kind: ParentDriverKind, { kernel }: { readonly kern
       throw parentRefusal(error, standing.parent);
     }
     standings.set(network.id, standing);
+    await hostLinks.open(network, standing.parent);
     return standing;
   };
   return {
     name: kind.name,
     addresses: true,
     check: (spec, existing) => check(kind, spec, existing),
+    checkPools: checkConnectHost,
     hasGateway: (spec) => hasRouter({ spec }),
     async ensureNetwork(network, signal) {
       await stand(network, signal);
     },
     async removeNetwork(network, signal) {
+      await hostLinks.close(network.id);
       await kernel.reconcile(`network/${network.id}`, [], signal);
       standings.delete(network.id);
     },
@@ -73,8 +83,12 @@ export function parentDriver(kind: ParentDriverKind, { kernel }: { readonly kern
       } catch (error) {
         throw portRefusal(error, link, kernel);
       }
+      await hostLinks.add(endpoint);
     },
-    leave: (_network, endpoint, signal) => kernel.reconcile(`endpoint/${endpoint.id}`, [], signal),
+    async leave(_network, endpoint, signal) {
+      await hostLinks.remove(endpoint);
+      await kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
+    },
   };
 }
 

@@ -204,6 +204,19 @@ test("ipvlan, 802.1Q and dummy parents", async (t) => {
       },
     );
 
+    await t.test("weft.connect-host: the host and its ipvlan containers reach each other, in each mode", async () => {
+      for (const mode of ["l2", "l3", "l3s"]) {
+        const options = ["-o", "parent=eth0", "-o", `ipvlan_mode=${mode}`, "-o", "weft.connect-host=10.72.0.250"];
+        await create("ipvlan", "near", ...options, "--subnet", "10.72.0.0/24");
+        await run(lab, "member", "near", "--ip", "10.72.0.9");
+        assert.ok(await reaches(lab, "member", "10.72.0.250"), mode);
+        await inHost(lab, "busybox ping -c1 -W5 10.72.0.9");
+        await lab.ok(1, "rm", "-f", "member");
+        await lab.ok(1, "network", "rm", "near");
+        assert.doesNotMatch(await inHost(lab, "ip -o link"), /wh-/);
+      }
+    });
+
     await t.test("a sub-interface that somebody deletes comes back, with the container on it", async () => {
       await create(
         "ipvlan",

@@ -50,6 +50,10 @@ const better: readonly Tolerated[] = [
   { at: /--log-opt/, line: /stderr \| docker: Error/, why: "told by create" },
   { at: /split \.Name/, line: /index out of range/, why: "our words for a wrong template; logs can be read" },
   { at: /--sysctl net\.nosuch/, line: /net.nosuch/, why: "written by us, not by the runtime" },
+  {
+    line: /(WARNING: |Warnings\S*=).*(network \S+: .*|published ports) ha(s|ve) no effect/,
+    why: "dockerd is silent about these",
+  },
   { at: /--storage-opt/, line: /storage-opt is/, why: "the same, of another kind of storage" },
   { at: /--blkio-weight/, line: /./, why: "wrong also where the kernel has no such limit" },
   { at: /--stop-signal 99/, line: /./, why: "no such signal" },

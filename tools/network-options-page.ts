@@ -1,0 +1,75 @@
+// Makes docs/network-options.md from the tables of options and flags.
+
+import { declaredDrivers, type Setting } from "../src/core/network/ignored-settings/model.ts";
+import { endpointOptions, networkFlags, networkOptions } from "../src/core/network/ignored-settings/table.ts";
+
+export function networkOptionsPage(): string {
+  const sharedOptions = [...networkOptions].filter(
+    ([, { drivers }]) => drivers.includes("bridge") && drivers.length > 1,
+  );
+  const optionsOf = (...drivers: readonly string[]) =>
+    [...networkOptions].filter(([, setting]) => setting.drivers.every((driver) => drivers.includes(driver)));
+  return `# Network options
+
+These are all the settings of \`docker network create\` for Weft's own drivers. A plugin has options of its own.
+
+\`\`\`sh
+docker network create -d overlay --subnet 10.9.0.0/24 --opt encrypted back
+\`\`\`
+
+In a Compose file, options go into the network's \`driver_opts\`. You cannot change them later: remove the network, and create it again.
+
+## Settings without effect
+
+Like Docker, Weft accepts a setting that it does not know, or that does not fit the network. Unlike Docker, it warns you, and suggests the
+right name for a misspelt one.
+
+| command | shows the warning |
+|---|---|
+| \`docker network create\`, \`docker network connect\` | No, because the docker command prints no warnings for these |
+| \`docker run\`, \`docker create\`, \`docker compose up\` | Yes, for each new container on the network |
+| \`docker service create\`, \`weft deploy\` | Yes, for each new service |
+| \`docker service update\`, and deployments that update a service | Only for mistakes. \`docker stack deploy\` prints nothing for a new service |
+| \`weft doctor\` | Mistakes are the finding \`WEFT335\`. \`--all\` lists the others |
+
+Mistakes are misspelt names, settings in the wrong place, and those that \`--scope swarm\` leaves out.
+
+Options of other programs, such as \`com.example.team\`, get no warning. Nor does an option that weftd's \`--default-network-opt\` gives to a network that it does not fit.
+
+With \`--scope swarm\`, a bridge, macvlan or ipvlan network takes its options and addresses only from [each node's \`--config-from\` network](macvlan.md#for-services).
+
+## Flags
+
+${tableOf("flag", [...networkFlags], " ")}
+## Options of several drivers
+
+${tableOf("option", sharedOptions, "=")}
+## Options of bridges
+
+${tableOf("option", optionsOf("bridge"), "=")}
+## Options of overlays
+
+${tableOf("option", optionsOf("overlay"), "=")}
+## Options of macvlan and ipvlan
+
+${tableOf("option", optionsOf("macvlan", "ipvlan"), "=")}
+## Options of a container's interface
+
+\`\`\`sh
+docker run --network name=back,driver-opt=com.docker.network.endpoint.ifname=lan0 …
+\`\`\`
+
+${tableOf("option", [...endpointOptions], "=")}
+\`--link-local-ip\` has no effect on an overlay. \`-p\` has none if a macvlan or ipvlan network has the container's default route, or if all its networks are \`--internal\`.
+`;
+}
+
+function tableOf(kind: string, settings: readonly (readonly [string, Setting])[], separator: string): string {
+  const rows = settings.map(([name, { drivers, example, effect, exceptions = [] }]) => {
+    const typed = example === "" ? name : `${name}${separator}${example}`;
+    const shownDrivers = drivers.length === declaredDrivers.length ? "all" : drivers.join(", ");
+    const cases = exceptions.map(({ when }) => when.replace(/--[\w=-]+|\w+=\w+/g, "`$&`")).join("; ");
+    return `| \`${typed}\` | ${shownDrivers} | ${effect} | ${cases} |\n`;
+  });
+  return `| ${kind} | drivers | effect | has no effect |\n|---|---|---|---|\n${rows.join("")}`;
+}
