@@ -77,6 +77,8 @@ export interface Doctor extends AsyncDisposable {
   glance(signal: AbortSignal): Promise<HostSummary>;
   /** On a manager: the swarm's problems that its records show. */
   surveyRecords(signal: AbortSignal): Promise<Survey>;
+  /** On a manager: the problems that show when the nodes are compared. It calls them. */
+  surveyComparisons(signal: AbortSignal): Promise<Survey>;
   /** On a manager: the other problems of the swarm. It calls the nodes with proxies. */
   surveyRoutes(signal: AbortSignal): Promise<Survey>;
   /** On a manager: the problems of each node's host. It calls the nodes. */
@@ -138,6 +140,9 @@ export function openDoctor(options: DoctorOptions): Doctor {
     return [before, now];
   };
   const { costly = [], cheap = [] } = Object.groupBy(swarmChecks, ({ isCostly }) => (isCostly ? "costly" : "cheap"));
+  const { ofNodes = [], ofRoutes = [] } = Object.groupBy(costly, (check) =>
+    check.callsAllNodes ? "ofNodes" : "ofRoutes",
+  );
   let lastCostly: { readonly at: Instant; readonly outcomes: readonly SwarmOutcome[] } | undefined;
   const glanceAtSwarm = async (signal: AbortSignal): Promise<readonly SwarmOutcome[]> => {
     if (lastCostly === undefined || clock.now() - lastCostly.at >= costlyAgeMs) {
@@ -155,7 +160,8 @@ export function openDoctor(options: DoctorOptions): Doctor {
     examinePath: (request, signal) => examinePath(request, { ...options, handlers }, signal),
     handlers,
     surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
-    surveyRoutes: async (signal) => surveyOfSwarm(await examineSwarm(costly, options, signal)),
+    surveyComparisons: async (signal) => surveyOfSwarm(await examineSwarm(ofNodes, options, signal)),
+    surveyRoutes: async (signal) => surveyOfSwarm(await examineSwarm(ofRoutes, options, signal)),
     surveyNodes: async (signal) => surveyOfHosts(await readNodeFindings(swarm, signal)),
     surveyQuorum: async () => {
       const { nodeId, isLeaderless } = swarm.info();

@@ -48,6 +48,7 @@ function setUp(t: TestContext) {
     },
     doctor: {
       surveyRecords: async () => survey(world.found),
+      surveyComparisons: hang,
       surveyRoutes: hang,
       surveyNodes: hang,
       surveyLinks: hang,

@@ -15,7 +15,7 @@ export interface LeaderOptions {
   readonly receivers: (signal: AbortSignal) => Promise<readonly Receiver[]>;
   /** Calls the listener when a secret has changed. */
   readonly onChange: (listener: () => void) => Disposable;
-  readonly doctor: Pick<Doctor, "surveyRecords" | "surveyRoutes" | "surveyNodes" | "surveyLinks">;
+  readonly doctor: Pick<Doctor, "surveyRecords" | "surveyComparisons" | "surveyRoutes" | "surveyNodes" | "surveyLinks">;
   readonly send: (receiver: Receiver, message: Message, signal: AbortSignal) => Promise<DeliveryFailure | undefined>;
   readonly clock: Clock;
   readonly log: Log;
@@ -51,6 +51,7 @@ async function surveyAndSend(options: LeaderOptions, signal: AbortSignal): Promi
       await clock.sleep(intervalMs, until);
     }
   };
+  scope.keep("notify-comparisons", repeat(doctor.surveyComparisons, nodesIntervalMs));
   scope.keep("notify-routes", repeat(doctor.surveyRoutes, routesIntervalMs));
   scope.keep("notify-nodes", repeat(doctor.surveyNodes, nodesIntervalMs));
   scope.keep("notify-links", repeat(doctor.surveyLinks, nodesIntervalMs));

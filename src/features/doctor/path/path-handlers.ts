@@ -3,7 +3,7 @@ import type { Netns } from "../../../core/kernel/mod.ts";
 import type { NetworkInspector, Networks, Sandbox } from "../../../core/network/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { newHexId } from "../../../lib/base/ids.ts";
-import type { IpAddress } from "../../../lib/base/ip.ts";
+import { formatCidr, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import type {
@@ -17,6 +17,7 @@ import type {
 import { ipField, portField } from "../../../lib/wire/json/fields.ts";
 import type { NodeHandlers } from "../../../swarm/shared/mod.ts";
 import { gatewayOverlapsIn, hasIngressConflict } from "../host/gateway-bridge.ts";
+import { readGroupMembers } from "../host/multicast-groups.ts";
 import type { LinkMeter } from "../links/meter.ts";
 import type { Finding } from "../model.ts";
 import { type Listener, listenForProbes, sendProbes, smallProbeBytes, tryConnection } from "../probes.ts";
@@ -109,6 +110,15 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
       hosts: examiner.blockedHosts(),
       hasIngressConflict: hasIngressConflict(overlaps),
     };
+  }
+
+  async listLanAddresses() {
+    const addresses = this.#options.examiner.lanAddresses();
+    return { addresses: addresses.map((one) => ({ ...one, subnet: formatCidr(one.subnet) })) };
+  }
+
+  async listGroupMembers(_request: unknown, signal: AbortSignal) {
+    return { members: await readGroupMembers(this.#options, signal) };
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -9,6 +9,8 @@ export interface SwarmCheck {
   readonly name: string;
   /** Set if it calls nodes or computes much. The metrics then make it once a minute, and notifications in a loop of its own. */
   readonly isCostly?: true;
+  /** Set for a costly check that notifications make only once a minute. */
+  readonly callsAllNodes?: true;
   /** Reads the facts, and passes them to a pure function. If it throws, nothing is known about its problems. */
   readonly examine: (sources: SwarmSources, signal: AbortSignal) => Promise<SwarmResult>;
 }

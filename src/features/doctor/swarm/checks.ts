@@ -6,7 +6,9 @@ import { failedLookupsCheck } from "./failed-lookups.ts";
 import { freeAddressesCheck } from "./free-addresses.ts";
 import { httpProxiesCheck } from "./http-proxies.ts";
 import { httpRoutesCheck } from "./http-routes.ts";
+import { lanAddressesCheck } from "./lan-addresses.ts";
 import { leaderJobsCheck } from "./leader-jobs.ts";
+import { multicastCheck } from "./multicast.ts";
 import { namesCheck } from "./names.ts";
 import { nodesCheck } from "./nodes.ts";
 import { schedulesCheck } from "./schedules.ts";
@@ -20,6 +22,8 @@ export const swarmChecks: readonly SwarmCheck[] = [
   serviceVolumesCheck,
   dataCheck,
   freeAddressesCheck,
+  lanAddressesCheck,
+  multicastCheck,
   httpRoutesCheck,
   httpProxiesCheck,
   failedLookupsCheck,

@@ -19,7 +19,7 @@ import { file_node_tunnels } from "./node_tunnels_pb.ts";
 export const file_node_doctor: GenFile =
   /*@__PURE__*/
   fileDesc(
-    "ChFub2RlX2RvY3Rvci5wcm90bxIJd2VmdC5ub2RlIh8KD0Rlc2NyaWJlUmVxdWVzdBIMCgR0ZXJtGAEgASgJIi4KDVNvY2tldEFkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIMCgRwb3J0GAIgASgNIsICCg9Ib3N0RGVzY3JpcHRpb24SDAoEbm9kZRgBIAEoCRIOCgZtZW1iZXIYAiABKAkSMAoJY29udGFpbmVyGAMgASgLMh0ud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lchIWCglkYXRhX3BhdGgYBCABKAlIAIgBARIRCglkYXRhX3BvcnQYBSABKA0SEAoIY2xvY2tfbXMYBiABKAESEQoJYWRkcmVzc2VzGAcgAygJEhcKD2ZpbHRlcnNfYnJpZGdlZBgIIAEoCBIOCgZ2ZW5kb3IYCSABKAkSKAoIdW5kZXJsYXkYCiABKAsyFi53ZWZ0Lm5vZGUuSG9zdFR1bm5lbHMSGwoObGlua19tdHVfYnl0ZXMYCyABKA1IAYgBAUIMCgpfZGF0YV9wYXRoQhEKD19saW5rX210dV9ieXRlcyLZBQoSRGVzY3JpYmVkQ29udGFpbmVyEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBIOCgZoZWFsdGgYBCABKAkSOQoJZW5kcG9pbnRzGAUgAygLMiYud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5FbmRwb2ludBIrCglsaXN0ZW5lcnMYBiADKAsyGC53ZWZ0Lm5vZGUuU29ja2V0QWRkcmVzcxIRCglvdmVyZmxvd3MYByABKAESDwoHZXhwb3NlZBgIIAMoDRI4CghyZXNvbHZlchgJIAEoCzImLndlZnQubm9kZS5EZXNjcmliZWRDb250YWluZXIuUmVzb2x2ZXIaOAoGRGlnZXN0Eg0KBW93bmVyGAEgASgJEg8KB2VudHJpZXMYAiABKA0SDgoGZGlnZXN0GAMgASgJGj8KB1NlcnZpY2USDAoEbmFtZRgBIAEoCRIXCgp2aXJ0dWFsX2lwGAIgASgJSACIAQFCDQoLX3ZpcnR1YWxfaXAamAIKCEVuZHBvaW50Eg8KB25ldHdvcmsYASABKAkSFAoMbmV0d29ya19uYW1lGAIgASgJEg4KBmRyaXZlchgDIAEoCRIPCgdhZGRyZXNzGAQgASgJEg0KBW5hbWVzGAUgAygJEg0KBWlzX3VwGAYgASgIEhEKCW10dV9ieXRlcxgHIAEoDRIUCgxpc19lbmNyeXB0ZWQYCCABKAgSEQoJaXNfY2xvc2VkGAkgASgIEjIKBHRvbGQYCiADKAsyJC53ZWZ0Lm5vZGUuRGVzY3JpYmVkQ29udGFpbmVyLkRpZ2VzdBI2CgdzZXJ2aWNlGAsgASgLMiUud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5TZXJ2aWNlGikKCFJlc29sdmVyEg0KBW5kb3RzGAEgASgBEg4KBnNlYXJjaBgCIAMoCSJrCg1MaXN0ZW5SZXF1ZXN0EhEKCWNvbnRhaW5lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhEKBHBlZXIYAyABKAlIAIgBARIRCgRmcm9tGAQgASgJSAGIAQFCBwoFX3BlZXJCBwoFX2Zyb20iLQoNUHJvYmVMaXN0ZW5lchIOCgZ0aWNrZXQYASABKAkSDAoEcG9ydBgCIAEoDSImChRTdG9wTGlzdGVuaW5nUmVxdWVzdBIOCgZ0aWNrZXQYASABKAkiOQoLRnJhbWVDb3VudHMSCwoDb3V0GAEgASgBEgoKAmluGAIgASgBEhEKCXN0cmFuZ2VycxgDIAMoCSI2Cg5SZWZ1c2VkUGFja2V0cxIPCgdkYW1hZ2VkGAEgASgBEhMKC3VuZGVjcnlwdGVkGAIgASgBInMKDlJlY2VpdmVkUHJvYmVzEg0KBXNpemVzGAEgAygNEiYKBmZyYW1lcxgCIAEoCzIWLndlZnQubm9kZS5GcmFtZUNvdW50cxIqCgdyZWZ1c2VkGAMgASgLMhkud2VmdC5ub2RlLlJlZnVzZWRQYWNrZXRzItEBCgxQcm9iZVJlcXVlc3QSEQoJY29udGFpbmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIOCgZ0aWNrZXQYBCABKAkSEgoKcHJvYmVfcG9ydBgFIAEoDRIRCgRwZWVyGAYgASgJSACIAQESDAoEbmFtZRgHIAEoCRIpCgd0YXJnZXRzGAggAygLMhgud2VmdC5ub2RlLlNvY2tldEFkZHJlc3MSEwoLaXNfdGNwX29ubHkYCSABKAhCBwoFX3BlZXIiwAUKC1Byb2JlUmVzdWx0Ei0KBmxvb2t1cBgBIAEoCzIdLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5Mb29rdXASKAoDd2F5GAIgASgLMhsud2VmdC5ub2RlLlByb2JlUmVzdWx0LlBhdGgSFwoKc2VhbF9mYXVsdBgDIAEoCUgAiAEBEgwKBHNlbnQYBCADKA0SEAoIYW5zd2VyZWQYBSADKA0SNgoLY29ubmVjdGlvbnMYBiADKAsyIS53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ29ubmVjdGlvbhImCgZmcmFtZXMYByABKAsyFi53ZWZ0Lm5vZGUuRnJhbWVDb3VudHMSKgoHcmVmdXNlZBgIIAEoCzIZLndlZnQubm9kZS5SZWZ1c2VkUGFja2V0cxIzCgdjcm93ZGVkGAkgAygLMiIud2VmdC5ub2RlLlByb2JlUmVzdWx0LkNyb3dkZWRQb3J0EjEKBmRpcmVjdBgKIAEoCzIhLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5EaXJlY3RQYXRoGjAKBkxvb2t1cBITCgtpc19hbnN3ZXJlZBgBIAEoCBIRCglhZGRyZXNzZXMYAiADKAkaPAoEUGF0aBIQCgNtYWMYASABKAlIAIgBARIRCgRob3N0GAIgASgJSAGIAQFCBgoEX21hY0IHCgVfaG9zdBo8CgpDb25uZWN0aW9uEg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIPCgdvdXRjb21lGAMgASgJGkEKC0Nyb3dkZWRQb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRITCgtjb25uZWN0aW9ucxgDIAEoDRorCgpEaXJlY3RQYXRoEg0KBXN0YXRlGAEgASgJEg4KBnJlYXNvbhgCIAEoCUINCgtfc2VhbF9mYXVsdCJBChBQcm9iZUhvc3RSZXF1ZXN0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIOCgZ0aWNrZXQYAyABKAkiJgoPUHJvYmVIb3N0UmVzdWx0EhMKC2lzX2Fuc3dlcmVkGAEgASgIImEKDEJsb2NrZWRIb3N0cxIWCglkYXRhX3BhdGgYASABKAlIAIgBARINCgVob3N0cxgCIAMoCRIcChRoYXNfaW5ncmVzc19jb25mbGljdBgDIAEoCEIMCgpfZGF0YV9wYXRoIpwBCgxIb3N0RmluZGluZ3MSMQoIZmluZGluZ3MYASADKAsyHy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzLkZpbmRpbmcaWQoHRmluZGluZxIMCgRjb2RlGAEgASgJEhAKCHNldmVyaXR5GAIgASgJEgwKBHdoYXQYAyABKAkSEAoIZXZpZGVuY2UYBCADKAkSDgoGcmVtZWR5GAUgASgJInAKC0ZhaWxpbmdKb2JzEjIKBmVycm9ycxgBIAMoCzIiLndlZnQubm9kZS5GYWlsaW5nSm9icy5FcnJvcnNFbnRyeRotCgtFcnJvcnNFbnRyeRILCgNrZXkYASABKAkSDQoFdmFsdWUYAiABKAk6AjgBIpQECg1NZWFzdXJlZExpbmtzEhEKCWRhdGFfcGF0aBgBIAEoCRIRCglkYXRhX3BvcnQYAiABKA0SEQoJbXR1X2J5dGVzGAMgASgNEhwKFGlzX2luZ3Jlc3NfZW5jcnlwdGVkGAQgASgIEiwKBWxpbmtzGAUgAygLMh0ud2VmdC5ub2RlLk1lYXN1cmVkTGlua3MuTGluaxIWCg53aXRob3V0X2dvc3NpcBgGIAMoCRIpCghzYW1wbGluZxgHIAEoCzIXLndlZnQubm9kZS5MaW5rU2FtcGxpbmcaugIKBExpbmsSDAoEaG9zdBgBIAEoCRIVCg1sYXJnZXN0X2J5dGVzGAIgASgNEhoKDXJvdW5kX3RyaXBfbXMYAyABKAFIAIgBARIbCg5wYXRoX210dV9ieXRlcxgEIAEoDUgBiAEBEh0KFXNlbnRfYnl0ZXNfcGVyX3NlY29uZBgFIAEoARITCgZ0dW5uZWwYBiABKAlIAogBARISCgVyZWxheRgHIAEoCUgDiAEBEhEKCWlzX2RpcmVjdBgIIAEoCBIRCgloYXNfaXBzZWMYCSABKAgSGgoNaXBzZWNfcHJvYmxlbRgKIAEoCUgEiAEBQhAKDl9yb3VuZF90cmlwX21zQhEKD19wYXRoX210dV9ieXRlc0IJCgdfdHVubmVsQggKBl9yZWxheUIQCg5faXBzZWNfcHJvYmxlbSKgAQoMTGlua1NhbXBsaW5nEhIKCnJ1bm5pbmdfbXMYASABKAESJwoHZmlndXJlcxgCIAMoCzIWLndlZnQubm9kZS5MaW5rRmlndXJlcxIMCgRtYWNzGAMgAygJEikKBnVwbGluaxgEIAEoCzIZLndlZnQubm9kZS5VcGxpbmtDb3VudGVycxIaChJ3aXRob3V0X2dvc3NpcF91ZHAYBSADKAkiqAcKC0xpbmtGaWd1cmVzEgwKBGhvc3QYASABKAkSKwoFc21hbGwYAiABKAsyHC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuQ291bnQSKwoFbGFyZ2UYAyABKAsyHC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuQ291bnQSKQoDdGNwGAQgASgLMhwud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkNvdW50Eg4KBnJvdW5kcxgFIAEoDRIUCgxsb3NzeV9yb3VuZHMYBiABKA0SFgoOZGVsYXllZF9yb3VuZHMYByABKA0SGgoNcm91bmRfdHJpcF9tcxgIIAEoAUgAiAEBEiAKE3VzdWFsX3JvdW5kX3RyaXBfbXMYCSABKAFIAYgBARIvCgd0cm91YmxlGAogASgLMh4ud2VmdC5ub2RlLkxpbmtGaWd1cmVzLlRyb3VibGUSLwoHc2lsZW5jZRgLIAEoCzIeLndlZnQubm9kZS5MaW5rRmlndXJlcy5TaWxlbmNlEjQKCnNpemVfbGltaXQYDCABKAsyIC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuU2l6ZUxpbWl0EjMKCWR1cGxpY2F0ZRgNIAEoCzIgLndlZnQubm9kZS5MaW5rRmlndXJlcy5EdXBsaWNhdGUSLgoHaGlzdG9yeRgOIAMoCzIdLndlZnQubm9kZS5MaW5rRmlndXJlcy5NaW51dGUaIwoFQ291bnQSDAoEc2VudBgBIAEoARIMCgRsb3N0GAIgASgBGjUKB1Ryb3VibGUSDAoEc2VudBgBIAEoARIMCgRsb3N0GAIgASgBEg4KBmZvcl9tcxgDIAEoARpECgdTaWxlbmNlEg4KBmZvcl9tcxgBIAEoARIOCgZwcm9iZXMYAiABKAESGQoRaXNfaG9zdF9hbnN3ZXJpbmcYAyABKAgaLAoJU2l6ZUxpbWl0Eg0KBWJ5dGVzGAEgASgNEhAKCGlzX2V4YWN0GAIgASgIGioKCUR1cGxpY2F0ZRIPCgdhZGRyZXNzGAEgASgJEgwKBG1hY3MYAiADKAkaZwoGTWludXRlEhMKC21pbnV0ZXNfYWdvGAEgASgNEgwKBHNlbnQYAiABKA0SDAoEbG9zdBgDIAEoDRIaCg1yb3VuZF90cmlwX21zGAQgASgCSACIAQFCEAoOX3JvdW5kX3RyaXBfbXNCEAoOX3JvdW5kX3RyaXBfbXNCFgoUX3VzdWFsX3JvdW5kX3RyaXBfbXMikQEKDlVwbGlua0NvdW50ZXJzEgwKBG5hbWUYASABKAkSHQoVc2VudF9ieXRlc19wZXJfc2Vjb25kGAIgASgBEiEKGXJlY2VpdmVkX2J5dGVzX3Blcl9zZWNvbmQYAyABKAESFwoPZHJvcHBlZF9wYWNrZXRzGAQgASgBEhYKDnF1ZXVlZF9wYWNrZXRzGAUgASgBMqoGCgtEb2N0b3JDYWxscxJICghEZXNjcmliZRIaLndlZnQubm9kZS5EZXNjcmliZVJlcXVlc3QaGi53ZWZ0Lm5vZGUuSG9zdERlc2NyaXB0aW9uIgSAtRgBEkIKBkxpc3RlbhIYLndlZnQubm9kZS5MaXN0ZW5SZXF1ZXN0Ghgud2VmdC5ub2RlLlByb2JlTGlzdGVuZXIiBIC1GAESRgoMTGlzdGVuT25Ib3N0EhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghgud2VmdC5ub2RlLlByb2JlTGlzdGVuZXIiBIC1GAESUQoNU3RvcExpc3RlbmluZxIfLndlZnQubm9kZS5TdG9wTGlzdGVuaW5nUmVxdWVzdBoZLndlZnQubm9kZS5SZWNlaXZlZFByb2JlcyIEgLUYARI+CgVQcm9iZRIXLndlZnQubm9kZS5Qcm9iZVJlcXVlc3QaFi53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQiBIC1GAESSgoJUHJvYmVIb3N0Ehsud2VmdC5ub2RlLlByb2JlSG9zdFJlcXVlc3QaGi53ZWZ0Lm5vZGUuUHJvYmVIb3N0UmVzdWx0IgSAtRgBEkkKEExpc3RCbG9ja2VkSG9zdHMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuQmxvY2tlZEhvc3RzIgSAtRgBEkYKDE1lYXN1cmVMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkMKCVJlYWRMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkUKDExpc3RGaW5kaW5ncxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoXLndlZnQubm9kZS5Ib3N0RmluZGluZ3MiBIC1GAESRwoPTGlzdEZhaWxpbmdKb2JzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5ub2RlLkZhaWxpbmdKb2JzIgSAtRgBYgZwcm90bzM",
+    "ChFub2RlX2RvY3Rvci5wcm90bxIJd2VmdC5ub2RlIh8KD0Rlc2NyaWJlUmVxdWVzdBIMCgR0ZXJtGAEgASgJIi4KDVNvY2tldEFkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIMCgRwb3J0GAIgASgNIsICCg9Ib3N0RGVzY3JpcHRpb24SDAoEbm9kZRgBIAEoCRIOCgZtZW1iZXIYAiABKAkSMAoJY29udGFpbmVyGAMgASgLMh0ud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lchIWCglkYXRhX3BhdGgYBCABKAlIAIgBARIRCglkYXRhX3BvcnQYBSABKA0SEAoIY2xvY2tfbXMYBiABKAESEQoJYWRkcmVzc2VzGAcgAygJEhcKD2ZpbHRlcnNfYnJpZGdlZBgIIAEoCBIOCgZ2ZW5kb3IYCSABKAkSKAoIdW5kZXJsYXkYCiABKAsyFi53ZWZ0Lm5vZGUuSG9zdFR1bm5lbHMSGwoObGlua19tdHVfYnl0ZXMYCyABKA1IAYgBAUIMCgpfZGF0YV9wYXRoQhEKD19saW5rX210dV9ieXRlcyLZBQoSRGVzY3JpYmVkQ29udGFpbmVyEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBIOCgZoZWFsdGgYBCABKAkSOQoJZW5kcG9pbnRzGAUgAygLMiYud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5FbmRwb2ludBIrCglsaXN0ZW5lcnMYBiADKAsyGC53ZWZ0Lm5vZGUuU29ja2V0QWRkcmVzcxIRCglvdmVyZmxvd3MYByABKAESDwoHZXhwb3NlZBgIIAMoDRI4CghyZXNvbHZlchgJIAEoCzImLndlZnQubm9kZS5EZXNjcmliZWRDb250YWluZXIuUmVzb2x2ZXIaOAoGRGlnZXN0Eg0KBW93bmVyGAEgASgJEg8KB2VudHJpZXMYAiABKA0SDgoGZGlnZXN0GAMgASgJGj8KB1NlcnZpY2USDAoEbmFtZRgBIAEoCRIXCgp2aXJ0dWFsX2lwGAIgASgJSACIAQFCDQoLX3ZpcnR1YWxfaXAamAIKCEVuZHBvaW50Eg8KB25ldHdvcmsYASABKAkSFAoMbmV0d29ya19uYW1lGAIgASgJEg4KBmRyaXZlchgDIAEoCRIPCgdhZGRyZXNzGAQgASgJEg0KBW5hbWVzGAUgAygJEg0KBWlzX3VwGAYgASgIEhEKCW10dV9ieXRlcxgHIAEoDRIUCgxpc19lbmNyeXB0ZWQYCCABKAgSEQoJaXNfY2xvc2VkGAkgASgIEjIKBHRvbGQYCiADKAsyJC53ZWZ0Lm5vZGUuRGVzY3JpYmVkQ29udGFpbmVyLkRpZ2VzdBI2CgdzZXJ2aWNlGAsgASgLMiUud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5TZXJ2aWNlGikKCFJlc29sdmVyEg0KBW5kb3RzGAEgASgBEg4KBnNlYXJjaBgCIAMoCSJrCg1MaXN0ZW5SZXF1ZXN0EhEKCWNvbnRhaW5lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhEKBHBlZXIYAyABKAlIAIgBARIRCgRmcm9tGAQgASgJSAGIAQFCBwoFX3BlZXJCBwoFX2Zyb20iLQoNUHJvYmVMaXN0ZW5lchIOCgZ0aWNrZXQYASABKAkSDAoEcG9ydBgCIAEoDSImChRTdG9wTGlzdGVuaW5nUmVxdWVzdBIOCgZ0aWNrZXQYASABKAkiOQoLRnJhbWVDb3VudHMSCwoDb3V0GAEgASgBEgoKAmluGAIgASgBEhEKCXN0cmFuZ2VycxgDIAMoCSI2Cg5SZWZ1c2VkUGFja2V0cxIPCgdkYW1hZ2VkGAEgASgBEhMKC3VuZGVjcnlwdGVkGAIgASgBInMKDlJlY2VpdmVkUHJvYmVzEg0KBXNpemVzGAEgAygNEiYKBmZyYW1lcxgCIAEoCzIWLndlZnQubm9kZS5GcmFtZUNvdW50cxIqCgdyZWZ1c2VkGAMgASgLMhkud2VmdC5ub2RlLlJlZnVzZWRQYWNrZXRzItEBCgxQcm9iZVJlcXVlc3QSEQoJY29udGFpbmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIOCgZ0aWNrZXQYBCABKAkSEgoKcHJvYmVfcG9ydBgFIAEoDRIRCgRwZWVyGAYgASgJSACIAQESDAoEbmFtZRgHIAEoCRIpCgd0YXJnZXRzGAggAygLMhgud2VmdC5ub2RlLlNvY2tldEFkZHJlc3MSEwoLaXNfdGNwX29ubHkYCSABKAhCBwoFX3BlZXIiwAUKC1Byb2JlUmVzdWx0Ei0KBmxvb2t1cBgBIAEoCzIdLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5Mb29rdXASKAoDd2F5GAIgASgLMhsud2VmdC5ub2RlLlByb2JlUmVzdWx0LlBhdGgSFwoKc2VhbF9mYXVsdBgDIAEoCUgAiAEBEgwKBHNlbnQYBCADKA0SEAoIYW5zd2VyZWQYBSADKA0SNgoLY29ubmVjdGlvbnMYBiADKAsyIS53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ29ubmVjdGlvbhImCgZmcmFtZXMYByABKAsyFi53ZWZ0Lm5vZGUuRnJhbWVDb3VudHMSKgoHcmVmdXNlZBgIIAEoCzIZLndlZnQubm9kZS5SZWZ1c2VkUGFja2V0cxIzCgdjcm93ZGVkGAkgAygLMiIud2VmdC5ub2RlLlByb2JlUmVzdWx0LkNyb3dkZWRQb3J0EjEKBmRpcmVjdBgKIAEoCzIhLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5EaXJlY3RQYXRoGjAKBkxvb2t1cBITCgtpc19hbnN3ZXJlZBgBIAEoCBIRCglhZGRyZXNzZXMYAiADKAkaPAoEUGF0aBIQCgNtYWMYASABKAlIAIgBARIRCgRob3N0GAIgASgJSAGIAQFCBgoEX21hY0IHCgVfaG9zdBo8CgpDb25uZWN0aW9uEg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIPCgdvdXRjb21lGAMgASgJGkEKC0Nyb3dkZWRQb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRITCgtjb25uZWN0aW9ucxgDIAEoDRorCgpEaXJlY3RQYXRoEg0KBXN0YXRlGAEgASgJEg4KBnJlYXNvbhgCIAEoCUINCgtfc2VhbF9mYXVsdCJBChBQcm9iZUhvc3RSZXF1ZXN0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIOCgZ0aWNrZXQYAyABKAkiJgoPUHJvYmVIb3N0UmVzdWx0EhMKC2lzX2Fuc3dlcmVkGAEgASgIImEKDEJsb2NrZWRIb3N0cxIWCglkYXRhX3BhdGgYASABKAlIAIgBARINCgVob3N0cxgCIAMoCRIcChRoYXNfaW5ncmVzc19jb25mbGljdBgDIAEoCEIMCgpfZGF0YV9wYXRoIroBCgxMYW5BZGRyZXNzZXMSMgoJYWRkcmVzc2VzGAEgAygLMh8ud2VmdC5ub2RlLkxhbkFkZHJlc3Nlcy5BZGRyZXNzGnYKB0FkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIOCgZzdWJuZXQYAiABKAkSDwoHbmV0d29yaxgDIAEoCRITCgtpc19vZl9zd2FybRgEIAEoCBIWCgljb250YWluZXIYBSABKAlIAIgBAUIMCgpfY29udGFpbmVyIqYBCgxHcm91cE1lbWJlcnMSLwoHbWVtYmVycxgBIAMoCzIeLndlZnQubm9kZS5Hcm91cE1lbWJlcnMuTWVtYmVyGmUKBk1lbWJlchIRCgljb250YWluZXIYASABKAkSDQoFaW1hZ2UYAiABKAkSEAoIbmV0d29ya3MYAyADKAkSDgoGZ3JvdXBzGAQgAygJEhcKD2Jyb2FkY2FzdF9wb3J0cxgFIAMoDSKcAQoMSG9zdEZpbmRpbmdzEjEKCGZpbmRpbmdzGAEgAygLMh8ud2VmdC5ub2RlLkhvc3RGaW5kaW5ncy5GaW5kaW5nGlkKB0ZpbmRpbmcSDAoEY29kZRgBIAEoCRIQCghzZXZlcml0eRgCIAEoCRIMCgR3aGF0GAMgASgJEhAKCGV2aWRlbmNlGAQgAygJEg4KBnJlbWVkeRgFIAEoCSJwCgtGYWlsaW5nSm9icxIyCgZlcnJvcnMYASADKAsyIi53ZWZ0Lm5vZGUuRmFpbGluZ0pvYnMuRXJyb3JzRW50cnkaLQoLRXJyb3JzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKUBAoNTWVhc3VyZWRMaW5rcxIRCglkYXRhX3BhdGgYASABKAkSEQoJZGF0YV9wb3J0GAIgASgNEhEKCW10dV9ieXRlcxgDIAEoDRIcChRpc19pbmdyZXNzX2VuY3J5cHRlZBgEIAEoCBIsCgVsaW5rcxgFIAMoCzIdLndlZnQubm9kZS5NZWFzdXJlZExpbmtzLkxpbmsSFgoOd2l0aG91dF9nb3NzaXAYBiADKAkSKQoIc2FtcGxpbmcYByABKAsyFy53ZWZ0Lm5vZGUuTGlua1NhbXBsaW5nGroCCgRMaW5rEgwKBGhvc3QYASABKAkSFQoNbGFyZ2VzdF9ieXRlcxgCIAEoDRIaCg1yb3VuZF90cmlwX21zGAMgASgBSACIAQESGwoOcGF0aF9tdHVfYnl0ZXMYBCABKA1IAYgBARIdChVzZW50X2J5dGVzX3Blcl9zZWNvbmQYBSABKAESEwoGdHVubmVsGAYgASgJSAKIAQESEgoFcmVsYXkYByABKAlIA4gBARIRCglpc19kaXJlY3QYCCABKAgSEQoJaGFzX2lwc2VjGAkgASgIEhoKDWlwc2VjX3Byb2JsZW0YCiABKAlIBIgBAUIQCg5fcm91bmRfdHJpcF9tc0IRCg9fcGF0aF9tdHVfYnl0ZXNCCQoHX3R1bm5lbEIICgZfcmVsYXlCEAoOX2lwc2VjX3Byb2JsZW0ioAEKDExpbmtTYW1wbGluZxISCgpydW5uaW5nX21zGAEgASgBEicKB2ZpZ3VyZXMYAiADKAsyFi53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMSDAoEbWFjcxgDIAMoCRIpCgZ1cGxpbmsYBCABKAsyGS53ZWZ0Lm5vZGUuVXBsaW5rQ291bnRlcnMSGgoSd2l0aG91dF9nb3NzaXBfdWRwGAUgAygJIqgHCgtMaW5rRmlndXJlcxIMCgRob3N0GAEgASgJEisKBXNtYWxsGAIgASgLMhwud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkNvdW50EisKBWxhcmdlGAMgASgLMhwud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkNvdW50EikKA3RjcBgEIAEoCzIcLndlZnQubm9kZS5MaW5rRmlndXJlcy5Db3VudBIOCgZyb3VuZHMYBSABKA0SFAoMbG9zc3lfcm91bmRzGAYgASgNEhYKDmRlbGF5ZWRfcm91bmRzGAcgASgNEhoKDXJvdW5kX3RyaXBfbXMYCCABKAFIAIgBARIgChN1c3VhbF9yb3VuZF90cmlwX21zGAkgASgBSAGIAQESLwoHdHJvdWJsZRgKIAEoCzIeLndlZnQubm9kZS5MaW5rRmlndXJlcy5Ucm91YmxlEi8KB3NpbGVuY2UYCyABKAsyHi53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuU2lsZW5jZRI0CgpzaXplX2xpbWl0GAwgASgLMiAud2VmdC5ub2RlLkxpbmtGaWd1cmVzLlNpemVMaW1pdBIzCglkdXBsaWNhdGUYDSABKAsyIC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuRHVwbGljYXRlEi4KB2hpc3RvcnkYDiADKAsyHS53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuTWludXRlGiMKBUNvdW50EgwKBHNlbnQYASABKAESDAoEbG9zdBgCIAEoARo1CgdUcm91YmxlEgwKBHNlbnQYASABKAESDAoEbG9zdBgCIAEoARIOCgZmb3JfbXMYAyABKAEaRAoHU2lsZW5jZRIOCgZmb3JfbXMYASABKAESDgoGcHJvYmVzGAIgASgBEhkKEWlzX2hvc3RfYW5zd2VyaW5nGAMgASgIGiwKCVNpemVMaW1pdBINCgVieXRlcxgBIAEoDRIQCghpc19leGFjdBgCIAEoCBoqCglEdXBsaWNhdGUSDwoHYWRkcmVzcxgBIAEoCRIMCgRtYWNzGAIgAygJGmcKBk1pbnV0ZRITCgttaW51dGVzX2FnbxgBIAEoDRIMCgRzZW50GAIgASgNEgwKBGxvc3QYAyABKA0SGgoNcm91bmRfdHJpcF9tcxgEIAEoAkgAiAEBQhAKDl9yb3VuZF90cmlwX21zQhAKDl9yb3VuZF90cmlwX21zQhYKFF91c3VhbF9yb3VuZF90cmlwX21zIpEBCg5VcGxpbmtDb3VudGVycxIMCgRuYW1lGAEgASgJEh0KFXNlbnRfYnl0ZXNfcGVyX3NlY29uZBgCIAEoARIhChlyZWNlaXZlZF9ieXRlc19wZXJfc2Vjb25kGAMgASgBEhcKD2Ryb3BwZWRfcGFja2V0cxgEIAEoARIWCg5xdWV1ZWRfcGFja2V0cxgFIAEoATLABwoLRG9jdG9yQ2FsbHMSSAoIRGVzY3JpYmUSGi53ZWZ0Lm5vZGUuRGVzY3JpYmVSZXF1ZXN0Ghoud2VmdC5ub2RlLkhvc3REZXNjcmlwdGlvbiIEgLUYARJCCgZMaXN0ZW4SGC53ZWZ0Lm5vZGUuTGlzdGVuUmVxdWVzdBoYLndlZnQubm9kZS5Qcm9iZUxpc3RlbmVyIgSAtRgBEkYKDExpc3Rlbk9uSG9zdBIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5Qcm9iZUxpc3RlbmVyIgSAtRgBElEKDVN0b3BMaXN0ZW5pbmcSHy53ZWZ0Lm5vZGUuU3RvcExpc3RlbmluZ1JlcXVlc3QaGS53ZWZ0Lm5vZGUuUmVjZWl2ZWRQcm9iZXMiBIC1GAESPgoFUHJvYmUSFy53ZWZ0Lm5vZGUuUHJvYmVSZXF1ZXN0GhYud2VmdC5ub2RlLlByb2JlUmVzdWx0IgSAtRgBEkoKCVByb2JlSG9zdBIbLndlZnQubm9kZS5Qcm9iZUhvc3RSZXF1ZXN0Ghoud2VmdC5ub2RlLlByb2JlSG9zdFJlc3VsdCIEgLUYARJJChBMaXN0QmxvY2tlZEhvc3RzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLkJsb2NrZWRIb3N0cyIEgLUYARJJChBMaXN0TGFuQWRkcmVzc2VzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLkxhbkFkZHJlc3NlcyIEgLUYARJJChBMaXN0R3JvdXBNZW1iZXJzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLkdyb3VwTWVtYmVycyIEgLUYARJGCgxNZWFzdXJlTGlua3MSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0Lm5vZGUuTWVhc3VyZWRMaW5rcyIEgLUYARJDCglSZWFkTGlua3MSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0Lm5vZGUuTWVhc3VyZWRMaW5rcyIEgLUYARJFCgxMaXN0RmluZGluZ3MSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzIgSAtRgBEkcKD0xpc3RGYWlsaW5nSm9icxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5GYWlsaW5nSm9icyIEgLUYAWIGcHJvdG8z",
     [file_callers, file_google_protobuf_empty, file_node_tunnels],
   );
 
@@ -794,6 +794,118 @@ export type BlockedHosts = Message<"weft.node.BlockedHosts"> & {
 export const BlockedHostsSchema: GenMessage<BlockedHosts> = /*@__PURE__*/ messageDesc(file_node_doctor, 14);
 
 /**
+ * network/lan-addresses.ts explains the fields.
+ *
+ * @generated from message weft.node.LanAddresses
+ */
+export type LanAddresses = Message<"weft.node.LanAddresses"> & {
+  /**
+   * @generated from field: repeated weft.node.LanAddresses.Address addresses = 1;
+   */
+  addresses: LanAddresses_Address[];
+};
+
+/**
+ * Describes the message weft.node.LanAddresses.
+ * Use `create(LanAddressesSchema)` to create a new message.
+ */
+export const LanAddressesSchema: GenMessage<LanAddresses> = /*@__PURE__*/ messageDesc(file_node_doctor, 15);
+
+/**
+ * @generated from message weft.node.LanAddresses.Address
+ */
+export type LanAddresses_Address = Message<"weft.node.LanAddresses.Address"> & {
+  /**
+   * @generated from field: string address = 1;
+   */
+  address: string;
+
+  /**
+   * @generated from field: string subnet = 2;
+   */
+  subnet: string;
+
+  /**
+   * @generated from field: string network = 3;
+   */
+  network: string;
+
+  /**
+   * @generated from field: bool is_of_swarm = 4;
+   */
+  isOfSwarm: boolean;
+
+  /**
+   * @generated from field: optional string container = 5;
+   */
+  container?: string | undefined;
+};
+
+/**
+ * Describes the message weft.node.LanAddresses.Address.
+ * Use `create(LanAddresses_AddressSchema)` to create a new message.
+ */
+export const LanAddresses_AddressSchema: GenMessage<LanAddresses_Address> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 15, 0);
+
+/**
+ * doctor/host/multicast-groups.ts explains the fields.
+ *
+ * @generated from message weft.node.GroupMembers
+ */
+export type GroupMembers = Message<"weft.node.GroupMembers"> & {
+  /**
+   * @generated from field: repeated weft.node.GroupMembers.Member members = 1;
+   */
+  members: GroupMembers_Member[];
+};
+
+/**
+ * Describes the message weft.node.GroupMembers.
+ * Use `create(GroupMembersSchema)` to create a new message.
+ */
+export const GroupMembersSchema: GenMessage<GroupMembers> = /*@__PURE__*/ messageDesc(file_node_doctor, 16);
+
+/**
+ * @generated from message weft.node.GroupMembers.Member
+ */
+export type GroupMembers_Member = Message<"weft.node.GroupMembers.Member"> & {
+  /**
+   * @generated from field: string container = 1;
+   */
+  container: string;
+
+  /**
+   * @generated from field: string image = 2;
+   */
+  image: string;
+
+  /**
+   * @generated from field: repeated string networks = 3;
+   */
+  networks: string[];
+
+  /**
+   * @generated from field: repeated string groups = 4;
+   */
+  groups: string[];
+
+  /**
+   * @generated from field: repeated uint32 broadcast_ports = 5;
+   */
+  broadcastPorts: number[];
+};
+
+/**
+ * Describes the message weft.node.GroupMembers.Member.
+ * Use `create(GroupMembers_MemberSchema)` to create a new message.
+ */
+export const GroupMembers_MemberSchema: GenMessage<GroupMembers_Member> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 16, 0);
+
+/**
  * doctor/model.ts explains the fields.
  *
  * @generated from message weft.node.HostFindings
@@ -809,7 +921,7 @@ export type HostFindings = Message<"weft.node.HostFindings"> & {
  * Describes the message weft.node.HostFindings.
  * Use `create(HostFindingsSchema)` to create a new message.
  */
-export const HostFindingsSchema: GenMessage<HostFindings> = /*@__PURE__*/ messageDesc(file_node_doctor, 15);
+export const HostFindingsSchema: GenMessage<HostFindings> = /*@__PURE__*/ messageDesc(file_node_doctor, 17);
 
 /**
  * @generated from message weft.node.HostFindings.Finding
@@ -847,7 +959,7 @@ export type HostFindings_Finding = Message<"weft.node.HostFindings.Finding"> & {
  */
 export const HostFindings_FindingSchema: GenMessage<HostFindings_Finding> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 15, 0);
+  messageDesc(file_node_doctor, 17, 0);
 
 /**
  * @generated from message weft.node.FailingJobs
@@ -865,7 +977,7 @@ export type FailingJobs = Message<"weft.node.FailingJobs"> & {
  * Describes the message weft.node.FailingJobs.
  * Use `create(FailingJobsSchema)` to create a new message.
  */
-export const FailingJobsSchema: GenMessage<FailingJobs> = /*@__PURE__*/ messageDesc(file_node_doctor, 16);
+export const FailingJobsSchema: GenMessage<FailingJobs> = /*@__PURE__*/ messageDesc(file_node_doctor, 18);
 
 /**
  * @generated from message weft.node.MeasuredLinks
@@ -906,7 +1018,7 @@ export type MeasuredLinks = Message<"weft.node.MeasuredLinks"> & {
   withoutGossip: string[];
 
   /**
-   * Releases up to 0.5.0 measure only on request, and leave this out.
+   * Releases up to 0.6.0 measure only on request, and leave this out.
    *
    * @generated from field: weft.node.LinkSampling sampling = 7;
    */
@@ -917,7 +1029,7 @@ export type MeasuredLinks = Message<"weft.node.MeasuredLinks"> & {
  * Describes the message weft.node.MeasuredLinks.
  * Use `create(MeasuredLinksSchema)` to create a new message.
  */
-export const MeasuredLinksSchema: GenMessage<MeasuredLinks> = /*@__PURE__*/ messageDesc(file_node_doctor, 17);
+export const MeasuredLinksSchema: GenMessage<MeasuredLinks> = /*@__PURE__*/ messageDesc(file_node_doctor, 19);
 
 /**
  * @generated from message weft.node.MeasuredLinks.Link
@@ -990,7 +1102,7 @@ export type MeasuredLinks_Link = Message<"weft.node.MeasuredLinks.Link"> & {
  */
 export const MeasuredLinks_LinkSchema: GenMessage<MeasuredLinks_Link> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 17, 0);
+  messageDesc(file_node_doctor, 19, 0);
 
 /**
  * @generated from message weft.node.LinkSampling
@@ -1032,7 +1144,7 @@ export type LinkSampling = Message<"weft.node.LinkSampling"> & {
  * Describes the message weft.node.LinkSampling.
  * Use `create(LinkSamplingSchema)` to create a new message.
  */
-export const LinkSamplingSchema: GenMessage<LinkSampling> = /*@__PURE__*/ messageDesc(file_node_doctor, 18);
+export const LinkSamplingSchema: GenMessage<LinkSampling> = /*@__PURE__*/ messageDesc(file_node_doctor, 20);
 
 /**
  * doctor/links/figures.ts explains the fields of this message and the next.
@@ -1115,7 +1227,7 @@ export type LinkFigures = Message<"weft.node.LinkFigures"> & {
  * Describes the message weft.node.LinkFigures.
  * Use `create(LinkFiguresSchema)` to create a new message.
  */
-export const LinkFiguresSchema: GenMessage<LinkFigures> = /*@__PURE__*/ messageDesc(file_node_doctor, 19);
+export const LinkFiguresSchema: GenMessage<LinkFigures> = /*@__PURE__*/ messageDesc(file_node_doctor, 21);
 
 /**
  * @generated from message weft.node.LinkFigures.Count
@@ -1138,7 +1250,7 @@ export type LinkFigures_Count = Message<"weft.node.LinkFigures.Count"> & {
  */
 export const LinkFigures_CountSchema: GenMessage<LinkFigures_Count> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 0);
+  messageDesc(file_node_doctor, 21, 0);
 
 /**
  * @generated from message weft.node.LinkFigures.Trouble
@@ -1166,7 +1278,7 @@ export type LinkFigures_Trouble = Message<"weft.node.LinkFigures.Trouble"> & {
  */
 export const LinkFigures_TroubleSchema: GenMessage<LinkFigures_Trouble> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 1);
+  messageDesc(file_node_doctor, 21, 1);
 
 /**
  * @generated from message weft.node.LinkFigures.Silence
@@ -1194,7 +1306,7 @@ export type LinkFigures_Silence = Message<"weft.node.LinkFigures.Silence"> & {
  */
 export const LinkFigures_SilenceSchema: GenMessage<LinkFigures_Silence> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 2);
+  messageDesc(file_node_doctor, 21, 2);
 
 /**
  * @generated from message weft.node.LinkFigures.SizeLimit
@@ -1217,7 +1329,7 @@ export type LinkFigures_SizeLimit = Message<"weft.node.LinkFigures.SizeLimit"> &
  */
 export const LinkFigures_SizeLimitSchema: GenMessage<LinkFigures_SizeLimit> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 3);
+  messageDesc(file_node_doctor, 21, 3);
 
 /**
  * @generated from message weft.node.LinkFigures.Duplicate
@@ -1240,7 +1352,7 @@ export type LinkFigures_Duplicate = Message<"weft.node.LinkFigures.Duplicate"> &
  */
 export const LinkFigures_DuplicateSchema: GenMessage<LinkFigures_Duplicate> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 4);
+  messageDesc(file_node_doctor, 21, 4);
 
 /**
  * @generated from message weft.node.LinkFigures.Minute
@@ -1273,7 +1385,7 @@ export type LinkFigures_Minute = Message<"weft.node.LinkFigures.Minute"> & {
  */
 export const LinkFigures_MinuteSchema: GenMessage<LinkFigures_Minute> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 5);
+  messageDesc(file_node_doctor, 21, 5);
 
 /**
  * @generated from message weft.node.UplinkCounters
@@ -1309,7 +1421,7 @@ export type UplinkCounters = Message<"weft.node.UplinkCounters"> & {
  * Describes the message weft.node.UplinkCounters.
  * Use `create(UplinkCountersSchema)` to create a new message.
  */
-export const UplinkCountersSchema: GenMessage<UplinkCounters> = /*@__PURE__*/ messageDesc(file_node_doctor, 20);
+export const UplinkCountersSchema: GenMessage<UplinkCounters> = /*@__PURE__*/ messageDesc(file_node_doctor, 22);
 
 /**
  * @generated from service weft.node.DoctorCalls
@@ -1382,6 +1494,26 @@ export const DoctorCalls: GenService<{
     methodKind: "unary";
     input: typeof EmptySchema;
     output: typeof BlockedHostsSchema;
+  };
+  /**
+   * Lists the addresses that the node has assigned on macvlan and ipvlan networks.
+   *
+   * @generated from rpc weft.node.DoctorCalls.ListLanAddresses
+   */
+  listLanAddresses: {
+    methodKind: "unary";
+    input: typeof EmptySchema;
+    output: typeof LanAddressesSchema;
+  };
+  /**
+   * Lists the containers that listen for multicast or broadcast on overlays without `weft.multicast`.
+   *
+   * @generated from rpc weft.node.DoctorCalls.ListGroupMembers
+   */
+  listGroupMembers: {
+    methodKind: "unary";
+    input: typeof EmptySchema;
+    output: typeof GroupMembersSchema;
   };
   /**
    * Probes the links to all other hosts.

@@ -2,10 +2,13 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { readFile } from "node:fs/promises";
-import { test } from "node:test";
+import { type TestContext, test } from "node:test";
 import { startHost } from "../../../../../../src/clients/lab/mod.ts";
+import { formSwarm } from "../../../../../support/app-image.ts";
 import { capture } from "../../../../../support/capture.ts";
-import { eventually, type TestLab, withLab } from "../../../../../support/lab.ts";
+import { found, reported } from "../../../../../support/doctor.ts";
+import { inNamespace, lan, taskNamespace, untilPage, webService } from "../../../../../support/edge.ts";
+import { eventually, restart, type TestLab, withLab } from "../../../../../support/lab.ts";
 
 async function ipOn(lab: TestLab, host: number, container: string, network: string): Promise<string> {
   return lab.ok(host, "inspect", "-f", `{{(index .NetworkSettings.Networks "${network}").IPAddress}}`, container);
@@ -309,3 +312,214 @@ test("macvlan networks", async (t) => {
     );
   });
 });
+
+const lanOptions = ["--subnet", "10.30.10.0/24", "--gateway", "10.30.10.1", "-o", "parent=eth0"];
+const serving = ["toolbox", "sh", "-c", "cd /tmp; echo here >index.html; head -c 300000 /dev/zero >big; httpd -f"];
+
+test("the host as a member of the LAN, and settings without effect", async (t) => {
+  await withLab("wmvhost", 2, async (lab) => {
+    await withConnectedHost(t, lab);
+    await formSwarm(lab);
+    await withSwarmScope(t, lab);
+  });
+});
+
+async function withConnectedHost(t: TestContext, lab: TestLab): Promise<void> {
+  const own: string = lab.host(1).address;
+  const server = "10.30.10.193";
+  const shell = (script: string) => inHost(lab, 1, "sh", "-ec", script);
+  const state = () => shell("ip -br link | cut -d' ' -f1; ip -4 -br address; ip route; nft list tables");
+  const hostReaches = async (address: string) =>
+    (await lab.inHost(1, "curl", "-sf", "--noproxy", "*", "-m", "3", "-o", "/dev/null", `http://${address}/big`))
+      .code === 0;
+  const assertBothWays = async (hostAddress = own) => {
+    await eventually("the host reaches the container", () => hostReaches(server));
+    await inNamespace(
+      await lab.ok(1, "inspect", "-f", "{{.NetworkSettings.SandboxKey}}", "dns"),
+      "ip",
+      "neigh",
+      "flush",
+      "all",
+    );
+    assert.ok(await reaches(lab, 1, "dns", hostAddress), "the container reaches the host");
+  };
+  const create = (value: string) => {
+    const options = ["--ip-range", "10.30.10.192/28", "-o", `weft.connect-host=${value}`];
+    const smallMtu = ["-o", "com.docker.network.driver.mtu=1300"];
+    return lab.ok(1, "network", "create", "-d", "macvlan", ...lanOptions, ...options, ...smallMtu, "lan");
+  };
+  const runServer = () =>
+    lab.ok(1, "run", "-d", "--name", "dns", "--restart", "always", "--network", "lan", "--ip", server, ...serving);
+  const removeAll = async () => {
+    await lab.ok(1, "rm", "-f", "dns");
+    await lab.ok(1, "network", "rm", "lan");
+  };
+
+  await t.test("weft.connect-host=true: both ways under strict filtering, and the LAN notices nothing", async () => {
+    // A link that has no address borrows that of the first interface.
+    await shell("ip address add 192.0.2.1/32 dev lo; sysctl -w net.ipv4.conf.all.rp_filter=1");
+    const addresses = await shell("ip -o address | grep -v fe80");
+    const knownToNeighbour = () => inHost(lab, 2, "sh", "-c", `ip neigh show ${own} | grep -o 'lladdr [0-9a-f:]*'`);
+    await inHost(lab, 2, "busybox", "ping", "-c1", "-W3", own);
+    await inHost(lab, 2, "sysctl", "-w", "net.ipv4.neigh.eth0.locktime=0");
+    const macOfParent = await knownToNeighbour();
+    await create("true");
+    await runServer();
+    await assertBothWays();
+    assert.equal(await knownToNeighbour(), macOfParent);
+    assert.equal(await shell("ip -o address | grep -v fe80"), addresses);
+    assert.doesNotMatch(await shell("ip -o address"), /wh-/);
+
+    await inNamespace(lan(lab), "ping", "-b", "-c3", "-i0.2", "-W0.2", "10.30.10.255");
+    assert.match(await shell("nstat -asz TcpExtIPReversePathFilter"), /Filter +0 /);
+    assert.deepEqual(await found(lab, 1), []);
+
+    await shell("sysctl -w net.ipv4.conf.all.rp_filter=0");
+    const { stdout } = await lab.inHost(2, "busybox", "arping", "-b", "-c2", "-w3", "-I", "eth0", own);
+    assert.equal(new Set(stdout.match(/\[[\da-f:]+\]/g)).size, 1, `one interface answers for the host: ${stdout}`);
+  });
+
+  await t.test("containers on a bridge take part, as far as their policy allows", async () => {
+    await lab.ok(1, "network", "create", "front");
+    const fetch = ["toolbox", "curl", "-sf", "-m", "3", "-o", "/dev/null", `http://${server}/big`];
+    const withRule = (rule: string) =>
+      lab.docker(1, "run", "--rm", "--network", "front", "--label", `weft.allow.to=${rule}`, ...fetch);
+    assert.equal((await withRule(`${server}:80`)).code, 0);
+    assert.notEqual((await withRule("none")).code, 0);
+
+    await lab.ok(1, "run", "-d", "--name", "site", "--network", "front", "-p", "8080:80", ...serving);
+    await eventually("a published port answers the container", async () => {
+      return (await lab.docker(1, "exec", "dns", "curl", "-sf", "-m", "3", `http://${own}:8080/big`)).code === 0;
+    });
+    await lab.ok(1, "rm", "-f", "site");
+    await lab.ok(1, "network", "rm", "front");
+  });
+
+  await t.test("it follows the host's address, and returns after damage, a restart and a reboot", async () => {
+    const change = (from: string, to: string) =>
+      shell(`ip address del ${from}/24 dev eth0; ip address add ${to}/24 dev eth0`);
+    await change(own, "10.30.10.150");
+    await assertBothWays("10.30.10.150");
+    await change("10.30.10.150", own);
+    await change(own, own);
+    await assertBothWays();
+
+    await shell("ip link del $(ip -br link | grep -o '^wh-[0-9a-f]*')");
+    await assertBothWays();
+
+    const link = () => shell("ip -o link | grep wh-");
+    const before = await link();
+    await restart(lab, 1);
+    assert.ok(await hostReaches(server));
+    assert.equal(await link(), before);
+
+    await lab.powerOff(1);
+    await lab.powerOn(1);
+    await assertBothWays();
+    await removeAll();
+  });
+
+  await t.test("the operator's own interface and route stay, and nothing else is left", async () => {
+    await shell(`ip link add shim link eth0 up type macvlan mode bridge; ip route add ${server} dev shim`);
+    const before = await state();
+    await create("true");
+    await runServer();
+    assert.match(await shell(`ip route get ${server}`), /dev shim/);
+    await removeAll();
+    assert.equal(await state(), before);
+
+    await create("true");
+    await runServer();
+    await shell("ip link del shim");
+    await assertBothWays();
+    await removeAll();
+  });
+
+  await t.test("a host without an address in the subnet is told to give one, which no container gets", async () => {
+    const elsewhere = ["-d", "macvlan", "-o", "parent=eth0", "--subnet", "10.34.0.0/24", "iot"];
+    await lab.ok(1, "network", "create", "-o", "weft.connect-host=true", ...elsewhere);
+    const { stderr } = await lab.docker(1, "run", "--rm", "--network", "iot", "-p", "80:80", "toolbox", "true");
+    assert.match(stderr, /network iot: weft\.connect-host has no effect now: eth0 has no address in 10\.34\.0\.0\/24/);
+    assert.match(stderr, /published ports have no effect: the macvlan network "iot" has the default route/);
+    assert.match(await reported(lab, 1, "WEFT335"), /weft\.connect-host=ADDRESS/);
+
+    await lab.ok(1, "network", "rm", "iot");
+    await lab.ok(1, "network", "create", "-o", "weft.connect-host=10.34.0.2", ...elsewhere);
+    await lab.ok(1, "run", "-d", "--name", "hub", "--network", "iot", ...serving);
+    assert.equal(await ipOn(lab, 1, "hub", "iot"), "10.34.0.3");
+    assert.ok(await reaches(lab, 1, "hub", "10.34.0.2"));
+    await eventually("the host reaches the container", () => hostReaches("10.34.0.3"));
+    assert.deepEqual(await found(lab, 1), []);
+    await lab.ok(1, "rm", "-f", "hub");
+    await lab.ok(1, "network", "rm", "iot");
+  });
+}
+
+async function withSwarmScope(t: TestContext, lab: TestLab): Promise<void> {
+  const createService = (...options: readonly string[]) =>
+    lab.docker(1, ...webService("web", "--mode", "global", ...options));
+  const removeAll = async (network: string) => {
+    await lab.ok(1, "service", "rm", "web");
+    await eventually("the network is removed", async () => (await lab.docker(1, "network", "rm", network)).code === 0);
+  };
+
+  await t.test("a misspelt option is named by the next command, and a task's kernel settings apply", async () => {
+    await lab.ok(1, "network", "create", "-d", "overlay", "--attachable", "-o", "com.docker.network.mtu=1300", "back");
+    const suggestion = /network back: the option "com\.docker\.network\.mtu" .* com\.docker\.network\.driver\.mtu\?/;
+    const sysctl = "driver-opt=com.docker.network.endpoint.sysctls=net.ipv4.conf.IFNAME.log_martians=1";
+    assert.match((await createService("--network", `name=back,${sysctl}`)).stderr, suggestion);
+    const task = await taskNamespace(lab, 2, "web");
+    assert.equal((await inNamespace(task, "sysctl", "-n", "net.ipv4.conf.eth0.log_martians")).stdout, "1\n");
+
+    const onWorker = await lab.docker(
+      2,
+      "run",
+      "--rm",
+      "--network",
+      "name=back,driver-opt=ifname=x",
+      "toolbox",
+      "true",
+    );
+    assert.equal(onWorker.code, 0, onWorker.output);
+    assert.match(onWorker.stderr, suggestion);
+    assert.match(onWorker.stderr, /did you mean com\.docker\.network\.endpoint\.ifname\?/);
+    await removeAll("back");
+  });
+
+  await t.test("a swarm's macvlan says what it needs, and the doctor finds one range on two nodes", async () => {
+    const swarmScope = ["network", "create", "-d", "macvlan", "--scope", "swarm"];
+    await lab.ok(1, ...swarmScope, ...lanOptions, "lan");
+    const { stderr } = await createService("--network", "lan");
+    assert.match(stderr, /"parent=eth0", "--subnet 10\.30\.10\.0\/24" and .* have no effect with --scope swarm/);
+    assert.match(await reported(lab, 1, "WEFT335"), /--config-only/);
+    await removeAll("lan");
+
+    const configure = (host: number, range: string) => {
+      const options = [...lanOptions, "--ip-range", range, "-o", "weft.connect-host=true"];
+      return lab.ok(host, "network", "create", "--config-only", ...options, "lan-config");
+    };
+    const deploy = async () => {
+      for (const host of [1, 2]) {
+        await eventually("the node's part is gone", async () => !/ lan /.test(await lab.ok(host, "network", "ls")));
+      }
+      await lab.ok(1, ...swarmScope, "--config-from", "lan-config", "lan");
+      assert.equal((await createService("--network", "lan")).stderr, "");
+      for (const host of [1, 2]) await taskNamespace(lab, host, "web");
+    };
+    for (const host of [1, 2]) await configure(host, "10.30.10.192/28");
+    await deploy();
+    assert.match(
+      await reported(lab, 1, "WEFT209"),
+      /10\.30\.10\.192: web\.\S+ on host1, web\.\S+ on host2\n.*--ip-range/,
+    );
+
+    await removeAll("lan");
+    await eventually("it is unused", async () => (await lab.docker(2, "network", "rm", "lan-config")).code === 0);
+    await configure(2, "10.30.10.208/28");
+    await deploy();
+    for (const [address, page] of [["10.30.10.192", /^host1$/] as const, ["10.30.10.208", /^host2$/] as const]) {
+      await untilPage(`/run/netns/${lab.host(2).namespace}`, `http://${address}/`, page);
+    }
+    await eventually("the doctor finds nothing", async () => (await found(lab, 1)).length === 0);
+  });
+}

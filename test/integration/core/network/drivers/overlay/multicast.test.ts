@@ -1,11 +1,12 @@
 // Multicast and broadcast across hosts, with avahi and keepalived in containers.
 import assert from "node:assert/strict";
+import { spawn } from "node:child_process";
 import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { formSwarm } from "../../../../../support/app-image.ts";
-import { must, onTheWire } from "../../../../../support/doctor.ts";
+import { found, must, onTheWire, reported } from "../../../../../support/doctor.ts";
 import { assertRefused, inNamespace, untilPage, weftOk } from "../../../../../support/edge.ts";
 import { command, eventually, restart, scaledTimeout, type TestLab, withLab } from "../../../../../support/lab.ts";
 import { type Box, inBox, runBox, untilAnswers, untilPath } from "../../../../../support/underlay.ts";
@@ -85,6 +86,79 @@ async function withPrograms(t: TestContext, lab: TestLab, client: Box): Promise<
   });
 }
 
+/** A member of a cluster. Like most, it names no interface. It prints the names of those that it hears. */
+const memberProgram = `
+const [name, target] = process.argv.slice(1);
+const socket = require("node:dgram").createSocket("udp4").on("message", (from) => console.log(String(from)));
+socket.bind(7000, () => {
+  if (target.startsWith("239.")) socket.addMembership(target);
+  else socket.setBroadcast(true);
+  setInterval(() => socket.send(name, 7000, target, () => {}), 200);
+});`;
+
+/** Runs two members on two hosts, on a network with policy and a small MTU. `heard` is what the first has received. */
+async function openCluster(lab: TestLab, target: string, ...options: readonly string[]) {
+  const settings = ["--attachable", "-o", "com.docker.network.driver.mtu=1300", ...options];
+  await lab.ok(1, "network", "create", "-d", "overlay", ...settings, "grid");
+  const stack = new AsyncDisposableStack();
+  stack.defer(async () => {
+    await eventually("the network is removed", async () => (await lab.docker(1, "network", "rm", "grid")).code === 0);
+    await eventually("and gone from the worker", async () => !/ grid /.test(await lab.ok(2, "network", "ls")));
+  });
+
+  const heard = new Set<string>();
+  for (const host of [1, 2]) {
+    const name = `member${host}`;
+    const policy = ["--label", "weft.allow.from=member1:7000/udp,member2:7000/udp"];
+    await lab.ok(host, "run", "-d", "--name", name, "--network", "grid", ...policy, "toolbox", "sleep", "1000");
+    stack.defer(async () => void (await lab.ok(host, "rm", "-f", name)));
+
+    const namespace = await lab.ok(host, "inspect", "-f", "{{.NetworkSettings.SandboxKey}}", name);
+    const child = spawn("nsenter", [`--net=${namespace}`, process.execPath, "-e", memberProgram, name, target]);
+    stack.defer(() => void child.kill());
+    child.stdout.on(
+      "data",
+      (lines) =>
+        host === 1 &&
+        String(lines)
+          .split("\n")
+          .forEach((one) => void heard.add(one)),
+    );
+  }
+  return Object.assign(stack, { heard });
+}
+
+async function withSeparatedMembers(t: TestContext, lab: TestLab): Promise<void> {
+  const isReported = async () => (await found(lab, 1)).includes("WEFT807");
+
+  for (const [target, evidence] of [
+    ["239.1.1.1", "the group 239.1.1.1"],
+    ["255.255.255.255", "broadcasts on UDP port 7000"],
+  ] as const) {
+    await t.test(`the doctor names the option for members that call ${target}, and they meet with it`, async () => {
+      assert.equal(await isReported(), false, "other containers of one image are on an overlay without it");
+      {
+        await using cluster = await openCluster(lab, target);
+        await eventually("the doctor reports them", isReported);
+        const finding = await reported(lab, 1, "WEFT807");
+        assert.ok(finding.includes(`listening for ${evidence}: member1 on host1, member2 on host2`), finding);
+        assert.match(finding, /--opt weft\.multicast=true/);
+        assert.equal(cluster.heard.has("member2"), false);
+      }
+
+      await using cluster = await openCluster(lab, target, "--opt", "weft.multicast=true");
+      await eventually("the members meet", async () => cluster.heard.has("member2"));
+      assert.equal(await isReported(), false);
+    });
+  }
+
+  await t.test("the doctor accepts weft.multicast=false", async () => {
+    await using cluster = await openCluster(lab, "239.1.1.1", "--opt", "weft.multicast=false");
+    await eventually("the program runs", async () => cluster.heard.has("member1"));
+    assert.equal(await isReported(), false);
+  });
+}
+
 test("an overlay with weft.multicast", { timeout: scaledTimeout(900_000) }, async (t) => {
   await withLab("multicast", 3, async (lab) => {
     await formSwarm(lab);
@@ -124,6 +198,7 @@ test("an overlay with weft.multicast", { timeout: scaledTimeout(900_000) }, asyn
       await assertRefused(lab.docker(1, "network", "create", ...multicast, "bad"), /is for overlay networks/);
     });
 
+    await withSeparatedMembers(t, lab);
     await withPrograms(t, lab, one);
 
     await t.test("goes on after a restart of weftd", async () => {
