@@ -95,6 +95,7 @@ const fakeDoctor: ApiModules["doctor"] = {
     load: { perProcessor: 0, cpuPressure: 0, cpuSteal: 0, ioPressure: 0, slowestWriteMs: 0 },
   }),
   examineLinks: async () => ({ hosts: [], links: [], findings: [] }),
+  linkGauges: () => [],
   examineHost: healthyHost,
   examineProduction: healthyHost,
 };
