@@ -102,3 +102,14 @@ test("ignoredSettings() names an option that was given as a label", () => {
     "the label weft.multicast has no effect: it is an option, so set it with --opt or driver_opts",
   ]);
 });
+
+test("ignoredSettings() says where a misplaced label belongs", () => {
+  const misplaced = { "weft.ipv6-egress": "true", "weft.allow.from": "web" };
+  assert.deepEqual(warningsOf({ driver: "overlay", options: misplaced }), [
+    'the option "weft.ipv6-egress" has no effect: it is a label, so set it on the service with --label',
+    'the option "weft.allow.from" has no effect: it is a label, so set it on the network with --label',
+  ]);
+  assert.deepEqual(warningsOf({ driver: "overlay", labels: misplaced }), [
+    'the label "weft.ipv6-egress" has no effect on a network: set it on the services',
+  ]);
+});

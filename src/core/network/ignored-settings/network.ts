@@ -1,4 +1,5 @@
 import { EngineError } from "../../../lib/base/errors.ts";
+import { findLabel } from "../../../lib/base/labels/read.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import type { NetworksConfig } from "../config.ts";
 import { mergeConfig } from "../local/config-from.ts";
@@ -51,6 +52,7 @@ export function ignoredSettings({ spec, scope }: RequestedNetwork, context: Cont
     return [
       ...unknownOptionsOf(merged, ofDriver),
       ...optionsAmongLabels(merged, ofDriver),
+      ...labelsOfServices(merged),
       ...replacedByConfig(spec, merged),
       ...ineffectiveSettings({ spec: merged, scope }, defaults),
     ];
@@ -73,6 +75,13 @@ function optionsAmongLabels({ labels, options }: NetworkSpec, ofDriver: readonly
   return ofDriver
     .filter((key) => key.includes(".") && Object.hasOwn(labels, key) && !Object.hasOwn(options, key))
     .map((key) => mistake(`the label ${key} has no effect: it is an option, so set it with --opt or driver_opts`));
+}
+
+function labelsOfServices({ labels }: NetworkSpec): readonly IgnoredSetting[] {
+  return Object.keys(labels)
+    .filter((name) => findLabel(name, "service") !== undefined && findLabel(name, "network") === undefined)
+    .slice(0, maxNamed)
+    .map((name) => leftover(`the label ${quoted(name)} has no effect on a network: set it on the services`));
 }
 
 function replacedByConfig(requested: NetworkSpec, merged: NetworkSpec): readonly IgnoredSetting[] {

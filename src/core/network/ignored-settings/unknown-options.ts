@@ -1,4 +1,5 @@
 import { visible } from "../../../lib/base/foreign-text.ts";
+import { findLabel } from "../../../lib/base/labels/read.ts";
 import { nearestName } from "../../../lib/base/nearest-name.ts";
 import { getOwn } from "../../../lib/base/records.ts";
 import { overlayOptionKeys } from "../drivers/overlay/options.ts";
@@ -24,9 +25,13 @@ export function unknownOptions(
   const byLastPart = new Map(candidates.map((name) => [lastPartOf(name), name]));
 
   return unknown.slice(0, maxCompared).flatMap((key) => {
+    const ignored = `the option ${quoted(key)} has no effect`;
+    const owner = findLabel(key, "network") === undefined ? "service" : "network";
+    if (findLabel(key, owner) !== undefined)
+      return mistake(`${ignored}: it is a label, so set it on the ${owner} with --label`);
+
     const typed = lastPartOf(key).replace(/^encrypt(ion)?$/, overlayOptionKeys.encrypted);
     const meant = byLastPart.get(nearestName(typed, [...byLastPart.keys()]) ?? "");
-    const ignored = `the option ${quoted(key)} has no effect`;
     if (meant === undefined) return leftover(`${ignored}: the driver has no such option`);
 
     // Some files have both spellings, and so get what they ask for.
