@@ -270,6 +270,30 @@ test("who publishes ports of a service on the host's network, or misspells a lab
   assert.deepEqual(misspelt, ["label weft.afinity has no effect: did you mean weft.affinity?"]);
 });
 
+test("a service's label that is set on containers gets a warning", async () => {
+  await using api = await manager();
+  const Labels = { "weft.publish-on": "127.0.0.1", "weft.at-most-one": "false", "weft.ipv6-egress": "true" };
+  const warningsOf = async (path: string, body: object) =>
+    (await api.request("POST", path, body)).json<Json>()["Warnings"];
+
+  const TaskTemplate = { ContainerSpec: { Image: "toolbox", Labels } };
+  assert.deepEqual(await warningsOf("/services/create", { Name: "misplaced", TaskTemplate }), [
+    "label weft.publish-on has no effect on containers: set it on the service, in a compose file under deploy",
+    "label weft.at-most-one has no effect on containers: set it on the service, in a compose file under deploy",
+  ]);
+  const both = await warningsOf("/services/create", { Name: "both", TaskTemplate, Labels });
+  assert.doesNotMatch(String(both), /on containers/);
+
+  const publishedAt = (HostIp: string) => ({
+    Image: "toolbox",
+    Labels,
+    ExposedPorts: { "80/tcp": {} },
+    HostConfig: { PortBindings: { "80/tcp": [{ HostIp, HostPort: "8080" }] } },
+  });
+  assert.match((await warningsOf("/containers/create", publishedAt(""))).join(), /limits only the ports of services/);
+  assert.deepEqual(await warningsOf("/containers/create", publishedAt("127.0.0.1")), []);
+});
+
 test("for clients of before 1.30 the image is pinned to its digest, or the answer warns", async () => {
   await using api = await manager();
   const { images, swarm } = api.modules;

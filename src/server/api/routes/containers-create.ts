@@ -11,6 +11,7 @@ import { parseContainer } from "../parse/container.ts";
 import { publishForContainer } from "./container-event.ts";
 import { networkFinder } from "./network-finder.ts";
 import { containerNetworkWarnings } from "./network-warnings.ts";
+import { containerPortWarnings } from "./port-addresses.ts";
 
 export const containerCreateRoutes: readonly Route[] = [{ method: "POST", path: "/containers/create", handle: create }];
 
@@ -39,7 +40,8 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
     publishForContainer(modules, modules.containers.find(made.id), "update", openingAttributes(policy.opened));
   }
   const ofNetworks = await containerNetworkWarnings(complete, modules.networks);
-  const Warnings = [...warnings, ...foreign, ...made.warnings, ...ofNetworks, ...policy.warnings];
+  const ofPorts = containerPortWarnings(spec);
+  const Warnings = [...warnings, ...foreign, ...made.warnings, ...ofNetworks, ...ofPorts, ...policy.warnings];
   return json({ Id: made.id, Warnings }, 201);
 }
 

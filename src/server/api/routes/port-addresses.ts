@@ -1,5 +1,6 @@
-// Warnings about the addresses at which a service's ports are open.
+// Warnings about the addresses at which published ports are open.
 
+import type { ContainerSpec } from "../../../core/engine/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { formatHostRanges, keptLimitsNote, publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
@@ -15,6 +16,15 @@ export async function portAddressWarnings(change: ServiceChange, modules: ApiMod
     ...keptLimitWarnings(change),
     ...defaultAddressWarnings(service, modules),
   ];
+}
+
+/** Whoever sets a service's label on a plain container would believe that its ports are limited. */
+export function containerPortWarnings({ labels, host }: ContainerSpec): readonly string[] {
+  const hasOpenPort = host.publishAll || host.publish.some(({ hostAddress }) => hostAddress === undefined);
+  if (!hasOpenPort || labels[publishOnLabel] === undefined) return [];
+
+  const remedy = "name the address with each port, as in -p 127.0.0.1:8080:80";
+  return [`label ${publishOnLabel} limits only the ports of services: ${remedy}`];
 }
 
 /** It is no error, because the address may come later. */

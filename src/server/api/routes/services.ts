@@ -4,7 +4,7 @@ import { create } from "@bufbuild/protobuf";
 import { edgeLabelWarnings } from "../../../features/edge/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { hasCode } from "../../../lib/base/errors.ts";
-import { labelWarnings } from "../../../lib/base/labels/mistakes.ts";
+import { labelWarnings, misplacedLabelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { ContainerSpec_PullOptionsSchema, type ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
@@ -118,10 +118,13 @@ async function awaitPolicy(
 async function withProblems(warnings: readonly string[] | null, change: ServiceChange, modules: ApiModules) {
   const service = change.after;
   const labels = service.spec?.annotations?.labels ?? {};
+  const runtime = service.spec?.task?.runtime;
+  const ofContainers = runtime?.case === "container" ? runtime.value.labels : {};
   const problems = [
     ...(await modules.policy.serviceWarnings(change)),
     ...(await protectionWarnings(change, modules)),
     ...labelWarnings(labels, "service"),
+    ...misplacedLabelWarnings({ ofContainers, ofService: labels }),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...(await portAddressWarnings(change, modules)),
     ...(await serviceNetworkWarnings(change, modules.networks)),
@@ -132,7 +135,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
   ];
   if (await isPublishIneffective(service, modules)) problems.push(discardedPorts);
   return await withRouteProblems(
-    problems.length === 0 ? warnings : [...(warnings ?? []), ...problems],
+    problems.length === 0 ? warnings : [...(warnings ?? []), ...new Set(problems)],
     service,
     modules,
   );

@@ -4,8 +4,8 @@ import { create } from "@bufbuild/protobuf";
 import { isMountedVolume, isVolumeName } from "../../../core/engine/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { TemplateError, TemplateExpander } from "../../../lib/base/go-template/mod.ts";
+import { misplacedLabelWarnings } from "../../../lib/base/labels/mistakes.ts";
 import { labelNamesOf, readLabel } from "../../../lib/base/labels/read.ts";
-import { getOwn } from "../../../lib/base/records.ts";
 import { type Task, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { type ServiceSpec, type TaskSpec, TaskSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { type Mount, Mount_Type, UpdateConfig_UpdateOrder } from "../../../lib/wire/gen/swarm_types_pb.ts";
@@ -101,10 +101,8 @@ export function hasUnprotectedVolumes(spec: ServiceSpec | undefined): boolean {
 /** Warnings about settings that do not protect the service's data as they seem to. */
 export function serviceVolumeWarnings(spec: ServiceSpec | undefined): readonly string[] {
   if (spec === undefined) return [];
-  const misplaced = [label, "weft.volumes.group", "weft.at-most-one", ...backupLabels]
-    .filter((name) => getOwn(containerOf(spec.task)?.labels, name) !== undefined)
-    .filter((name) => getOwn(spec.annotations?.labels, name) === undefined)
-    .map((name) => `label ${name} has no effect on containers: set it on the service, in a compose file under deploy`);
+  const labels = { ofContainers: containerOf(spec.task)?.labels, ofService: spec.annotations?.labels };
+  const misplaced = misplacedLabelWarnings(labels, [label, "weft.volumes.group", "weft.at-most-one", ...backupLabels]);
   const isGroupIgnored = readLabel(spec.annotations?.labels, "weft.volumes.group") && hasUnprotectedVolumes(spec);
   const ignored = isGroupIgnored ? [`label weft.volumes.group has no effect without ${label}=keep`] : [];
   return [...misplaced, ...ignored, ...(keepsVolumes(spec) ? keepWarnings(spec) : startFirstWarnings(spec))];
