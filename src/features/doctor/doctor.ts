@@ -187,7 +187,7 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const [first, tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] =
         await Promise.all([
           readHost(sources, signal),
-          isTrying ? probeHost({ ...options, measureLinks: () => links.measure() }, signal) : undefined,
+          isTrying ? probeHost({ ...options, measureLinks: () => links.probe() }, signal) : undefined,
           isWanted(listenersCheck) ? readMissedListeners(options, limited) : undefined,
           isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
           isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,

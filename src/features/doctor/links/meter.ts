@@ -34,6 +34,7 @@ export class LinkMeter implements AsyncDisposable {
   readonly #stop = new AbortController();
   readonly #startedAt: Instant;
   #running: Promise<HostLinks> | undefined;
+  #probing: Promise<void> | undefined;
 
   constructor(options: LinkMeterOptions) {
     const { kernel, examiner, clock, log } = options;
@@ -68,7 +69,16 @@ export class LinkMeter implements AsyncDisposable {
     return await this.#report(() => 0);
   }
 
-  /** Probes all links first. Callers share a running measurement, so they cause at most one each second. */
+  /** Like `read`, but probes all links first. */
+  async probe(): Promise<HostLinks> {
+    await this.#probeAll();
+    return await this.read();
+  }
+
+  /**
+   * Like `probe`, but also counts the traffic, with rules that stay for some seconds. Callers share a running
+   * measurement, so they cause at most one each second.
+   */
   measure(): Promise<HostLinks> {
     this.#running ??= this.#measure().finally(() => {
       this.#running = undefined;
@@ -79,7 +89,7 @@ export class LinkMeter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stop.abort(new EngineError("unavailable", "weftd is stopping"));
     this.#listeners.dispose();
-    await Promise.allSettled([this.#running]);
+    await Promise.allSettled([this.#running, this.#probing]);
     this.#sampler[Symbol.dispose]();
     await this.#traffic[Symbol.asyncDispose]();
   }
@@ -90,11 +100,19 @@ export class LinkMeter implements AsyncDisposable {
     const { dataPath } = this.#path();
 
     await this.#uplink.read();
-    const [traffic, probes] = [this.#traffic.read(dataPath, signal), this.#sampler.measure(signal)];
+    const [traffic, probes] = [this.#traffic.read(dataPath, signal), this.#probeAll()];
     // Neither may still run when the next measurement begins.
     await Promise.allSettled([traffic, probes]);
     await probes;
     return await this.#report(await traffic);
+  }
+
+  #probeAll(): Promise<void> {
+    this.#stop.signal.throwIfAborted();
+    this.#probing ??= this.#sampler.measure(this.#stop.signal).finally(() => {
+      this.#probing = undefined;
+    });
+    return this.#probing;
   }
 
   #path() {
