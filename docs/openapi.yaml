@@ -1016,7 +1016,7 @@ paths:
   /weft/doctor:
     get:
       operationId: getDoctor
-      summary: Diagnose problems on this host
+      summary: Diagnose problems on this host, or on all nodes
       parameters:
         - in: query
           name: check
@@ -1026,6 +1026,18 @@ paths:
             type: array
             items:
               type: string
+        - in: query
+          name: allNodes
+          required: false
+          schema:
+            description: "On a manager: add the findings of all other nodes and of the links between them, each cause once."
+            type: boolean
+        - in: query
+          name: quick
+          required: false
+          schema:
+            description: "With `allNodes`, for callers that look regularly: the other nodes send no test packets and search no files."
+            type: boolean
       responses:
         "200":
           description: One JSON value
@@ -1048,6 +1060,32 @@ paths:
                 $ref: "#/components/schemas/DoctorReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/doctor/service:
+    get:
+      operationId: getDoctorService
+      summary: "On a manager: test all tasks of a service, and its published ports and routes at every host"
+      parameters:
+        - in: query
+          name: service
+          required: true
+          schema:
+            type: string
+            description: The name or ID of the service.
+        - in: query
+          name: port
+          required: false
+          schema:
+            description: "Test only this TCP port: a published one, or one of the tasks."
+            type: number
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ServiceDoctorReport"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/doctor/path:
     get:
       operationId: getDoctorPath
@@ -1064,7 +1102,7 @@ paths:
           required: true
           schema:
             type: string
-            description: The destination.
+            description: The destination. For a service, up to 16 of its tasks are tested.
         - in: query
           name: port
           required: false
@@ -3712,6 +3750,11 @@ components:
           items:
             $ref: "#/components/schemas/Check"
           description: Everything that was examined, in order.
+        nodes:
+          description: "With `allNodes` on a manager: all nodes of the swarm."
+          type: array
+          items:
+            $ref: "#/components/schemas/ExaminedNode"
       required:
         - node
         - time
@@ -3752,6 +3795,19 @@ components:
         network:
           description: The affected network, if there is only one.
           type: string
+        service:
+          description: The affected service, if the host knows it.
+          type: string
+        peers:
+          description: The addresses of the other hosts, if the cause lies between them and the host that has found it.
+          type: array
+          items:
+            type: string
+        foundOn:
+          description: 'In a report on several nodes: the hosts that have found it. "This host" in the texts means each of them.'
+          type: array
+          items:
+            type: string
       required:
         - code
         - severity
@@ -3787,6 +3843,27 @@ components:
       required:
         - name
         - outcome
+        - detail
+    ExaminedNode:
+      type: object
+      properties:
+        name:
+          type: string
+        state:
+          type: string
+          enum:
+            - examined
+            - partly-examined
+            - down
+            - unsupported
+            - silent
+          description: "`partly-examined`: its release only reports what it finds without test packets. `unsupported`: it cannot be asked, like dockerd. `silent`: it should have responded."
+        detail:
+          type: string
+          description: Why it was not examined; empty if it was.
+      required:
+        - name
+        - state
         - detail
     FirewallReport:
       type: object
@@ -4150,6 +4227,35 @@ components:
       required:
         - version
         - services
+    ServiceDoctorReport:
+      type: object
+      properties:
+        service:
+          type: string
+          description: The name of the service.
+        tookMs:
+          type: number
+        findings:
+          type: array
+          items:
+            $ref: "#/components/schemas/Finding"
+          description: The most important one first; empty if nothing was found.
+        checks:
+          type: array
+          items:
+            $ref: "#/components/schemas/Check"
+          description: One for each task and each published port, among others.
+        untried:
+          description: Why some task or port could not be tested. If this is set, an empty `findings` does not mean that the service works.
+          type:
+            - string
+            - "null"
+      required:
+        - service
+        - tookMs
+        - findings
+        - checks
+        - untried
     PathReport:
       type: object
       properties:
@@ -4184,6 +4290,9 @@ components:
       type: object
       properties:
         container:
+          type: string
+        name:
+          description: The name in the texts, without a task's ID. Missing up to release 0.6.0.
           type: string
         node:
           type: string

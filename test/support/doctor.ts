@@ -16,9 +16,9 @@ export function doctor(lab: TestLab, number: number, ...words: readonly string[]
  */
 export const ofThisMachine = new Set(["WEFT106", "WEFT312", "WEFT313", "WEFT314", "WEFT320", "WEFT321", "WEFT408"]);
 
-/** The findings of `weft doctor` on a host. */
+/** The findings of `weft doctor` about a host, and on a manager about the swarm's records. */
 export async function findingsOn(lab: TestLab, number: number): Promise<DoctorReport["findings"]> {
-  const { stdout, output } = await doctor(lab, number, "--json");
+  const { stdout, output } = await doctor(lab, number, "--local", "--json");
   assert.ok(stdout.startsWith("{"), output);
   return (JSON.parse(stdout) as DoctorReport).findings;
 }

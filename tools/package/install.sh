@@ -141,7 +141,7 @@ main() {
   "install_$format" </dev/null || fail "$name was not installed: see above"
   if weft status >/dev/null 2>&1; then
     # Its findings are about the host, and do not undo the installation.
-    DOCKER_HOST=unix:///run/weft/docker.sock /usr/bin/weft doctor || true
+    DOCKER_HOST=unix:///run/weft/docker.sock /usr/bin/weft doctor --local || true
   elif [ -n "$should_run" ]; then
     fail "Weft is installed, but weftd does not run: see above"
   fi

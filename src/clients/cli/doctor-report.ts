@@ -1,21 +1,50 @@
-import type { Check, DoctorReport, Finding, PathReport } from "../../server/api/mod.ts";
+import type { Check, DoctorReport, Finding, PathReport, ServiceDoctorReport } from "../../server/api/mod.ts";
+import { findingTitle } from "../ui/mod.ts";
 
 /** The output of `weft doctor`. Pure. */
-export function formatReport({ node, tookMs, findings, checks }: DoctorReport, isAll: boolean): string {
-  const untested = checks.filter(({ outcome }) => outcome === "untested");
-  const shown = isAll ? checks : untested;
+export function formatReport({ node, tookMs, findings, checks, nodes = [] }: DoctorReport, isAll: boolean): string {
+  const passed = checks.filter(({ outcome }) => outcome !== "untested").length;
+  const unexamined = nodes.filter(({ state }) => state !== "examined");
   const lines = findings.flatMap(formatFinding);
+
   if (findings.length === 0) {
-    lines.push(`${node} is healthy: ${checks.length - untested.length} checks passed in ${tookMs} ms.`);
+    const examined = nodes.length - unexamined.length;
+    if (nodes.length <= 1) lines.push(`${node} is healthy: ${passed} checks passed in ${tookMs} ms.`);
+    else if (unexamined.length === 0) lines.push(`The swarm is healthy: ${examined} nodes checked in ${tookMs} ms.`);
+    else lines.push(`Nothing found, but only ${examined} of ${nodes.length} nodes could be checked.`);
   }
-  if (shown.length > 0) lines.push("", ...shown.map(formatCheck));
-  return `${lines.join("\n")}\n`;
+
+  const ofNodes = [...Map.groupBy(unexamined, ({ detail }) => detail)].map(([detail, alike]): Check => {
+    return { name: alike.map(({ name }) => name).join(", "), outcome: "untested", detail };
+  });
+  return withChecks(lines, [...ofNodes, ...checks], isAll);
+}
+
+/** The output of `weft doctor SERVICE`. Pure. */
+export function formatService(
+  { service, tookMs, findings, checks, untried }: ServiceDoctorReport,
+  isAll: boolean,
+): string {
+  const lines = findings.flatMap(formatFinding);
+  const count = (wanted: Check["outcome"]) => checks.filter(({ outcome }) => outcome === wanted).length;
+
+  if (findings.length === 0) {
+    if (untried !== null) lines.push(`${service}: nothing found, but not all could be tested: ${untried}`);
+    else if (count("untested") > 0) lines.push(`${service}: nothing found in ${count("ok")} checks.`);
+    else lines.push(`${service} is healthy: ${count("ok")} checks passed in ${tookMs} ms.`);
+  }
+  return withChecks(lines, checks, isAll);
+}
+
+function withChecks(lines: readonly string[], checks: readonly Check[], isAll: boolean): string {
+  const shown = checks.filter(({ outcome }) => isAll || outcome === "untested").map(formatCheck);
+  return `${[...lines, ...(shown.length > 0 ? ["", ...shown] : [])].join("\n")}\n`;
 }
 
 /** The output of `weft doctor A B`. Pure. */
 export function formatPath({ from, to, tookMs, findings, checks, untried }: PathReport, isAll: boolean): string {
   const [first, ...rest] = findings;
-  const way = `${from.container} (${from.node}) -> ${to.container} (${to.node})`;
+  const way = `${from.name ?? from.container} (${from.node}) -> ${to.name ?? to.container} (${to.node})`;
   const lines: string[] = [];
   if (first !== undefined) lines.push(`${way}:`, ...formatFinding(first));
   else if (untried === null) lines.push(`${way}: healthy; checked in ${tookMs} ms.`);
@@ -25,9 +54,10 @@ export function formatPath({ from, to, tookMs, findings, checks, untried }: Path
   return `${lines.join("\n")}\n`;
 }
 
-export function formatFinding({ code, severity, what, evidence, remedy }: Finding): readonly string[] {
+export function formatFinding(finding: Finding): readonly string[] {
+  const { code, severity, evidence, remedy } = finding;
   return [
-    `${severity === "error" ? "ERROR" : "warning"}: ${what}  [${code}]`,
+    `${severity === "error" ? "ERROR" : "warning"}: ${findingTitle(finding)}  [${code}]`,
     ...evidence.map((fact) => `  ${fact}`),
     `  -> ${remedy}`,
   ];

@@ -3,7 +3,7 @@ import type { Finding } from "../../server/api/mod.ts";
 import type { Command } from "./command.ts";
 import { formatEncryption } from "./doctor-encryption.ts";
 import { formatLinks } from "./doctor-links.ts";
-import { formatPath, formatReport } from "./doctor-report.ts";
+import { formatPath, formatReport, formatService } from "./doctor-report.ts";
 import { portNumber } from "./option-values.ts";
 import { print } from "./output.ts";
 import { withProjectNames } from "./project-names.ts";
@@ -11,22 +11,33 @@ import { callWeft } from "./weft-api.ts";
 
 const requested = "Connects to DOCKER_HOST, or to the local weftd. The exit status is 1 if it finds a problem.";
 
+/** The tasks of a large service that fails are tested a few at a time. */
+const timeoutMs = 600_000;
+
 /** The commands that report what is wrong, with evidence and a remedy. The exit status is 1 if anything is wrong. */
 export const doctorCommands: readonly Command[] = [
   {
     name: "doctor",
-    summary: "Diagnose problems on this host, or why container A cannot reach container B",
+    summary: "Diagnose problems of the swarm or this host, of a service, or why container A cannot reach container B",
     details: `${requested}
-A and B are names or IDs of containers, tasks (web.1) or services. On a manager, they can be on any Weft node. The
-command sends packets from A to B and back, and connects to each TCP port that B serves. The exit status is 2 if it
-found no problem but could not send packets, or could not check a link.
-If B is an address, it only looks for an overlay network that hides it.`,
+Without arguments, a manager reports the problems of all nodes and of the links between them, and any other host its own.
+With one, a manager tests each task of that service, and its published ports and routes at every host.
+With two, it sends packets from A to B and back, and connects to each TCP port that B serves. They are names or IDs of
+containers, tasks (web.1) or services. On a manager they can be on any Weft node, and with a cluster store B can be on
+any host. If B is an address, it only looks for an overlay network that hides it.
+The exit status is 2 if it found no problem, but a node did not respond, or it could not test a task, a path or a link.`,
     takes: [
-      { name: "A", about: "the source container", isOptional: true, requires: ["B"] },
-      { name: "B", about: "the container that it cannot reach", isOptional: true },
+      { name: "A", about: "the service to test; with B, the source container", isOptional: true },
+      { name: "B", about: "the container that A cannot reach", isOptional: true },
     ],
     options: {
-      port: { about: "test only this TCP port of B", value: "PORT", takes: portNumber, ignoredWithout: ["A", "B"] },
+      port: {
+        about: "test only this TCP port of B, or of the service",
+        value: "PORT",
+        takes: portNumber,
+        ignoredWithout: ["A"],
+      },
+      local: { about: "on a manager, leave out what the other nodes find", excludes: ["A", "production", "links"] },
       production: { about: "check the production checklist instead", excludes: ["A"] },
       links: {
         about:
@@ -43,21 +54,31 @@ If B is an address, it only looks for an overlay network that hides it.`,
         print(formatLinks(allVisible(report)), report, has("json"));
         return report.findings.length > 0 ? 1 : report.links.every(({ state }) => state === "ok") ? 0 : 2;
       }
-      if (words.length === 2) {
-        const port = has("port") ? Number(value("port")) : undefined;
+      const port = has("port") ? Number(value("port")) : undefined;
+      if (words.length === 1) {
         const report = await withProjectNames(
           words,
-          ([from = "", to = ""]) => callWeft("GET /weft/doctor/path", { query: { from, to, port } }, signal),
+          ([service = ""]) => callWeft("GET /weft/doctor/service", { query: { service, port }, timeoutMs }, signal),
           signal,
         );
-        print(formatPath(report, has("all")), report, has("json"));
-        return report.findings.length > 0 ? 1 : report.untried === null ? 0 : 2;
+        print(formatService(allVisible(report), has("all")), report, has("json"));
+        return exitStatus(report.findings, { isComplete: report.untried === null });
+      }
+      if (words.length === 2) {
+        const report = await withProjectNames(
+          words,
+          ([from = "", to = ""]) => callWeft("GET /weft/doctor/path", { query: { from, to, port }, timeoutMs }, signal),
+          signal,
+        );
+        print(formatPath(allVisible(report), has("all")), report, has("json"));
+        return exitStatus(report.findings, { isComplete: report.untried === null });
       }
       const report = has("production")
         ? await callWeft("GET /weft/doctor/production", {}, signal)
-        : await callWeft("GET /weft/doctor", { query: {} }, signal);
-      print(formatReport(report, has("all")), report, has("json"));
-      return report.findings.length === 0 ? 0 : 1;
+        : await callWeft("GET /weft/doctor", { query: { allNodes: !has("local") }, timeoutMs }, signal);
+      print(formatReport(allVisible(report), has("all")), report, has("json"));
+      // A node that can never be asked must not fail the scripts of a healthy swarm.
+      return exitStatus(report.findings, { isComplete: !report.nodes?.some(({ state }) => state === "silent") });
     },
   },
   {
@@ -77,6 +98,11 @@ If B is an address, it only looks for an overlay network that hides it.`,
     },
   },
 ];
+
+function exitStatus(findings: readonly Finding[], { isComplete }: { readonly isComplete: boolean }): number {
+  if (findings.length > 0) return 1;
+  return isComplete ? 0 : 2;
+}
 
 /** Whether a finding is about encryption. A locked manager counts too, because it gives nobody keys. */
 function isAboutEncryption({ code }: Finding): boolean {

@@ -55,7 +55,10 @@ test("an ignored option gets a warning, and the command does what it would witho
   await writeFile(file, "saved");
   const env = { DOCKER_HOST: `unix://${socket}` };
   const run = (...args: readonly string[]) => text(spawn(process.execPath, [program, ...args], { env }).stderr);
-  assert.match(await run("doctor", "--port", "80"), /^warning: --port is ignored.*\n.*got \/weft\/doctor\??\n$/);
+  assert.match(
+    await run("doctor", "--port", "80"),
+    /^warning: --port is ignored.*\n.*got \/weft\/doctor\?allNodes=\w+\n$/,
+  );
   assert.match(
     await run("backup", "--list", "--volumes", file),
     /^warning: --volumes is ignored.*\n.*got \/weft\/backup\/read\n$/,

@@ -199,7 +199,7 @@ async function sendReports(daemon: Daemon, report: (message: Message) => void, s
     every(tunnelsMs, async () => ({ kind: "peers", peers: await get("GET /weft/peers", {}) })),
     every(doctorMs, async () => ({
       kind: "findings",
-      findings: (await get("GET /weft/doctor", { query: {} })).findings,
+      findings: (await get("GET /weft/doctor", { query: { allNodes: true, quick: true } })).findings,
     })),
     every(tunnelsMs, async () => ({ kind: "tunnels", nodes: (await get("GET /weft/underlay", {})).nodes })),
   ]);

@@ -171,7 +171,7 @@ export type Message =
   /** The result of `weft http status`, and the counters of the routes. They are sent again and again. */
   | { readonly kind: "routes"; readonly status: HttpStatus }
   | { readonly kind: "requests"; readonly traffic: HttpTraffic; readonly atMs: number }
-  /** All findings of `weft doctor` on the host that is asked. They are sent again and again. */
+  /** All findings of `weft doctor`: on a manager those of all nodes. They are sent again and again. */
   | { readonly kind: "findings"; readonly findings: readonly Finding[] }
   /** The WireGuard tunnels of all nodes; empty if the swarm has none. They are sent again and again. */
   | { readonly kind: "tunnels"; readonly nodes: readonly NodeTunnels[] }

@@ -15,6 +15,7 @@ export { type DatagramFlow, type DatagramServer, serveDatagramFlows, serveDatagr
 export { endProcess } from "./ffi/libc.ts";
 export { watchExit } from "./ffi/process-exit.ts";
 export { acceptSmallSegments, connectWithSmallSegments } from "./ffi/segments.ts";
+export { setBufferSize } from "./ffi/socket-buffers.ts";
 export { SpareMemory } from "./ffi/spare-memory.ts";
 export { serveUrgentSockets } from "./ffi/urgent-sockets.ts";
 export { setUserTimeout } from "./ffi/user-timeout.ts";

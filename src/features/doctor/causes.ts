@@ -36,6 +36,7 @@ export const causes = {
   WEFT232: "a link between hosts loses large packets, but no small ones",
   WEFT233: "a link between hosts is saturated, or much slower than usual",
   WEFT234: "another machine uses a host's address",
+  WEFT299: "packets or connections fail, and the doctor does not know why",
   WEFT301: "strict reverse path filtering drops packets",
   WEFT302: "IP forwarding is off",
   WEFT303: "the host's firewall drops packets within a bridge",

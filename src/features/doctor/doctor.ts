@@ -9,6 +9,7 @@ import { readNodePaths } from "./host/blocked-paths.ts";
 import type { Cause, HostCheck } from "./host/check.ts";
 import { hostChecks } from "./host/checks.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
+import { areGossipPortsClosed, isWithoutGossip } from "./host/gossip-port.ts";
 import { listenersCheck, readMissedListeners } from "./host/listeners.ts";
 import { LoadReader } from "./host/load.ts";
 import { missingFilesCheck } from "./host/missing-files.ts";
@@ -28,11 +29,24 @@ import { gaugesOf, type LinkGauges } from "./links/gauges.ts";
 import { LinkMeter, type LinkMeterOptions } from "./links/meter.ts";
 import { type LinksReport, maxHosts } from "./links/model.ts";
 import { surveyOfLinks } from "./links/survey.ts";
-import type { Check, DoctorReport, Finding, PathReport } from "./model.ts";
+import {
+  bySeverity,
+  type Check,
+  type DoctorReport,
+  type ExaminedNode,
+  type Finding,
+  type PathReport,
+  type ServiceReport,
+} from "./model.ts";
+import { examineNodes, type SwarmRequest } from "./nodes/examine.ts";
+import { linksCheck, linksCheckName, readLinkView } from "./nodes/link-view.ts";
+import { mergeFindings } from "./nodes/merge.ts";
+import { readNodeFindings } from "./nodes/read.ts";
 import { type ExamineOptions, examinePath, type PathRequest } from "./path/examine.ts";
 import { PathHandlers, type PathHandlersOptions } from "./path/path-handlers.ts";
 import { checkProduction } from "./production.ts";
-import { readNodeFindings, type Survey, surveyOfHosts, surveyOfSwarm } from "./survey.ts";
+import { examineService, type ServiceRequest } from "./service/examine.ts";
+import { type Survey, surveyOfHosts, surveyOfSwarm } from "./survey.ts";
 import type { SwarmSources } from "./swarm/check.ts";
 import { examineSwarm, type SwarmOutcome, swarmChecks } from "./swarm/checks.ts";
 import { readSwarmObjects } from "./swarm/workloads.ts";
@@ -41,9 +55,9 @@ import { readSwarmObjects } from "./swarm/workloads.ts";
 const sampleIntervalMs = 1000;
 /**
  * For callers that look regularly, the chains of other firewalls are only read again after this time, because that is
- * costly.
+ * costly. Notifications look once a minute, and must see a change at their next look.
  */
-const firewallAgeMs = 300_000;
+const firewallAgeMs = { metrics: 300_000, notifications: 50_000 } as const;
 /** For callers that look regularly, the costly checks of the swarm are only made again after this time. */
 const costlyAgeMs = 60_000;
 /** Limits the checks of files, so that the other findings are reported even if containerd or a share hangs. */
@@ -57,6 +71,10 @@ export interface HostSummary extends Pick<HostReadings, "connections" | "neighbo
 export interface Doctor extends AsyncDisposable {
   /** @param only the names of the checks to make; empty: all. */
   examineHost(only: readonly string[], signal: AbortSignal): Promise<DoctorReport>;
+  /** On a manager: the same for all nodes and the links between them. Elsewhere it is `examineHost`. */
+  examineSwarm(request: SwarmRequest, signal: AbortSignal): Promise<DoctorReport>;
+  /** @throws {EngineError} `not-found`, or `unavailable` unless this host is a manager with a leader. */
+  examineService(request: ServiceRequest, signal: AbortSignal): Promise<ServiceReport>;
   /** Checks what it can of the production checklist. */
   examineProduction(signal: AbortSignal): Promise<DoctorReport>;
   /**
@@ -89,6 +107,8 @@ export interface Doctor extends AsyncDisposable {
   surveyQuorum(): Promise<Survey>;
 }
 
+type Results = Pick<DoctorReport, "findings" | "checks" | "nodes">;
+
 type Shared = "containers" | "examiner" | "gossip" | "kernel" | "networks";
 
 export interface DoctorOptions
@@ -117,13 +137,17 @@ export function openDoctor(options: DoctorOptions): Doctor {
   const linkSources: LinkSources = { ...options, hasClusterStore, meter: links };
   const handlers = new PathHandlers({
     ...options,
+    dataPath,
     links,
-    findings: async (signal) => diagnoseHost(await glanceAtHost(signal)).findings,
+    findings: async ({ isThorough, checks }, signal) => {
+      if (isThorough) return (await examineOwn(checks, signal)).findings;
+      return diagnoseHost(await glanceAtHost(firewallAgeMs.notifications, signal)).findings;
+    },
   });
   const load = new LoadReader(clock, options.slowestWriteMs);
   load.start();
   const sources = { ...options, load };
-  const reportSince = (startedMs: Instant, results: Pick<DoctorReport, "findings" | "checks">): DoctorReport => ({
+  const reportSince = (startedMs: Instant, results: Results): DoctorReport => ({
     node: options.node,
     time: clock.wall().toISOString(),
     tookMs: Math.round(clock.now() - startedMs),
@@ -131,8 +155,8 @@ export function openDoctor(options: DoctorOptions): Doctor {
   });
   let last: HostReadings | undefined;
   let firewallReadAt: Instant | undefined;
-  const glanceAtHost = async (signal: AbortSignal): Promise<Samples> => {
-    const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < firewallAgeMs;
+  const glanceAtHost = async (maxAgeMs: number, signal: AbortSignal): Promise<Samples> => {
+    const isFresh = firewallReadAt !== undefined && clock.now() - firewallReadAt < maxAgeMs;
     if (!isFresh) firewallReadAt = clock.now();
     const now = await readHost(sources, signal, isFresh && last !== undefined ? last : {});
     const before = last ?? now;
@@ -150,6 +174,52 @@ export function openDoctor(options: DoctorOptions): Doctor {
     }
     return [...(await examineSwarm(cheap, options, signal)), ...lastCostly.outcomes];
   };
+  /** @param asksNodes whether a manager adds what the regular probes of other nodes have found. */
+  const examineOwn = async (
+    only: readonly string[],
+    signal: AbortSignal,
+    { asksNodes = false } = {},
+  ): Promise<Results> => {
+    const isWanted = wantedBy(only);
+    const isTrying = hostChecks.some((check) => check.isTrying && isWanted(check));
+    const limited = AbortSignal.any([signal, clock.timeout(filesTimeoutMs)]);
+    const [first, tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] =
+      await Promise.all([
+        readHost(sources, signal),
+        isTrying ? probeHost({ ...options, measureLinks: () => links.probe() }, signal) : undefined,
+        isWanted(listenersCheck) ? readMissedListeners(options, limited) : undefined,
+        isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
+        isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,
+        asksNodes && isWanted(tunnelPathCheck) ? readNodePaths(swarm, signal) : undefined,
+        isWanted(operatorProgramsCheck) ? readOperatorPrograms(swarm, limited) : undefined,
+        isWanted(savedRulesCheck) ? readRuleFiles(limited) : undefined,
+      ]);
+    const isOver = !needsSecondSample(first);
+    const [isGossipPortClosed] = await Promise.all([
+      isWithoutGossip(first) && areGossipPortsClosed(first.swarm.managers, signal),
+      isOver || clock.sleep(sampleIntervalMs, signal),
+    ]);
+    const second = isOver ? first : await readHost(sources, signal);
+    const requested = { tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles };
+    return diagnoseHost([first, { ...second, ...requested, isGossipPortClosed }], only);
+  };
+  const examineRecords = async (only: readonly string[], signal: AbortSignal): Promise<Results> => {
+    return resultsOfSwarm(await examineSwarm(swarmChecks.filter(wantedBy(only)), options, signal), options.node);
+  };
+  /** A host of a cluster store has no manager that would judge its links. */
+  const examineStoreLinks = async (only: readonly string[], signal: AbortSignal): Promise<Results> => {
+    if (!hasClusterStore || !wantedBy(only)({ name: linksCheckName })) return { findings: [], checks: [] };
+    const view = await readLinkView(linkSources, "measure", signal);
+    return { findings: mergeFindings([], view.links), checks: [linksCheck(view)] };
+  };
+  const examineHost = async (only: readonly string[], signal: AbortSignal): Promise<DoctorReport> => {
+    const startedMs = clock.now();
+    const [own, ofLinks] = await Promise.all([
+      examineOwn(only, signal, { asksNodes: true }),
+      examineStoreLinks(only, signal),
+    ]);
+    return reportSince(startedMs, combine([own, ofLinks, await examineRecords(only, signal)]));
+  };
   return {
     examineLinks: async (signal) => diagnoseLinks(await readLinkHosts(linkSources, "measure", signal), clock.wall()),
     linkGauges: () => gaugesOf(links.figures()),
@@ -157,12 +227,16 @@ export function openDoctor(options: DoctorOptions): Doctor {
       const canRead = swarm.info().controlAvailable && (await swarm.nodes()).length <= maxHosts;
       return surveyOfLinks(canRead ? await readLinkHosts(linkSources, "read", signal) : [], clock.wall());
     },
-    examinePath: (request, signal) => examinePath(request, { ...options, handlers }, signal),
+    examinePath: (request, signal) => examinePath(request, { ...options, handlers, linkSources }, signal),
+    examineService: (request, signal) => examineService(request, { ...options, handlers, linkSources }, signal),
     handlers,
     surveyRecords: async (signal) => surveyOfSwarm(await examineSwarm(cheap, options, signal)),
     surveyComparisons: async (signal) => surveyOfSwarm(await examineSwarm(ofNodes, options, signal)),
     surveyRoutes: async (signal) => surveyOfSwarm(await examineSwarm(ofRoutes, options, signal)),
-    surveyNodes: async (signal) => surveyOfHosts(await readNodeFindings(swarm, signal)),
+    surveyNodes: async (signal) => {
+      const nodes = swarm.info().controlAvailable ? await swarm.nodes() : [];
+      return surveyOfHosts(await readNodeFindings(swarm, { nodes, isThorough: false }, signal));
+    },
     surveyQuorum: async () => {
       const { nodeId, isLeaderless } = swarm.info();
       const findings = isLeaderless ? [leaderless({ nodes: (await swarm.nodes()).map(nodeReadings), silent: [] })] : [];
@@ -174,33 +248,34 @@ export function openDoctor(options: DoctorOptions): Doctor {
       await handlers[Symbol.asyncDispose]();
     },
     glance: async (signal) => {
-      const [samples, outcomes] = await Promise.all([glanceAtHost(signal), glanceAtSwarm(signal)]);
+      const [samples, outcomes] = await Promise.all([
+        glanceAtHost(firewallAgeMs.metrics, signal),
+        glanceAtSwarm(signal),
+      ]);
       const { findings } = diagnoseHost(samples, [], outcomes);
       const [, now] = samples;
       return { findings, connections: now.connections, neighbours: now.neighbours, load: now.load };
     },
-    examineHost: async (only, signal) => {
+    examineHost,
+    examineSwarm: async (request, signal) => {
+      const { only } = request;
+      const { controlAvailable, isLeaderless } = swarm.info();
+      if (!controlAvailable) return await examineHost(only, signal);
+      if (isLeaderless) {
+        const nodes = (await swarm.nodes()).map(({ id, description }): ExaminedNode => {
+          const name = description?.hostname || id;
+          if (id === swarm.info().nodeId) return { name, state: "examined", detail: "" };
+          return { name, state: "silent", detail: "the swarm has no leader" };
+        });
+        return { ...(await examineHost(only, signal)), nodes };
+      }
+
       const startedMs = clock.now();
-      const isWanted = ({ name }: { readonly name: string }) => only.length === 0 || only.includes(name);
-      const isTrying = hostChecks.some((check) => check.isTrying && isWanted(check));
-      const limited = AbortSignal.any([signal, clock.timeout(filesTimeoutMs)]);
-      const [first, tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles] =
-        await Promise.all([
-          readHost(sources, signal),
-          isTrying ? probeHost({ ...options, measureLinks: () => links.probe() }, signal) : undefined,
-          isWanted(listenersCheck) ? readMissedListeners(options, limited) : undefined,
-          isWanted(missingFilesCheck) ? options.missingFiles(limited) : undefined,
-          isWanted(peerCheck) ? options.edge.peers.list(signal) : undefined,
-          isWanted(tunnelPathCheck) ? readNodePaths(swarm, signal) : undefined,
-          isWanted(operatorProgramsCheck) ? readOperatorPrograms(swarm, limited) : undefined,
-          isWanted(savedRulesCheck) ? readRuleFiles(limited) : undefined,
-        ]);
-      const isOver = !needsSecondSample(first);
-      if (!isOver) await clock.sleep(sampleIntervalMs, signal);
-      const second = isOver ? first : await readHost(sources, signal);
-      const outcomes = await examineSwarm(swarmChecks.filter(isWanted), options, signal);
-      const requested = { tries, missedListeners, missingFiles, peers, nodePaths, operatorPrograms, ruleFiles };
-      return reportSince(startedMs, diagnoseHost([first, { ...second, ...requested }], only, outcomes));
+      const [ofNodes, ofRecords] = await Promise.all([
+        examineNodes({ ...request, examineOwn: () => examineOwn(only, signal) }, { swarm, linkSources }, signal),
+        examineRecords(only, signal),
+      ]);
+      return reportSince(startedMs, { ...combine([ofNodes, ofRecords]), nodes: ofNodes.nodes });
     },
     examineProduction: async (signal) => {
       const startedMs = clock.now();
@@ -231,9 +306,13 @@ function needsSecondSample(now: Samples[0]): boolean {
   const { counters, encryption, bypassedPackets = 0n, misroutedPackets = 0n } = now;
   if (bypassedPackets + misroutedPackets > 0n) return true;
   const stopped = encryption.networks.some(({ stoppedOut, stoppedIn }) => stoppedOut + stoppedIn > 0n);
-  if (now.underlay?.peers.some(isLost) === true) return true;
+  if (now.underlay?.peers.some(isLost) === true || isWithoutGossip(now)) return true;
   if (now.tables?.some(hasLostPackets) === true) return true;
   return stopped || counters.reversePath + counters.backlog > 0 || doublesIn(now).length > 0;
+}
+
+function wantedBy(only: readonly string[]): (check: { readonly name: string }) => boolean {
+  return ({ name }) => only.length === 0 || only.includes(name);
 }
 
 /** Makes all checks of the host, or those in `only`, adds the outcomes for the swarm, and sorts the findings by severity. Pure. */
@@ -241,27 +320,39 @@ export function diagnoseHost(
   samples: Samples,
   only: readonly string[] = [],
   ofSwarm: readonly SwarmOutcome[] = [],
-): Pick<DoctorReport, "findings" | "checks"> {
+): Results {
   const [, now] = samples;
-  const findings: Finding[] = [];
-  const checks: Check[] = [];
-  const add = (name: string, causes: readonly Cause[], detail: ReturnType<HostCheck["seen"]>) => {
-    for (const cause of causes) findings.push({ ...cause, node: now.node });
-    if (typeof detail !== "string") checks.push({ name, outcome: "untested", detail: detail.untested });
-    else checks.push({ name, outcome: causes.length > 0 ? "problem" : "ok", detail });
+  const ofHost = hostChecks
+    .filter(wantedBy(only))
+    .map(({ name, seen, find }) => resultOf({ name, node: now.node }, find(samples, only.length > 0), seen(now)));
+  return combine([...ofHost, resultsOfSwarm(ofSwarm, now.node)]);
+}
+
+function resultsOfSwarm(outcomes: readonly SwarmOutcome[], node: string): Results {
+  return combine(
+    outcomes.map(({ name, result }) => {
+      if ("untested" in result) return resultOf({ name, node }, [], result);
+      const causes = result.causes.map(({ subject: _, ...cause }) => cause);
+      return resultOf({ name, node }, causes, result.seen);
+    }),
+  );
+}
+
+function resultOf(
+  { name, node }: { readonly name: string; readonly node: string },
+  causes: readonly Cause[],
+  detail: ReturnType<HostCheck["seen"]>,
+): Results {
+  const check: Check =
+    typeof detail === "string"
+      ? { name, outcome: causes.length > 0 ? "problem" : "ok", detail }
+      : { name, outcome: "untested", detail: detail.untested };
+  return { findings: causes.map((cause) => ({ ...cause, node })), checks: [check] };
+}
+
+function combine(all: readonly Results[]): Results {
+  return {
+    findings: all.flatMap(({ findings }) => findings).sort(bySeverity),
+    checks: all.flatMap(({ checks }) => checks),
   };
-  for (const { name, seen, find } of hostChecks) {
-    if (only.length === 0 || only.includes(name)) add(name, find(samples, only.length > 0), seen(now));
-  }
-  for (const { name, result } of ofSwarm) {
-    if ("untested" in result) add(name, [], result);
-    else
-      add(
-        name,
-        result.causes.map(({ subject: _, ...cause }) => cause),
-        result.seen,
-      );
-  }
-  const weight = ({ severity }: Finding) => (severity === "error" ? 0 : 1);
-  return { findings: findings.sort((a, b) => weight(a) - weight(b)), checks };
 }

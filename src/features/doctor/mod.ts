@@ -1,5 +1,5 @@
 /**
- * Finds out what is wrong on this host, with evidence and a remedy. The doctor reads what the other modules and the
+ * Finds out what is wrong on this host or in its swarm, with evidence and a remedy. The doctor reads what the other modules and the
  * kernel know, and changes nothing.
  */
 export { type CauseCode, causes } from "./causes.ts";

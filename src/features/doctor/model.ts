@@ -11,6 +11,25 @@ export interface DoctorReport {
   readonly findings: readonly Finding[];
   /** Everything that was examined, in order. */
   readonly checks: readonly Check[];
+  /** All nodes of the swarm, if a manager was asked to cover them. */
+  readonly nodes?: readonly ExaminedNode[];
+}
+
+/** The contract of `GET /weft/doctor` explains the states. */
+export interface ExaminedNode {
+  readonly name: string;
+  readonly state: "examined" | "partly-examined" | "down" | "unsupported" | "silent";
+  readonly detail: string;
+}
+
+/** The response of `GET /weft/doctor/service`: what keeps clients from a service. */
+export interface ServiceReport {
+  readonly service: string;
+  readonly tookMs: number;
+  readonly findings: readonly Finding[];
+  readonly checks: readonly Check[];
+  /** The reason why some task or port was not tested. */
+  readonly untried: string | null;
 }
 
 /** The response of `GET /weft/doctor/path?from=A&to=B`: why one container does not reach another. */
@@ -30,6 +49,8 @@ export interface PathReport {
 
 export interface PathEnd {
   readonly container: string;
+  /** The container's name without a task's id. */
+  readonly name: string;
   readonly node: string;
 }
 
@@ -51,6 +72,17 @@ export interface Finding {
   readonly node: string;
   /** The name of the network that suffers, if it is a single one. */
   readonly network?: string;
+  /** The name of the service that suffers, if the host knows it. */
+  readonly service?: string;
+  /** The addresses of the other hosts, if the cause lies between them and the host that has found it. */
+  readonly peers?: readonly string[];
+  /** In a report on several nodes: the hosts that have found it. "This host" in the texts means each of them. */
+  readonly foundOn?: readonly string[];
+}
+
+/** Sorts errors before warnings. */
+export function bySeverity(a: Finding, b: Finding): number {
+  return Number(a.severity !== "error") - Number(b.severity !== "error");
 }
 
 export interface RemedyCommand {

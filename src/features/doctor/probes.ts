@@ -1,21 +1,23 @@
 import { createSocket, type Socket as DatagramSocket } from "node:dgram";
 import { Socket } from "node:net";
-import { giveToDgram, type Kernel, type Netns, setHopLimit } from "../../core/kernel/mod.ts";
+import { giveToDgram, type Kernel, type Netns, setBufferSize, setHopLimit } from "../../core/kernel/mod.ts";
 import { probeHopLimit } from "../../core/network/mod.ts";
 import type { Clock } from "../../lib/base/clock.ts";
-import { anyAddress, type IpAddress } from "../../lib/base/ip.ts";
+import { anyAddress, familyOf, type IpAddress } from "../../lib/base/ip.ts";
+import { afterRunningFor } from "../../lib/base/running-time.ts";
+import type { ConnectOutcome, OpenEchoSocket } from "./probe-series.ts";
 
 type Sockets = Pick<Kernel, "openSocket" | "openUnbound">;
 
-/** The length of the headers: IPv4 20 + UDP 8 (RFC 791, RFC 768). */
-const headerBytes = 28;
+/** The lengths of the headers (RFC 791, RFC 768). */
+const ipHeaderBytes = 20;
+const headerBytes = ipHeaderBytes + 8;
 export const smallProbeBytes = 100;
-/** How often each size is sent, because a single packet may get lost. */
-const tries = 3;
-const tryApartMs = 50;
-/** How long to wait for answers after the last probe. */
-const timeoutMs = 500;
-const connectMs = 800;
+/** The type and the position of the sequence number in an ICMP header (RFC 792). */
+const echoRequest = 8;
+const icmpSequenceOffset = 6;
+/** Holds a whole series of jumbo frames while this process is busy. */
+const receiveBufferBytes = 2 * 1024 * 1024;
 
 /** Answers probes with the same bytes until it is disposed. */
 export interface Listener extends Disposable {
@@ -30,7 +32,7 @@ export function listenForProbes(
   { ns, address, ticket }: { readonly ns: Netns; readonly address: IpAddress; readonly ticket: string },
 ): Listener {
   const fd = kernel.openSocket(ns, { type: "udp", address, portHostOrder: 0 });
-  const socket = datagramSocket();
+  const socket = datagramSocket(fd);
   const sizes = new Set<number>();
   const start = Buffer.from(ticket);
   socket.on("message", (bytes, from) => {
@@ -42,85 +44,87 @@ export function listenForProbes(
   return { port: socket.address().port, sizes, [Symbol.dispose]: () => socket.close() };
 }
 
-/**
- * Sends probes of each size and waits for their answers.
- * @returns the sizes that came back.
- */
-export async function sendProbes(
+/** Sends probes to a listener. Each has the ticket, followed by its sequence number. */
+export function udpEcho(
   kernel: Sockets,
-  probe: {
-    readonly ns: Netns;
-    readonly address: IpAddress;
-    readonly port: number;
-    readonly ticket: string;
-    readonly sizes: readonly number[];
-  },
-  clock: Clock,
-  signal: AbortSignal,
-): Promise<readonly number[]> {
-  const { ns, address, port, ticket, sizes } = probe;
-  const socket = datagramSocket();
-  const answered = new Set<number>();
-  const all = Promise.withResolvers<void>();
-  socket.on("message", (bytes) => {
-    answered.add(bytes.length + headerBytes);
-    if (answered.size === sizes.length) all.resolve();
-  });
-  const fd = kernel.openSocket(ns, { type: "udp", address: anyAddress[4], portHostOrder: 0 });
-  setHopLimit(fd, probeHopLimit);
-  giveToDgram(socket, fd);
-  const over = new AbortController();
-  const until = AbortSignal.any([signal, over.signal]);
-  const sending = async () => {
-    for (let i = 0; i < tries; i++) {
-      for (const size of sizes) {
-        const bytes = Buffer.alloc(size - headerBytes);
-        bytes.write(ticket);
+  to: { readonly ns: Netns; readonly address: IpAddress; readonly port: number; readonly ticket: string },
+): OpenEchoSocket {
+  const { ns, address, port, ticket } = to;
+  return (onReply) => {
+    const fd = kernel.openSocket(ns, { type: "udp", address: anyAddress[4], portHostOrder: 0 });
+    setHopLimit(fd, probeHopLimit);
+    const socket = datagramSocket(fd);
+    socket.on("message", (reply) => {
+      if (reply.length >= ticket.length + 2) onReply(reply.readUInt16BE(ticket.length));
+    });
+    giveToDgram(socket, fd);
+
+    return {
+      send: (sequence, bytes) => {
+        const probe = Buffer.alloc(Math.max(bytes, smallProbeBytes) - headerBytes);
+        probe.write(ticket);
+        probe.writeUInt16BE(sequence, ticket.length);
         // A size that the interface refuses counts as lost.
-        socket.send(bytes, port, address, () => {});
-      }
-      await clock.sleep(tryApartMs, until);
-    }
-    await clock.sleep(timeoutMs, until);
+        socket.send(probe, port, address, () => {});
+      },
+      [Symbol.dispose]: () => socket.close(),
+    };
   };
-  try {
-    // If all answers come early, the rest of the waiting time is skipped.
-    await Promise.race([all.promise, sending()]);
-    return [...answered];
-  } finally {
-    over.abort(new Error("all have come back"));
-    socket.close();
-  }
 }
 
-/**
- * Opens a TCP connection and closes it.
- * @returns `crowded` if there is no source port left for this address and port.
- */
-export async function tryConnection(
+/** Sends pings, for an address at which no listener can be opened. */
+export function icmpEcho(
   kernel: Sockets,
-  ns: Netns,
-  to: { readonly address: IpAddress; readonly port: number },
-): Promise<"open" | "refused" | "silent" | "crowded"> {
-  const fd = kernel.openUnbound(ns, "tcp4");
-  setHopLimit(fd, probeHopLimit);
+  { ns, address }: { readonly ns: Netns; readonly address: IpAddress },
+): OpenEchoSocket {
+  return async (onReply) => {
+    const fd = kernel.openUnbound(ns, "icmp4");
+    setHopLimit(fd, probeHopLimit);
+    const socket = datagramSocket(fd);
+    socket.on("message", (reply) => onReply(reply.readUInt16BE(icmpSequenceOffset)));
+    await new Promise<void>((resolve) => socket.bind({ fd, exclusive: true }, resolve));
+
+    return {
+      send: (sequence, bytes) => {
+        const probe = Buffer.alloc(Math.max(bytes, smallProbeBytes) - ipHeaderBytes);
+        probe[0] = echoRequest;
+        probe.writeUInt16BE(sequence, icmpSequenceOffset);
+        // The kernel fills in the rest of the header. Such a socket has no ports, but Node requires one.
+        socket.send(probe, 1, address, () => {});
+      },
+      [Symbol.dispose]: () => socket.close(),
+    };
+  };
+}
+
+/** Opens a TCP connection and closes it. */
+export async function tryConnection(
+  { kernel, clock }: { readonly kernel: Sockets; readonly clock: Clock },
+  to: { readonly ns: Netns; readonly address: IpAddress; readonly port: number; readonly timeoutMs: number },
+): Promise<ConnectOutcome> {
+  const isIpv4 = familyOf(to.address) === 4;
+  const fd = kernel.openUnbound(to.ns, isIpv4 ? "tcp4" : "tcp6");
+  if (isIpv4) setHopLimit(fd, probeHopLimit);
+
+  const { promise, resolve } = Promise.withResolvers<ConnectOutcome>();
+  using _timeout = afterRunningFor(clock, to.timeoutMs, () => resolve("silent"));
   const socket = new Socket({ fd });
+  socket.on("error", (error: NodeJS.ErrnoException) => {
+    if (error.code === "EADDRNOTAVAIL") resolve("crowded");
+    else resolve(error.code === "ECONNREFUSED" || error.code === "ECONNRESET" ? "refused" : "silent");
+  });
+  socket.connect({ host: to.address, port: to.port }, () => resolve("open"));
+
   try {
-    return await new Promise((resolve) => {
-      socket.setTimeout(connectMs, () => resolve("silent"));
-      socket.on("error", (error: NodeJS.ErrnoException) => {
-        if (error.code === "EADDRNOTAVAIL") resolve("crowded");
-        else resolve(error.code === "ECONNREFUSED" || error.code === "ECONNRESET" ? "refused" : "silent");
-      });
-      socket.connect({ host: to.address, port: to.port }, () => resolve("open"));
-    });
+    return await promise;
   } finally {
     socket.destroy();
   }
 }
 
 /** A UDP socket for addresses only, which need no look-up of names. */
-function datagramSocket(): DatagramSocket {
+function datagramSocket(fd: number): DatagramSocket {
+  setBufferSize("open a socket for probes", fd, "receive", receiveBufferBytes);
   const socket = createSocket({ type: "udp4", lookup: (host, _options, done) => done(null, host, 4) });
   // The socket reports an ICMP error. It can be ignored, because the other probes show more.
   socket.on("error", () => {});

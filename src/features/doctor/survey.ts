@@ -1,9 +1,6 @@
 // The swarm's problems for callers that follow them over time. Each has a key, and a survey says which keys it has checked.
-import { DoctorCalls } from "../../lib/wire/gen/node_doctor_pb.ts";
-import { NodeStatus_State } from "../../lib/wire/gen/swarm_types_pb.ts";
 import type { CauseCode } from "./causes.ts";
 import type { Finding } from "./model.ts";
-import type { SwarmSources } from "./swarm/check.ts";
 import type { SwarmOutcome } from "./swarm/checks.ts";
 
 /** A finding with an identity. Its texts have a limited length. */
@@ -25,11 +22,15 @@ export interface Survey {
 const maxKeyLength = 250;
 const maxTextLength = 400;
 const maxEvidence = 4;
-export const maxFindingsOfHost = 50;
-const callsAtOnce = 16;
 
 /** Every node finds these, and they are not about that node. */
-const sameOnAllNodes: ReadonlySet<string> = new Set<CauseCode>(["WEFT506", "WEFT801", "WEFT802"]);
+export const sameOnAllNodes: ReadonlySet<string> = new Set<CauseCode>([
+  "WEFT506",
+  "WEFT711",
+  "WEFT712",
+  "WEFT801",
+  "WEFT802",
+]);
 /**
  * The text of these names one object and does not change, so it tells them apart. Of other codes, all findings of a
  * host are one problem.
@@ -54,37 +55,17 @@ export function surveyOfSwarm(outcomes: readonly SwarmOutcome[]): Survey {
   };
 }
 
-export interface NodeFindings {
+type ReportedFinding = Pick<Problem, "code" | "what" | "evidence" | "remedy"> & { readonly severity: string };
+
+interface SurveyedNode {
   readonly id: string;
   readonly name: string;
   /** Undefined if the node has not reported them. */
   readonly findings: readonly ReportedFinding[] | undefined;
 }
 
-type ReportedFinding = Pick<Problem, "code" | "what" | "evidence" | "remedy"> & { readonly severity: string };
-
-/** Requests each node's findings about its own host. Nodes of dockerd and of earlier releases report none. */
-export async function readNodeFindings(
-  swarm: SwarmSources["swarm"],
-  signal: AbortSignal,
-): Promise<readonly NodeFindings[]> {
-  if (!swarm.info().controlAvailable) return [];
-  const waiting = (await swarm.nodes()).values();
-  const all: NodeFindings[] = [];
-  const callNodes = async () => {
-    for (const { id, description, status } of waiting) {
-      const call = () => swarm.nodeClient(DoctorCalls, id).listFindings({}, signal);
-      const response = status?.state === NodeStatus_State.READY ? await call().catch(() => undefined) : undefined;
-      all.push({ id, name: description?.hostname || id, findings: response?.findings.slice(0, maxFindingsOfHost) });
-    }
-  };
-  await Promise.all(Array.from({ length: callsAtOnce }, callNodes));
-  signal.throwIfAborted();
-  return all;
-}
-
 /** The problems of a node that has been removed from the swarm have ended. Pure. */
-export function surveyOfHosts(nodes: readonly NodeFindings[]): Survey {
+export function surveyOfHosts(nodes: readonly SurveyedNode[]): Survey {
   const problems = new Map<string, Problem>();
   for (const { id, name, findings = [] } of nodes) {
     for (const finding of findings.filter(({ code }) => /^WEFT\d{3}$/.test(code))) {

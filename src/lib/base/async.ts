@@ -179,3 +179,14 @@ export async function both<First, Second>(first: Promise<First>, second: Promise
   second.catch(() => {});
   return [await first, await second];
 }
+
+/** Like `Promise.all` over `items.map(act)`, but at most `limit` calls run at a time. */
+export async function mapLimited<T, R>(items: readonly T[], limit: number, act: (item: T) => Promise<R>): Promise<R[]> {
+  const results: R[] = [];
+  const waiting = items.entries();
+  const work = async () => {
+    for (const [index, item] of waiting) results[index] = await act(item);
+  };
+  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, work));
+  return results;
+}

@@ -96,7 +96,9 @@ const fakeDoctor: ApiModules["doctor"] = {
   }),
   examineLinks: async () => ({ hosts: [], links: [], findings: [] }),
   linkGauges: () => [],
+  examineService: () => Promise.reject(new EngineError("not-found", "these modules are in memory alone")),
   examineHost: healthyHost,
+  examineSwarm: healthyHost,
   examineProduction: healthyHost,
 };
 

@@ -6,6 +6,7 @@ import {
   workloadCauses,
 } from "../../../lib/problems/mod.ts";
 import type { Finding } from "../../../server/api/mod.ts";
+import { findingTitle } from "../finding-title.ts";
 import type { NodeView } from "../model.ts";
 import { duration, plural } from "./format.ts";
 import { linkTo } from "./route.ts";
@@ -36,19 +37,26 @@ const seenHere: readonly string[] = [
   "WEFT413",
 ];
 
+/** The page has the swarm's objects, but the containers and the state of only one host. */
+function isSeenHere({ code, foundOn = [] }: Finding, { world }: Index): boolean {
+  return seenHere.includes(code) && foundOn.every((name) => name === world.host?.name);
+}
+
 /** Finds all problems, the worst first. Pure. */
 export function findProblems(index: Index, nowMs: number): readonly Problem[] {
   const { world } = index;
   const found = [
     ...swarmProblems(index),
-    ...world.findings.filter(({ code }) => !seenHere.includes(code)).map(findingProblem),
+    ...world.findings.filter((finding) => !isSeenHere(finding, index)).map(findingProblem),
     ...index.nodes.flatMap((node) => nodeProblems(node, index, nowMs)),
     ...findWorkloadProblems(index, nowMs).map(workloadProblem),
   ];
   return world.isReady ? found.sort((a, b) => Number(b.severity === "trouble") - Number(a.severity === "trouble")) : [];
 }
 
-export function findingProblem({ code, severity, what, evidence, remedy, node, network }: Finding): Problem {
+export function findingProblem(finding: Finding): Problem {
+  const { code, severity, evidence, remedy, node, network } = finding;
+  const what = findingTitle(finding);
   return {
     key: `${code} ${what}`,
     severity: severity === "error" ? "trouble" : "warning",

@@ -5,6 +5,7 @@ import { parseCidr, parseIp, parseMac } from "../../../lib/base/ip.ts";
 import type { CauseCode } from "../causes.ts";
 import { diagnoseHost } from "../doctor.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
+import { healthyHost } from "./testing.ts";
 
 const peer: EncryptedPeer = {
   vtep: parseIp("10.0.0.2"),
@@ -84,7 +85,7 @@ const complete = { volumes: [], containers: [], images: [], failure: undefined }
 const load = { perProcessor: 20, cpuPressure: 0.3, cpuSteal: 0.1, ioPressure: 0.5, slowestWriteMs: 300 };
 
 const healthy: HostReadings = {
-  node: "host1",
+  ...healthyHost,
   swarm,
   encryption: keys,
   firewall: {
@@ -100,8 +101,6 @@ const healthy: HostReadings = {
   ],
   forgetsAfterS: 432_000,
   nameservers: { addresses: [parseIp("10.30.10.1"), parseIp("172.18.0.2")], askedBy: "host" },
-  isForwarding: true,
-  writesHeaders: true,
   strictLinks: ["eth0"],
   connections: { used: 10, limit: 1000 },
   neighbours: { used: 10, limit: 1024 },
@@ -109,9 +108,6 @@ const healthy: HostReadings = {
   tables: [usage],
   load,
   counters,
-  volumeRemarks: [],
-  unrecovered: [],
-  containers: [],
   missedListeners: [],
   missingFiles: complete,
   operatorPrograms: [],
@@ -507,4 +503,14 @@ describe("diagnoseHost()", () => {
     };
     assert.deepEqual(diagnoseHost([now, now]).findings, []);
   });
+});
+
+it("a worker with a manager reports that gossip reaches nobody, unless it has just joined", () => {
+  const alone = { ...healthyHost, swarm: { ...healthyHost.swarm, managers: ["10.30.10.111:2377"], gossipMembers: 1 } };
+  const { findings } = diagnoseHost([alone, { ...alone, isGossipPortClosed: true }]);
+  assert.deepEqual(
+    findings.map(({ code, peers }) => [code, peers]),
+    [["WEFT406", ["10.30.10.111"]]],
+  );
+  assert.deepEqual(diagnoseHost([alone, { ...alone, isGossipPortClosed: false }]).findings, []);
 });

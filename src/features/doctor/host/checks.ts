@@ -9,6 +9,7 @@ import { edgeChecks } from "./edge.ts";
 import { findEncryptionProblems } from "./encryption.ts";
 import { fullestTracking, fullTablesCheck } from "./full-tables.ts";
 import { gatewayBridgeCheck } from "./gateway-bridge.ts";
+import { findMissingGossip } from "./gossip-port.ts";
 import { kernelFeatureCheck } from "./kernel-features.ts";
 import { listenersCheck } from "./listeners.ts";
 import { loadChecks } from "./load-checks.ts";
@@ -89,15 +90,18 @@ export const hostChecks: readonly HostCheck[] = [
             "correct the service's label weft.publish-on, or give it a constraint for the nodes with such an address",
         }),
       ),
-      ...takenPorts.map(({ publish, of, why: reason, holder }) =>
-        cause("WEFT311", "error", {
+      ...takenPorts.map(({ publish, of, why: reason, holder }) => {
+        const service = /^service (.+)/.exec(of)?.[1];
+        return cause("WEFT311", "error", {
           what: `${holder ?? "another program"} has port ${publish} of this host, which ${of} publishes`,
           evidence: [reason],
-          remedy: of.startsWith("service ")
-            ? "stop that program or give it another port, and this one opens by itself; or publish another port"
-            : `stop that program or give it another port, then run docker restart ${of}`,
-        }),
-      ),
+          remedy:
+            service === undefined
+              ? `stop that program or give it another port, then run docker restart ${of}`
+              : "stop that program or give it another port, and this one opens by itself; or publish another port",
+          ...(service !== undefined && { service }),
+        });
+      }),
     ],
   },
   {
@@ -191,6 +195,7 @@ export const hostChecks: readonly HostCheck[] = [
     seen: ({ swarm }) => swarm.state,
     find: ([, now]) => [
       ...findSwarmProblems(withoutLostPaths(now)),
+      ...findMissingGossip(now),
       ...findStrayAddress(now.swarm),
       ...findOldEncryption(now),
     ],

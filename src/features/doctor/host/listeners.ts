@@ -4,6 +4,7 @@ import { type Endpoint, gatewayBridgeName, meshPortsOf, type Sandbox } from "../
 import { isLoopback, isUnspecified } from "../../../lib/base/ip.ts";
 import { readListeners, type SocketAddress } from "../../../lib/base/socket-table.ts";
 import { listenEverywhere } from "../../../lib/problems/mod.ts";
+import { shortName } from "../task-name.ts";
 import { cause, type HostCheck } from "./check.ts";
 import type { HostReadings } from "./readings.ts";
 
@@ -21,8 +22,8 @@ export const listenersCheck: HostCheck = {
   find: ([, { missedListeners: missed = [] }]) =>
     ("untested" in missed ? [] : missed).map(({ container, address, port }) =>
       cause("WEFT601", "warning", {
-        what: `the published port of ${container} refuses connections, because its server listens only on ${address}`,
-        evidence: [`listening in ${container}: ${address}:${port}`],
+        what: `the published port of ${shortName(container)} refuses connections, because its server listens only on ${address}`,
+        evidence: [`listening in ${shortName(container)}: ${address}:${port}`],
         remedy: isLoopback(address) ? "set the application's listen address to 0.0.0.0" : listenEverywhere,
       }),
     ),

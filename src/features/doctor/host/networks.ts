@@ -1,6 +1,7 @@
 import type { Claim } from "../../../core/network/mod.ts";
 import { contains, formatCidr, overlaps } from "../../../lib/base/ip.ts";
 import { advise, run } from "../remedy.ts";
+import { shortName } from "../task-name.ts";
 import { type Cause, cause, type HostCheck } from "./check.ts";
 import type { HostReadings, ReadNetwork } from "./readings.ts";
 
@@ -134,5 +135,5 @@ function sameAddress({ name, driver }: ReadNetwork, claims: readonly Claim[]): C
 }
 
 function ownerOf({ owner }: Claim): string {
-  return "container" in owner ? `${owner.container}, on this host` : `a container on host ${owner.host}`;
+  return "container" in owner ? `${shortName(owner.container)}, on this host` : `a container on host ${owner.host}`;
 }

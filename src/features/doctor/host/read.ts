@@ -179,6 +179,9 @@ async function readSwarm(
     dataPath: own,
     dataPort: dataPath()?.portHostOrder,
     silent: silentAddresses(gossip()),
+    gossipMembers: gossip()
+      ?.members()
+      .filter((member) => member.state === "alive" || member.state === "suspect").length,
     gossip: problems,
   };
 }

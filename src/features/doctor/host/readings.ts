@@ -91,6 +91,8 @@ export interface HostReadings {
   readonly blockedHosts?: readonly IpAddress[];
   /** The same of other nodes. Only on managers, and missing in regular checks. */
   readonly nodePaths?: readonly NodePaths[] | undefined;
+  /** Only tried on request, by a worker whose gossip reaches nobody. */
+  readonly isGossipPortClosed?: boolean;
   /** Undefined for regular looks, which send nothing. */
   readonly tries: HostProbes | undefined;
 }
@@ -235,6 +237,8 @@ export interface SwarmReadings {
   readonly dataPort: number | undefined;
   /** The addresses of nodes that gossip considers dead. */
   readonly silent: readonly string[];
+  /** The number of living members of gossip, including this node. */
+  readonly gossipMembers?: number | undefined;
   /** Undefined without gossip. */
   readonly gossip: GossipProblems | undefined;
 }

@@ -61,6 +61,7 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
         what: `node ${name} (${address}) is up, but gossip does not reach it: names and addresses of its containers are missing here`,
         evidence: ["it is connected to a manager, but does not answer on port 7946"],
         remedy: `allow TCP and UDP 7946 between this host and ${address}, both ways`,
+        peers: [address],
       }),
     ];
   });
@@ -111,6 +112,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
         evidence: ["its packets arrive, but no key of this node decrypts them"],
         remedy:
           "nodes get these keys from a manager: check docker node ls, and that TCP 2377 from there to the managers is open",
+        peers: [address],
       }),
     ),
     ...withoutUdp.map((address) =>
@@ -118,6 +120,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
         what: `${named(address)} does not answer this node by UDP: names and addresses arrive late, and the node may be reported as lost`,
         evidence: ["it answers on port 7946 by TCP or through other nodes"],
         remedy: remedy("UDP", address),
+        peers: [address],
       }),
     ),
     ...withoutTcp.map((address) =>
@@ -125,6 +128,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
         what: `${named(address)} accepts no TCP connection from this node, so lost gossip messages are never resent`,
         evidence: ["it answers on port 7946 by UDP"],
         remedy: remedy("TCP", address),
+        peers: [address],
       }),
     ),
     ...(late.times < latenessThatCounts

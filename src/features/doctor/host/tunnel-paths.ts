@@ -112,6 +112,8 @@ function blockedHere(now: HostReadings): readonly Cause[] {
         ...(avoided.length > 0 ? [`this node avoids tasks on ${avoided.join(", ")} while a service has others`] : []),
       ],
       remedy: allowVxlan(swarm.dataPort, `between this host and ${hosts.join(", ")}`),
+      // With that label the cause may be on this host, and the link's finding must not replace this one.
+      ...(strayPackets === 0n && { peers: hosts }),
     }),
   ];
 }
@@ -161,6 +163,7 @@ function tooLarge(now: HostReadings): readonly Cause[] {
       what,
       evidence: [`the path carries ${sizes.pathBytes} bytes, of which VXLAN takes ${headerBytes}`],
       remedy: fitMtu(sizes),
+      peers: hosts,
     });
   });
 }

@@ -50,7 +50,11 @@ function outsideTunnels(packets: bigint): Cause {
   });
 }
 
-export function withoutPath(host: string, port: number, { name, tried, relays, lastContactMs }: PeerReport): Cause {
+export function withoutPath(
+  host: string,
+  port: number,
+  { name, address, tried, relays, lastContactMs }: PeerReport,
+): Cause {
   const hasRelays = relays.length > 0;
   return cause("WEFT702", "error", {
     what: `${host} finds no path to ${name}, neither directly nor through a relay`,
@@ -69,13 +73,15 @@ export function withoutPath(host: string, port: number, { name, tried, relays, l
           advise`run ${run`weft doctor`} on ${name}: it must reach one of these relays on UDP ${port}. A relay's own firewall must let packets from weft-wg be forwarded to weft-wg`,
         )
       : `allow UDP ${port} from ${host} to a manager, or make a host that both reach a relay: docker node update --label-add weft.relay=true NODE`,
+    peers: [address],
   });
 }
 
-function overTcp(port: number, { name, tried }: PeerReport): Cause {
+function overTcp(port: number, { name, address, tried }: PeerReport): Cause {
   return cause("WEFT703", "warning", {
     what: `the tunnel to ${name} runs over TCP, which is slow and stops while weftd restarts`,
     evidence: tried.length === 0 ? [] : [`no answer from ${tried.join(", ")} by UDP`],
     remedy: advise`allow UDP ${port} to the manager, in cloud firewalls and security groups too; if only another UDP port is open: ${run`weft underlay enable --fallback-port PORT`}`,
+    peers: [address],
   });
 }

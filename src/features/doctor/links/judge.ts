@@ -38,13 +38,31 @@ export interface JudgedLink {
 /** A weftd that has just started may not know the other hosts, nor they it. */
 export const settleMs = 15_000;
 const minSilentProbes = 20;
+const lostThatDisturb = 3;
 /** By then a manager or a cluster store has noticed that a host is down. */
 const noticedMs = 90_000;
 
 /** Has each pair of hosts once. */
 export function judgeLinks(hosts: readonly MeasuredHost[]): readonly JudgedLink[] {
   const pairs = hosts.flatMap((from, at) => hosts.slice(at + 1).map((to) => [from, to] as const));
-  return pairs.filter(([from, to]) => !(from.isOfStore && to.isOfStore)).map(([from, to]) => judgeLink(from, to));
+  const links = pairs
+    .filter(([from, to]) => !(from.isOfStore && to.isOfStore))
+    .map(([from, to]) => judgeLink(from, to));
+
+  const isDisturbed = disturbingGossip(links);
+  return links.map((link) =>
+    link.problem?.kind === "no-gossip" && isDisturbed(link) ? { ...link, problem: undefined } : link,
+  );
+}
+
+/** Tells the links on which gossip may fail although its port is open: they lose packets, or an end's address is used twice. */
+export function disturbingGossip(links: readonly JudgedLink[]): (link: JudgedLink) => boolean {
+  const duplicates = new Set<string>(
+    links.flatMap(({ problem }) => (problem?.kind === "duplicate-address" ? problem.address : [])),
+  );
+  const isLosing = ({ silence, trouble }: LinkFigures) =>
+    silence !== undefined || (trouble?.lost ?? 0) >= lostThatDisturb;
+  return ({ ends, figures }) => figures.some(isLosing) || ends.some(({ address }) => duplicates.has(address));
 }
 
 export function judgeLink(from: MeasuredHost, to: MeasuredHost): JudgedLink {
@@ -132,8 +150,7 @@ function softProblemOf([from, to]: JudgedLink["ends"], figures: readonly LinkFig
   const kind = degradationOf(figures);
   if (kind !== undefined) return { kind };
 
-  const isExplained = figures.some(({ silence }) => silence !== undefined);
-  return !isExplained && lacksGossip(from, to) ? { kind: "no-gossip" } : undefined;
+  return lacksGossip(from, to) ? { kind: "no-gossip" } : undefined;
 }
 
 function lacksGossip(from: MeasuredHost, to: MeasuredHost): boolean {

@@ -9,7 +9,7 @@ import { vxlanBytes } from "../host/tunnel-paths.ts";
 import type { LinkFigures } from "./figures.ts";
 import { KernelTransport, type Route } from "./kernel-transport.ts";
 import { type HostLinks, type LinkReading, maxHosts } from "./model.ts";
-import { readingOf, worstFirst } from "./readings.ts";
+import { readingOf, withoutGossipUdp, worstFirst } from "./readings.ts";
 import { LinkSampler } from "./sampler.ts";
 import { TrafficCounter, type TrafficCounterOptions } from "./traffic-counter.ts";
 import { UplinkReader } from "./uplink.ts";
@@ -179,7 +179,7 @@ export class LinkMeter implements AsyncDisposable {
         figures,
         macs: this.#uplink.macs(),
         uplink,
-        withoutGossipUdp: gossip()?.problems().withoutUdp.slice(0, maxHosts) ?? [],
+        withoutGossipUdp: withoutGossipUdp(gossip()?.problems()).slice(0, maxHosts),
       },
     };
   }

@@ -1,3 +1,4 @@
+import type { GossipProblems } from "../../../core/gossip/mod.ts";
 import type { LinkFigures } from "./figures.ts";
 import type { LinkReading } from "./model.ts";
 
@@ -21,4 +22,9 @@ export function worstFirst(all: readonly LinkFigures[]): LinkFigures[] {
   return all
     .toSorted((a, b) => isTroubled(b) - isTroubled(a) || lostOf(b) - lostOf(a))
     .map((figures, at) => (at < maxHistories ? figures : { ...figures, history: [] }));
+}
+
+/** Two hosts that both lack CPU time miss each other's gossip although UDP passes, so a late one reports nothing. Pure. */
+export function withoutGossipUdp(problems: GossipProblems | undefined): readonly string[] {
+  return problems === undefined || problems.late.times > 0 ? [] : problems.withoutUdp;
 }

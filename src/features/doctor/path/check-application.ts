@@ -1,10 +1,14 @@
 import { isLoopback, isUnspecified } from "../../../lib/base/ip.ts";
+import type { SocketAddress } from "../../../lib/base/socket-table.ts";
 import { applicationDetailPrefixes, listenEverywhere } from "../../../lib/problems/mod.ts";
 import { smallProbeBytes } from "../probes.ts";
 import { advise, run } from "../remedy.ts";
 import { hasValidChecksums } from "./check-tunnel.ts";
-import type { Reach } from "./responses.ts";
-import { bad, named, ok, type Path, type Step, untested } from "./step.ts";
+import type { Connection, Reach } from "./responses.ts";
+import { bad, type End, named, nameOf, ok, type Path, type Step, untested, warning } from "./step.ts";
+
+/** A single connection may fail because a task has just ended. */
+const failuresThatCount = 2;
 
 /**
  * Checks that the container has free source ports. Each connection to the same address and port needs its own, which
@@ -30,82 +34,153 @@ export function hasSourcePorts({ from, shared, trip }: Path): Step {
  * Checks that the application listens where others connect to it. This is the most common cause, and tools for networks
  * do not show it.
  */
-export function listens({ from, to, shared, trip }: Path): Step {
+export function listens(path: Path): Step {
   const name = "application";
-  if (trip === undefined || shared === undefined || !trip.reach.answered.includes(smallProbeBytes))
+  const { from, to, shared, trip } = path;
+  if (trip === undefined || shared === undefined || hasValidChecksums(path).finding !== undefined)
     return untested(name);
-  if (hasValidChecksums({ from, to, shared, trip }).finding !== undefined) return untested(name);
+
   const { address, networkName } = shared.to;
   const tried = trip.reach.connections.filter((one) => one.address === address && !isCrowded(trip.reach, one));
-  const silent = tried.find(({ outcome }) => outcome === "silent");
-  const refused = tried.filter(({ outcome }) => outcome === "refused");
+  const isReached = trip.reach.answered.includes(smallProbeBytes) || tried.some(({ outcome }) => outcome !== "silent");
+  if (!isReached) return untested(name);
+
   const { listeners } = to.container;
-  const reachable = listeners.filter((one) => isUnspecified(one.address) || one.address === address);
-  const common = { node: to.node, network: networkName };
-  const shown = listeners.map((one) => `${one.address}:${one.port}`).join(", ") || "nothing";
-  const evidence = [`listening in ${to.container.name}: ${shown}`];
-  const missed = refused.find(({ port }) => !reachable.some((one) => one.port === port));
-  if (missed !== undefined || (reachable.length === 0 && listeners.length > 0)) {
-    const port = missed?.port ?? listeners[0]?.port;
-    const elsewhere = listeners.find((one) => one.port === port && !isLoopback(one.address));
-    if (elsewhere !== undefined) {
-      const what = `${named(to)} listens on port ${port} only at ${elsewhere.address}, not at ${address}`;
-      return bad(name, "WEFT601", { ...common, what, evidence, remedy: listenEverywhere });
-    }
-    const isLocal = listeners.some((one) => one.port === port && isLoopback(one.address));
-    return bad(name, "WEFT601", {
-      ...common,
-      what: isLocal
-        ? `${named(to)} listens on port ${port} only for itself (127.0.0.1)`
-        : `nothing listens on port ${port} in ${named(to)}`,
-      evidence,
-      remedy: isLocal
-        ? "set the application's listen address to 0.0.0.0"
-        : "check the application's settings and docker logs; test another port with --port",
-    });
+  const isListening = (port: number) => listeners.some((one) => one.port === port && acceptsAt(one, [address]));
+  const missed = tried.find(({ port, outcome }) => outcome !== "open" && !isListening(port));
+  if (missed !== undefined) {
+    return bad(name, "WEFT601", { ...notListening(to, missed), network: networkName });
   }
-  if (silent !== undefined && to.container.overflows > 0) {
+
+  const common = { node: to.node, network: networkName };
+  const failed = tried.find(({ outcome }) => outcome !== "open");
+  if (hasFullQueue(path)) {
+    const dropped = trip.heard.refused.overflowed;
+    const count =
+      dropped === undefined
+        ? `${to.container.overflows} connections dropped since it started`
+        : `${dropped} connections dropped during the test`;
     return bad(name, "WEFT602", {
       ...common,
       what: `${named(to)} accepts new connections too slowly: its queue is full`,
-      evidence: [...evidence, `${to.container.overflows} connections dropped since it started`],
+      evidence: [listening(to), count],
       remedy: "give it more CPUs or replicas, or raise its backlog and net.core.somaxconn (docker run --sysctl)",
     });
   }
-  if (silent !== undefined) {
-    return bad(name, "WEFT213", {
+
+  if (failed !== undefined) {
+    const connections = `connections from ${nameOf(from)} to port ${failed.port} of ${named(to)}`;
+    const evidence = [listening(to), `none of ${failed.count?.tried ?? 1} has opened`];
+    const remedy = `look for firewall rules inside ${nameOf(from)} and ${nameOf(to)}, and between their hosts`;
+    if (failed.outcome === "silent") {
+      const what = `${connections} get no answer, though other packets do`;
+      return bad(name, "WEFT213", { ...common, what, evidence, remedy });
+    }
+    return bad(name, "WEFT299", {
       ...common,
-      what: `connections from ${from.container.name} to port ${silent.port} of ${named(to)} get no answer, though other packets do`,
-      evidence: [...evidence, "no answer within 0.8 s"],
-      remedy:
-        "check firewall rules inside the container, and whether the application accepts connections: its queue may be full",
+      what: `${connections} are refused although it listens, and the doctor does not know why`,
+      evidence,
+      remedy: `${remedy}; a server that listens on :: may accept only IPv6`,
     });
   }
-  if (tried.length === 0) return { name, seen: "it listens on no TCP port", finding: undefined };
+
+  if (tried.length === 0) return ok(name, "it listens on no TCP port");
   const ports = tried.map(({ port }) => port);
   return ok(name, `${applicationDetailPrefixes.answers} ${ports.join(", ")}`);
 }
 
-export function balances({ from, shared, trip }: Path): Step {
+/** Whether connections get no answer while the destination's kernel drops some for lack of room. */
+export function hasFullQueue({ to, shared, trip }: Path): boolean {
+  if (trip === undefined || (trip.heard.refused.overflowed ?? to.container.overflows) === 0) return false;
+  return trip.reach.connections.some(({ address, outcome, count }) => {
+    const isSomeSilent = count === undefined ? outcome === "silent" : count.opened + count.refused < count.tried;
+    return address === shared?.to.address && isSomeSilent;
+  });
+}
+
+/** Whether a listening socket gets the connections to one of these addresses. */
+export function acceptsAt({ address }: SocketAddress, addresses: readonly string[]): boolean {
+  // An IPv6 socket shows an IPv4 address with a prefix.
+  const bound = address.replace(/^::ffff:/, "");
+  return isUnspecified(address) || bound === "0.0.0.0" || addresses.includes(bound);
+}
+
+function listening(end: End): string {
+  const sockets = end.container.listeners.map(({ address, port }) => `${address}:${port}`);
+  return `listening in ${nameOf(end)}: ${sockets.join(", ") || "nothing"}`;
+}
+
+/** Says how the sockets of a container miss the connections to its address. */
+export function notListening(end: End, { address, port }: { readonly address: string; readonly port: number }) {
+  const common = { evidence: [listening(end)], node: end.node };
+  const sockets = end.container.listeners.filter((one) => one.port === port);
+
+  const elsewhere = sockets.find((one) => !isLoopback(one.address));
+  if (elsewhere !== undefined) {
+    const what = `${named(end)} listens on port ${port} only at ${elsewhere.address}, not at ${address}`;
+    return { ...common, what, remedy: listenEverywhere };
+  }
+
+  if (sockets.length > 0) {
+    const what = `${named(end)} listens on port ${port} only for itself (127.0.0.1)`;
+    return { ...common, what, remedy: "set the application's listen address to 0.0.0.0" };
+  }
+
+  const remedy = "check the application's settings and docker logs; test another port with --port";
+  return { ...common, what: `nothing listens on port ${port} in ${named(end)}`, remedy };
+}
+
+/** Any task of the service may get a connection to its virtual IP, so that is only to blame if all of them answer. */
+export function balances(path: Path): Step {
   const name = "virtual IP";
+  const { from, shared, trip, otherTasks = "answer" } = path;
   const service = shared?.to.service;
   const virtualIp = service?.virtualIp;
   if (trip === undefined || shared === undefined || !service || !virtualIp) return untested(name);
-  const connections = trip.reach.connections.filter((one) => !isCrowded(trip.reach, one));
-  const works = (address: string, port: number) =>
-    connections.some((one) => one.address === address && one.port === port && one.outcome === "open");
-  const failed = connections.find(
-    ({ address, port, outcome }) => address === virtualIp && outcome !== "open" && works(shared.to.address, port),
-  );
+
+  const failed = failedAtVirtualIp(path);
   if (failed === undefined) {
-    return connections.some(({ address }) => address === virtualIp) ? ok(name, virtualIp) : untested(name);
+    const isOpen = trip.reach.connections.some(({ address, outcome }) => address === virtualIp && outcome === "open");
+    return isOpen ? ok(name, virtualIp) : untested(name);
   }
-  return bad(name, "WEFT201", {
-    what: `the virtual IP ${virtualIp} of service ${service.name} is unreachable from ${named(from)}, though the task itself answers`,
-    evidence: [`port ${failed.port}: ${failed.outcome}`],
-    remedy: advise`restart weftd on ${from.node}; containers keep running. If it happens again, report it with ${run`weft bugreport`}`,
-    node: from.node,
-    network: shared.to.networkName,
+  if (otherTasks === "fail") return untested(name);
+
+  const { tried, opened } = failed.count ?? { tried: 1, opened: 0 };
+  const common = { node: from.node, network: shared.to.networkName };
+  const counted = `port ${failed.port}: ${opened} of ${tried} connections have opened`;
+
+  if (opened === 0 && otherTasks === "answer") {
+    return bad(name, "WEFT201", {
+      ...common,
+      what: `the virtual IP ${virtualIp} of service ${service.name} is unreachable from ${named(from)}, though its tasks answer`,
+      evidence: [counted],
+      remedy: advise`look for firewall rules inside ${nameOf(from)}. If it has none, restart weftd on ${from.node}, which keeps containers running, and report it with ${run`weft bugreport`}`,
+    });
+  }
+
+  const others = otherTasks === "answer" ? "each task answers at its own address" : "not all tasks could be tested";
+  return warning(
+    bad(name, "WEFT299", {
+      ...common,
+      what: `connections from ${named(from)} to the virtual IP of service ${service.name} fail, and the doctor does not know why`,
+      evidence: [counted, others],
+      remedy: advise`on a manager, ${run`weft doctor ${service.name}`} tests all of its tasks`,
+    }),
+  );
+}
+
+/** A port that always opens at the task's own address, but not at the virtual IP. */
+export function failedAtVirtualIp({ shared, trip }: Path): Connection | undefined {
+  const connections = trip?.reach.connections.filter((one) => !isCrowded(trip.reach, one)) ?? [];
+  const failures = ({ outcome, count }: Connection) => {
+    if (count !== undefined) return count.tried - count.opened;
+    return outcome === "open" ? 0 : failuresThatCount;
+  };
+  const opensAtTask = (port: number) =>
+    connections.some((one) => one.address === shared?.to.address && one.port === port && failures(one) === 0);
+
+  return connections.find((one) => {
+    return one.address === shared?.to.service?.virtualIp && failures(one) >= failuresThatCount && opensAtTask(one.port);
   });
 }
 

@@ -1,6 +1,7 @@
 import { advise, run } from "../remedy.ts";
+import { shortName } from "../task-name.ts";
 import { hasRoute } from "./check-tunnel.ts";
-import { bad, named, ok, type Path, type Step, untested } from "./step.ts";
+import { bad, type End, named, ok, type Path, type Step, untested, warning } from "./step.ts";
 
 export function findsName({ from, to, shared, trip }: Path): Step {
   const name = "name";
@@ -8,29 +9,31 @@ export function findsName({ from, to, shared, trip }: Path): Step {
   if (shared === undefined || wanted === undefined || trip?.reach.lookup === undefined) return untested(name);
   const { isAnswered, addresses: resolved } = trip.reach.lookup;
   const common = { node: from.node, network: shared.to.networkName };
-  if (!isAnswered) {
-    return bad(name, "WEFT105", {
-      ...common,
-      what: `the resolver of ${named(from)} does not answer`,
-      evidence: ["a query to 127.0.0.11 had no answer within a second"],
-      remedy: "look in weftd's log; if firewall rules inside the container are the cause, run docker restart on it",
-    });
-  }
-  if (resolved.includes(shared.to.address)) return ok(name, `${wanted} is ${shared.to.address}`);
+  if (!isAnswered) return bad(name, "WEFT105", { ...common, ...silentResolver(from) });
+  if (resolved.includes(shared.to.address)) return ok(name, `${shortName(wanted)} is ${shared.to.address}`);
   if (resolved.length === 0) {
     return bad(name, "WEFT101", {
       ...common,
-      what: `${from.node} does not know the name ${wanted}`,
+      what: `${from.node} does not know the name ${shortName(wanted)}`,
       evidence: [`${to.node} has it at ${shared.to.address}`, "nodes exchange names by gossip on port 7946"],
       remedy: advise`allow TCP and UDP 7946 between ${from.node} and ${to.node}, both ways; ${run`weft doctor`} on a manager lists nodes that gossip does not reach`,
     });
   }
   return bad(name, "WEFT102", {
     ...common,
-    what: `on ${from.node} the name ${wanted} resolves to ${resolved.join(", ")}, not to ${shared.to.address}`,
+    what: `on ${from.node} the name ${shortName(wanted)} resolves to ${resolved.join(", ")}, not to ${shared.to.address}`,
     evidence: [`${to.node} has it at ${shared.to.address}`],
     remedy: advise`another container has the same name or alias: ${run`docker network inspect ${shared.to.networkName}`} on each node`,
   });
+}
+
+export function silentResolver(end: End) {
+  return {
+    what: `the resolver of ${named(end)} does not answer`,
+    evidence: ["queries to 127.0.0.11 got no answer"],
+    remedy: "look in weftd's log; if firewall rules inside the container are the cause, run docker restart on it",
+    node: end.node,
+  };
 }
 
 /** glibc's default for `ndots`: a name with at least this many dots is first asked for as it is. */
@@ -50,7 +53,7 @@ export function queriesDirectly({ from, shared }: Path): Step {
     remedy: "create it without --dns-option ndots (compose: dns_opt), or with --dns-search . for no search list",
     node: from.node,
   });
-  return { ...step, finding: step.finding && { ...step.finding, severity: "warning" } };
+  return warning(step);
 }
 
 /** Checks that gossip has given both nodes the same containers, including those on other nodes. */

@@ -1,11 +1,15 @@
 import { withoutPath } from "../host/underlay.ts";
 import type { Finding } from "../model.ts";
 import { smallProbeBytes } from "../probes.ts";
-import { advise, onNode, run } from "../remedy.ts";
+import { advise, onNode, type Remedy, run } from "../remedy.ts";
 import type { Reach } from "./responses.ts";
-import { bad, type End, ok, type Path, type Step, untested } from "./step.ts";
+import { bad, type End, named, nameOf, ok, type Path, type Step, untested, warning } from "./step.ts";
 
 const maxClocksApartMs = 10_000;
+/** The host's counter also has the damaged packets of others. */
+const damagedThatCount = 3;
+/** A host has received the probes if it has counted this share of the packets that the other has sent. */
+const arrivedShare = 0.5;
 
 /** Checks that the two hosts have a path for their WireGuard tunnel. */
 export function hasTunnel({ from, to }: Path): Step {
@@ -26,7 +30,7 @@ export function hasRoute({ from, to, shared, trip }: Path): Step {
   if (path.mac === null || path.host === null) {
     return bad(name, "WEFT202", {
       ...common,
-      what: `${from.node} does not know on which host ${address} (${to.container.name}) is`,
+      what: `${from.node} does not know on which host ${address} (${nameOf(to)}) is`,
       evidence: [
         `neighbour entry: ${path.mac ?? "none"}; its host: ${path.host ?? "none"}`,
         "nodes exchange this by gossip on port 7946",
@@ -37,7 +41,7 @@ export function hasRoute({ from, to, shared, trip }: Path): Step {
   if (to.dataPath !== null && path.host !== to.dataPath) {
     return bad(name, "WEFT203", {
       ...common,
-      what: `${from.node} looks for ${address} (${to.container.name}) on ${path.host}, but it is on ${to.dataPath}`,
+      what: `${from.node} looks for ${address} (${nameOf(to)}) on ${path.host}, but it is on ${to.dataPath}`,
       evidence: [`${to.node}'s data path address is ${to.dataPath}`],
       remedy: `restart weftd on ${from.node}; containers keep running`,
     });
@@ -117,17 +121,21 @@ export function hasValidChecksums(path: Path): Step {
   const { shared, trip } = path;
   if (trip === undefined || shared === undefined) return untested(name);
   const { reach, heard: received } = trip;
+  const unanswered = (reach.counts?.sizes ?? []).reduce((sum, { sent, answered }) => sum + sent - answered, 0);
+  // Some cards only damage TCP packets, so a connection without a response counts too.
   const isSilent = reach.connections.some(({ outcome }) => outcome === "silent");
-  const loss =
-    lossOf(path, smallProbeBytes) ??
-    lossOf(path, Math.max(smallProbeBytes, ...reach.sent)) ??
-    // Some cards only damage TCP packets, so a connection without a response counts too.
-    (isSilent ? { a: path.from, b: path.to, refused: received.refused } : undefined);
-  if (loss === undefined || loss.refused.damaged === 0) return ok(name, "no packet was damaged");
-  const { a, b, refused } = loss;
+  const hasLoss = unanswered > 0 || isSilent || reach.answered.length < reach.sent.length;
+
+  const damage = [
+    { a: path.from, b: path.to, refused: received.refused },
+    { a: path.to, b: path.from, refused: reach.refused },
+  ].find(({ refused }) => refused.damaged >= Math.max(damagedThatCount, unanswered / 4));
+  if (!hasLoss || damage === undefined) return ok(name, "no packet was damaged");
+
+  const { a, b, refused } = damage;
   return bad(name, "WEFT206", {
     what: `packets from ${a.node} arrive damaged at ${b.node}, which drops them`,
-    evidence: [`${refused.damaged} packets with a wrong checksum within a second (InCsumErrors)`],
+    evidence: [`${refused.damaged} packets with a wrong checksum during the test (InCsumErrors)`],
     remedy: onNode(
       a.node,
       advise`on ${a.node}, for the network card towards ${b.node}: ${run`ethtool -K eth0 tx-checksum-ip-generic off`}; on VMware, newer virtual hardware also solves it`,
@@ -176,11 +184,16 @@ export function carries(path: Path): Step {
   const loss = lossOf(path, smallProbeBytes);
   if (loss === undefined) return ok(name, "arrive, and replies come back");
   const { a, b, sent, came } = loss;
-  const areHostsConnected = came !== 0 || trip.reach.direct?.state === "used";
+  const isDirect = trip.reach.direct?.state === "used";
+  const areHostsConnected = came !== 0 || isDirect;
+  const isTcpAnswered = trip.reach.connections.some(
+    ({ address, outcome }) => address === shared.to.address && outcome !== "silent",
+  );
+  if (isTcpAnswered && !isDirect) return ok(name, "TCP is answered, but UDP is not: a container may have a firewall");
   // Without probes, only a cut between the hosts can be told from an application that does not answer.
   if (trip.reach.sent.length === 0 && areHostsConnected && loss.refused.undecrypted === 0) {
     return bad(name, "WEFT213", {
-      what: `connections from ${from.container.name} to ${to.container.name} get no answer, though network policy allows them`,
+      what: `connections from ${nameOf(from)} to ${nameOf(to)} get no answer, though network policy allows them`,
       evidence: ["only TCP was tried, because network policy allows nothing else"],
       remedy:
         "check the firewall rules of both hosts and inside the container, and whether the application accepts connections",
@@ -202,6 +215,7 @@ export function carries(path: Path): Step {
       node: b.node,
     });
   }
+  if (!isDroppedByHost(path, { sent, came })) return bad(name, ...lostForUnknownReason(path, loss, common));
   const culprit = sent === 0 ? a : b;
   const what = shared.from.isEncrypted ? "IP protocol 50" : `UDP ${a.dataPort}`;
   return bad(name, "WEFT304", {
@@ -215,11 +229,20 @@ export function carries(path: Path): Step {
   });
 }
 
+/** A host's firewall drops all VXLAN packets of the other host, so the link's own probes cannot pass either. */
+function isDroppedByHost(path: Path, { sent, came }: { readonly sent: number; readonly came: number }): boolean {
+  return came >= sent * arrivedShare && !isLinkWorking(path);
+}
+
+function isLinkWorking({ link, shared }: Path): boolean {
+  return link?.carries === (shared?.from.isEncrypted ? "encrypted" : "plain");
+}
+
 type Verdict = Parameters<typeof bad> extends [string, ...infer Rest] ? Rest : never;
 
 function lostInside({ shared }: Path, { a, b }: Loss): Verdict {
   const network = shared?.to.networkName ?? "";
-  const what = `packets from ${a.container.name} do not arrive at ${b.container.name}, on network "${network}" of ${a.node}`;
+  const what = `packets from ${nameOf(a)} do not arrive at ${nameOf(b)}, on network "${network}" of ${a.node}`;
   const common = { node: a.node, network };
   const evidence = ["UDP packets left one container and did not reach the other"];
   if (shared?.from.driver === "bridge" && a.filtersBridged && !shared.from.isClosed) {
@@ -243,6 +266,21 @@ function lostInside({ shared }: Path, { a, b }: Loss): Verdict {
 }
 
 type Common = Pick<Finding, "evidence" | "node" | "network">;
+
+function lostForUnknownReason(path: Path, { a, b }: Loss, common: Common): Verdict {
+  const { link } = path;
+  return [
+    "WEFT299",
+    {
+      ...common,
+      what: `packets from ${named(a)} do not arrive at ${named(b)}, and the doctor does not know why`,
+      evidence: [...common.evidence, ...(link === undefined ? [] : [link.summary])],
+      remedy: isLinkWorking(path)
+        ? "the link between the hosts works, so look for firewall rules inside the two containers"
+        : advise`run ${run`weft doctor`} in a minute, when the links have more figures`,
+    },
+  ];
+}
 
 function lostBetween({ shared, isOtherPortOpen }: Path, { a, b }: Loss, common: Common): Verdict {
   const [source, target] = [a.dataPath ?? a.node, b.dataPath ?? b.node];
@@ -290,13 +328,24 @@ export function carriesLarge(path: Path): Step {
   const largest = Math.max(...trip.reach.sent);
   if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and replies come back`);
   const [a, b] = trip.heard.sizes.includes(largest) ? [to, from] : [from, to];
+  const largestBytes = trip.reach.counts?.largestBytes;
   return bad(name, "WEFT208", {
     what: `packets of ${largest} bytes do not get from ${a.node} to ${b.node}, but smaller ones do`,
-    evidence: [`network "${shared.to.networkName}" has an MTU of ${shared.from.mtuBytes}, and VXLAN adds 50 bytes`],
-    remedy: `raise the MTU between the hosts, or create the network with a smaller one: docker network create --opt com.docker.network.driver.mtu=${shared.from.mtuBytes - 100} …`,
+    evidence: [
+      ...(largestBytes ? [`the largest that came back had ${largestBytes} bytes`] : []),
+      `network "${shared.to.networkName}" has an MTU of ${shared.from.mtuBytes}, and VXLAN adds 50 bytes`,
+    ],
+    remedy: smallerMtuRemedy(largest, largestBytes),
     node: a.node,
     network: shared.to.networkName,
   });
+}
+
+/** @param largestBytes undefined if the sender's release cannot search for it. */
+export function smallerMtuRemedy(wantedBytes: number, largestBytes: number | undefined): Remedy | string {
+  if (!largestBytes) return advise`raise the MTU between the hosts; ${run`weft doctor --links`} shows what it is`;
+  const option = `--opt com.docker.network.driver.mtu=${largestBytes}`;
+  return `raise the MTU between the hosts by ${wantedBytes - largestBytes}, or create the network again with ${option}`;
 }
 
 /**
@@ -316,5 +365,5 @@ export function clocksAgree({ from, to }: Path): Step {
     remedy: advise`run an NTP client on both hosts: ${run`timedatectl set-ntp true`}`,
     node: behind.node,
   });
-  return { ...step, finding: step.finding && { ...step.finding, severity: "warning" } };
+  return warning(step);
 }

@@ -82,7 +82,7 @@ const withTrip = (more: Partial<Reach>, hears: Partial<Received> = {}): Partial<
 const withTarget = (more: Partial<DescribedContainer>): Partial<Path> => ({
   to: { ...to, container: { ...to.container, ...more } },
 });
-const lost = { answered: [] };
+const lost = { answered: [], connections: [] };
 const closed = { port: 5432, outcome: "refused" } as const;
 
 const cut = withTrip({ ...lost, frames }, { sizes: [], frames: { ...frames, in: 0 } });
@@ -108,7 +108,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
     "WEFT206",
     withTrip(
       { connections: [{ address: dbIp, port: 5432, outcome: "silent" }] },
-      { refused: { ...refused, damaged: 2 } },
+      { refused: { ...refused, damaged: 12 } },
     ),
     /arrive damaged at node-b/,
   ],
@@ -268,6 +268,62 @@ describe("diagnosePath()", () => {
       diagnosePath(path).findings.map(({ code }) => code),
       ["WEFT101", "WEFT208"],
     );
+  });
+
+  const codesOf = (change: Partial<Path>) => diagnosePath({ ...healthy, ...change }).findings.map(({ code }) => code);
+  const lossy = { sizes: [100, 1450].map((bytes) => ({ bytes, sent: 100, answered: 81, lost: 19 })) };
+  const unanswered = [{ address: dbIp, port: 5432, outcome: "silent" as const }];
+  const finding = {
+    code: "WEFT230",
+    severity: "error",
+    what: "lost",
+    evidence: [],
+    remedy: "",
+    node: "node-b",
+  } as const;
+  const link = { carries: undefined, summary: "", fault: { kind: "loss", finding } } as const;
+
+  it("concludes nothing from silence while probes get lost", () => {
+    const trip = withTrip({ counts: lossy, connections: unanswered, lookup: { isAnswered: true, addresses: [] } });
+    assert.deepEqual(codesOf(trip), ["WEFT299"]);
+    assert.deepEqual(codesOf({ ...trip, link }), ["WEFT230"]);
+  });
+
+  it("does not name a link's loss that its own probes do not see", () => {
+    const counts = { sizes: lossy.sizes.map((size) => ({ ...size, answered: 100, lost: 0 })) };
+    assert.deepEqual(codesOf({ ...withTrip({ counts }), link }), []);
+  });
+
+  it("does not blame a host's firewall while the link's own probes pass", () => {
+    const working = { carries: "plain", summary: "", fault: undefined } as const;
+    assert.deepEqual(codesOf({ ...withTrip(lost, { sizes: [] }), link: working }), ["WEFT299"]);
+  });
+
+  it("finds nothing if a container's firewall admits only its port", () => {
+    assert.deepEqual(codesOf(withTrip({ answered: [] }, { sizes: [] })), []);
+  });
+
+  it("blames the virtual IP only if all tasks behind it answer", () => {
+    const trip = withTrip({
+      connections: [
+        { address: dbIp, ...open },
+        { address: virtualIp, ...closed },
+      ],
+    });
+    assert.deepEqual(codesOf({ ...trip, otherTasks: "fail" }), []);
+    assert.deepEqual(codesOf({ ...trip, otherTasks: "unknown" }), ["WEFT299"]);
+  });
+
+  it("advises the MTU that it has measured", () => {
+    const trip = withTrip({ answered: [100], counts: { sizes: [], largestBytes: 1230 } }, { sizes: [100] });
+    assert.match(diagnosePath({ ...healthy, ...trip }).findings[0]?.remedy ?? "", /by 220, .*mtu=1230$/);
+  });
+
+  it("calls a task by its service and slot, but gives commands its whole name", () => {
+    const name = `db.1.${"x".repeat(25)}`;
+    const [found] = diagnosePath({ ...healthy, ...withTarget({ name, isRunning: false }), trip: undefined }).findings;
+    assert.equal(found?.what, "db.1 (node-b) is not running");
+    assert.equal(found?.commands?.[0]?.line, `docker start ${name}`);
   });
 
   it("does not advise ingress as the network to share", () => {

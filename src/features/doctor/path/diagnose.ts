@@ -1,6 +1,8 @@
+import type { CauseCode } from "../causes.ts";
 import type { Check, Finding } from "../model.ts";
 import { advise, run } from "../remedy.ts";
-import { balances, hasSourcePorts, listens } from "./check-application.ts";
+import { balances, hasFullQueue, hasSourcePorts, listens } from "./check-application.ts";
+import { isSteady } from "./check-loss.ts";
 import { findsName, knowsAll, queriesDirectly } from "./check-names.ts";
 import { isAllowedByPolicy } from "./check-policy.ts";
 import { describeSpeed } from "./check-speed.ts";
@@ -16,13 +18,20 @@ import {
   usesSamePort,
 } from "./check-tunnel.ts";
 import type { DescribedContainer } from "./responses.ts";
-import { bad, type End, named, ok, type Path, type Step, untested } from "./step.ts";
+import { bad, checkOf, type End, named, nameOf, ok, type Path, type Step, untested } from "./step.ts";
+
+/** These causes are concluded from a missing reply or record, which packet loss explains as well. */
+const concludedFromSilence: ReadonlySet<string> = new Set<CauseCode>([
+  ...(["WEFT101", "WEFT201", "WEFT202", "WEFT203", "WEFT204", "WEFT207"] as const),
+  ...(["WEFT208", "WEFT213", "WEFT299", "WEFT304", "WEFT410", "WEFT501"] as const),
+]);
 
 /**
  * Makes all checks of the way between two containers, each after those on which it depends. The first finding explains
  * later ones; the findings after it have evidence of their own. Pure.
  */
 export function diagnosePath(path: Path): { readonly findings: readonly Finding[]; readonly checks: readonly Check[] } {
+  const loss = checkLoss(path);
   const steps = [
     runs(path.from),
     runs(path.to),
@@ -39,6 +48,7 @@ export function diagnosePath(path: Path): { readonly findings: readonly Finding[
     isEncrypted(path),
     hasValidChecksums(path),
     keepsAddress(path),
+    loss,
     carries(path),
     carriesLarge(path),
     ...describeSpeed(path),
@@ -47,16 +57,22 @@ export function diagnosePath(path: Path): { readonly findings: readonly Finding[
     balances(path),
     clocksAgree(path),
   ];
-  return {
-    findings: steps.flatMap(({ finding }) => finding ?? []),
-    checks: steps.map(({ name, seen, finding }) =>
-      finding !== undefined
-        ? { name, outcome: "problem", detail: finding.what }
-        : seen === undefined
-          ? { name, outcome: "untested", detail: "does not apply, or an earlier problem prevents it" }
-          : { name, outcome: "ok", detail: seen },
-    ),
-  };
+
+  const isUnproven = (step: Step) =>
+    loss.finding !== undefined && step !== loss && concludedFromSilence.has(step.finding?.code ?? "");
+  const proven = steps.map((step) => (isUnproven(step) ? untested(step.name) : step));
+  return { findings: proven.flatMap(({ finding }) => finding ?? []), checks: proven.map(checkOf) };
+}
+
+/** Leaves out the losses that have a known cause at one of the ends, or at another task of the service. */
+function checkLoss(path: Path): Step {
+  const { from, to, trip, shared, link } = path;
+  const ends = { from: named(from), to: named(to), node: to.node, link };
+  if (trip === undefined || hasValidChecksums(path).finding !== undefined)
+    return isSteady({ ...ends, reach: undefined });
+
+  const direct = trip.reach.connections.filter(({ address }) => address === shared?.to.address);
+  return isSteady({ ...ends, reach: { ...trip.reach, connections: hasFullQueue(path) ? [] : direct } });
 }
 
 /** The network that both containers are on. An overlay is preferred. Pure. */
@@ -73,8 +89,8 @@ function connectingEndpoints({ endpoints }: DescribedContainer): DescribedContai
   return endpoints.filter(({ networkName }) => networkName !== "ingress");
 }
 
-function runs(end: End): Step {
-  const name = `${end.container.name} runs`;
+export function runs(end: End): Step {
+  const name = `${nameOf(end)} runs`;
   const { isRunning, health, id } = end.container;
   if (!isRunning) {
     return bad(name, "WEFT603", {
@@ -106,7 +122,7 @@ function sharesNetwork({ from, to, shared }: Path): Step {
   const first = connectingEndpoints(from.container)[0]?.networkName ?? "NETWORK";
   return bad(name, "WEFT604", {
     what: `${named(from)} and ${named(to)} share no network`,
-    evidence: [`networks of ${from.container.name}: ${networksOf(from)}`, `of ${to.container.name}: ${networksOf(to)}`],
+    evidence: [`networks of ${nameOf(from)}: ${networksOf(from)}`, `of ${nameOf(to)}: ${networksOf(to)}`],
     remedy: advise`${run`docker network connect ${first} ${to.container.name}`}; for a service: ${run`docker service update --network-add ${first} SERVICE`}`,
     node: to.node,
   });
@@ -114,7 +130,7 @@ function sharesNetwork({ from, to, shared }: Path): Step {
 
 function hasInterface(path: Path, which: "from" | "to"): Step {
   const end = path[which];
-  const name = `interface of ${end.container.name}`;
+  const name = `interface of ${nameOf(end)}`;
   const endpoint = path.shared?.[which];
   if (endpoint === undefined) return untested(name);
   if (endpoint.isUp) return ok(name, `${endpoint.address}, MTU ${endpoint.mtuBytes}`);

@@ -7,8 +7,10 @@ import { formatCidr, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Random } from "../../../lib/base/random.ts";
 import type {
+  ConnectRequest,
   DescribeRequest,
   DoctorCalls,
+  FindingsRequest,
   ListenRequest,
   ProbeHostRequest,
   ProbeRequest,
@@ -20,13 +22,15 @@ import { gatewayOverlapsIn, hasIngressConflict } from "../host/gateway-bridge.ts
 import { readGroupMembers } from "../host/multicast-groups.ts";
 import type { LinkMeter } from "../links/meter.ts";
 import type { Finding } from "../model.ts";
-import { type Listener, listenForProbes, sendProbes, smallProbeBytes, tryConnection } from "../probes.ts";
-import { maxFindingsOfHost } from "../survey.ts";
+import { maxFindingsOfHost } from "../nodes/read.ts";
+import { efforts, sendSeries, watchStalls } from "../probe-series.ts";
+import { icmpEcho, type Listener, listenForProbes, smallProbeBytes, tryConnection, udpEcho } from "../probes.ts";
 import { type DescribeOptions, describeHost, endpointOf } from "./describe.ts";
 import { countFrames } from "./frame-counter.ts";
 import { readConnectionsTo } from "./listeners.ts";
 import { type Refusals, readRefusals, since } from "./refusals.ts";
 import type { HostDescription, Reach, Received } from "./responses.ts";
+import { connectToAll, type ProbeSockets, runProbes } from "./run-probes.ts";
 
 export interface PathHandlersOptions extends DescribeOptions {
   readonly networks: Pick<Networks, "sandbox" | "encryption" | "list">;
@@ -34,8 +38,8 @@ export interface PathHandlersOptions extends DescribeOptions {
   readonly random: Random;
   readonly log: Log;
   readonly links: Pick<LinkMeter, "measure" | "read">;
-  /** The findings of the host's own regular checks. */
-  readonly findings: (signal: AbortSignal) => Promise<readonly Finding[]>;
+  /** The findings about this host. */
+  readonly findings: (request: FindingsRequest, signal: AbortSignal) => Promise<readonly Finding[]>;
 }
 
 // Addresses and tickets go into rules of nftables, and a manager has them from another node.
@@ -43,21 +47,24 @@ const ticketField = z.string().regex(/^\w{1,64}$/);
 const sides = { container: z.string(), network: z.string(), peer: ipField.optional() };
 const listenRequest = z.object({ ...sides, from: ipField.optional() });
 const probeHostRequest = z.object({ address: ipField, port: portField, ticket: ticketField });
+const targetsField = z.array(z.object({ address: ipField, port: portField })).max(20);
+const connectRequest = z.object({ targets: targetsField, isThorough: z.boolean() });
 const probeRequest = z.object({
   ...sides,
   address: ipField,
   ticket: ticketField,
   probePort: portField,
   name: z.string().max(1000),
-  targets: z.array(z.object({ address: ipField, port: portField })).max(20),
+  targets: targetsField,
   isTcpOnly: z.boolean(),
+  isThorough: z.boolean().default(false),
+  usesPings: z.boolean().default(false),
 });
 
 /** A listener ends after this time, because the doctor that requested it may not ask again. */
 const listenForMs = 15_000;
 /** The number of examinations that one host takes part in at the same time. */
 const maxListening = 16;
-const resolveMs = 1000;
 
 interface Ear {
   readonly listener: Listener;
@@ -65,6 +72,7 @@ interface Ear {
   readonly pid: number | undefined;
   readonly refusedBefore: Refusals;
   readonly frames: Awaited<ReturnType<typeof countFrames>> | undefined;
+  readonly stalls: ReturnType<typeof watchStalls>;
   readonly timer: Disposable;
 }
 
@@ -90,8 +98,9 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     return { errors };
   }
 
-  async listFindings(_request: unknown, signal: AbortSignal) {
-    return { findings: (await this.#options.findings(signal)).slice(0, maxFindingsOfHost) };
+  async listFindings(request: FindingsRequest, signal: AbortSignal) {
+    const findings = await this.#options.findings(request, signal);
+    return { findings: findings.slice(0, maxFindingsOfHost), isThorough: request.isThorough };
   }
 
   measureLinks() {
@@ -138,18 +147,18 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
   async listenOnHost() {
     const address = this.#options.dataPath()?.address;
     if (address === undefined) throw new EngineError("unavailable", "this node is not in a swarm");
-    const ear = { pid: undefined, frames: undefined, refusedBefore: { damaged: 0, undecrypted: 0 } };
+    const ear = { pid: undefined, frames: undefined, refusedBefore: { damaged: 0, undecrypted: 0, overflowed: 0 } };
     return await this.#receive(newHexId(this.#options.random).slice(0, 16), "host", address, ear);
   }
 
-  async #receive(ticket: string, ns: Netns, address: IpAddress, ear: Omit<Ear, "listener" | "timer">) {
+  async #receive(ticket: string, ns: Netns, address: IpAddress, ear: Omit<Ear, "listener" | "stalls" | "timer">) {
     const { kernel, clock } = this.#options;
     try {
       if (this.#ears.size >= maxListening)
         throw new EngineError("exhausted", "too many checks at the same time; try again");
       const listener = listenForProbes(kernel, { ns, address, ticket });
       const timer = clock.after(listenForMs, () => void this.#forget(ticket)); // `#forget` logs its own failure
-      this.#ears.set(ticket, { ...ear, listener, timer });
+      this.#ears.set(ticket, { ...ear, listener, stalls: watchStalls(clock), timer });
       return { ticket, port: listener.port };
     } catch (error) {
       await ear.frames?.stop();
@@ -159,25 +168,40 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
 
   async probeHost(request: ProbeHostRequest, signal: AbortSignal): Promise<{ readonly isAnswered: boolean }> {
     const { kernel, clock } = this.#options;
-    const probe = { ns: "host", ...probeHostRequest.parse(request), sizes: [smallProbeBytes] } as const;
-    return { isAnswered: (await sendProbes(kernel, probe, clock, signal)).length > 0 };
+    const openEcho = udpEcho(kernel, { ns: "host", ...probeHostRequest.parse(request) });
+    const counts = await sendSeries(openEcho, { sizes: [smallProbeBytes], effort: efforts.quick, clock }, signal);
+    return { isAnswered: counts.some(({ answered }) => answered > 0) };
+  }
+
+  async connect(request: ConnectRequest, signal: AbortSignal) {
+    return { connections: await connectToAll(this.#socketsIn("host"), connectRequest.parse(request), signal) };
+  }
+
+  #socketsIn(ns: Netns): Omit<ProbeSockets, "openEcho"> {
+    const { kernel, clock } = this.#options;
+    return { clock, connect: (to, timeoutMs) => tryConnection({ kernel, clock }, { ns, ...to, timeoutMs }) };
   }
 
   async probe(request: ProbeRequest, signal: AbortSignal): Promise<Reach> {
     const checked = probeRequest.parse(request);
-    const { kernel, examiner, clock, networks } = this.#options;
-    const { address, ticket, probePort: port, name, targets, peer } = checked;
+    const { kernel, examiner, networks } = this.#options;
+    const { address, ticket, probePort: port, name, targets, peer, isThorough } = checked;
     const { sandbox, endpoint, pid } = this.#find(checked);
     const ns = { path: sandbox.netnsPath };
-    const sizes = checked.isTcpOnly ? [] : [smallProbeBytes, endpoint.mtuBytes];
+
+    const openEcho = checked.usesPings
+      ? icmpEcho(kernel, { ns, address })
+      : udpEcho(kernel, { ns, address, port, ticket });
+    const plan = { mtuBytes: checked.isTcpOnly ? undefined : endpoint.mtuBytes, targets, isThorough };
+    const { timeoutMs } = isThorough ? efforts.thorough : efforts.quick;
+
     const inner = [address, endpoint.address] as const;
     const frames = await this.#countFrames(`${ticket}-out`, { ...checked, inner }, signal);
     const refusedBefore = await readRefusals(pid);
     try {
-      const [resolved, answered, connections] = await Promise.all([
-        name === "" ? undefined : this.#resolve(sandbox, { name, own: endpoint.names[0] ?? name }, signal),
-        sizes.length === 0 ? [] : sendProbes(kernel, { ns, address, port, ticket, sizes }, clock, signal),
-        Promise.all(targets.map(async (to) => ({ ...to, outcome: await tryConnection(kernel, ns, to) }))),
+      const [resolved, probed] = await Promise.all([
+        name === "" ? undefined : this.#resolve(sandbox, { name, own: endpoint.names[0] ?? name, timeoutMs }, signal),
+        runProbes({ ...this.#socketsIn(ns), openEcho }, plan, signal),
       ]);
       const path = peer === undefined ? undefined : examiner.pathTo(checked.network, address);
       const { networks: sealed } = await networks.encryption();
@@ -188,15 +212,10 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
         direct:
           peer && (await examiner.directPath(checked.network, { from: endpoint.address, to: address, host: peer })),
         sealFault: seal === undefined || seal.isEncrypted ? null : (seal.reason ?? "not encrypted"),
-        sent: sizes,
-        answered: [...answered],
-        connections: connections.map((one) => ({
-          ...one,
-          outcome: one.outcome === "crowded" ? "silent" : one.outcome,
-        })),
+        ...probed,
         crowded: await Promise.all(
-          connections
-            .filter(({ outcome }) => outcome === "crowded")
+          probed.connections
+            .filter(({ count }) => count !== undefined && count.crowded === count.tried)
             .map(async (to) => ({
               address: to.address,
               port: to.port,
@@ -214,11 +233,11 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
   /** @returns null if the container's resolver does not answer at all; undefined if the container cannot ask. */
   async #resolve(
     sandbox: Sandbox,
-    { name, own }: { readonly name: string; readonly own: string },
+    { name, own, timeoutMs }: { readonly name: string; readonly own: string; readonly timeoutMs: number },
     signal: AbortSignal,
   ): Promise<IpAddress[] | null | undefined> {
     const { examiner, clock } = this.#options;
-    const until = AbortSignal.any([signal, clock.timeout(resolveMs)]);
+    const until = AbortSignal.any([signal, clock.timeout(timeoutMs)]);
     const [found, itself] = await Promise.all([name, own].map((one) => examiner.resolve(sandbox, one, until)));
     if (found !== undefined) return [...found];
     if (itself === undefined) return null;
@@ -230,17 +249,19 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
   async stopListening({ ticket }: StopListeningRequest): Promise<Received> {
     const ear = this.#ears.get(ticket);
     if (ear === undefined) throw new EngineError("not-found", "the listener for these probes has closed");
+    const stalledMs = ear.stalls.longestMs();
     const frames = (await ear.frames?.read()) ?? null;
     const sizes = [...ear.listener.sizes];
     const refused = ear.pid === undefined ? ear.refusedBefore : since(ear.refusedBefore, await readRefusals(ear.pid));
     await this.#forget(ticket);
-    return { sizes, frames, refused };
+    return { sizes, frames, refused, stalledMs };
   }
 
   async #forget(ticket: string): Promise<void> {
     const ear = this.#ears.get(ticket);
     this.#ears.delete(ticket);
     ear?.timer[Symbol.dispose]();
+    ear?.stalls[Symbol.dispose]();
     ear?.listener[Symbol.dispose]();
     await ear?.frames?.stop().catch((error: unknown) => {
       this.#options.log.warn("cannot remove the doctor's nftables table; it remains until weftd restarts", {

@@ -7,6 +7,8 @@ export interface Refusals {
   readonly damaged: number;
   /** IPsec packets that no key could decrypt. */
   readonly undecrypted: number;
+  /** Connections for which the application's queue had no room. */
+  readonly overflowed: number;
 }
 
 /**
@@ -18,18 +20,23 @@ const undecrypted = ["XfrmInNoStates", "XfrmInStateMismatch", "XfrmInStateProtoE
 /** @param pid the id of the container's first process */
 export async function readRefusals(pid: number): Promise<Refusals> {
   const read = (path: string) => readFile(path, "utf8").catch(() => "");
-  const [host, inside, xfrm] = await Promise.all(
-    ["/proc/self/net/snmp", `/proc/${pid}/net/snmp`, "/proc/self/net/xfrm_stat"].map(read),
+  const [host, inside, xfrm, netstat = ""] = await Promise.all(
+    ["/proc/self/net/snmp", `/proc/${pid}/net/snmp`, "/proc/self/net/xfrm_stat", `/proc/${pid}/net/netstat`].map(read),
   );
   const damaged = [host, inside].flatMap((text = "") =>
     ["Tcp", "Udp"].map((group) => netstatValue(text, group, "InCsumErrors")),
   );
   const counted = undecrypted.map((name) => Number(new RegExp(`^${name}\\s+(\\d+)`, "m").exec(xfrm ?? "")?.[1] ?? 0));
-  return { damaged: sum(damaged), undecrypted: sum(counted) };
+  const overflowed = netstatValue(netstat, "TcpExt", "ListenOverflows");
+  return { damaged: sum(damaged), undecrypted: sum(counted), overflowed };
 }
 
 export function since(before: Refusals, now: Refusals): Refusals {
-  return { damaged: now.damaged - before.damaged, undecrypted: now.undecrypted - before.undecrypted };
+  return {
+    damaged: now.damaged - before.damaged,
+    undecrypted: now.undecrypted - before.undecrypted,
+    overflowed: now.overflowed - before.overflowed,
+  };
 }
 
 function sum(numbers: readonly number[]): number {

@@ -90,8 +90,34 @@ const refusedSchema = z
     damaged: z.int(),
     /** The number of IPsec packets that no key could decrypt. */
     undecrypted: z.int(),
+    /** The number of connections for which the application's queue had no room. Releases up to 0.6.0 do not send it. */
+    overflowed: z.int().optional(),
   })
   .default({ damaged: 0, undecrypted: 0 });
+
+// probe-series.ts explains the counts. Releases up to 0.6.0 do not send them, and try only a few times.
+const amount = z.int().nonnegative();
+
+const connectionSchema = z.object({
+  address: ip,
+  port,
+  /** The best outcome of all attempts. */
+  outcome: z.enum(["open", "refused", "silent"]),
+  count: z.object({ tried: amount, opened: amount, refused: amount, crowded: amount, delayed: amount }).optional(),
+});
+export type Connection = z.infer<typeof connectionSchema>;
+
+export const connectionsSchema = z.object({ connections: z.array(connectionSchema).max(100) });
+
+const countsSchema = z.object({
+  sizes: z
+    .array(
+      z.object({ bytes: amount, sent: amount, answered: amount, lost: amount, roundTripMs: z.number().optional() }),
+    )
+    .max(10),
+  /** The largest probe that came back, if a thorough look has searched for it. */
+  largestBytes: amount.optional(),
+});
 
 export const reachSchema = z.object({
   /** The response of the container's resolver for the other's name; undefined if it was not asked. */
@@ -105,7 +131,8 @@ export const reachSchema = z.object({
   /** The sizes of the probes that were sent and answered, in bytes of the whole packet. */
   sent: z.array(z.int()),
   answered: z.array(z.int()),
-  connections: z.array(z.object({ address: ip, port, outcome: z.enum(["open", "refused", "silent"]) })),
+  counts: countsSchema.optional(),
+  connections: z.array(connectionSchema),
   frames: orNull(framesSchema),
   refused: refusedSchema,
   /**
@@ -119,5 +146,7 @@ export const receivedSchema = z.object({
   sizes: z.array(z.int()),
   frames: orNull(framesSchema),
   refused: refusedSchema,
+  /** The longest time in which weftd could not reply. Releases up to 0.6.0 do not send it. */
+  stalledMs: z.number().optional(),
 });
 export type Received = z.infer<typeof receivedSchema>;

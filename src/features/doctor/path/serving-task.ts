@@ -12,9 +12,14 @@ export function servingInstead(
   tasks: readonly Task[],
 ): string | undefined {
   if (!tasks.some((task) => taskName(task) === found && isIdle(service, task))) return undefined;
-  return tasks
-    .filter(({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState <= TaskState.RUNNING)
-    .filter((task) => !isIdle(service, task))
+  return servingTasks(service, tasks)
     .map(taskName)
     .find((name) => name.startsWith(`${term}.`));
+}
+
+/** The tasks that get the service's traffic. Pure. */
+export function servingTasks(service: Service, tasks: readonly Task[]): readonly Task[] {
+  return tasks
+    .filter(({ status, desiredState }) => status?.state === TaskState.RUNNING && desiredState <= TaskState.RUNNING)
+    .filter((task) => !isIdle(service, task));
 }

@@ -1,10 +1,12 @@
 import type { CheckReport } from "../../policy/mod.ts";
 import type { CauseCode } from "../causes.ts";
-import type { Finding } from "../model.ts";
+import type { Check, Finding } from "../model.ts";
 import { remedyFields, type WithRemedy } from "../remedy.ts";
+import { shortName } from "../task-name.ts";
+import type { LinkEvidence } from "./link-evidence.ts";
 import type { DescribedContainer, HostDescription, Reach, Received } from "./responses.ts";
 
-/** A container with its host. Both hosts were asked at the same time. */
+/** A container with its host. The clocks of all ends refer to the same moment. */
 export interface End extends Omit<HostDescription, "container"> {
   readonly container: DescribedContainer;
 }
@@ -18,7 +20,11 @@ export interface Path {
   /** The network that they share, with the end of each. */
   readonly shared: { readonly from: Endpoint; readonly to: Endpoint } | undefined;
   /** The results of the probes; undefined if none were sent. */
-  readonly trip: { readonly reach: Reach; readonly heard: Received } | undefined;
+  readonly trip: Trip | undefined;
+  /** The figures of the link between the two hosts. Absent within one host, and if they are not known. */
+  readonly link?: LinkEvidence | undefined;
+  /** How the other tasks behind the destination's virtual IP fare. Absent if there are none. */
+  readonly otherTasks?: "answer" | "fail" | "unknown" | undefined;
   /**
    * Whether probes on another UDP port get through between the hosts. This is only tried if those on the tunnels' port
    * do not.
@@ -26,6 +32,12 @@ export interface Path {
   readonly isOtherPortOpen?: boolean;
   /** Absent if rules concern neither container. */
   readonly verdicts?: readonly PortVerdict[];
+}
+
+/** The probes as their sender and their receiver have seen them. */
+export interface Trip {
+  readonly reach: Reach;
+  readonly heard: Received;
 }
 
 /** The verdict of network policy on the connection to one TCP port. */
@@ -46,4 +58,15 @@ export const untested = (name: string): Step => ({ name, seen: undefined, findin
 export const bad = (name: string, code: CauseCode, rest: WithRemedy<Omit<Finding, "code" | "severity">>): Step => {
   return { name, seen: undefined, finding: { code, severity: "error", ...rest, ...remedyFields(rest.remedy) } };
 };
-export const named = ({ container, node }: End) => `${container.name} (${node})`;
+export const warning = (step: Step): Step => ({
+  ...step,
+  finding: step.finding && { ...step.finding, severity: "warning" },
+});
+export const nameOf = ({ container }: End) => shortName(container.name);
+export const named = (end: End) => `${nameOf(end)} (${end.node})`;
+
+export function checkOf({ name, seen, finding }: Step): Check {
+  if (finding !== undefined) return { name, outcome: "problem", detail: finding.what };
+  if (seen !== undefined) return { name, outcome: "ok", detail: seen };
+  return { name, outcome: "untested", detail: "does not apply, or an earlier problem prevents it" };
+}

@@ -19,7 +19,7 @@ import { file_node_tunnels } from "./node_tunnels_pb.ts";
 export const file_node_doctor: GenFile =
   /*@__PURE__*/
   fileDesc(
-    "ChFub2RlX2RvY3Rvci5wcm90bxIJd2VmdC5ub2RlIh8KD0Rlc2NyaWJlUmVxdWVzdBIMCgR0ZXJtGAEgASgJIi4KDVNvY2tldEFkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIMCgRwb3J0GAIgASgNIsICCg9Ib3N0RGVzY3JpcHRpb24SDAoEbm9kZRgBIAEoCRIOCgZtZW1iZXIYAiABKAkSMAoJY29udGFpbmVyGAMgASgLMh0ud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lchIWCglkYXRhX3BhdGgYBCABKAlIAIgBARIRCglkYXRhX3BvcnQYBSABKA0SEAoIY2xvY2tfbXMYBiABKAESEQoJYWRkcmVzc2VzGAcgAygJEhcKD2ZpbHRlcnNfYnJpZGdlZBgIIAEoCBIOCgZ2ZW5kb3IYCSABKAkSKAoIdW5kZXJsYXkYCiABKAsyFi53ZWZ0Lm5vZGUuSG9zdFR1bm5lbHMSGwoObGlua19tdHVfYnl0ZXMYCyABKA1IAYgBAUIMCgpfZGF0YV9wYXRoQhEKD19saW5rX210dV9ieXRlcyLZBQoSRGVzY3JpYmVkQ29udGFpbmVyEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBIOCgZoZWFsdGgYBCABKAkSOQoJZW5kcG9pbnRzGAUgAygLMiYud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5FbmRwb2ludBIrCglsaXN0ZW5lcnMYBiADKAsyGC53ZWZ0Lm5vZGUuU29ja2V0QWRkcmVzcxIRCglvdmVyZmxvd3MYByABKAESDwoHZXhwb3NlZBgIIAMoDRI4CghyZXNvbHZlchgJIAEoCzImLndlZnQubm9kZS5EZXNjcmliZWRDb250YWluZXIuUmVzb2x2ZXIaOAoGRGlnZXN0Eg0KBW93bmVyGAEgASgJEg8KB2VudHJpZXMYAiABKA0SDgoGZGlnZXN0GAMgASgJGj8KB1NlcnZpY2USDAoEbmFtZRgBIAEoCRIXCgp2aXJ0dWFsX2lwGAIgASgJSACIAQFCDQoLX3ZpcnR1YWxfaXAamAIKCEVuZHBvaW50Eg8KB25ldHdvcmsYASABKAkSFAoMbmV0d29ya19uYW1lGAIgASgJEg4KBmRyaXZlchgDIAEoCRIPCgdhZGRyZXNzGAQgASgJEg0KBW5hbWVzGAUgAygJEg0KBWlzX3VwGAYgASgIEhEKCW10dV9ieXRlcxgHIAEoDRIUCgxpc19lbmNyeXB0ZWQYCCABKAgSEQoJaXNfY2xvc2VkGAkgASgIEjIKBHRvbGQYCiADKAsyJC53ZWZ0Lm5vZGUuRGVzY3JpYmVkQ29udGFpbmVyLkRpZ2VzdBI2CgdzZXJ2aWNlGAsgASgLMiUud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5TZXJ2aWNlGikKCFJlc29sdmVyEg0KBW5kb3RzGAEgASgBEg4KBnNlYXJjaBgCIAMoCSJrCg1MaXN0ZW5SZXF1ZXN0EhEKCWNvbnRhaW5lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhEKBHBlZXIYAyABKAlIAIgBARIRCgRmcm9tGAQgASgJSAGIAQFCBwoFX3BlZXJCBwoFX2Zyb20iLQoNUHJvYmVMaXN0ZW5lchIOCgZ0aWNrZXQYASABKAkSDAoEcG9ydBgCIAEoDSImChRTdG9wTGlzdGVuaW5nUmVxdWVzdBIOCgZ0aWNrZXQYASABKAkiOQoLRnJhbWVDb3VudHMSCwoDb3V0GAEgASgBEgoKAmluGAIgASgBEhEKCXN0cmFuZ2VycxgDIAMoCSI2Cg5SZWZ1c2VkUGFja2V0cxIPCgdkYW1hZ2VkGAEgASgBEhMKC3VuZGVjcnlwdGVkGAIgASgBInMKDlJlY2VpdmVkUHJvYmVzEg0KBXNpemVzGAEgAygNEiYKBmZyYW1lcxgCIAEoCzIWLndlZnQubm9kZS5GcmFtZUNvdW50cxIqCgdyZWZ1c2VkGAMgASgLMhkud2VmdC5ub2RlLlJlZnVzZWRQYWNrZXRzItEBCgxQcm9iZVJlcXVlc3QSEQoJY29udGFpbmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIOCgZ0aWNrZXQYBCABKAkSEgoKcHJvYmVfcG9ydBgFIAEoDRIRCgRwZWVyGAYgASgJSACIAQESDAoEbmFtZRgHIAEoCRIpCgd0YXJnZXRzGAggAygLMhgud2VmdC5ub2RlLlNvY2tldEFkZHJlc3MSEwoLaXNfdGNwX29ubHkYCSABKAhCBwoFX3BlZXIiwAUKC1Byb2JlUmVzdWx0Ei0KBmxvb2t1cBgBIAEoCzIdLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5Mb29rdXASKAoDd2F5GAIgASgLMhsud2VmdC5ub2RlLlByb2JlUmVzdWx0LlBhdGgSFwoKc2VhbF9mYXVsdBgDIAEoCUgAiAEBEgwKBHNlbnQYBCADKA0SEAoIYW5zd2VyZWQYBSADKA0SNgoLY29ubmVjdGlvbnMYBiADKAsyIS53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ29ubmVjdGlvbhImCgZmcmFtZXMYByABKAsyFi53ZWZ0Lm5vZGUuRnJhbWVDb3VudHMSKgoHcmVmdXNlZBgIIAEoCzIZLndlZnQubm9kZS5SZWZ1c2VkUGFja2V0cxIzCgdjcm93ZGVkGAkgAygLMiIud2VmdC5ub2RlLlByb2JlUmVzdWx0LkNyb3dkZWRQb3J0EjEKBmRpcmVjdBgKIAEoCzIhLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5EaXJlY3RQYXRoGjAKBkxvb2t1cBITCgtpc19hbnN3ZXJlZBgBIAEoCBIRCglhZGRyZXNzZXMYAiADKAkaPAoEUGF0aBIQCgNtYWMYASABKAlIAIgBARIRCgRob3N0GAIgASgJSAGIAQFCBgoEX21hY0IHCgVfaG9zdBo8CgpDb25uZWN0aW9uEg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIPCgdvdXRjb21lGAMgASgJGkEKC0Nyb3dkZWRQb3J0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRITCgtjb25uZWN0aW9ucxgDIAEoDRorCgpEaXJlY3RQYXRoEg0KBXN0YXRlGAEgASgJEg4KBnJlYXNvbhgCIAEoCUINCgtfc2VhbF9mYXVsdCJBChBQcm9iZUhvc3RSZXF1ZXN0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIOCgZ0aWNrZXQYAyABKAkiJgoPUHJvYmVIb3N0UmVzdWx0EhMKC2lzX2Fuc3dlcmVkGAEgASgIImEKDEJsb2NrZWRIb3N0cxIWCglkYXRhX3BhdGgYASABKAlIAIgBARINCgVob3N0cxgCIAMoCRIcChRoYXNfaW5ncmVzc19jb25mbGljdBgDIAEoCEIMCgpfZGF0YV9wYXRoIroBCgxMYW5BZGRyZXNzZXMSMgoJYWRkcmVzc2VzGAEgAygLMh8ud2VmdC5ub2RlLkxhbkFkZHJlc3Nlcy5BZGRyZXNzGnYKB0FkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIOCgZzdWJuZXQYAiABKAkSDwoHbmV0d29yaxgDIAEoCRITCgtpc19vZl9zd2FybRgEIAEoCBIWCgljb250YWluZXIYBSABKAlIAIgBAUIMCgpfY29udGFpbmVyIqYBCgxHcm91cE1lbWJlcnMSLwoHbWVtYmVycxgBIAMoCzIeLndlZnQubm9kZS5Hcm91cE1lbWJlcnMuTWVtYmVyGmUKBk1lbWJlchIRCgljb250YWluZXIYASABKAkSDQoFaW1hZ2UYAiABKAkSEAoIbmV0d29ya3MYAyADKAkSDgoGZ3JvdXBzGAQgAygJEhcKD2Jyb2FkY2FzdF9wb3J0cxgFIAMoDSKcAQoMSG9zdEZpbmRpbmdzEjEKCGZpbmRpbmdzGAEgAygLMh8ud2VmdC5ub2RlLkhvc3RGaW5kaW5ncy5GaW5kaW5nGlkKB0ZpbmRpbmcSDAoEY29kZRgBIAEoCRIQCghzZXZlcml0eRgCIAEoCRIMCgR3aGF0GAMgASgJEhAKCGV2aWRlbmNlGAQgAygJEg4KBnJlbWVkeRgFIAEoCSJwCgtGYWlsaW5nSm9icxIyCgZlcnJvcnMYASADKAsyIi53ZWZ0Lm5vZGUuRmFpbGluZ0pvYnMuRXJyb3JzRW50cnkaLQoLRXJyb3JzRW50cnkSCwoDa2V5GAEgASgJEg0KBXZhbHVlGAIgASgJOgI4ASKUBAoNTWVhc3VyZWRMaW5rcxIRCglkYXRhX3BhdGgYASABKAkSEQoJZGF0YV9wb3J0GAIgASgNEhEKCW10dV9ieXRlcxgDIAEoDRIcChRpc19pbmdyZXNzX2VuY3J5cHRlZBgEIAEoCBIsCgVsaW5rcxgFIAMoCzIdLndlZnQubm9kZS5NZWFzdXJlZExpbmtzLkxpbmsSFgoOd2l0aG91dF9nb3NzaXAYBiADKAkSKQoIc2FtcGxpbmcYByABKAsyFy53ZWZ0Lm5vZGUuTGlua1NhbXBsaW5nGroCCgRMaW5rEgwKBGhvc3QYASABKAkSFQoNbGFyZ2VzdF9ieXRlcxgCIAEoDRIaCg1yb3VuZF90cmlwX21zGAMgASgBSACIAQESGwoOcGF0aF9tdHVfYnl0ZXMYBCABKA1IAYgBARIdChVzZW50X2J5dGVzX3Blcl9zZWNvbmQYBSABKAESEwoGdHVubmVsGAYgASgJSAKIAQESEgoFcmVsYXkYByABKAlIA4gBARIRCglpc19kaXJlY3QYCCABKAgSEQoJaGFzX2lwc2VjGAkgASgIEhoKDWlwc2VjX3Byb2JsZW0YCiABKAlIBIgBAUIQCg5fcm91bmRfdHJpcF9tc0IRCg9fcGF0aF9tdHVfYnl0ZXNCCQoHX3R1bm5lbEIICgZfcmVsYXlCEAoOX2lwc2VjX3Byb2JsZW0ioAEKDExpbmtTYW1wbGluZxISCgpydW5uaW5nX21zGAEgASgBEicKB2ZpZ3VyZXMYAiADKAsyFi53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMSDAoEbWFjcxgDIAMoCRIpCgZ1cGxpbmsYBCABKAsyGS53ZWZ0Lm5vZGUuVXBsaW5rQ291bnRlcnMSGgoSd2l0aG91dF9nb3NzaXBfdWRwGAUgAygJIqgHCgtMaW5rRmlndXJlcxIMCgRob3N0GAEgASgJEisKBXNtYWxsGAIgASgLMhwud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkNvdW50EisKBWxhcmdlGAMgASgLMhwud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkNvdW50EikKA3RjcBgEIAEoCzIcLndlZnQubm9kZS5MaW5rRmlndXJlcy5Db3VudBIOCgZyb3VuZHMYBSABKA0SFAoMbG9zc3lfcm91bmRzGAYgASgNEhYKDmRlbGF5ZWRfcm91bmRzGAcgASgNEhoKDXJvdW5kX3RyaXBfbXMYCCABKAFIAIgBARIgChN1c3VhbF9yb3VuZF90cmlwX21zGAkgASgBSAGIAQESLwoHdHJvdWJsZRgKIAEoCzIeLndlZnQubm9kZS5MaW5rRmlndXJlcy5Ucm91YmxlEi8KB3NpbGVuY2UYCyABKAsyHi53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuU2lsZW5jZRI0CgpzaXplX2xpbWl0GAwgASgLMiAud2VmdC5ub2RlLkxpbmtGaWd1cmVzLlNpemVMaW1pdBIzCglkdXBsaWNhdGUYDSABKAsyIC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuRHVwbGljYXRlEi4KB2hpc3RvcnkYDiADKAsyHS53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuTWludXRlGiMKBUNvdW50EgwKBHNlbnQYASABKAESDAoEbG9zdBgCIAEoARo1CgdUcm91YmxlEgwKBHNlbnQYASABKAESDAoEbG9zdBgCIAEoARIOCgZmb3JfbXMYAyABKAEaRAoHU2lsZW5jZRIOCgZmb3JfbXMYASABKAESDgoGcHJvYmVzGAIgASgBEhkKEWlzX2hvc3RfYW5zd2VyaW5nGAMgASgIGiwKCVNpemVMaW1pdBINCgVieXRlcxgBIAEoDRIQCghpc19leGFjdBgCIAEoCBoqCglEdXBsaWNhdGUSDwoHYWRkcmVzcxgBIAEoCRIMCgRtYWNzGAIgAygJGmcKBk1pbnV0ZRITCgttaW51dGVzX2FnbxgBIAEoDRIMCgRzZW50GAIgASgNEgwKBGxvc3QYAyABKA0SGgoNcm91bmRfdHJpcF9tcxgEIAEoAkgAiAEBQhAKDl9yb3VuZF90cmlwX21zQhAKDl9yb3VuZF90cmlwX21zQhYKFF91c3VhbF9yb3VuZF90cmlwX21zIpEBCg5VcGxpbmtDb3VudGVycxIMCgRuYW1lGAEgASgJEh0KFXNlbnRfYnl0ZXNfcGVyX3NlY29uZBgCIAEoARIhChlyZWNlaXZlZF9ieXRlc19wZXJfc2Vjb25kGAMgASgBEhcKD2Ryb3BwZWRfcGFja2V0cxgEIAEoARIWCg5xdWV1ZWRfcGFja2V0cxgFIAEoATLABwoLRG9jdG9yQ2FsbHMSSAoIRGVzY3JpYmUSGi53ZWZ0Lm5vZGUuRGVzY3JpYmVSZXF1ZXN0Ghoud2VmdC5ub2RlLkhvc3REZXNjcmlwdGlvbiIEgLUYARJCCgZMaXN0ZW4SGC53ZWZ0Lm5vZGUuTGlzdGVuUmVxdWVzdBoYLndlZnQubm9kZS5Qcm9iZUxpc3RlbmVyIgSAtRgBEkYKDExpc3Rlbk9uSG9zdBIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5Qcm9iZUxpc3RlbmVyIgSAtRgBElEKDVN0b3BMaXN0ZW5pbmcSHy53ZWZ0Lm5vZGUuU3RvcExpc3RlbmluZ1JlcXVlc3QaGS53ZWZ0Lm5vZGUuUmVjZWl2ZWRQcm9iZXMiBIC1GAESPgoFUHJvYmUSFy53ZWZ0Lm5vZGUuUHJvYmVSZXF1ZXN0GhYud2VmdC5ub2RlLlByb2JlUmVzdWx0IgSAtRgBEkoKCVByb2JlSG9zdBIbLndlZnQubm9kZS5Qcm9iZUhvc3RSZXF1ZXN0Ghoud2VmdC5ub2RlLlByb2JlSG9zdFJlc3VsdCIEgLUYARJJChBMaXN0QmxvY2tlZEhvc3RzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLkJsb2NrZWRIb3N0cyIEgLUYARJJChBMaXN0TGFuQWRkcmVzc2VzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLkxhbkFkZHJlc3NlcyIEgLUYARJJChBMaXN0R3JvdXBNZW1iZXJzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLkdyb3VwTWVtYmVycyIEgLUYARJGCgxNZWFzdXJlTGlua3MSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0Lm5vZGUuTWVhc3VyZWRMaW5rcyIEgLUYARJDCglSZWFkTGlua3MSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0Lm5vZGUuTWVhc3VyZWRMaW5rcyIEgLUYARJFCgxMaXN0RmluZGluZ3MSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzIgSAtRgBEkcKD0xpc3RGYWlsaW5nSm9icxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5GYWlsaW5nSm9icyIEgLUYAWIGcHJvdG8z",
+    "ChFub2RlX2RvY3Rvci5wcm90bxIJd2VmdC5ub2RlIh8KD0Rlc2NyaWJlUmVxdWVzdBIMCgR0ZXJtGAEgASgJIi4KDVNvY2tldEFkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIMCgRwb3J0GAIgASgNIsICCg9Ib3N0RGVzY3JpcHRpb24SDAoEbm9kZRgBIAEoCRIOCgZtZW1iZXIYAiABKAkSMAoJY29udGFpbmVyGAMgASgLMh0ud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lchIWCglkYXRhX3BhdGgYBCABKAlIAIgBARIRCglkYXRhX3BvcnQYBSABKA0SEAoIY2xvY2tfbXMYBiABKAESEQoJYWRkcmVzc2VzGAcgAygJEhcKD2ZpbHRlcnNfYnJpZGdlZBgIIAEoCBIOCgZ2ZW5kb3IYCSABKAkSKAoIdW5kZXJsYXkYCiABKAsyFi53ZWZ0Lm5vZGUuSG9zdFR1bm5lbHMSGwoObGlua19tdHVfYnl0ZXMYCyABKA1IAYgBAUIMCgpfZGF0YV9wYXRoQhEKD19saW5rX210dV9ieXRlcyLZBQoSRGVzY3JpYmVkQ29udGFpbmVyEgoKAmlkGAEgASgJEgwKBG5hbWUYAiABKAkSEgoKaXNfcnVubmluZxgDIAEoCBIOCgZoZWFsdGgYBCABKAkSOQoJZW5kcG9pbnRzGAUgAygLMiYud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5FbmRwb2ludBIrCglsaXN0ZW5lcnMYBiADKAsyGC53ZWZ0Lm5vZGUuU29ja2V0QWRkcmVzcxIRCglvdmVyZmxvd3MYByABKAESDwoHZXhwb3NlZBgIIAMoDRI4CghyZXNvbHZlchgJIAEoCzImLndlZnQubm9kZS5EZXNjcmliZWRDb250YWluZXIuUmVzb2x2ZXIaOAoGRGlnZXN0Eg0KBW93bmVyGAEgASgJEg8KB2VudHJpZXMYAiABKA0SDgoGZGlnZXN0GAMgASgJGj8KB1NlcnZpY2USDAoEbmFtZRgBIAEoCRIXCgp2aXJ0dWFsX2lwGAIgASgJSACIAQFCDQoLX3ZpcnR1YWxfaXAamAIKCEVuZHBvaW50Eg8KB25ldHdvcmsYASABKAkSFAoMbmV0d29ya19uYW1lGAIgASgJEg4KBmRyaXZlchgDIAEoCRIPCgdhZGRyZXNzGAQgASgJEg0KBW5hbWVzGAUgAygJEg0KBWlzX3VwGAYgASgIEhEKCW10dV9ieXRlcxgHIAEoDRIUCgxpc19lbmNyeXB0ZWQYCCABKAgSEQoJaXNfY2xvc2VkGAkgASgIEjIKBHRvbGQYCiADKAsyJC53ZWZ0Lm5vZGUuRGVzY3JpYmVkQ29udGFpbmVyLkRpZ2VzdBI2CgdzZXJ2aWNlGAsgASgLMiUud2VmdC5ub2RlLkRlc2NyaWJlZENvbnRhaW5lci5TZXJ2aWNlGikKCFJlc29sdmVyEg0KBW5kb3RzGAEgASgBEg4KBnNlYXJjaBgCIAMoCSJrCg1MaXN0ZW5SZXF1ZXN0EhEKCWNvbnRhaW5lchgBIAEoCRIPCgduZXR3b3JrGAIgASgJEhEKBHBlZXIYAyABKAlIAIgBARIRCgRmcm9tGAQgASgJSAGIAQFCBwoFX3BlZXJCBwoFX2Zyb20iLQoNUHJvYmVMaXN0ZW5lchIOCgZ0aWNrZXQYASABKAkSDAoEcG9ydBgCIAEoDSImChRTdG9wTGlzdGVuaW5nUmVxdWVzdBIOCgZ0aWNrZXQYASABKAkiOQoLRnJhbWVDb3VudHMSCwoDb3V0GAEgASgBEgoKAmluGAIgASgBEhEKCXN0cmFuZ2VycxgDIAMoCSJeCg5SZWZ1c2VkUGFja2V0cxIPCgdkYW1hZ2VkGAEgASgBEhMKC3VuZGVjcnlwdGVkGAIgASgBEhcKCm92ZXJmbG93ZWQYAyABKAFIAIgBAUINCgtfb3ZlcmZsb3dlZCKbAQoOUmVjZWl2ZWRQcm9iZXMSDQoFc2l6ZXMYASADKA0SJgoGZnJhbWVzGAIgASgLMhYud2VmdC5ub2RlLkZyYW1lQ291bnRzEioKB3JlZnVzZWQYAyABKAsyGS53ZWZ0Lm5vZGUuUmVmdXNlZFBhY2tldHMSFwoKc3RhbGxlZF9tcxgEIAEoAUgAiAEBQg0KC19zdGFsbGVkX21zIqMCCgxQcm9iZVJlcXVlc3QSEQoJY29udGFpbmVyGAEgASgJEg8KB25ldHdvcmsYAiABKAkSDwoHYWRkcmVzcxgDIAEoCRIOCgZ0aWNrZXQYBCABKAkSEgoKcHJvYmVfcG9ydBgFIAEoDRIRCgRwZWVyGAYgASgJSACIAQESDAoEbmFtZRgHIAEoCRIpCgd0YXJnZXRzGAggAygLMhgud2VmdC5ub2RlLlNvY2tldEFkZHJlc3MSEwoLaXNfdGNwX29ubHkYCSABKAgSGAoLaXNfdGhvcm91Z2gYCiABKAhIAYgBARIXCgp1c2VzX3BpbmdzGAsgASgISAKIAQFCBwoFX3BlZXJCDgoMX2lzX3Rob3JvdWdoQg0KC191c2VzX3BpbmdzItoBCgtQcm9iZUNvdW50cxIqCgVzaXplcxgBIAMoCzIbLndlZnQubm9kZS5Qcm9iZUNvdW50cy5TaXplEhoKDWxhcmdlc3RfYnl0ZXMYAiABKA1IAIgBARpxCgRTaXplEg0KBWJ5dGVzGAEgASgNEgwKBHNlbnQYAiABKA0SEAoIYW5zd2VyZWQYAyABKA0SDAoEbG9zdBgEIAEoDRIaCg1yb3VuZF90cmlwX21zGAUgASgBSACIAQFCEAoOX3JvdW5kX3RyaXBfbXNCEAoOX2xhcmdlc3RfYnl0ZXMiYwoPQ29ubmVjdGlvbkNvdW50Eg0KBXRyaWVkGAEgASgNEg4KBm9wZW5lZBgCIAEoDRIPCgdyZWZ1c2VkGAMgASgNEg8KB2Nyb3dkZWQYBCABKA0SDwoHZGVsYXllZBgFIAEoDSKTBgoLUHJvYmVSZXN1bHQSLQoGbG9va3VwGAEgASgLMh0ud2VmdC5ub2RlLlByb2JlUmVzdWx0Lkxvb2t1cBIoCgN3YXkYAiABKAsyGy53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuUGF0aBIXCgpzZWFsX2ZhdWx0GAMgASgJSACIAQESDAoEc2VudBgEIAMoDRIQCghhbnN3ZXJlZBgFIAMoDRI2Cgtjb25uZWN0aW9ucxgGIAMoCzIhLndlZnQubm9kZS5Qcm9iZVJlc3VsdC5Db25uZWN0aW9uEiYKBmZyYW1lcxgHIAEoCzIWLndlZnQubm9kZS5GcmFtZUNvdW50cxIqCgdyZWZ1c2VkGAggASgLMhkud2VmdC5ub2RlLlJlZnVzZWRQYWNrZXRzEjMKB2Nyb3dkZWQYCSADKAsyIi53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ3Jvd2RlZFBvcnQSMQoGZGlyZWN0GAogASgLMiEud2VmdC5ub2RlLlByb2JlUmVzdWx0LkRpcmVjdFBhdGgSJgoGY291bnRzGAsgASgLMhYud2VmdC5ub2RlLlByb2JlQ291bnRzGjAKBkxvb2t1cBITCgtpc19hbnN3ZXJlZBgBIAEoCBIRCglhZGRyZXNzZXMYAiADKAkaPAoEUGF0aBIQCgNtYWMYASABKAlIAIgBARIRCgRob3N0GAIgASgJSAGIAQFCBgoEX21hY0IHCgVfaG9zdBpnCgpDb25uZWN0aW9uEg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIPCgdvdXRjb21lGAMgASgJEikKBWNvdW50GAQgASgLMhoud2VmdC5ub2RlLkNvbm5lY3Rpb25Db3VudBpBCgtDcm93ZGVkUG9ydBIPCgdhZGRyZXNzGAEgASgJEgwKBHBvcnQYAiABKA0SEwoLY29ubmVjdGlvbnMYAyABKA0aKwoKRGlyZWN0UGF0aBINCgVzdGF0ZRgBIAEoCRIOCgZyZWFzb24YAiABKAlCDQoLX3NlYWxfZmF1bHQiUAoOQ29ubmVjdFJlcXVlc3QSKQoHdGFyZ2V0cxgBIAMoCzIYLndlZnQubm9kZS5Tb2NrZXRBZGRyZXNzEhMKC2lzX3Rob3JvdWdoGAIgASgIIkcKDUNvbm5lY3RSZXN1bHQSNgoLY29ubmVjdGlvbnMYASADKAsyIS53ZWZ0Lm5vZGUuUHJvYmVSZXN1bHQuQ29ubmVjdGlvbiJBChBQcm9iZUhvc3RSZXF1ZXN0Eg8KB2FkZHJlc3MYASABKAkSDAoEcG9ydBgCIAEoDRIOCgZ0aWNrZXQYAyABKAkiJgoPUHJvYmVIb3N0UmVzdWx0EhMKC2lzX2Fuc3dlcmVkGAEgASgIImEKDEJsb2NrZWRIb3N0cxIWCglkYXRhX3BhdGgYASABKAlIAIgBARINCgVob3N0cxgCIAMoCRIcChRoYXNfaW5ncmVzc19jb25mbGljdBgDIAEoCEIMCgpfZGF0YV9wYXRoIroBCgxMYW5BZGRyZXNzZXMSMgoJYWRkcmVzc2VzGAEgAygLMh8ud2VmdC5ub2RlLkxhbkFkZHJlc3Nlcy5BZGRyZXNzGnYKB0FkZHJlc3MSDwoHYWRkcmVzcxgBIAEoCRIOCgZzdWJuZXQYAiABKAkSDwoHbmV0d29yaxgDIAEoCRITCgtpc19vZl9zd2FybRgEIAEoCBIWCgljb250YWluZXIYBSABKAlIAIgBAUIMCgpfY29udGFpbmVyIqYBCgxHcm91cE1lbWJlcnMSLwoHbWVtYmVycxgBIAMoCzIeLndlZnQubm9kZS5Hcm91cE1lbWJlcnMuTWVtYmVyGmUKBk1lbWJlchIRCgljb250YWluZXIYASABKAkSDQoFaW1hZ2UYAiABKAkSEAoIbmV0d29ya3MYAyADKAkSDgoGZ3JvdXBzGAQgAygJEhcKD2Jyb2FkY2FzdF9wb3J0cxgFIAMoDSI2Cg9GaW5kaW5nc1JlcXVlc3QSEwoLaXNfdGhvcm91Z2gYASABKAgSDgoGY2hlY2tzGAIgAygJIu0CCgxIb3N0RmluZGluZ3MSMQoIZmluZGluZ3MYASADKAsyHy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzLkZpbmRpbmcSEwoLaXNfdGhvcm91Z2gYAiABKAgaMwoHQ29tbWFuZBIMCgRsaW5lGAEgASgJEhEKBG5vZGUYAiABKAlIAIgBAUIHCgVfbm9kZRrfAQoHRmluZGluZxIMCgRjb2RlGAEgASgJEhAKCHNldmVyaXR5GAIgASgJEgwKBHdoYXQYAyABKAkSEAoIZXZpZGVuY2UYBCADKAkSDgoGcmVtZWR5GAUgASgJEjEKCGNvbW1hbmRzGAYgAygLMh8ud2VmdC5ub2RlLkhvc3RGaW5kaW5ncy5Db21tYW5kEhQKB25ldHdvcmsYByABKAlIAIgBARINCgVwZWVycxgIIAMoCRIUCgdzZXJ2aWNlGAkgASgJSAGIAQFCCgoIX25ldHdvcmtCCgoIX3NlcnZpY2UicAoLRmFpbGluZ0pvYnMSMgoGZXJyb3JzGAEgAygLMiIud2VmdC5ub2RlLkZhaWxpbmdKb2JzLkVycm9yc0VudHJ5Gi0KC0Vycm9yc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoCToCOAEilAQKDU1lYXN1cmVkTGlua3MSEQoJZGF0YV9wYXRoGAEgASgJEhEKCWRhdGFfcG9ydBgCIAEoDRIRCgltdHVfYnl0ZXMYAyABKA0SHAoUaXNfaW5ncmVzc19lbmNyeXB0ZWQYBCABKAgSLAoFbGlua3MYBSADKAsyHS53ZWZ0Lm5vZGUuTWVhc3VyZWRMaW5rcy5MaW5rEhYKDndpdGhvdXRfZ29zc2lwGAYgAygJEikKCHNhbXBsaW5nGAcgASgLMhcud2VmdC5ub2RlLkxpbmtTYW1wbGluZxq6AgoETGluaxIMCgRob3N0GAEgASgJEhUKDWxhcmdlc3RfYnl0ZXMYAiABKA0SGgoNcm91bmRfdHJpcF9tcxgDIAEoAUgAiAEBEhsKDnBhdGhfbXR1X2J5dGVzGAQgASgNSAGIAQESHQoVc2VudF9ieXRlc19wZXJfc2Vjb25kGAUgASgBEhMKBnR1bm5lbBgGIAEoCUgCiAEBEhIKBXJlbGF5GAcgASgJSAOIAQESEQoJaXNfZGlyZWN0GAggASgIEhEKCWhhc19pcHNlYxgJIAEoCBIaCg1pcHNlY19wcm9ibGVtGAogASgJSASIAQFCEAoOX3JvdW5kX3RyaXBfbXNCEQoPX3BhdGhfbXR1X2J5dGVzQgkKB190dW5uZWxCCAoGX3JlbGF5QhAKDl9pcHNlY19wcm9ibGVtIqABCgxMaW5rU2FtcGxpbmcSEgoKcnVubmluZ19tcxgBIAEoARInCgdmaWd1cmVzGAIgAygLMhYud2VmdC5ub2RlLkxpbmtGaWd1cmVzEgwKBG1hY3MYAyADKAkSKQoGdXBsaW5rGAQgASgLMhkud2VmdC5ub2RlLlVwbGlua0NvdW50ZXJzEhoKEndpdGhvdXRfZ29zc2lwX3VkcBgFIAMoCSKoBwoLTGlua0ZpZ3VyZXMSDAoEaG9zdBgBIAEoCRIrCgVzbWFsbBgCIAEoCzIcLndlZnQubm9kZS5MaW5rRmlndXJlcy5Db3VudBIrCgVsYXJnZRgDIAEoCzIcLndlZnQubm9kZS5MaW5rRmlndXJlcy5Db3VudBIpCgN0Y3AYBCABKAsyHC53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuQ291bnQSDgoGcm91bmRzGAUgASgNEhQKDGxvc3N5X3JvdW5kcxgGIAEoDRIWCg5kZWxheWVkX3JvdW5kcxgHIAEoDRIaCg1yb3VuZF90cmlwX21zGAggASgBSACIAQESIAoTdXN1YWxfcm91bmRfdHJpcF9tcxgJIAEoAUgBiAEBEi8KB3Ryb3VibGUYCiABKAsyHi53ZWZ0Lm5vZGUuTGlua0ZpZ3VyZXMuVHJvdWJsZRIvCgdzaWxlbmNlGAsgASgLMh4ud2VmdC5ub2RlLkxpbmtGaWd1cmVzLlNpbGVuY2USNAoKc2l6ZV9saW1pdBgMIAEoCzIgLndlZnQubm9kZS5MaW5rRmlndXJlcy5TaXplTGltaXQSMwoJZHVwbGljYXRlGA0gASgLMiAud2VmdC5ub2RlLkxpbmtGaWd1cmVzLkR1cGxpY2F0ZRIuCgdoaXN0b3J5GA4gAygLMh0ud2VmdC5ub2RlLkxpbmtGaWd1cmVzLk1pbnV0ZRojCgVDb3VudBIMCgRzZW50GAEgASgBEgwKBGxvc3QYAiABKAEaNQoHVHJvdWJsZRIMCgRzZW50GAEgASgBEgwKBGxvc3QYAiABKAESDgoGZm9yX21zGAMgASgBGkQKB1NpbGVuY2USDgoGZm9yX21zGAEgASgBEg4KBnByb2JlcxgCIAEoARIZChFpc19ob3N0X2Fuc3dlcmluZxgDIAEoCBosCglTaXplTGltaXQSDQoFYnl0ZXMYASABKA0SEAoIaXNfZXhhY3QYAiABKAgaKgoJRHVwbGljYXRlEg8KB2FkZHJlc3MYASABKAkSDAoEbWFjcxgCIAMoCRpnCgZNaW51dGUSEwoLbWludXRlc19hZ28YASABKA0SDAoEc2VudBgCIAEoDRIMCgRsb3N0GAMgASgNEhoKDXJvdW5kX3RyaXBfbXMYBCABKAJIAIgBAUIQCg5fcm91bmRfdHJpcF9tc0IQCg5fcm91bmRfdHJpcF9tc0IWChRfdXN1YWxfcm91bmRfdHJpcF9tcyKRAQoOVXBsaW5rQ291bnRlcnMSDAoEbmFtZRgBIAEoCRIdChVzZW50X2J5dGVzX3Blcl9zZWNvbmQYAiABKAESIQoZcmVjZWl2ZWRfYnl0ZXNfcGVyX3NlY29uZBgDIAEoARIXCg9kcm9wcGVkX3BhY2tldHMYBCABKAESFgoOcXVldWVkX3BhY2tldHMYBSABKAEyiggKC0RvY3RvckNhbGxzEkgKCERlc2NyaWJlEhoud2VmdC5ub2RlLkRlc2NyaWJlUmVxdWVzdBoaLndlZnQubm9kZS5Ib3N0RGVzY3JpcHRpb24iBIC1GAESQgoGTGlzdGVuEhgud2VmdC5ub2RlLkxpc3RlblJlcXVlc3QaGC53ZWZ0Lm5vZGUuUHJvYmVMaXN0ZW5lciIEgLUYARJGCgxMaXN0ZW5Pbkhvc3QSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaGC53ZWZ0Lm5vZGUuUHJvYmVMaXN0ZW5lciIEgLUYARJRCg1TdG9wTGlzdGVuaW5nEh8ud2VmdC5ub2RlLlN0b3BMaXN0ZW5pbmdSZXF1ZXN0Ghkud2VmdC5ub2RlLlJlY2VpdmVkUHJvYmVzIgSAtRgBEj4KBVByb2JlEhcud2VmdC5ub2RlLlByb2JlUmVxdWVzdBoWLndlZnQubm9kZS5Qcm9iZVJlc3VsdCIEgLUYARJKCglQcm9iZUhvc3QSGy53ZWZ0Lm5vZGUuUHJvYmVIb3N0UmVxdWVzdBoaLndlZnQubm9kZS5Qcm9iZUhvc3RSZXN1bHQiBIC1GAESRAoHQ29ubmVjdBIZLndlZnQubm9kZS5Db25uZWN0UmVxdWVzdBoYLndlZnQubm9kZS5Db25uZWN0UmVzdWx0IgSAtRgBEkkKEExpc3RCbG9ja2VkSG9zdHMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuQmxvY2tlZEhvc3RzIgSAtRgBEkkKEExpc3RMYW5BZGRyZXNzZXMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuTGFuQWRkcmVzc2VzIgSAtRgBEkkKEExpc3RHcm91cE1lbWJlcnMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFy53ZWZ0Lm5vZGUuR3JvdXBNZW1iZXJzIgSAtRgBEkYKDE1lYXN1cmVMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkMKCVJlYWRMaW5rcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoYLndlZnQubm9kZS5NZWFzdXJlZExpbmtzIgSAtRgBEkkKDExpc3RGaW5kaW5ncxIaLndlZnQubm9kZS5GaW5kaW5nc1JlcXVlc3QaFy53ZWZ0Lm5vZGUuSG9zdEZpbmRpbmdzIgSAtRgBEkcKD0xpc3RGYWlsaW5nSm9icxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5GYWlsaW5nSm9icyIEgLUYAWIGcHJvdG8z",
     [file_callers, file_google_protobuf_empty, file_node_tunnels],
   );
 
@@ -437,6 +437,11 @@ export type RefusedPackets = Message<"weft.node.RefusedPackets"> & {
    * @generated from field: double undecrypted = 2;
    */
   undecrypted: number;
+
+  /**
+   * @generated from field: optional double overflowed = 3;
+   */
+  overflowed?: number | undefined;
 };
 
 /**
@@ -463,6 +468,11 @@ export type ReceivedProbes = Message<"weft.node.ReceivedProbes"> & {
    * @generated from field: weft.node.RefusedPackets refused = 3;
    */
   refused?: RefusedPackets | undefined;
+
+  /**
+   * @generated from field: optional double stalled_ms = 4;
+   */
+  stalledMs?: number | undefined;
 };
 
 /**
@@ -527,6 +537,20 @@ export type ProbeRequest = Message<"weft.node.ProbeRequest"> & {
    * @generated from field: bool is_tcp_only = 9;
    */
   isTcpOnly: boolean;
+
+  /**
+   * Sends more probes and waits longer. Releases up to 0.6.0 ignore it.
+   *
+   * @generated from field: optional bool is_thorough = 10;
+   */
+  isThorough?: boolean | undefined;
+
+  /**
+   * Sends pings, because the other container has no listener.
+   *
+   * @generated from field: optional bool uses_pings = 11;
+   */
+  usesPings?: boolean | undefined;
 };
 
 /**
@@ -534,6 +558,101 @@ export type ProbeRequest = Message<"weft.node.ProbeRequest"> & {
  * Use `create(ProbeRequestSchema)` to create a new message.
  */
 export const ProbeRequestSchema: GenMessage<ProbeRequest> = /*@__PURE__*/ messageDesc(file_node_doctor, 10);
+
+/**
+ * doctor/probe-series.ts explains the fields of these two.
+ *
+ * @generated from message weft.node.ProbeCounts
+ */
+export type ProbeCounts = Message<"weft.node.ProbeCounts"> & {
+  /**
+   * @generated from field: repeated weft.node.ProbeCounts.Size sizes = 1;
+   */
+  sizes: ProbeCounts_Size[];
+
+  /**
+   * @generated from field: optional uint32 largest_bytes = 2;
+   */
+  largestBytes?: number | undefined;
+};
+
+/**
+ * Describes the message weft.node.ProbeCounts.
+ * Use `create(ProbeCountsSchema)` to create a new message.
+ */
+export const ProbeCountsSchema: GenMessage<ProbeCounts> = /*@__PURE__*/ messageDesc(file_node_doctor, 11);
+
+/**
+ * @generated from message weft.node.ProbeCounts.Size
+ */
+export type ProbeCounts_Size = Message<"weft.node.ProbeCounts.Size"> & {
+  /**
+   * @generated from field: uint32 bytes = 1;
+   */
+  bytes: number;
+
+  /**
+   * @generated from field: uint32 sent = 2;
+   */
+  sent: number;
+
+  /**
+   * @generated from field: uint32 answered = 3;
+   */
+  answered: number;
+
+  /**
+   * @generated from field: uint32 lost = 4;
+   */
+  lost: number;
+
+  /**
+   * @generated from field: optional double round_trip_ms = 5;
+   */
+  roundTripMs?: number | undefined;
+};
+
+/**
+ * Describes the message weft.node.ProbeCounts.Size.
+ * Use `create(ProbeCounts_SizeSchema)` to create a new message.
+ */
+export const ProbeCounts_SizeSchema: GenMessage<ProbeCounts_Size> = /*@__PURE__*/ messageDesc(file_node_doctor, 11, 0);
+
+/**
+ * @generated from message weft.node.ConnectionCount
+ */
+export type ConnectionCount = Message<"weft.node.ConnectionCount"> & {
+  /**
+   * @generated from field: uint32 tried = 1;
+   */
+  tried: number;
+
+  /**
+   * @generated from field: uint32 opened = 2;
+   */
+  opened: number;
+
+  /**
+   * @generated from field: uint32 refused = 3;
+   */
+  refused: number;
+
+  /**
+   * @generated from field: uint32 crowded = 4;
+   */
+  crowded: number;
+
+  /**
+   * @generated from field: uint32 delayed = 5;
+   */
+  delayed: number;
+};
+
+/**
+ * Describes the message weft.node.ConnectionCount.
+ * Use `create(ConnectionCountSchema)` to create a new message.
+ */
+export const ConnectionCountSchema: GenMessage<ConnectionCount> = /*@__PURE__*/ messageDesc(file_node_doctor, 12);
 
 /**
  * @generated from message weft.node.ProbeResult
@@ -588,13 +707,18 @@ export type ProbeResult = Message<"weft.node.ProbeResult"> & {
    * @generated from field: weft.node.ProbeResult.DirectPath direct = 10;
    */
   direct?: ProbeResult_DirectPath | undefined;
+
+  /**
+   * @generated from field: weft.node.ProbeCounts counts = 11;
+   */
+  counts?: ProbeCounts | undefined;
 };
 
 /**
  * Describes the message weft.node.ProbeResult.
  * Use `create(ProbeResultSchema)` to create a new message.
  */
-export const ProbeResultSchema: GenMessage<ProbeResult> = /*@__PURE__*/ messageDesc(file_node_doctor, 11);
+export const ProbeResultSchema: GenMessage<ProbeResult> = /*@__PURE__*/ messageDesc(file_node_doctor, 13);
 
 /**
  * @generated from message weft.node.ProbeResult.Lookup
@@ -617,7 +741,7 @@ export type ProbeResult_Lookup = Message<"weft.node.ProbeResult.Lookup"> & {
  */
 export const ProbeResult_LookupSchema: GenMessage<ProbeResult_Lookup> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 11, 0);
+  messageDesc(file_node_doctor, 13, 0);
 
 /**
  * @generated from message weft.node.ProbeResult.Path
@@ -638,7 +762,7 @@ export type ProbeResult_Path = Message<"weft.node.ProbeResult.Path"> & {
  * Describes the message weft.node.ProbeResult.Path.
  * Use `create(ProbeResult_PathSchema)` to create a new message.
  */
-export const ProbeResult_PathSchema: GenMessage<ProbeResult_Path> = /*@__PURE__*/ messageDesc(file_node_doctor, 11, 1);
+export const ProbeResult_PathSchema: GenMessage<ProbeResult_Path> = /*@__PURE__*/ messageDesc(file_node_doctor, 13, 1);
 
 /**
  * @generated from message weft.node.ProbeResult.Connection
@@ -658,6 +782,11 @@ export type ProbeResult_Connection = Message<"weft.node.ProbeResult.Connection">
    * @generated from field: string outcome = 3;
    */
   outcome: string;
+
+  /**
+   * @generated from field: weft.node.ConnectionCount count = 4;
+   */
+  count?: ConnectionCount | undefined;
 };
 
 /**
@@ -666,7 +795,7 @@ export type ProbeResult_Connection = Message<"weft.node.ProbeResult.Connection">
  */
 export const ProbeResult_ConnectionSchema: GenMessage<ProbeResult_Connection> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 11, 2);
+  messageDesc(file_node_doctor, 13, 2);
 
 /**
  * @generated from message weft.node.ProbeResult.CrowdedPort
@@ -694,7 +823,7 @@ export type ProbeResult_CrowdedPort = Message<"weft.node.ProbeResult.CrowdedPort
  */
 export const ProbeResult_CrowdedPortSchema: GenMessage<ProbeResult_CrowdedPort> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 11, 3);
+  messageDesc(file_node_doctor, 13, 3);
 
 /**
  * @generated from message weft.node.ProbeResult.DirectPath
@@ -717,7 +846,44 @@ export type ProbeResult_DirectPath = Message<"weft.node.ProbeResult.DirectPath">
  */
 export const ProbeResult_DirectPathSchema: GenMessage<ProbeResult_DirectPath> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 11, 4);
+  messageDesc(file_node_doctor, 13, 4);
+
+/**
+ * @generated from message weft.node.ConnectRequest
+ */
+export type ConnectRequest = Message<"weft.node.ConnectRequest"> & {
+  /**
+   * @generated from field: repeated weft.node.SocketAddress targets = 1;
+   */
+  targets: SocketAddress[];
+
+  /**
+   * @generated from field: bool is_thorough = 2;
+   */
+  isThorough: boolean;
+};
+
+/**
+ * Describes the message weft.node.ConnectRequest.
+ * Use `create(ConnectRequestSchema)` to create a new message.
+ */
+export const ConnectRequestSchema: GenMessage<ConnectRequest> = /*@__PURE__*/ messageDesc(file_node_doctor, 14);
+
+/**
+ * @generated from message weft.node.ConnectResult
+ */
+export type ConnectResult = Message<"weft.node.ConnectResult"> & {
+  /**
+   * @generated from field: repeated weft.node.ProbeResult.Connection connections = 1;
+   */
+  connections: ProbeResult_Connection[];
+};
+
+/**
+ * Describes the message weft.node.ConnectResult.
+ * Use `create(ConnectResultSchema)` to create a new message.
+ */
+export const ConnectResultSchema: GenMessage<ConnectResult> = /*@__PURE__*/ messageDesc(file_node_doctor, 15);
 
 /**
  * @generated from message weft.node.ProbeHostRequest
@@ -743,7 +909,7 @@ export type ProbeHostRequest = Message<"weft.node.ProbeHostRequest"> & {
  * Describes the message weft.node.ProbeHostRequest.
  * Use `create(ProbeHostRequestSchema)` to create a new message.
  */
-export const ProbeHostRequestSchema: GenMessage<ProbeHostRequest> = /*@__PURE__*/ messageDesc(file_node_doctor, 12);
+export const ProbeHostRequestSchema: GenMessage<ProbeHostRequest> = /*@__PURE__*/ messageDesc(file_node_doctor, 16);
 
 /**
  * @generated from message weft.node.ProbeHostResult
@@ -759,7 +925,7 @@ export type ProbeHostResult = Message<"weft.node.ProbeHostResult"> & {
  * Describes the message weft.node.ProbeHostResult.
  * Use `create(ProbeHostResultSchema)` to create a new message.
  */
-export const ProbeHostResultSchema: GenMessage<ProbeHostResult> = /*@__PURE__*/ messageDesc(file_node_doctor, 13);
+export const ProbeHostResultSchema: GenMessage<ProbeHostResult> = /*@__PURE__*/ messageDesc(file_node_doctor, 17);
 
 /**
  * Hosts are named by their data path addresses.
@@ -791,7 +957,7 @@ export type BlockedHosts = Message<"weft.node.BlockedHosts"> & {
  * Describes the message weft.node.BlockedHosts.
  * Use `create(BlockedHostsSchema)` to create a new message.
  */
-export const BlockedHostsSchema: GenMessage<BlockedHosts> = /*@__PURE__*/ messageDesc(file_node_doctor, 14);
+export const BlockedHostsSchema: GenMessage<BlockedHosts> = /*@__PURE__*/ messageDesc(file_node_doctor, 18);
 
 /**
  * network/lan-addresses.ts explains the fields.
@@ -809,7 +975,7 @@ export type LanAddresses = Message<"weft.node.LanAddresses"> & {
  * Describes the message weft.node.LanAddresses.
  * Use `create(LanAddressesSchema)` to create a new message.
  */
-export const LanAddressesSchema: GenMessage<LanAddresses> = /*@__PURE__*/ messageDesc(file_node_doctor, 15);
+export const LanAddressesSchema: GenMessage<LanAddresses> = /*@__PURE__*/ messageDesc(file_node_doctor, 19);
 
 /**
  * @generated from message weft.node.LanAddresses.Address
@@ -847,7 +1013,7 @@ export type LanAddresses_Address = Message<"weft.node.LanAddresses.Address"> & {
  */
 export const LanAddresses_AddressSchema: GenMessage<LanAddresses_Address> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 15, 0);
+  messageDesc(file_node_doctor, 19, 0);
 
 /**
  * doctor/host/multicast-groups.ts explains the fields.
@@ -865,7 +1031,7 @@ export type GroupMembers = Message<"weft.node.GroupMembers"> & {
  * Describes the message weft.node.GroupMembers.
  * Use `create(GroupMembersSchema)` to create a new message.
  */
-export const GroupMembersSchema: GenMessage<GroupMembers> = /*@__PURE__*/ messageDesc(file_node_doctor, 16);
+export const GroupMembersSchema: GenMessage<GroupMembers> = /*@__PURE__*/ messageDesc(file_node_doctor, 20);
 
 /**
  * @generated from message weft.node.GroupMembers.Member
@@ -903,7 +1069,34 @@ export type GroupMembers_Member = Message<"weft.node.GroupMembers.Member"> & {
  */
 export const GroupMembers_MemberSchema: GenMessage<GroupMembers_Member> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 16, 0);
+  messageDesc(file_node_doctor, 20, 0);
+
+/**
+ * Releases up to 0.6.0 ignore these fields.
+ *
+ * @generated from message weft.node.FindingsRequest
+ */
+export type FindingsRequest = Message<"weft.node.FindingsRequest"> & {
+  /**
+   * Makes the same checks as `weft doctor` on the host. Without it, the node sends no test packets and starts no programs.
+   *
+   * @generated from field: bool is_thorough = 1;
+   */
+  isThorough: boolean;
+
+  /**
+   * The names of the checks of a thorough request; empty: all.
+   *
+   * @generated from field: repeated string checks = 2;
+   */
+  checks: string[];
+};
+
+/**
+ * Describes the message weft.node.FindingsRequest.
+ * Use `create(FindingsRequestSchema)` to create a new message.
+ */
+export const FindingsRequestSchema: GenMessage<FindingsRequest> = /*@__PURE__*/ messageDesc(file_node_doctor, 21);
 
 /**
  * doctor/model.ts explains the fields.
@@ -915,13 +1108,43 @@ export type HostFindings = Message<"weft.node.HostFindings"> & {
    * @generated from field: repeated weft.node.HostFindings.Finding findings = 1;
    */
   findings: HostFindings_Finding[];
+
+  /**
+   * Whether the node has followed the request's field of this name.
+   *
+   * @generated from field: bool is_thorough = 2;
+   */
+  isThorough: boolean;
 };
 
 /**
  * Describes the message weft.node.HostFindings.
  * Use `create(HostFindingsSchema)` to create a new message.
  */
-export const HostFindingsSchema: GenMessage<HostFindings> = /*@__PURE__*/ messageDesc(file_node_doctor, 17);
+export const HostFindingsSchema: GenMessage<HostFindings> = /*@__PURE__*/ messageDesc(file_node_doctor, 22);
+
+/**
+ * @generated from message weft.node.HostFindings.Command
+ */
+export type HostFindings_Command = Message<"weft.node.HostFindings.Command"> & {
+  /**
+   * @generated from field: string line = 1;
+   */
+  line: string;
+
+  /**
+   * @generated from field: optional string node = 2;
+   */
+  node?: string | undefined;
+};
+
+/**
+ * Describes the message weft.node.HostFindings.Command.
+ * Use `create(HostFindings_CommandSchema)` to create a new message.
+ */
+export const HostFindings_CommandSchema: GenMessage<HostFindings_Command> =
+  /*@__PURE__*/
+  messageDesc(file_node_doctor, 22, 0);
 
 /**
  * @generated from message weft.node.HostFindings.Finding
@@ -951,6 +1174,26 @@ export type HostFindings_Finding = Message<"weft.node.HostFindings.Finding"> & {
    * @generated from field: string remedy = 5;
    */
   remedy: string;
+
+  /**
+   * @generated from field: repeated weft.node.HostFindings.Command commands = 6;
+   */
+  commands: HostFindings_Command[];
+
+  /**
+   * @generated from field: optional string network = 7;
+   */
+  network?: string | undefined;
+
+  /**
+   * @generated from field: repeated string peers = 8;
+   */
+  peers: string[];
+
+  /**
+   * @generated from field: optional string service = 9;
+   */
+  service?: string | undefined;
 };
 
 /**
@@ -959,7 +1202,7 @@ export type HostFindings_Finding = Message<"weft.node.HostFindings.Finding"> & {
  */
 export const HostFindings_FindingSchema: GenMessage<HostFindings_Finding> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 17, 0);
+  messageDesc(file_node_doctor, 22, 1);
 
 /**
  * @generated from message weft.node.FailingJobs
@@ -977,7 +1220,7 @@ export type FailingJobs = Message<"weft.node.FailingJobs"> & {
  * Describes the message weft.node.FailingJobs.
  * Use `create(FailingJobsSchema)` to create a new message.
  */
-export const FailingJobsSchema: GenMessage<FailingJobs> = /*@__PURE__*/ messageDesc(file_node_doctor, 18);
+export const FailingJobsSchema: GenMessage<FailingJobs> = /*@__PURE__*/ messageDesc(file_node_doctor, 23);
 
 /**
  * @generated from message weft.node.MeasuredLinks
@@ -1029,7 +1272,7 @@ export type MeasuredLinks = Message<"weft.node.MeasuredLinks"> & {
  * Describes the message weft.node.MeasuredLinks.
  * Use `create(MeasuredLinksSchema)` to create a new message.
  */
-export const MeasuredLinksSchema: GenMessage<MeasuredLinks> = /*@__PURE__*/ messageDesc(file_node_doctor, 19);
+export const MeasuredLinksSchema: GenMessage<MeasuredLinks> = /*@__PURE__*/ messageDesc(file_node_doctor, 24);
 
 /**
  * @generated from message weft.node.MeasuredLinks.Link
@@ -1102,7 +1345,7 @@ export type MeasuredLinks_Link = Message<"weft.node.MeasuredLinks.Link"> & {
  */
 export const MeasuredLinks_LinkSchema: GenMessage<MeasuredLinks_Link> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 19, 0);
+  messageDesc(file_node_doctor, 24, 0);
 
 /**
  * @generated from message weft.node.LinkSampling
@@ -1144,7 +1387,7 @@ export type LinkSampling = Message<"weft.node.LinkSampling"> & {
  * Describes the message weft.node.LinkSampling.
  * Use `create(LinkSamplingSchema)` to create a new message.
  */
-export const LinkSamplingSchema: GenMessage<LinkSampling> = /*@__PURE__*/ messageDesc(file_node_doctor, 20);
+export const LinkSamplingSchema: GenMessage<LinkSampling> = /*@__PURE__*/ messageDesc(file_node_doctor, 25);
 
 /**
  * doctor/links/figures.ts explains the fields of this message and the next.
@@ -1227,7 +1470,7 @@ export type LinkFigures = Message<"weft.node.LinkFigures"> & {
  * Describes the message weft.node.LinkFigures.
  * Use `create(LinkFiguresSchema)` to create a new message.
  */
-export const LinkFiguresSchema: GenMessage<LinkFigures> = /*@__PURE__*/ messageDesc(file_node_doctor, 21);
+export const LinkFiguresSchema: GenMessage<LinkFigures> = /*@__PURE__*/ messageDesc(file_node_doctor, 26);
 
 /**
  * @generated from message weft.node.LinkFigures.Count
@@ -1250,7 +1493,7 @@ export type LinkFigures_Count = Message<"weft.node.LinkFigures.Count"> & {
  */
 export const LinkFigures_CountSchema: GenMessage<LinkFigures_Count> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 21, 0);
+  messageDesc(file_node_doctor, 26, 0);
 
 /**
  * @generated from message weft.node.LinkFigures.Trouble
@@ -1278,7 +1521,7 @@ export type LinkFigures_Trouble = Message<"weft.node.LinkFigures.Trouble"> & {
  */
 export const LinkFigures_TroubleSchema: GenMessage<LinkFigures_Trouble> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 21, 1);
+  messageDesc(file_node_doctor, 26, 1);
 
 /**
  * @generated from message weft.node.LinkFigures.Silence
@@ -1306,7 +1549,7 @@ export type LinkFigures_Silence = Message<"weft.node.LinkFigures.Silence"> & {
  */
 export const LinkFigures_SilenceSchema: GenMessage<LinkFigures_Silence> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 21, 2);
+  messageDesc(file_node_doctor, 26, 2);
 
 /**
  * @generated from message weft.node.LinkFigures.SizeLimit
@@ -1329,7 +1572,7 @@ export type LinkFigures_SizeLimit = Message<"weft.node.LinkFigures.SizeLimit"> &
  */
 export const LinkFigures_SizeLimitSchema: GenMessage<LinkFigures_SizeLimit> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 21, 3);
+  messageDesc(file_node_doctor, 26, 3);
 
 /**
  * @generated from message weft.node.LinkFigures.Duplicate
@@ -1352,7 +1595,7 @@ export type LinkFigures_Duplicate = Message<"weft.node.LinkFigures.Duplicate"> &
  */
 export const LinkFigures_DuplicateSchema: GenMessage<LinkFigures_Duplicate> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 21, 4);
+  messageDesc(file_node_doctor, 26, 4);
 
 /**
  * @generated from message weft.node.LinkFigures.Minute
@@ -1385,7 +1628,7 @@ export type LinkFigures_Minute = Message<"weft.node.LinkFigures.Minute"> & {
  */
 export const LinkFigures_MinuteSchema: GenMessage<LinkFigures_Minute> =
   /*@__PURE__*/
-  messageDesc(file_node_doctor, 21, 5);
+  messageDesc(file_node_doctor, 26, 5);
 
 /**
  * @generated from message weft.node.UplinkCounters
@@ -1421,7 +1664,7 @@ export type UplinkCounters = Message<"weft.node.UplinkCounters"> & {
  * Describes the message weft.node.UplinkCounters.
  * Use `create(UplinkCountersSchema)` to create a new message.
  */
-export const UplinkCountersSchema: GenMessage<UplinkCounters> = /*@__PURE__*/ messageDesc(file_node_doctor, 22);
+export const UplinkCountersSchema: GenMessage<UplinkCounters> = /*@__PURE__*/ messageDesc(file_node_doctor, 27);
 
 /**
  * @generated from service weft.node.DoctorCalls
@@ -1486,6 +1729,16 @@ export const DoctorCalls: GenService<{
     output: typeof ProbeHostResultSchema;
   };
   /**
+   * Opens TCP connections from the host, and closes them.
+   *
+   * @generated from rpc weft.node.DoctorCalls.Connect
+   */
+  connect: {
+    methodKind: "unary";
+    input: typeof ConnectRequestSchema;
+    output: typeof ConnectResultSchema;
+  };
+  /**
    * Lists the hosts that do not reply to the node's regular probes of the data path.
    *
    * @generated from rpc weft.node.DoctorCalls.ListBlockedHosts
@@ -1536,13 +1789,13 @@ export const DoctorCalls: GenService<{
     output: typeof MeasuredLinksSchema;
   };
   /**
-   * Lists what the doctor finds on the host without test packets.
+   * Lists what the doctor finds on the host.
    *
    * @generated from rpc weft.node.DoctorCalls.ListFindings
    */
   listFindings: {
     methodKind: "unary";
-    input: typeof EmptySchema;
+    input: typeof FindingsRequestSchema;
     output: typeof HostFindingsSchema;
   };
   /**

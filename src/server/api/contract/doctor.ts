@@ -17,6 +17,17 @@ export const finding = namedObject("Finding", {
   commands: z.array(remedyCommand).optional().describe("The commands that `remedy` names. They may be alternatives."),
   node: z.string().describe("The host where the cause is."),
   network: z.string().optional().describe("The affected network, if there is only one."),
+  service: z.string().optional().describe("The affected service, if the host knows it."),
+  peers: z
+    .array(z.string())
+    .optional()
+    .describe("The addresses of the other hosts, if the cause lies between them and the host that has found it."),
+  foundOn: z
+    .array(z.string())
+    .optional()
+    .describe(
+      'In a report on several nodes: the hosts that have found it. "This host" in the texts means each of them.',
+    ),
 });
 export type Finding = JsonOf<typeof finding>;
 
@@ -27,16 +38,46 @@ const check = namedObject("Check", {
 });
 export type Check = JsonOf<typeof check>;
 
+const examinedNode = namedObject("ExaminedNode", {
+  name: z.string(),
+  state: z
+    .enum(["examined", "partly-examined", "down", "unsupported", "silent"])
+    .describe(
+      "`partly-examined`: its release only reports what it finds without test packets. `unsupported`: it cannot be asked, like dockerd. `silent`: it should have responded.",
+    ),
+  detail: z.string().describe("Why it was not examined; empty if it was."),
+});
+export type ExaminedNode = JsonOf<typeof examinedNode>;
+
 export const doctorReport = namedObject("DoctorReport", {
   node: z.string().describe("The name of the host that was examined."),
   time: z.string().describe("The time in RFC 3339."),
   tookMs: z.number(),
   findings: z.array(finding).describe("The most important one first; empty on a healthy host."),
   checks: z.array(check).describe("Everything that was examined, in order."),
+  nodes: z.array(examinedNode).optional().describe("With `allNodes` on a manager: all nodes of the swarm."),
 });
 export type DoctorReport = JsonOf<typeof doctorReport>;
 
-const pathEnd = namedObject("PathEnd", { container: z.string(), node: z.string() });
+const serviceReport = namedObject("ServiceDoctorReport", {
+  service: z.string().describe("The name of the service."),
+  tookMs: z.number(),
+  findings: z.array(finding).describe("The most important one first; empty if nothing was found."),
+  checks: z.array(check).describe("One for each task and each published port, among others."),
+  untried: z
+    .string()
+    .nullable()
+    .describe(
+      "Why some task or port could not be tested. If this is set, an empty `findings` does not mean that the service works.",
+    ),
+});
+export type ServiceDoctorReport = JsonOf<typeof serviceReport>;
+
+const pathEnd = namedObject("PathEnd", {
+  container: z.string(),
+  name: z.string().optional().describe("The name in the texts, without a task's ID. Missing up to release 0.6.0."),
+  node: z.string(),
+});
 
 const pathReport = namedObject("PathReport", {
   from: pathEnd,
@@ -55,9 +96,19 @@ export type PathReport = JsonOf<typeof pathReport>;
 
 export const doctorOperations = {
   "GET /weft/doctor": {
-    summary: "Diagnose problems on this host",
+    summary: "Diagnose problems on this host, or on all nodes",
     query: z.object({
       check: z.array(z.string()).optional().describe("Run only these checks. Repeat the parameter for each."),
+      allNodes: z
+        .boolean()
+        .optional()
+        .describe("On a manager: add the findings of all other nodes and of the links between them, each cause once."),
+      quick: z
+        .boolean()
+        .optional()
+        .describe(
+          "With `allNodes`, for callers that look regularly: the other nodes send no test packets and search no files.",
+        ),
     }),
     response: doctorReport,
   },
@@ -65,11 +116,19 @@ export const doctorOperations = {
     summary: "List unmet items of the production checklist",
     response: doctorReport,
   },
+  "GET /weft/doctor/service": {
+    summary: "On a manager: test all tasks of a service, and its published ports and routes at every host",
+    query: z.object({
+      service: z.string().describe("The name or ID of the service."),
+      port: z.number().optional().describe("Test only this TCP port: a published one, or one of the tasks."),
+    }),
+    response: serviceReport,
+  },
   "GET /weft/doctor/path": {
     summary: "Diagnose why one container cannot reach another",
     query: z.object({
       from: z.string().describe("The source container, task or service."),
-      to: z.string().describe("The destination."),
+      to: z.string().describe("The destination. For a service, up to 16 of its tasks are tested."),
       port: z.number().optional().describe("Test only this TCP port."),
     }),
     response: pathReport,

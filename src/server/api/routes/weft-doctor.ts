@@ -7,17 +7,26 @@ import { jsonRoute } from "./contract-route.ts";
  * are made.
  */
 export const weftDoctorRoutes: readonly Route[] = [
-  jsonRoute(
-    "GET /weft/doctor",
-    async (call, { doctor }) => await doctor.examineHost(call.query.all("check"), call.gone),
-  ),
+  jsonRoute("GET /weft/doctor", async ({ query, gone }, { doctor }) => {
+    const only = query.all("check");
+    if (!query.flag("allNodes")) return await doctor.examineHost(only, gone);
+    return await doctor.examineSwarm({ only, isThorough: !query.flag("quick") }, gone);
+  }),
   jsonRoute("GET /weft/doctor/production", async (call, { doctor }) => await doctor.examineProduction(call.gone)),
   jsonRoute("GET /weft/links", async (call, { doctor }) => await doctor.examineLinks(call.gone)),
   jsonRoute("GET /weft/doctor/path", async ({ query, gone }, { doctor }) => {
     const [from, to] = [query.text("from"), query.text("to")];
     if (from === "" || to === "") throw invalid("from and to must name two containers");
-    const port = query.integer("port");
-    if (port !== undefined && (port < 1 || port > 65535)) throw invalid(`invalid port ${port}: it must be 1 to 65535`);
-    return await doctor.examinePath({ from, to, port }, gone);
+    return await doctor.examinePath({ from, to, port: checkedPort(query.integer("port")) }, gone);
+  }),
+  jsonRoute("GET /weft/doctor/service", async ({ query, gone }, { doctor }) => {
+    const service = query.text("service");
+    if (service === "") throw invalid("service must name a service");
+    return await doctor.examineService({ service, port: checkedPort(query.integer("port")) }, gone);
   }),
 ];
+
+function checkedPort(port: number | undefined): number | undefined {
+  if (port !== undefined && (port < 1 || port > 65535)) throw invalid(`invalid port ${port}: it must be 1 to 65535`);
+  return port;
+}

@@ -177,8 +177,17 @@ for (const kind of kinds) {
 
         await onTheWire(lab, ["udp dport 4789"], async () => {
           await eventually("the blocked port is named", async () => /WEFT204/.test(await links()));
+          assert.match((await doctor(lab, 1)).stdout, /between host1 and 10\.30\.10\.112 +\[WEFT204\]/);
+          assert.match((await doctor(lab, 1, "web", "two")).stdout, /^web \(host1\) -> two .*\nERROR.*WEFT204/);
         });
         await eventually("the link works again", async () => / ok /.test(await links()));
+      });
+
+      await t.test("the doctor tests the path to a container of another host", async () => {
+        const path = async (...words: readonly string[]) => (await doctor(lab, 1, "web", ...words)).output;
+        assert.match(await path("two", "--port", "80"), /^web \(host1\) -> two \(10\.30\.10\.112\): healthy/);
+        assert.match(await path("two", "--port", "81"), /two \S+ refuses connections to port 81 +\[WEFT601\]/);
+        assert.match(await path("three"), /No such container/);
       });
 
       await t.test("the store away: traffic, names and restarts go on", async () => {

@@ -274,6 +274,9 @@ async function testPair(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("containers that do not exist, and workers, which know only their own", async () => {
     assert.match((await doctor(lab, 1, "near", "nobody")).stderr, /No such container on any node: nobody/);
     assert.match((await doctor(lab, 2, "far", "near")).stderr, /No such container on this host: near. Only managers/);
-    assert.match((await doctor(lab, 1, "near")).stderr, /A requires B/);
+    assert.match(
+      (await doctor(lab, 1, "near")).stderr,
+      /No such service: near\. To test the path between two containers/,
+    );
   });
 }

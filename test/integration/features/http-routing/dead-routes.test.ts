@@ -31,7 +31,7 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
       eventually(status, async () =>
         new RegExp(`shop_web .*  ${status}$`, "m").test(await weft(lab, 1, "http", "status")),
       );
-    const doctor = async () => (await project.run(...weftCommand, "doctor")).output;
+    const doctor = async (...words: string[]) => (await project.run(...weftCommand, "doctor", ...words)).output;
     const addLabel = (label: string) => lab.ok(1, "service", "update", "-d", "--label-add", label, "shop_web");
 
     const wrong = await deploy("80");
@@ -40,9 +40,14 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
     assert.match((await deploy("3000")).output, /http:\/\/shop.example\//);
     assert.equal(await visit(), "shop 200");
     assert.doesNotMatch(await doctor(), /WEFT63/);
+    assert.match(
+      await doctor("web", "--all"),
+      /^shop_web is healthy.*^ok +published port 80: answers at host1, host2/ms,
+    );
     await addLabel("com.docker.lb.port=80");
     await says(".* on port 80; the task listens on port 3000.*");
     assert.match(await doctor(), /WEFT632/);
+    assert.match(await doctor("web"), /WEFT632.*nothing listens on port 80 in shop_web\.1 /s);
     await addLabel("com.docker.lb.port=3000");
 
     await createService(lab, "auth", ["--network", "shop_default", "--replicas", "0"]);

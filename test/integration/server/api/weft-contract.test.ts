@@ -61,9 +61,10 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
     await eventually("the client gets a page", async () => (await fetchPage()).code === 0);
 
     await t.test("diagnosis", async () => {
-      await call("GET /weft/doctor", { query: {} });
+      await call("GET /weft/doctor", { query: { allNodes: true } });
       await call("GET /weft/doctor/production", {});
       await call("GET /weft/doctor/path", { query: { from: "client", to: "web", port: 81 } });
+      await call("GET /weft/doctor/service", { query: { service: "web" } });
       await call("GET /weft/tasks", { query: { usage: true } });
       await call("GET /weft/links", {});
       await lab.docker(1, "exec", client, "nslookup", "-type=a", "-timeout=1", "webb.");

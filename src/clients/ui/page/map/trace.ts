@@ -70,7 +70,8 @@ function badLinksBetween(near: Nodes, far: Nodes, links: readonly HostLink[]): r
 const stages = ["source", "network", "policy", "link", "destination"] as const;
 
 function stageOf({ code, what }: Finding, { from }: PathReport): (typeof stages)[number] {
-  if (/^WEFT(603|212)/.test(code)) return ` ${what}`.includes(` ${from.container} (`) ? "source" : "destination";
+  if (/^WEFT(603|212)/.test(code))
+    return ` ${what}`.includes(` ${from.name ?? from.container} (`) ? "source" : "destination";
   if (/^WEFT(1|604|201)/.test(code)) return "network";
   if (code === "WEFT216") return "policy";
   return /^WEFT(6|213)/.test(code) ? "destination" : "link";
@@ -135,7 +136,7 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
   };
 }
 
-/** The doctor tests one task of each service. This adds the paths between their other tasks, by the links' last probes. Pure. */
+/** The doctor tests one task of the source. This adds the paths between their other tasks, by the links' last probes. Pure. */
 export function withOtherTasks(trace: Trace, choice: Pick<Choice, "from" | "to">, { index, links }: MapData): Trace {
   const [sources = [], destinations = []] = [choice.from, choice.to].map((term) =>
     [...index.onNode.values()]
@@ -154,7 +155,7 @@ export function withOtherTasks(trace: Trace, choice: Pick<Choice, "from" | "to">
   return {
     ...trace,
     hops: [...trace.hops, others],
-    note: `Only one task at each end is tested. ${trace.note}`,
+    note: `Only one task of the source is tested. ${trace.note}`,
     links: [...trace.links, ...failing],
   };
 }

@@ -1,0 +1,132 @@
+// Finds the containers that the user names, on this host or on the swarm's nodes.
+import type { Clock } from "../../../lib/base/clock.ts";
+import { EngineError, messageOf } from "../../../lib/base/errors.ts";
+import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
+import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import { NodeStatus_State } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import {
+  type NodeClient,
+  type NodeHandlers,
+  nodeClient,
+  provide,
+  type Swarm,
+  taskName,
+} from "../../../swarm/shared/mod.ts";
+import { shortName } from "../task-name.ts";
+import { descriptionSchema } from "./responses.ts";
+import { servingInstead, servingTasks } from "./serving-task.ts";
+import type { End } from "./step.ts";
+
+export interface FindOptions {
+  readonly clock: Clock;
+  readonly handlers: NodeHandlers<typeof DoctorCalls>;
+  readonly swarm: Pick<Swarm, "info" | "nodes" | "nodeClient" | "control">;
+}
+
+export type Host = NodeClient<typeof DoctorCalls>;
+
+export interface Found {
+  readonly end: End;
+  readonly host: Host;
+}
+
+/** @throws {EngineError} `not-found` */
+export async function find(term: string, options: FindOptions, signal: AbortSignal): Promise<Found> {
+  const first = await findAny(term, options, signal);
+  const { name } = first.end.container;
+  const { controlAvailable, isLeaderless } = options.swarm.info();
+  if (!controlAvailable || isLeaderless || !name.startsWith(`${term}.`)) return first;
+  const control = options.swarm.control();
+  const service = (await control.services()).find(({ spec }) => name.startsWith(`${spec?.annotations?.name}.`));
+  if (service?.weftBlueGreen === undefined) return first;
+  const serving = servingInstead({ term, found: name }, service, await control.tasksOfService(service.id));
+  return serving === undefined ? first : await findAny(serving, options, signal);
+}
+
+async function findAny(term: string, options: FindOptions, signal: AbortSignal): Promise<Found> {
+  const { swarm } = options;
+  const { controlAvailable, nodeId } = swarm.info();
+  const own = await findOn({ nodeId, term }, options, signal);
+  if (own !== undefined) return own;
+  if (!controlAvailable) {
+    const where =
+      nodeId === "" ? "" : ". Only managers know containers on other nodes: run this on one, or set DOCKER_HOST";
+    throw new EngineError("not-found", `No such container on this host: ${term}${where}`);
+  }
+  const others = (await swarm.nodes()).filter(({ id }) => id !== nodeId);
+  const unasked: string[] = [];
+  const descriptions = await Promise.all(
+    others.map(async ({ id, status, description }) => {
+      const name = description?.hostname ?? id;
+      if (status?.state !== NodeStatus_State.READY) {
+        unasked.push(`${name} (down)`);
+        return undefined;
+      }
+      try {
+        return await findOn({ nodeId: id, term }, options, signal);
+      } catch (error) {
+        unasked.push(`${name} (${messageOf(error).split("\n")[0]})`);
+        return undefined;
+      }
+    }),
+  );
+  const first = descriptions.filter((check) => check !== undefined).sort((x, y) => rank(x) - rank(y))[0];
+  if (first !== undefined) return first;
+  const rest = unasked.length === 0 ? "" : `; not asked: ${unasked.join(", ")}`;
+  throw new EngineError("not-found", `No such container on any node: ${term}${rest}`);
+}
+
+/** Sorts the running task of a service before tasks that have ended. */
+function rank({ end }: Found): number {
+  return end.container.isRunning ? 0 : 1;
+}
+
+/** Calls to this host work without a swarm and without a leader. */
+export function hostOf(nodeId: string, { swarm, handlers }: FindOptions): Host {
+  if (nodeId === swarm.info().nodeId) return nodeClient(DoctorCalls, provide(DoctorCalls, handlers).channel);
+  return swarm.nodeClient(DoctorCalls, nodeId);
+}
+
+async function findOn(
+  { nodeId, term }: { readonly nodeId: string; readonly term: string },
+  options: FindOptions,
+  signal: AbortSignal,
+): Promise<Found | undefined> {
+  const host = hostOf(nodeId, options);
+  const { container, ...description } = descriptionSchema.parse(await host.describe({ term }, signal));
+  if (container === null) return undefined;
+
+  // Hosts are asked at different times, so each clock is set back to the same moment.
+  const clockMs = description.clockMs === 0 ? 0 : description.clockMs - options.clock.now();
+  return { end: { ...description, clockMs, container }, host };
+}
+
+/** A task that gets its service's traffic. */
+export type Replica = { readonly task: Task } & (Found | { readonly untested: string });
+
+/** On a manager: the tasks that get a service's traffic, in the order of their slots. */
+export async function tasksToTest(serviceTerm: string, { swarm }: FindOptions): Promise<readonly Task[]> {
+  const service = await swarm.control().findService(serviceTerm);
+  const tasks = servingTasks(service, await swarm.control().tasksOfService(service.id));
+  return tasks.toSorted((a, b) => Number(a.slot - b.slot));
+}
+
+/** Tells which of a service's tasks have stopped serving meanwhile. They lose their names, and their failures are no faults. */
+export async function findEnded(tasks: readonly Task[], options: FindOptions): Promise<(end: End) => boolean> {
+  const serving = tasks[0] === undefined ? [] : await tasksToTest(tasks[0].serviceId, options);
+  const ended = new Set(tasks.map(taskName)).difference(new Set(serving.map(taskName)));
+  return ({ container }) => ended.has(container.name);
+}
+
+export async function findReplica(task: Task, options: FindOptions, signal: AbortSignal): Promise<Replica> {
+  const name = taskName(task);
+  try {
+    const found = await findOn({ nodeId: task.nodeId, term: name }, options, signal);
+    // The manager may not know yet that a task has ended.
+    if (found?.end.container.isRunning) return { task, ...found };
+    return { task, untested: `${shortName(name)} has just ended` };
+  } catch (error) {
+    signal.throwIfAborted();
+    return { task, untested: `the node of ${shortName(name)} cannot be asked: ${messageOf(error)}` };
+  }
+}

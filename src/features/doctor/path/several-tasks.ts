@@ -1,0 +1,33 @@
+import type { CauseCode } from "../causes.ts";
+import type { Finding } from "../model.ts";
+import { diagnosePath } from "./diagnose.ts";
+import type { Path } from "./step.ts";
+import type { Trace } from "./trace.ts";
+
+/** These do not keep a task from answering. */
+const harmless: ReadonlySet<string> = new Set<CauseCode>(["WEFT104", "WEFT401"]);
+
+interface OtherTasks {
+  /** Whether the paths lead to all tasks of the service. */
+  readonly isComplete: boolean;
+  /** Whether it is known from elsewhere that a task does not answer. */
+  readonly hasFailure?: boolean;
+}
+
+/** Diagnoses the paths to tasks of one service, each with what the others show about its virtual IP. Pure. */
+export function diagnoseTogether(traces: readonly Trace[], known: OtherTasks) {
+  const otherTasks = stateOfTasks(traces, known);
+  return traces.map((trace) => ({ ...trace, ...diagnosePath({ ...trace.path, otherTasks }) }));
+}
+
+function stateOfTasks(traces: readonly Trace[], { isComplete, hasFailure }: OtherTasks): Path["otherTasks"] {
+  const findings = traces.flatMap(({ path }) => diagnosePath({ ...path, otherTasks: "fail" }).findings);
+  if (hasFailure || findings.some(({ code }) => !harmless.has(code))) return "fail";
+  return isComplete && traces.every(({ path }) => path.trip !== undefined) ? "answer" : "unknown";
+}
+
+/** The paths to several tasks may cross the same link, or begin in the same container. Pure. */
+export function distinct(findings: readonly Finding[]): readonly Finding[] {
+  const alike = Map.groupBy(findings, ({ code, what }) => `${code} ${what}`);
+  return [...alike.values()].flatMap((group) => group.slice(0, 1));
+}
