@@ -1,0 +1,154 @@
+// The faults of the generated test. Each changes the model at a random place, and says which causes are true of it.
+import type { CauseCode } from "../../../src/features/doctor/mod.ts";
+import { parseIp } from "../../../src/lib/base/ip.ts";
+import { type Host, type Network, type Packet, type Task, vxlanBytes } from "./network.ts";
+
+export interface Fault {
+  /** The host, or the two ends of the link. */
+  readonly place: readonly Host[];
+  readonly task?: Task;
+  readonly strength?: string;
+  /** The codes that name it. Any other cause is false. */
+  readonly codes: readonly CauseCode[];
+  /** A text that the remedy must have, if a finding has one of these codes. */
+  readonly advice?: RegExp;
+}
+
+type Plant = (network: Network) => Fault;
+
+const oneHost = (network: Network) => [network.pick(network.hosts)] as const;
+const oneWorker = (network: Network) => network.pick(network.hosts.slice(1));
+
+function oneLink(network: Network): readonly [Host, Host] {
+  const first = network.pick(network.hosts);
+  return [first, network.pick(network.hosts.filter((host) => host !== first))];
+}
+
+const hostOrLink = (network: Network) => (network.happens(0.5) ? oneHost(network) : oneLink(network));
+const passes = ({ from, to }: Packet, place: readonly Host[]) => place.every((host) => host === from || host === to);
+const percent = (share: number) => `${Math.round(share * 100)} %`;
+
+function losing(
+  network: Network,
+  { place, share, only }: { place: readonly Host[]; share: number; only: (packet: Packet) => boolean },
+) {
+  network.disturbance = (packet) => (passes(packet, place) && only(packet) && network.happens(share) ? "lost" : 0);
+  return { place, strength: percent(share) };
+}
+
+function atWorker(code: CauseCode, change: (host: Host) => void): Plant {
+  return (network) => {
+    const host = oneWorker(network);
+    change(host);
+    return { place: [host], codes: [code] };
+  };
+}
+
+function atReplica(code: CauseCode, change: (task: Task) => void): Plant {
+  return (network) => {
+    const task = network.pick(network.replicas);
+    change(task);
+    return { place: [task.host], task, codes: [code] };
+  };
+}
+
+export const faults: Readonly<Record<string, Plant>> = {
+  "a host loses packets": (network) => ({
+    ...losing(network, { place: oneHost(network), share: network.between(0.02, 0.5), only: () => true }),
+    codes: ["WEFT230"],
+  }),
+  "a link loses packets": (network) => ({
+    ...losing(network, { place: oneLink(network), share: network.between(0.02, 0.5), only: () => true }),
+    codes: ["WEFT230"],
+  }),
+  "only TCP gets lost": (network) => {
+    const only = ({ protocol, port }: Packet) => protocol === "tcp" && port === 4789;
+    const share = network.between(0.05, 1);
+    return { ...losing(network, { place: hostOrLink(network), share, only }), codes: ["WEFT231"] };
+  },
+  "only large packets get lost": (network) => {
+    const only = ({ bytes }: Packet) => bytes > 1000;
+    const share = network.between(0.05, 0.4);
+    return { ...losing(network, { place: hostOrLink(network), share, only }), codes: ["WEFT232"] };
+  },
+  "a host's link is saturated": (network) => {
+    const [host] = oneHost(network);
+    const delayMs = network.between(100, 700);
+    host.queuedPackets = 200;
+    network.disturbance = ({ from }) => {
+      if (from !== host) return 0;
+      return network.happens(0.03) ? "lost" : delayMs * network.between(0.8, 1);
+    };
+    return { place: [host], strength: `${Math.round(delayMs)} ms`, codes: ["WEFT233"] };
+  },
+  "another machine has a host's address": (network) => {
+    const host = oneWorker(network);
+    const periodMs = network.between(20_000, 60_000);
+    const share = network.between(0.3, 0.9);
+    host.twinMac = "02:00:00:00:00:99";
+    // Each neighbour believes the last ARP reply that it has got.
+    const isMisled = (from: Host) => (network.time.now / periodMs + network.hosts.indexOf(from) / 3) % 1 < share;
+    network.disturbance = ({ from, to }) => (to === host && isMisled(from) ? "lost" : 0);
+    return { place: [host], strength: `${percent(share)} of the time`, codes: ["WEFT234"] };
+  },
+  "a path has a small MTU": (network) => {
+    const place = hostOrLink(network);
+    const mtuBytes = Math.round(network.between(1200, 1499));
+    network.disturbance = (packet) => (passes(packet, place) && packet.bytes > mtuBytes ? "lost" : 0);
+    const advice = new RegExp(`mtu ${mtuBytes}$|mtu=${mtuBytes - vxlanBytes}$`);
+    return { place, strength: `${mtuBytes} bytes`, codes: ["WEFT208"], advice };
+  },
+  "a firewall between two hosts drops VXLAN": (network) => {
+    const place = oneLink(network);
+    const isOneWay = network.happens(0.5);
+    const only = ({ port, from }: Packet) => port === 4789 && (!isOneWay || from === place[0]);
+    return { ...losing(network, { place, share: 1, only }), codes: ["WEFT204"], advice: /allow UDP 4789/ };
+  },
+  "a host's firewall drops VXLAN": (network) => {
+    const [host] = oneHost(network);
+    host.dropsVxlanInput = true;
+    return { place: [host], codes: ["WEFT204", "WEFT304"], advice: /allow UDP 4789/ };
+  },
+  "a host's firewall drops gossip": (network) => ({
+    ...losing(network, { place: [oneWorker(network)], share: 1, only: ({ port }) => port === 7946 }),
+    codes: ["WEFT406", "WEFT101", "WEFT202"],
+    advice: /allow TCP and UDP 7946/,
+  }),
+  "a link drops gossip over UDP": (network) => {
+    const only = ({ port, protocol }: Packet) => port === 7946 && protocol === "udp";
+    return { ...losing(network, { place: oneLink(network), share: 1, only }), codes: ["WEFT404", "WEFT406"] };
+  },
+  "a card computes wrong checksums": (network) => {
+    const [host] = oneHost(network);
+    const share = network.between(0.3, 1);
+    // The kernel computes the checksums of ICMP itself.
+    network.disturbance = ({ from, port, protocol }) =>
+      from === host && port === 4789 && protocol !== "icmp" && network.happens(share) ? "damaged" : 0;
+    return { place: [host], strength: percent(share), codes: ["WEFT206", "WEFT231"] };
+  },
+  "a worker's firewall drops forwarded packets": atWorker("WEFT304", (host) => {
+    host.forwardRule = "all";
+  }),
+  // The doctor does not interpret such a rule, so the right answer is the host, with an unknown cause.
+  "a worker's firewall drops visitors": atWorker("WEFT299", (host) => {
+    host.forwardRule = "from eth0";
+  }),
+  "a worker does not forward": atWorker("WEFT302", (host) => {
+    host.isForwarding = false;
+  }),
+  "a worker tracks no more connections": atWorker("WEFT306", (host) => {
+    host.isConntrackFull = true;
+  }),
+  "another program has the published port": atWorker("WEFT311", (host) => {
+    host.hasSquatter = true;
+  }),
+  "a replica listens on 127.0.0.1": atReplica("WEFT601", (task) => {
+    task.listensAt = parseIp("127.0.0.1");
+  }),
+  "a replica does not listen": atReplica("WEFT601", (task) => {
+    task.listensAt = undefined;
+  }),
+  "a replica accepts no connections": atReplica("WEFT602", (task) => {
+    task.isQueueFull = true;
+  }),
+};
