@@ -9,7 +9,7 @@ export * from "./data-plane/features.ts";
 export * from "./data-plane/rules.ts";
 export { isFeatureDisabled } from "./disabled-features.ts";
 export { type FakeKernel, openFakeKernel } from "./fake.ts";
-export { cardCounters } from "./ffi/card-counters.ts";
+export { cardCounters, cardFeatures } from "./ffi/card-counters.ts";
 export { DatagramClient } from "./ffi/datagram-client.ts";
 export { type DatagramFlow, type DatagramServer, serveDatagramFlows, serveDatagrams } from "./ffi/datagrams.ts";
 export { endProcess } from "./ffi/libc.ts";
@@ -36,6 +36,13 @@ export type { KernelProbes } from "./probes/model.ts";
 export { recordedHolder } from "./socket-store/holder.ts";
 export { type SocketFile, SocketFiles } from "./socket-store/socket-files.ts";
 export { openSocketStore, type SocketStore, type StoredSockets } from "./socket-store/socket-store.ts";
-export { giveToDgram, routeMtuBytes, setHopLimit, socketAddress } from "./sockets.ts";
+export {
+  giveToDgram,
+  openBoundSocket,
+  openUnboundSocket,
+  routeMtuBytes,
+  setHopLimit,
+  socketAddress,
+} from "./sockets.ts";
 export { UnixDatagrams } from "./unix-datagrams.ts";
 export * from "./wireguard/mod.ts";

@@ -2,11 +2,17 @@ import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
 import { needsPrivileges } from "../../../lib/base/testing-programs.ts";
-import { cardCounters } from "./card-counters.ts";
+import { cardCounters, cardFeatures } from "./card-counters.ts";
 
 test("cardCounters() is empty for links without counters and for none", () => {
   assert.equal(cardCounters("lo").size, 0);
   assert.equal(cardCounters("no-such-link").size, 0);
+});
+
+test("cardFeatures() has the offloads that are on", () => {
+  assert.equal(cardFeatures("lo")?.has("loopback"), true);
+  assert.equal(cardFeatures("lo")?.has("tx-udp_tnl-segmentation"), false);
+  assert.equal(cardFeatures("no-such-link"), undefined);
 });
 
 const { skip } = needsPrivileges("ip");
