@@ -3,16 +3,15 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFile, writeFile } from "node:fs/promises";
 import { type TestContext, test } from "node:test";
-import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import type { TasksReport } from "../../../../src/server/api/mod.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { openAuthorizationPlugin } from "../../../support/authorization-plugin.ts";
 import { weft } from "../../../support/doctor.ts";
 import { assertRefused, weftOk, weftOn } from "../../../support/edge.ts";
 import "../../../support/etcd.ts";
-import { command, eventually, restart, restartWith, type TestLab, withLab } from "../../../support/lab.ts";
+import { command, eventually, restart, restartWith, withLab } from "../../../support/lab.ts";
+import { watchMemory } from "../../../support/weftd-memory.ts";
 
 const label = "weft.remote-commands";
 
@@ -250,14 +249,4 @@ function background(t: TestContext, [file = "", ...args]: readonly string[]) {
       throw new Error(`${args.at(-1)} has printed: ${output.slice(-1000)}`, { cause });
     });
   return { child, until };
-}
-
-/** Returns a function that gives the largest growth of weftd's memory since now, in MiB. */
-async function watchMemory(lab: TestLab, host: number): Promise<() => Promise<number>> {
-  const directory = `/proc/${weftdIn(lab.host(host).pidFile)}`;
-  const peakKiB = async () => Number(/^VmHWM:\s+(\d+)/m.exec(await readFile(`${directory}/status`, "utf8"))?.[1]);
-  // This resets the peak.
-  await writeFile(`${directory}/clear_refs`, "5");
-  const before = await peakKiB();
-  return async () => Math.round(((await peakKiB()) - before) / 1024);
 }
