@@ -381,6 +381,39 @@ paths:
                 $ref: "#/components/schemas/BugReport"
         default:
           $ref: "#/components/responses/Error"
+  /weft/containers/{id}/capture:
+    post:
+      operationId: postContainersIdCapture
+      summary: Capture the packets of a container, or of a task on any node, until the client's input ends
+      parameters:
+        - in: path
+          name: id
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: filter
+          required: false
+          schema:
+            description: A filter as for tcpdump.
+            type: string
+        - in: query
+          name: pcap
+          required: false
+          schema:
+            description: Send a pcap file instead of tcpdump's lines.
+            type: boolean
+        - in: query
+          name: privileged
+          required: false
+          schema:
+            description: Needed for a container without `NET_RAW`.
+            type: boolean
+      responses:
+        "101":
+          description: "With `Connection: Upgrade` and `Upgrade: tcp`, the connection becomes the byte stream"
+        default:
+          $ref: "#/components/responses/Error"
   /weft/secrets/{id}/data:
     post:
       operationId: postSecretsIdData
@@ -2854,6 +2887,49 @@ paths:
             application/json:
               schema:
                 $ref: "#/components/schemas/TasksReport"
+        default:
+          $ref: "#/components/responses/Error"
+  /weft/throughput:
+    post:
+      operationId: postThroughput
+      summary: Measure the throughput from one node to another
+      parameters:
+        - in: query
+          name: from
+          required: true
+          schema:
+            type: string
+            description: A node's name or ID, like `to`.
+        - in: query
+          name: to
+          required: true
+          schema:
+            type: string
+        - in: query
+          name: network
+          required: false
+          schema:
+            description: An overlay with a container on both nodes. The default is ingress.
+            type: string
+        - in: query
+          name: seconds
+          required: false
+          schema:
+            description: "The length of each of the two transfers: 1 to 30, by default 3."
+            type: number
+        - in: query
+          name: port
+          required: false
+          schema:
+            description: The TCP port at `from` for the plain transfer, by default 7947.
+            type: number
+      responses:
+        "200":
+          description: One JSON value
+          content:
+            application/json:
+              schema:
+                $ref: "#/components/schemas/ThroughputReport"
         default:
           $ref: "#/components/responses/Error"
   /weft/traffic:
@@ -5796,6 +5872,52 @@ components:
         - cpuPercent
         - memoryBytes
         - memoryLimitBytes
+    ThroughputReport:
+      type: object
+      properties:
+        from:
+          type: string
+          description: The name of the node that has sent, and `to` of the one that has received.
+        to:
+          type: string
+        network:
+          type: string
+        plain:
+          $ref: "#/components/schemas/TransferRate"
+        overlay:
+          $ref: "#/components/schemas/TransferRate"
+        isDirect:
+          type: boolean
+          description: Whether the overlay sends TCP between these nodes without VXLAN.
+        advice:
+          description: Set if the overlay is slow, or if the sender's card may make it slow.
+          type:
+            - string
+            - "null"
+      required:
+        - from
+        - to
+        - network
+        - plain
+        - overlay
+        - isDirect
+        - advice
+    TransferRate:
+      type: object
+      properties:
+        bitsPerSecond:
+          description: The payload of one TCP connection; null if it was not measured.
+          type:
+            - number
+            - "null"
+        problem:
+          description: Why it was not measured, and what to do.
+          type:
+            - string
+            - "null"
+      required:
+        - bitsPerSecond
+        - problem
     NodeTraffic:
       type: object
       properties:

@@ -196,6 +196,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "server/api/services-against-dockerd": ["swarm/node", "swarm/manager", "swarm/shared"],
   "server/api/swarm-cli-versions": ["swarm/manager"],
   "server/api/tcp-and-tls": ["server/daemon"],
+  "features/capture": ["features/throughput", "server/api/routes/remote-tasks", "clients/cli"],
   "features/backups/host": ["clients/cli", "server/daemon", "lib/store", "core/engine/consistent-copies"],
   "clients/cli": ["clients/ui"],
   "clients/cli/init": ["clients/deploy/init", "clients/deploy/compose"],

@@ -6,6 +6,8 @@ const layers: Readonly<Record<string, readonly string[]>> = {
   server: ["daemon", "api"],
   features: [
     "metrics",
+    "capture",
+    "throughput",
     "notify",
     "doctor",
     "lookups",

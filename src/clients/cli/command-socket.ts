@@ -11,10 +11,11 @@ export class CommandSocket extends Duplex {
   readonly #child: ChildProcessByStdio<Socket, Socket, null>;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor(program: string, args: readonly string[]) {
+  /** A detached program does not get the terminal's Ctrl-C, and cannot ask for a password. */
+  constructor(program: string, args: readonly string[], { detached = false } = {}) {
     super({ allowHalfOpen: false });
     // Node's pipes to a child are sockets on every system.
-    const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] }) as ChildProcessByStdio<
+    const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"], detached }) as ChildProcessByStdio<
       Socket,
       Socket,
       null

@@ -4,6 +4,7 @@ import { addressCommands } from "./address.ts";
 import { backupCommands } from "./backup.ts";
 import { swarmBackupCommands, volumeRestoreCommand } from "./backups.ts";
 import { bugReportCommand } from "./bugreport.ts";
+import { captureCommand } from "./capture.ts";
 import { checkDowngradeCommand } from "./check-downgrade.ts";
 import { type Command, parseArguments, quotedWord } from "./command.ts";
 import { connectCommand } from "./connect.ts";
@@ -38,6 +39,7 @@ import { schedulesCommand } from "./schedules.ts";
 import { scriptCommands } from "./scripts.ts";
 import { setupCommand } from "./setup.ts";
 import { takeOverCommand } from "./take-over.ts";
+import { throughputCommand } from "./throughput.ts";
 import { underlayCommands } from "./underlay.ts";
 import { volumeCommands } from "./volume.ts";
 
@@ -85,6 +87,7 @@ export const sections: readonly Section[] = [
     title: "Protect traffic",
     commands: [firewallCommand, ...policyCommands, flowsCommand, rotateKeysCommand],
   },
+  { topic: "Network", title: "Examine traffic", commands: [captureCommand, throughputCommand] },
   {
     topic: "Network",
     title: "Connect hosts and laptops",

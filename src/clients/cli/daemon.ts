@@ -106,14 +106,32 @@ async function forgettingLogin<Result>(environment: Environment, request: Promis
 export async function dockerEnvironment(environment: Environment, signal: AbortSignal): Promise<Environment> {
   await checkOwnContext();
   const { name } = await reach({ path: "/build" }, environment, signal);
+  await forwardedSocketOf(name, environment, signal);
+  const other = name !== endpointOf(environment).name && { DOCKER_HOST: name, DOCKER_CONTEXT: undefined };
+  return withSharedLogins({ ...environment, ...other });
+}
+
+/** The environment for many streams at once. Over ssh they share a forwarded socket, if sshd allows that. */
+export async function streamsEnvironment(environment: Environment, signal: AbortSignal): Promise<Environment> {
+  const { name } = await reach({ path: "/info" }, environment, signal);
+  const path = await forwardedSocketOf(name, environment, signal);
+  return path === undefined ? environment : { DOCKER_HOST: `unix://${path}` };
+}
+
+/** @param name the endpoint that this process has reached. */
+async function forwardedSocketOf(
+  name: string,
+  environment: Environment,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (!name.startsWith("ssh://")) return undefined;
+
   const idAt = async (at: Environment) => ((await callDaemon("/info", at, signal)) as { ID: string }).ID;
   const isSameDaemon = async (path: string) => {
     const [forwarded, own] = await Promise.all([idAt({ DOCKER_HOST: `unix://${path}` }), idAt(environment)]);
     return forwarded === own;
   };
-  if (name.startsWith("ssh://")) await forwardDaemonSocket(new URL(name), isSameDaemon);
-  const other = name !== endpointOf(environment).name && { DOCKER_HOST: name, DOCKER_CONTEXT: undefined };
-  return withSharedLogins({ ...environment, ...other });
+  return await forwardDaemonSocket(new URL(name), isSameDaemon);
 }
 
 export async function sendToEndpoint(
@@ -133,18 +151,38 @@ export async function sendToEndpoint(
  * Sends a POST that turns its connection into a byte stream, as `docker attach` does. `signal` also closes the stream.
  * @throws {EngineError} with the daemon's message.
  */
-export async function upgradeAtDaemon(
+export function upgradeAtDaemon(
   path: string,
   environment: Environment,
   signal: AbortSignal,
   json?: object,
 ): Promise<Socket> {
+  return upgrade({ path, json, outlivesInterrupt: false }, environment, signal);
+}
+
+/** Like `upgradeAtDaemon`, for a stream that is still needed after Ctrl-C. */
+export function upgradeOutlivingInterrupt(
+  path: string,
+  environment: Environment,
+  signal: AbortSignal,
+): Promise<Socket> {
+  return upgrade({ path, json: undefined, outlivesInterrupt: true }, environment, signal);
+}
+
+interface UpgradeRequest {
+  readonly path: string;
+  readonly json: object | undefined;
+  readonly outlivesInterrupt: boolean;
+}
+
+async function upgrade(wanted: UpgradeRequest, environment: Environment, signal: AbortSignal): Promise<Socket> {
+  const { path, json, outlivesInterrupt } = wanted;
   const endpoint = await reach({ path }, environment, signal);
   const upgrading = new Promise<Socket>((resolve, reject) => {
     const body = json === undefined ? "" : JSON.stringify(json);
     const type = json && { "content-type": "application/json" };
     const headers = { connection: "Upgrade", upgrade: "tcp", "content-length": Buffer.byteLength(body), ...type };
-    const request = endpoint.request({ path, method: "POST", headers, signal }, (reply) => {
+    const request = endpoint.request({ path, method: "POST", headers, signal, outlivesInterrupt }, (reply) => {
       refusalIn(reply, { endpoint, path }).then(reject, reject);
     });
     request.on("upgrade", (_reply, socket, head) => {

@@ -22,7 +22,12 @@ export interface Endpoint {
   readonly socketPath?: string;
   readonly swarm?: KnownSwarm | undefined;
   /** Sends a request. The connection stays open until either side ends it. */
-  readonly request: (options: RequestOptions, onResponse: (response: IncomingMessage) => void) => ClientRequest;
+  readonly request: (options: EndpointRequest, onResponse: (response: IncomingMessage) => void) => ClientRequest;
+}
+
+interface EndpointRequest extends RequestOptions {
+  /** Whether the connection must stay open after Ctrl-C, which a terminal sends to ssh too. */
+  readonly outlivesInterrupt?: boolean;
 }
 
 const dockerSocket = process.platform === "win32" ? "//./pipe/docker_engine" : "/var/run/docker.sock";
@@ -96,7 +101,7 @@ function overSsh(url: URL, swarm: KnownSwarm | undefined): Endpoint {
 const failoverSeconds = 10;
 
 /** A command's requests to one address share the idle connections. */
-const sshAgents = new Map<string, Readonly<Record<"calls" | "streams", http.Agent>>>();
+const sshAgents = new Map<string, Readonly<Record<"calls" | "streams" | "detached", http.Agent>>>();
 
 /** A daemon that is at the input and output of ssh with these arguments. */
 export function sshEndpoint(
@@ -108,18 +113,27 @@ export function sshEndpoint(
     valueFor(sshAgents, JSON.stringify(args), () => {
       const all = [...findOptions(), ...args];
       // sshd allows ten sessions for a login, and a build needs several. Streams cannot wait for each other.
-      return { calls: sshAgent(all, { maxSockets: 3 }), streams: sshAgent(all, { maxFreeSockets: 1 }) };
+      return {
+        calls: sshAgent(all, { maxSockets: 3 }),
+        streams: sshAgent(all, { maxFreeSockets: 1 }),
+        // On Windows it would get a console of its own.
+        detached: sshAgent(all, { maxFreeSockets: 1 }, { detached: process.platform !== "win32" }),
+      };
     });
   return {
     name,
-    request: (wanted, onResponse) =>
-      http.request({ ...wanted, agent: agentsOf()[wanted.timeout ? "calls" : "streams"] }, onResponse),
+    request: (wanted, onResponse) => http.request({ ...wanted, agent: agentsOf()[agentKindOf(wanted)] }, onResponse),
   };
 }
 
-function sshAgent(args: readonly string[], limits: http.AgentOptions): http.Agent {
+function agentKindOf({ outlivesInterrupt, timeout }: EndpointRequest) {
+  if (outlivesInterrupt === true) return "detached";
+  return timeout ? "calls" : "streams";
+}
+
+function sshAgent(args: readonly string[], limits: http.AgentOptions, { detached = false } = {}): http.Agent {
   const agent = new http.Agent({ keepAlive: true, ...limits });
-  agent.createConnection = () => new CommandSocket("ssh", args);
+  agent.createConnection = () => new CommandSocket("ssh", args, { detached });
   return agent;
 }
 

@@ -40,19 +40,27 @@ export function sharingOptions(login: readonly string[]): readonly string[] {
  * Lets the docker command reach the daemon through a forwarded socket, if sshd allows that. Otherwise each of its
  * connections is a session. sshd allows ten of those for a login, and each image that is built needs one.
  * @param isSameDaemon tries a socket on this computer.
+ * @returns the path of the socket; undefined if there is none.
  */
-export async function forwardDaemonSocket(url: URL, isSameDaemon: (path: string) => Promise<boolean>): Promise<void> {
-  if (directory === undefined) return;
+export async function forwardDaemonSocket(
+  url: URL,
+  isSameDaemon: (path: string) => Promise<boolean>,
+): Promise<string | undefined> {
+  if (directory === undefined) return undefined;
   const login = ["-o", controlPathIn(directory), ...sshArguments(url)];
   const ssh = (...args: readonly string[]) => promisify(execFile)("ssh", args, { timeout: timeoutMs });
   const remotePath = url.pathname.length > 1 ? querystring.unescape(url.pathname) : "/var/run/docker.sock";
   try {
     const [, control] = /^controlpath (\S+)/m.exec((await ssh("-G", ...login)).stdout) ?? [];
-    if (control === undefined || existsSync(`${control}.api`)) return;
+    if (control === undefined) return undefined;
+    if (existsSync(`${control}.api`)) return `${control}.api`;
     await ssh(...controlArguments(control, "forward"), "-L", `${control}.new:${remotePath}`, "unused");
-    if (await isSameDaemon(`${control}.new`)) renameSync(`${control}.new`, `${control}.api`);
+    if (!(await isSameDaemon(`${control}.new`))) return undefined;
+    renameSync(`${control}.new`, `${control}.api`);
+    return `${control}.api`;
   } catch {
     // The docker command then uses sessions.
+    return undefined;
   }
 }
 

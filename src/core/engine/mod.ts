@@ -120,7 +120,7 @@ export {
   hasAppArmor,
   profileName as appArmorProfileName,
 } from "./runtime-spec/apparmor.ts";
-export { parseCapabilities } from "./runtime-spec/capabilities.ts";
+export { parseCapabilities, resolveCapabilities } from "./runtime-spec/capabilities.ts";
 export { maskedPaths, readonlyPaths } from "./runtime-spec/defaults.ts";
 export { rlimitsOf as checkUlimits } from "./runtime-spec/devices.ts";
 export { type ConfiguredRuntime, checkShimOptions, isShimName, isStockRuntime } from "./runtime-spec/runtimes.ts";

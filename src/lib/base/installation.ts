@@ -16,6 +16,7 @@ export const programs = {
   "port-probe": "clients/setup/port-probe.ts",
   "stall-watchdog": "server/daemon/stalls/watchdog.ts",
   "store-worker": "lib/store/sqlite-worker.ts",
+  "throughput-transfer": "features/throughput/transfer-main.ts",
 } as const;
 
 const own = import.meta.url;

@@ -14,7 +14,7 @@ import { decodeBody } from "./parse/go-json.ts";
 
 /** A request that has found its route. */
 export interface AuthorizationRequest {
-  readonly call: Pick<Call, "headers" | "user">;
+  readonly call: Pick<Call, "headers" | "user" | "version" | "params" | "query">;
   readonly route: Route;
   /** The path as it was routed, with the query. */
   readonly uri: string;
@@ -50,7 +50,7 @@ export async function authorized(
 ): Promise<Reply | undefined> {
   if (authorizers.names.length === 0) return await handle();
   if (requested.json !== undefined) refuseAmbiguousJson(requested.json);
-  const request = requestMessage(requested);
+  const request = requestMessage(asPluginsKnowIt(requested));
   await queryPlugins(authorizers, { method: "AuthZReq", message: request }, signal);
   const requestAuthorization = (reply: Reply | undefined) => {
     const message = { ...request, ...responseMessage(requested.route, reply) };
@@ -77,6 +77,18 @@ export async function authorized(
       await requestAuthorization(reply);
     },
   };
+}
+
+/** Rules for one of Docker's routes must also hold for a route of Weft that gives the same access. */
+function asPluginsKnowIt(requested: AuthorizationRequest): AuthorizationRequest {
+  const { call, route } = requested;
+  if (route.authorizedAs === undefined) return requested;
+
+  const { uri, body } = route.authorizedAs(call);
+  const json = jsonBytes(body);
+  // Plugins read a body only if the headers announce it.
+  const headers = { ...call.headers, "content-type": "application/json", "content-length": String(json.length) };
+  return { call: { ...call, headers }, route, uri, json };
 }
 
 const decision = z.object({ Allow: flag, Msg: text });

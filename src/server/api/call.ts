@@ -64,7 +64,15 @@ export type Route = {
   readonly method: "GET" | "HEAD" | "POST" | "PUT" | "DELETE";
   /** A path such as `/containers/{id}/json`. `{name...}` also matches slashes. */
   readonly path: string;
+  /** For a route that gives the same access as one of Docker's: the request that authorization plugins get instead. */
+  readonly authorizedAs?: (call: Pick<Call, "version" | "params" | "query">) => EquivalentRequest;
 } & RouteHandler;
+
+/** A request with the same method, and a JSON body. */
+export interface EquivalentRequest {
+  readonly uri: string;
+  readonly body: object;
+}
 
 export type RouteHandler =
   | { readonly handle: Handler; readonly hijack?: undefined }

@@ -24,6 +24,7 @@ import { type HttpProxy, ReceivedRoutes, withProxyImage } from "../../features/h
 import { type Notifications, openNotifications } from "../../features/notify/mod.ts";
 import { type Flows, HostFlows, SwarmFlows } from "../../features/policy/flow-log/mod.ts";
 import { PolicyControl } from "../../features/policy/mod.ts";
+import { ThroughputHandlers } from "../../features/throughput/mod.ts";
 import { packageVersion, programPath } from "../../lib/base/installation.ts";
 import { aesSeal, openSqliteStore } from "../../lib/store/mod.ts";
 import type { OpenSwarm, TaskEngine } from "../../swarm/node/mod.ts";
@@ -108,6 +109,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
     readonly edge: Edge;
     readonly proxies: HttpProxy;
     readonly swarmBackups: SwarmBackups;
+    readonly throughput: ThroughputHandlers;
   }>();
   const routes = new ReceivedRoutes(log("http"));
   const later = { engine: engine.promise, opened: opened.promise, networks: () => network.node };
@@ -243,7 +245,15 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       slowestWriteMs: () => store.slowestWriteMs(),
     }),
   );
-  opened.resolve({ doctor, edge, proxies, swarmBackups });
+  const throughput = new ThroughputHandlers({
+    kernel,
+    networks,
+    containers,
+    examiner: network.examiner,
+    dataPathAddress: () => swarm.networks.dataPath?.address,
+    hasWireGuard: () => swarm.underlay.here() !== undefined,
+  });
+  opened.resolve({ doctor, edge, proxies, swarmBackups, throughput });
   const environment = () => ({ ...process.env, ...config().registry.proxyEnvironment });
   const notifications = stack.use(
     openNotifications({ swarm, doctor, environment, clock, hostname: hostname(), log: log("notify") }),

@@ -17,6 +17,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "local-images",
     "task-calls",
     "lookups",
+    "capture",
     "permanent-names",
     "volume-moves",
     "prepared-moves",

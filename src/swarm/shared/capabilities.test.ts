@@ -17,6 +17,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "local-images",
     "task-calls",
     "lookups",
+    "capture",
     "permanent-names",
     "volume-moves",
     "prepared-moves",

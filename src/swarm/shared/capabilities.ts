@@ -15,6 +15,8 @@ const capabilities = [
   "task-calls",
   /** Records its tasks' DNS queries. A call cannot show that, because dockerd fails it like a node that is away. */
   "lookups",
+  /** Captures the packets of its tasks for managers. */
+  "capture",
   /** Follows `weft.resolve`, and balances a virtual IP that the stopping tasks of a removed service have too. */
   "permanent-names",
   /** Sends and receives volumes. */

@@ -15,7 +15,7 @@ export {
   nodeClient,
   provide,
 } from "./calls/channel.ts";
-export { earlierManagerOf, hasCapability } from "./capabilities.ts";
+export { type Capability, earlierManagerOf, hasCapability } from "./capabilities.ts";
 export { isDataPathOnly } from "./data-path-only.ts";
 export { serviceDefaults, swarmDefaults } from "./defaults.ts";
 export { hasExclusiveSlots } from "./exclusive-slots.ts";

@@ -125,7 +125,7 @@ export class Sandboxes {
   }
 
   async prepare(sandboxId: string, mode: SandboxRequest["mode"], signal: AbortSignal): Promise<string> {
-    if (mode === "host") return hostPath();
+    if (mode === "host") return hostNamespacePath();
     const path = this.pathOf(sandboxId);
     if (!this.#live.has(sandboxId)) {
       await this.#deps.kernel.reconcile(`sandbox/${sandboxId}`, initialObjects(path), signal);
@@ -421,7 +421,7 @@ export class Sandboxes {
     this.#refuseIfStopping();
     const found = this.#live.get(request.sandboxId);
     if (found !== undefined) return found;
-    const path = request.mode === "host" ? hostPath() : this.pathOf(request.sandboxId);
+    const path = request.mode === "host" ? hostNamespacePath() : this.pathOf(request.sandboxId);
     const live = newLiveSandbox({ request, kind, path });
     this.#live.set(live.id, live);
     return live;
@@ -486,7 +486,7 @@ function hasLimitedPorts({ request }: LiveSandbox): boolean {
 }
 
 /** The path of our own namespace, as the runtime can name it. weftd need not live in the machine's first one. */
-function hostPath(): string {
+export function hostNamespacePath(): string {
   return `/proc/${process.pid}/ns/net`;
 }
 

@@ -1,6 +1,7 @@
 import { addressOperations } from "./addresses.ts";
 import { backupOperations } from "./backup.ts";
 import { bugReportOperations } from "./bug-report.ts";
+import { captureOperations } from "./capture.ts";
 import { dataOperations } from "./data.ts";
 import { deployOperations } from "./deploy.ts";
 import { doctorOperations } from "./doctor.ts";
@@ -18,6 +19,7 @@ import { rebalanceOperations } from "./rebalance.ts";
 import { registryOperations } from "./registries.ts";
 import { swarmBackupOperations } from "./swarm-backups.ts";
 import { taskOperations } from "./tasks.ts";
+import { throughputOperations } from "./throughput.ts";
 import { trafficOperations } from "./traffic.ts";
 import { underlayOperations } from "./underlay.ts";
 import { volumeOperations } from "./volumes.ts";
@@ -27,6 +29,7 @@ export const operations = {
   ...addressOperations,
   ...backupOperations,
   ...bugReportOperations,
+  ...captureOperations,
   ...dataOperations,
   ...deployOperations,
   ...doctorOperations,
@@ -44,6 +47,7 @@ export const operations = {
   ...registryOperations,
   ...swarmBackupOperations,
   ...taskOperations,
+  ...throughputOperations,
   ...trafficOperations,
   ...underlayOperations,
   ...volumeOperations,

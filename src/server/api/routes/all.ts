@@ -35,6 +35,7 @@ import { volumeRoutes } from "./volumes.ts";
 import { weftAddressRoutes } from "./weft-addresses.ts";
 import { weftBackupRoutes } from "./weft-backup.ts";
 import { weftBugReportRoutes } from "./weft-bug-report.ts";
+import { weftCaptureRoutes } from "./weft-capture.ts";
 import { weftDataRoutes } from "./weft-data.ts";
 import { weftDeployRoutes } from "./weft-deploy.ts";
 import { weftDoctorRoutes } from "./weft-doctor.ts";
@@ -54,6 +55,7 @@ import { weftRebalanceRoutes } from "./weft-rebalance.ts";
 import { weftRegistryRoutes } from "./weft-registries.ts";
 import { weftSwarmBackupRoutes } from "./weft-swarm-backups.ts";
 import { weftTaskRoutes } from "./weft-tasks.ts";
+import { weftThroughputRoutes } from "./weft-throughput.ts";
 import { weftTrafficRoutes } from "./weft-traffic.ts";
 import { weftUnderlayRoutes } from "./weft-underlay.ts";
 import { weftVolumeRoutes } from "./weft-volumes.ts";
@@ -102,6 +104,7 @@ export const allRoutes: readonly Route[] = [
   ...weftHttpRoutes,
   ...weftRebalanceRoutes,
   ...weftTaskRoutes,
+  ...weftCaptureRoutes,
   ...weftVolumeRoutes,
   ...weftDrainRoutes,
   ...weftReadmitRoutes,
@@ -111,6 +114,7 @@ export const allRoutes: readonly Route[] = [
   ...weftRegistryRoutes,
   ...weftNotificationRoutes,
   ...weftUnderlayRoutes,
+  ...weftThroughputRoutes,
   ...weftTrafficRoutes,
   ...weftFlowsRoutes,
   ...weftLookupsRoutes,

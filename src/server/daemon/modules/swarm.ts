@@ -28,6 +28,7 @@ import {
 import { lookupHandlers } from "../../../features/lookups/mod.ts";
 import { flowHandlers, type HostFlows } from "../../../features/policy/flow-log/mod.ts";
 import { policyHandlers } from "../../../features/policy/mod.ts";
+import type { ThroughputHandlers } from "../../../features/throughput/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { packageVersion } from "../../../lib/base/installation.ts";
 import { meteredStore } from "../../../lib/store/mod.ts";
@@ -39,6 +40,7 @@ import { HttpCalls } from "../../../lib/wire/gen/node_http_pb.ts";
 import { LookupCalls } from "../../../lib/wire/gen/node_lookups_pb.ts";
 import { PolicyCalls } from "../../../lib/wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
+import { ThroughputCalls } from "../../../lib/wire/gen/node_throughput_pb.ts";
 import { TrafficCalls } from "../../../lib/wire/gen/node_traffic_pb.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
 import {
@@ -67,6 +69,7 @@ export function openNode(
       readonly edge: Edge;
       readonly proxies: HttpProxy;
       readonly swarmBackups: SwarmBackups;
+      readonly throughput: ThroughputHandlers;
     }>;
     readonly routes: ReceivedRoutes;
     readonly policy: () => HostPolicy;
@@ -148,6 +151,10 @@ export function openNode(
         provide(LookupCalls, lookupHandlers(later.queries)),
         provide(PolicyCalls, policyHandlers(later.policy)),
         provide(TaskCalls, options.apiModules.then(taskHandlers)),
+        provide(
+          ThroughputCalls,
+          later.opened.then(({ throughput }) => throughput),
+        ),
         provide(
           TrafficCalls,
           later.engine.then((engine) => trafficHandlers(engine, clock)),

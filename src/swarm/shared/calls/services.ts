@@ -7,6 +7,7 @@ import { HttpCalls } from "../../../lib/wire/gen/node_http_pb.ts";
 import { LookupCalls } from "../../../lib/wire/gen/node_lookups_pb.ts";
 import { PolicyCalls } from "../../../lib/wire/gen/node_policy_pb.ts";
 import { TaskCalls } from "../../../lib/wire/gen/node_tasks_pb.ts";
+import { ThroughputCalls } from "../../../lib/wire/gen/node_throughput_pb.ts";
 import { TrafficCalls } from "../../../lib/wire/gen/node_traffic_pb.ts";
 import { TunnelCalls } from "../../../lib/wire/gen/node_tunnels_pb.ts";
 import { VolumeCalls } from "../../../lib/wire/gen/node_volumes_pb.ts";
@@ -21,6 +22,7 @@ export const nodeServices: readonly DescService[] = [
   LookupCalls,
   PolicyCalls,
   TaskCalls,
+  ThroughputCalls,
   TrafficCalls,
   TunnelCalls,
   VolumeCalls,

@@ -74,6 +74,10 @@ test("the responses of a real swarm fit the contract", { timeout: 900_000 }, asy
         if (line.queries.length > 0) break;
         await fetchPage();
       }
+      await call("POST /weft/throughput", { query: { from: "host1", to: "host2", seconds: 1 } });
+      const capture = pathOf("POST /weft/containers/{id}/capture", { id: client, query: { filter: "port 9" } });
+      assert.match(await text((await upgradeAtDaemon(capture, on(1), t.signal)).end()), /"droppedPackets":0/);
+      uncalled.delete("POST /weft/containers/{id}/capture");
       await call("GET /weft/firewall", {});
       await call("GET /weft/encryption", {});
       await call("POST /weft/rotate-keys", {});

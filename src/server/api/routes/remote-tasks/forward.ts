@@ -16,7 +16,7 @@ import { formatVersion } from "../../version.ts";
 import { drained } from "../stream-pump.ts";
 import { locateContainer, locateExec, type RemoteTarget, remoteExecId } from "./locate.ts";
 import { callNode, type NodeCall } from "./node-call.ts";
-import { isAboutExec, isForOneOff, isForwarded, nameOf } from "./routes.ts";
+import { isAboutExec, isCapture, isForOneOff, isForwarded, nameOf } from "./routes.ts";
 
 /** The longest response is the table of `docker top`. */
 const maxResponseBytes = 32 * 1024 * 1024;
@@ -46,17 +46,18 @@ interface Forwarded {
 /** Lets a route work for tasks on other nodes, if it is one of those that may. */
 export function withRemoteTasks(route: Route): Route {
   if (!isForwarded(route)) return route;
-  const { method, path, handle, hijack } = route;
+  const { path, handle, hijack, ...unchanged } = route;
   const locate = async ({ params, headers }: Call, modules: ApiModules) => {
     const term = params["id"] ?? "";
     if (isAboutExec(route)) return await locateExec(modules, term);
-    const isRequested = path.endsWith("/exec") && headers[anyTaskHeader] === "1";
+    const isWeftExec = path.endsWith("/exec") && headers[anyTaskHeader] === "1";
+    const isRequested = isWeftExec || isCapture(route);
     const target = await locateContainer(modules, { term, isRequested });
     return isForOneOff(route) && !isOneOff(target?.task.serviceAnnotations) ? undefined : target;
   };
   if (handle !== undefined) {
     return {
-      method,
+      ...unchanged,
       path,
       async handle(call, modules) {
         const target = await locate(call, modules);
@@ -67,7 +68,7 @@ export function withRemoteTasks(route: Route): Route {
     };
   }
   return {
-    method,
+    ...unchanged,
     path,
     async hijack(call, modules, accept) {
       const target = await locate(call, modules);
@@ -100,7 +101,8 @@ async function send({ route, call, target }: Forwarded, modules: ApiModules): Pr
     manager: modules.host.hostname,
     user: call.user(),
   };
-  const nodeCall = await callNode(modules, { task: target.task, head }, call.gone);
+  const capability = isCapture(route) ? "capture" : "task-calls";
+  const nodeCall = await callNode(modules, { task: target.task, head, capability }, call.gone);
   // A body that breaks off does not end the input, because the node would take it for complete.
   if (method === "PUT") call.body.on("error", () => {}).pipe(nodeCall.input);
   else if (route.hijack === undefined) nodeCall.input.end();

@@ -3,6 +3,8 @@ import type { Route } from "../../call.ts";
 /** Only for the container of `weft run`, which waits for its client. */
 const oneOffRoutes: ReadonlySet<string> = new Set(["POST /containers/{id}/attach", "POST /containers/{id}/resize"]);
 
+const captureRoute = "POST /weft/containers/{id}/capture";
+
 /** All that a manager may do with a task on another node. Nothing here stops, changes or removes a container. */
 const forwardedRoutes: ReadonlySet<string> = new Set([
   "GET /containers/{id}/json",
@@ -16,6 +18,7 @@ const forwardedRoutes: ReadonlySet<string> = new Set([
   "POST /exec/{id}/start",
   "POST /exec/{id}/resize",
   "GET /exec/{id}/json",
+  captureRoute,
   ...oneOffRoutes,
 ]);
 
@@ -29,6 +32,10 @@ export function isForwarded(route: Route): boolean {
 
 export function isForOneOff(route: Route): boolean {
   return oneOffRoutes.has(nameOf(route));
+}
+
+export function isCapture(route: Route): boolean {
+  return nameOf(route) === captureRoute;
 }
 
 /** Whether the id in its path is that of an exec, and not of a container. */

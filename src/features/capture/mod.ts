@@ -1,0 +1,6 @@
+/**
+ * Captures the packets of one container on this host, with the host's tcpdump. The API decides who may, and the command
+ * `weft capture` joins the captures of several tasks.
+ */
+export { namespaceToCapture } from "./namespace.ts";
+export { type CaptureFormat, type Send, startTcpdump } from "./tcpdump.ts";
