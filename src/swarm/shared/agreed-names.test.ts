@@ -36,6 +36,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "blue-green",
     "defaults-2027",
     "data-path-only",
+    "publish-on",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);
