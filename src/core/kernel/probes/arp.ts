@@ -1,6 +1,7 @@
 import { ipToBytes, type MacAddress, macFromBytes, macToBytes } from "../../../lib/base/ip.ts";
 import { closeAside, raiseDescriptor } from "../ffi/descriptors.ts";
 import { AF, bindSocket, openSocketFd, receive, SOCK, sendBytes } from "../ffi/libc.ts";
+import { compareText } from "../plan.ts";
 import type { ArpRequest, SentProbes } from "./model.ts";
 
 const frameBytes = 42;
@@ -38,7 +39,7 @@ export function sendArpRequest({ linkIndex, linkMac, address }: ArpRequest): Sen
       const isAnswer = frame.readUInt16BE(20) === arpReply && frame.subarray(28, 32).equals(wanted);
       if (isAnswer && macs.size < maxMacs) macs.add(macFromBytes(frame.subarray(22, 28)));
     }
-    return [...macs].sort();
+    return [...macs].sort(compareText);
   };
   return { read, [Symbol.dispose]: close };
 }
