@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { DoctorReport, ExaminedNode } from "../../server/api/mod.ts";
-import { formatReport } from "./doctor-report.ts";
+import { formatPath, formatReport } from "./doctor-report.ts";
 
 const report: DoctorReport = { node: "host1", time: "", tookMs: 5, findings: [], checks: [] };
 const examined = (name: string): ExaminedNode => ({ name, state: "examined", detail: "" });
@@ -21,4 +21,16 @@ test("a finding begins with the hosts that it calls this host", () => {
   const texts = { what: "this host is full", evidence: [], remedy: "empty it" };
   const finding = { ...texts, code: "WEFT314", severity: "error" as const, node: "host2", foundOn: ["host2", "host3"] };
   assert.match(formatReport({ ...report, findings: [finding] }, false), /^ERROR: on host2, host3: this host is full /);
+});
+
+test("a path to a service says which of its tasks were left out", () => {
+  const ends = { from: { container: "web.1", node: "host1" }, to: { container: "db.1", node: "host2" } };
+  const checks = [
+    { name: "encryption", outcome: "untested" as const, detail: "" },
+    { name: "other tasks", outcome: "untested" as const, detail: "the node of db.2 cannot be asked" },
+  ];
+  assert.match(
+    formatPath({ ...ends, tookMs: 5, findings: [], checks, untried: null }, false),
+    / ms\.\n\nnot tested {2}other tasks: the node of db\.2 cannot be asked\n$/,
+  );
 });

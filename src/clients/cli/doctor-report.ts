@@ -50,8 +50,10 @@ export function formatPath({ from, to, tookMs, findings, checks, untried }: Path
   else if (untried === null) lines.push(`${way}: healthy; checked in ${tookMs} ms.`);
   else lines.push(`${way}: nothing found, but no packets could be sent: ${untried}`);
   if (rest.length > 0) lines.push("", "Also seen:", ...rest.flatMap(formatFinding));
-  if (isAll) lines.push("", ...checks.map(formatCheck));
-  return `${lines.join("\n")}\n`;
+
+  // Most untested checks do not apply to this path. A task that was left out may be the one that fails.
+  const shown = isAll ? checks : checks.filter(({ name }) => name === "other tasks");
+  return withChecks(lines, shown, isAll);
 }
 
 export function formatFinding(finding: Finding): readonly string[] {
