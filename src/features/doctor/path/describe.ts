@@ -68,14 +68,15 @@ export async function describeHost(options: DescribeOptions, term: string): Prom
 async function describeContainer(options: DescribeOptions, record: ContainerRecord): Promise<DescribedContainer> {
   const { networks, dataRoot } = options;
   const { state, spec } = record;
-  const isRunning = state.kind === "running" && state.paused !== true;
+  const isPaused = state.kind === "running" && state.paused === true;
   const sandbox = record.sandboxId === undefined ? undefined : networks.sandbox(record.sandboxId);
   const sockets = state.kind === "running" ? await readListeners(state.pid) : [];
   const known = new Map((await networks.list()).map((network) => [network.id, network]));
   return {
     id: record.id,
     name: record.name,
-    isRunning,
+    isRunning: state.kind === "running" && !isPaused,
+    isPaused,
     health: healthName(record),
     endpoints: (sandbox?.endpoints ?? []).flatMap((endpoint) => {
       const seen = endpointOf(options.kernel, sandbox as Sandbox, endpoint);

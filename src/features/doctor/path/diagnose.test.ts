@@ -233,6 +233,7 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
     { ...withTarget({ isRunning: false, endpoints: [] }), shared: undefined, trip: undefined },
     /db .* is not running/,
   ],
+  ["WEFT603", { ...withTarget({ isRunning: false, isPaused: true }), trip: undefined }, /db .* is paused/],
   ["WEFT603", withTarget({ health: "unhealthy" }), /db .* is unhealthy/],
   ["WEFT604", { shared: undefined, trip: undefined }, /web\.1 \(node-a\) and db \(node-b\) share no network/],
 ];

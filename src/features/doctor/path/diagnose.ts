@@ -91,7 +91,15 @@ function connectingEndpoints({ endpoints }: DescribedContainer): DescribedContai
 
 export function runs(end: End): Step {
   const name = `${nameOf(end)} runs`;
-  const { isRunning, health, id } = end.container;
+  const { isRunning, isPaused, health, id } = end.container;
+  if (isPaused) {
+    return bad(name, "WEFT603", {
+      what: `${named(end)} is paused`,
+      evidence: [],
+      remedy: advise`on ${end.node}: ${run`docker unpause ${end.container.name}`}`,
+      node: end.node,
+    });
+  }
   if (!isRunning) {
     return bad(name, "WEFT603", {
       what: `${named(end)} is not running`,

@@ -10,7 +10,7 @@ import type { Check, PathEnd, PathReport } from "../model.ts";
 import { shortName } from "../task-name.ts";
 import { failedAtVirtualIp } from "./check-application.ts";
 import { examineRemote, findRemote, type RemoteSources } from "./elsewhere.ts";
-import { type FindOptions, type Found, find, findEnded, findReplica, tasksToTest } from "./find.ts";
+import { type FindOptions, type Found, find, findCalled, findEnded, findReplica, tasksToTest } from "./find.ts";
 import { findHidingNetwork } from "./hidden-address.ts";
 import { LinkReader } from "./link-evidence.ts";
 import { diagnoseTogether, distinct } from "./several-tasks.ts";
@@ -59,6 +59,12 @@ async function examine(request: PathRequest, options: ExamineOptions, signal: Ab
   const { from, to, port } = request;
   const [a, b] = await Promise.all([find(from, options, signal), find(to, options, signal).catch(asNotFound)]);
   if (!(b instanceof EngineError)) return await examineContainers({ a, b, request }, options, signal);
+
+  const called = await findCalled({ name: to, caller: a.end }, options, signal);
+  if (called !== undefined) {
+    const toService = { ...request, to: called.service };
+    return await examineContainers({ a, b: called.found, request: toService }, options, signal);
+  }
 
   const remote = findRemote(to, a.end, options);
   if (remote !== undefined) {

@@ -14,6 +14,7 @@ import {
 } from "../../../swarm/shared/mod.ts";
 import { shortName } from "../task-name.ts";
 import { descriptionSchema } from "./responses.ts";
+import { serviceMeant } from "./service-names.ts";
 import { servingInstead, servingTasks } from "./serving-task.ts";
 import type { End } from "./step.ts";
 
@@ -41,6 +42,31 @@ export async function find(term: string, options: FindOptions, signal: AbortSign
   if (service?.weftBlueGreen === undefined) return first;
   const serving = servingInstead({ term, found: name }, service, await control.tasksOfService(service.id));
   return serving === undefined ? first : await findAny(serving, options, signal);
+}
+
+/**
+ * For a name that no container has: a task of the service that the caller means by it.
+ * @returns undefined if there is no such service, or if this host does not know the services.
+ * @throws {EngineError} `not-found` if the service has no running task.
+ */
+export async function findCalled(
+  { name, caller }: { readonly name: string; readonly caller: End },
+  options: FindOptions,
+  signal: AbortSignal,
+): Promise<{ readonly service: string; readonly found: Found } | undefined> {
+  const { controlAvailable, isLeaderless } = options.swarm.info();
+  if (!controlAvailable || isLeaderless) return undefined;
+
+  const { endpoints } = caller.container;
+  const known = { service: endpoints[0]?.service?.name, networkIds: endpoints.map(({ network }) => network) };
+  const service = serviceMeant(name, known, await options.swarm.control().services());
+  if (service === undefined) return undefined;
+
+  if ((await tasksToTest(service, options)).length === 0) {
+    const advice = `See docker service ps --no-trunc ${service}, and its replicas in docker service ls`;
+    throw new EngineError("not-found", `Service ${service} has no running task. ${advice}`);
+  }
+  return { service, found: await find(service, options, signal) };
 }
 
 async function findAny(term: string, options: FindOptions, signal: AbortSignal): Promise<Found> {
@@ -123,7 +149,7 @@ export async function findReplica(task: Task, options: FindOptions, signal: Abor
   try {
     const found = await findOn({ nodeId: task.nodeId, term: name }, options, signal);
     // The manager may not know yet that a task has ended.
-    if (found?.end.container.isRunning) return { task, ...found };
+    if (found?.end.container.isRunning || found?.end.container.isPaused) return { task, ...found };
     return { task, untested: `${shortName(name)} has just ended` };
   } catch (error) {
     signal.throwIfAborted();

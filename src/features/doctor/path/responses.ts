@@ -21,6 +21,8 @@ export const descriptionSchema = z.object({
       id: shortText,
       name: shortText,
       isRunning: z.boolean(),
+      /** A paused container does not count as running. Releases up to 0.6.0 do not send it. */
+      isPaused: z.boolean().optional(),
       health: z.enum(["none", "starting", "healthy", "unhealthy"]),
       /** Only on networks where containers reach each other. */
       endpoints: z.array(

@@ -37,7 +37,7 @@ export async function examineTasks(
   const unasked = replicas.flatMap((replica) => ("untested" in replica ? [replica.untested] : []));
 
   const traceTo = async (b: Found, at: number): Promise<Trace | undefined> => {
-    const following = [...found.slice(at + 1), ...found.slice(0, at)];
+    const following = [...found.slice(at + 1), ...found.slice(0, at)].filter(({ end }) => end.container.isRunning);
     const a = following.find(({ end }) => end.node !== b.end.node) ?? following[0] ?? b;
     const shared = sharedNetwork(a.end.container, b.end.container);
     if (shared === undefined) return undefined;

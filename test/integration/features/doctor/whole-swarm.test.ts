@@ -24,12 +24,14 @@ test("one manager's doctor names the faults of a whole swarm", { timeout: 1_800_
     await lab.ok(1, "network", "create", "-d", "overlay", "net");
 
     const create = ["service", "create", "-d", "--no-resolve-image", "--network", "net", "--stop-signal", "KILL"];
+    const withAlias = create.with(create.indexOf("net"), "name=net,alias=store");
     await lab.ok(1, ...create, "--name", "app", "--constraint", "node.role==manager", "toolbox", "sleep", "9999");
     const onWorkers = ["--constraint", "node.role==worker", "--replicas", "2", "--replicas-max-per-node", "1"];
-    await lab.ok(1, ...create, "--name", "db", ...onWorkers, "-p", "8080:80", "toolbox", "sh", "-c", serve);
+    await lab.ok(1, ...withAlias, "--name", "db", ...onWorkers, "-p", "8080:80", "toolbox", "sh", "-c", serve);
     await Promise.all([taskNamespace(lab, 1, "app"), taskNamespace(lab, 2, "db"), taskNamespace(lab, 3, "db")]);
     await untilWell(lab);
 
+    await byName(t, lab);
     await withoutFault(t, lab);
     await inTasks(t, lab);
     await onWorkerHosts(t, lab);
@@ -91,6 +93,20 @@ async function untilWell(lab: TestLab): Promise<void> {
   }
 }
 
+async function byName(t: TestContext, lab: TestLab): Promise<void> {
+  await t.test("a service is found by the name that its caller uses", async () => {
+    const { stdout } = await doctor(lab, 1, "app", "store", "--all");
+    assert.match(stdout, /^app\.1 \(host1\) -> db\.[12] \(host[23]\): healthy/);
+    assert.match(stdout, /^ok +other tasks: 1 tested$/m);
+  });
+
+  await t.test("a service without a task is not called unknown", async (one) => {
+    one.after(() => lab.docker(1, "service", "rm", "idle"));
+    await lab.ok(1, "service", "create", "-d", "--no-resolve-image", "--name", "idle", "--replicas", "0", "toolbox");
+    assert.match((await doctor(lab, 1, "app", "idle")).stderr, /Service idle has no running task/);
+  });
+}
+
 async function withoutFault(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("a healthy swarm has no finding, also while its workers lack CPU time", async () => {
     const { stdout, code } = await doctor(lab, 1, "db", "--all");
@@ -124,6 +140,16 @@ async function inTasks(t: TestContext, lab: TestLab): Promise<void> {
   };
   const listenAt = (address: string) => inTask(`echo ${address} >/tmp/at; kill $(cat /tmp/pid)`);
   const by = ["service", "path"] as const;
+
+  await t.test("a replica is paused", async (one) => {
+    const task = await lab.ok(3, "ps", "-q", "--filter", "name=db");
+    one.after(() => lab.docker(3, "unpause", task));
+    await lab.ok(3, "pause", task);
+    const place = /^host3: db\.[12] \(host3\) is paused/;
+    const { commands = [] } = await untilNamed(lab, { by, code: "WEFT603", place });
+    await runPrinted(lab, commands[0]?.line ?? "false", { host: 3 });
+    await untilWell(lab);
+  });
 
   await t.test("one of two replicas listens on 127.0.0.1", async (one) => {
     one.after(() => listenAt("80"));
