@@ -31,6 +31,6 @@ test("a path to a service says which of its tasks were left out", () => {
   ];
   assert.match(
     formatPath({ ...ends, tookMs: 5, findings: [], checks, untried: null }, false),
-    / ms\.\n\nnot tested {2}other tasks: the node of db\.2 cannot be asked\n$/,
+    /: nothing found, but not all tasks could be tested\.\n\nnot tested {2}other tasks: the node of db\.2 cannot be asked\n$/,
   );
 });

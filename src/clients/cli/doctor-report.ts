@@ -45,15 +45,18 @@ function withChecks(lines: readonly string[], checks: readonly Check[], isAll: b
 export function formatPath({ from, to, tookMs, findings, checks, untried }: PathReport, isAll: boolean): string {
   const [first, ...rest] = findings;
   const way = `${from.name ?? from.container} (${from.node}) -> ${to.name ?? to.container} (${to.node})`;
-  const lines: string[] = [];
-  if (first !== undefined) lines.push(`${way}:`, ...formatFinding(first));
-  else if (untried === null) lines.push(`${way}: healthy; checked in ${tookMs} ms.`);
-  else lines.push(`${way}: nothing found, but no packets could be sent: ${untried}`);
-  if (rest.length > 0) lines.push("", "Also seen:", ...rest.flatMap(formatFinding));
 
   // Most untested checks do not apply to this path. A task that was left out may be the one that fails.
-  const shown = isAll ? checks : checks.filter(({ name }) => name === "other tasks");
-  return withChecks(lines, shown, isAll);
+  const leftOut = checks.filter(({ name, outcome }) => name === "other tasks" && outcome === "untested");
+
+  const lines: string[] = [];
+  if (first !== undefined) lines.push(`${way}:`, ...formatFinding(first));
+  else if (untried !== null) lines.push(`${way}: nothing found, but no packets could be sent: ${untried}`);
+  else if (leftOut.length > 0) lines.push(`${way}: nothing found, but not all tasks could be tested.`);
+  else lines.push(`${way}: healthy; checked in ${tookMs} ms.`);
+  if (rest.length > 0) lines.push("", "Also seen:", ...rest.flatMap(formatFinding));
+
+  return withChecks(lines, isAll ? checks : leftOut, isAll);
 }
 
 export function formatFinding(finding: Finding): readonly string[] {
