@@ -105,7 +105,8 @@ async function capture(given: ParsedArguments, interrupted: AbortSignal): Promis
 
 function checkNumberOf(targets: readonly CaptureTarget[], name: string): void {
   if (targets.length === 0) {
-    throw new EngineError("conflict", `${name} has no running task: see '${shell`weft ps ${name}`}'`);
+    const advice = shell`weft ps ${name}`;
+    throw new EngineError("conflict", `${name} has no running task: see '${advice}'`);
   }
   if (targets.length > maxTargets) {
     const text = `${name} has ${targets.length} tasks, and the limit is ${maxTargets}; name a service or a slot`;

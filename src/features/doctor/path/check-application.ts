@@ -89,7 +89,7 @@ export function listens(path: Path): Step {
   return ok(name, `${applicationDetailPrefixes.answers} ${ports.join(", ")}`);
 }
 
-/** Whether connections get no answer while the destination's kernel drops some for lack of room. */
+/** Whether connections get no answer while the destination's kernel drops some because the queue is full. */
 export function hasFullQueue({ to, shared, trip }: Path): boolean {
   if (trip === undefined || (trip.heard.refused.overflowed ?? to.container.overflows) === 0) return false;
   return trip.reach.connections.some(({ address, outcome, count }) => {

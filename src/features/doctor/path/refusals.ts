@@ -7,7 +7,7 @@ export interface Refusals {
   readonly damaged: number;
   /** IPsec packets that no key could decrypt. */
   readonly undecrypted: number;
-  /** Connections for which the application's queue had no room. */
+  /** Connections that were dropped because the application's queue was full. */
   readonly overflowed: number;
 }
 

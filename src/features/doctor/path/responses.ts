@@ -92,7 +92,7 @@ const refusedSchema = z
     damaged: z.int(),
     /** The number of IPsec packets that no key could decrypt. */
     undecrypted: z.int(),
-    /** The number of connections for which the application's queue had no room. Releases up to 0.6.0 do not send it. */
+    /** The number of connections that found the application's queue full. Releases up to 0.6.0 do not send it. */
     overflowed: z.int().optional(),
   })
   .default({ damaged: 0, undecrypted: 0 });
