@@ -17,7 +17,7 @@ const lines = readFileSync(new URL("testdata/legacy-queries.txt", import.meta.ur
   .split("\n");
 
 /** Today's form adds these to what 0.2.0 sends, which ignores them. */
-const added = new Set(["isTcpOnly", "withCurrent", "networkRules", "current", "hasCurrent"]);
+const added = new Set(["isTcpOnly", "withCurrent", "networkRules", "current", "hasCurrent", "isPaused"]);
 const read = (text: string): unknown => JSON.parse(text, (key, value) => (added.has(key) ? undefined : value));
 
 test("queries and responses of release 0.2.0 pass today's messages unchanged", async () => {
