@@ -74,9 +74,10 @@ export function hasCapability({ description }: Node, capability: Capability): bo
   return description?.weftCapabilities.includes(capability) === true;
 }
 
-/** A manager that would lack the capability as the leader. */
+/** A manager that would lack the capability as the leader. A node counts from the moment of its promotion. */
 export function earlierManagerOf(nodes: readonly Node[], capability: Capability): Node | undefined {
-  return nodes.find((node) => node.role === NodeRole.MANAGER && node.description && !hasCapability(node, capability));
+  const isManager = ({ role, spec }: Node) => role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
+  return nodes.find((node) => isManager(node) && node.description && !hasCapability(node, capability));
 }
 
 // Two capabilities decide which assignments a node gets. They are headers of that call, because they must be those of

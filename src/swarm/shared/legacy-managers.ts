@@ -1,4 +1,8 @@
+// Keeps a node of an earlier release from becoming a manager while a setting needs all managers. The check of each
+// setting covers the other order, with `earlierManagerOf`.
+import type { LabelName } from "../../lib/base/labels/table.ts";
 import type { ServiceSpec } from "../../lib/wire/gen/swarm_specs_pb.ts";
+import { runsAtMostOne } from "./at-most-one.ts";
 import type { Capability } from "./capabilities.ts";
 import { isDataPathOnly } from "./data-path-only.ts";
 import { neededPermissionsOf } from "./host-access.ts";
@@ -18,12 +22,15 @@ const settings: readonly Setting[] = [
     name: "the host access",
     isUsedBy: (spec) => neededPermissionsOf(spec?.task).length > 0,
   },
-  {
-    capability: "schedule-timeouts",
-    name: "weft.schedule.timeout",
-    isUsedBy: (spec) => spec?.annotations?.labels["weft.schedule.timeout"] !== undefined,
-  },
+  { capability: "at-most-one", name: "weft.at-most-one", isUsedBy: (spec) => runsAtMostOne(spec?.annotations) },
+  labelSetting("weft.schedule", "schedules"),
+  labelSetting("weft.schedule.timeout", "schedule-timeouts"),
+  labelSetting("weft.publish-on", "publish-on"),
 ];
+
+function labelSetting(name: LabelName, capability: Capability): Setting {
+  return { capability, name, isUsedBy: (spec) => spec?.annotations?.labels[name] !== undefined };
+}
 
 /** Why a node with these capabilities must not become a manager; undefined if it may. */
 export function earlierManagerProblemOf(

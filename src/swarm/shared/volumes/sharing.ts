@@ -4,8 +4,7 @@ import { EngineError } from "../../../lib/base/errors.ts";
 import { shell } from "../../../lib/base/foreign-text.ts";
 import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import { NodeRole } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { hasCapability } from "../capabilities.ts";
+import { earlierManagerOf, hasCapability } from "../capabilities.ts";
 import type { View } from "../state/objects.ts";
 import { nodeNameOf, volumeRecordOf } from "./locations.ts";
 import { boundVolumesOf, exampleTask, sharedVolumesOf, sharesVolumes } from "./mounts.ts";
@@ -15,9 +14,7 @@ import { isCurrent } from "./status.ts";
 export function checkSharing(view: View, spec: ServiceSpec, serviceId: string): void {
   if (!sharesVolumes(spec)) return;
   const refuse = (reason: string) => new EngineError("invalid", `label weft.volumes=share: ${reason}`);
-  const manager = view
-    .list("node")
-    .find((node) => [node.role, node.spec?.desiredRole].includes(NodeRole.MANAGER) && cannotShare(node));
+  const manager = earlierManagerOf(view.list("node"), "shared-volumes");
   if (manager !== undefined) throw refuse(`manager ${nodeNameOf(view, manager.id)} would ignore it: upgrade it first`);
   if (sharesVolumes(view.get("service", serviceId)?.spec)) return;
 
