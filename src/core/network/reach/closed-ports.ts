@@ -9,10 +9,10 @@ type ClosedPort = Pick<PublishedPort, "container" | "network" | "target"> &
   Omit<PortBinding, "hostAddress"> & { readonly hostRanges: readonly Cidr[] | undefined };
 
 /** A port that this host could not reserve. */
-export function refusedPort({ hostRanges, ...port }: ClosedPort, reason: string): PublishedPort {
+export function refusedPort(port: ClosedPort, reason: string): PublishedPort {
   return {
     ...port,
-    hostAddress: hostRanges?.[0]?.address ?? anyAddress[4],
+    hostAddress: port.hostRanges?.[0]?.address ?? anyAddress[4],
     bridge: gatewayBridgeName,
     gatewayMode: "nat",
     trustedInterfaces: [],

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { parseIp } from "../../../lib/base/ip.ts";
+import { parseCidr, parseIp } from "../../../lib/base/ip.ts";
 import { effectivePolicy, type Labels } from "../policy/mod.ts";
+import { portWithoutAddress, refusedPort } from "./closed-ports.ts";
 import { explainFirewall, type FirewallFacts, type PassedChain, type PublishedPort } from "./explain.ts";
 import { parseBaseChains } from "./facts.ts";
 
@@ -165,4 +166,16 @@ table inet mine {
     { family: "ip", table: "filter", chain: "FORWARD", hook: "forward", policy: "drop" },
     { family: "inet", table: "mine", chain: "input", hook: "input", policy: "accept" },
   ]);
+});
+
+test("a closed port is listed with its limit, not with the first address of the subnet", () => {
+  const headingOf = (closed: PublishedPort) => reported({ ports: [closed] })[0]?.split(" ")[0];
+  const limitedTo = (...ranges: readonly string[]) => ({ ...port(), hostRanges: ranges.map((one) => parseCidr(one)) });
+
+  assert.equal(headingOf(portWithoutAddress(limitedTo("10.0.7.0/24"))), "10.0.7.0/24:8080/tcp");
+  assert.equal(
+    headingOf(refusedPort(limitedTo("127.0.0.1/32", "fd00:7::/64"), "in use")),
+    "127.0.0.1:8080/tcp,[fd00:7::/64]:8080/tcp",
+  );
+  assert.equal(headingOf(refusedPort({ ...port(), hostRanges: undefined }, "in use")), "0.0.0.0:8080/tcp");
 });

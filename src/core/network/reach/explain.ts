@@ -1,4 +1,5 @@
 import {
+  type Cidr,
   familyOf,
   formatHostPort,
   type IpAddress,
@@ -6,6 +7,7 @@ import {
   isLoopback,
   isUnspecified,
 } from "../../../lib/base/ip.ts";
+import { entriesFor } from "../../../lib/base/labels/publish-on.ts";
 import type { PortBinding } from "../model.ts";
 import type { PortWithPolicy } from "../policy/mod.ts";
 import { admittedClients, limitedTo } from "./client-rules.ts";
@@ -29,6 +31,8 @@ export interface PublishedPort extends PortBinding {
   readonly trustedInterfaces: readonly string[];
   /** Why the port is not published after all. */
   readonly fault?: string;
+  /** For a port with a fault: the ranges of `weft.publish-on` in which it would be open. */
+  readonly hostRanges?: readonly Cidr[] | undefined;
   /** A warning that only the port's owner can give. */
   readonly remark?: string | undefined;
 }
@@ -72,7 +76,7 @@ export interface FirewallFacts {
 }
 
 export interface PortReport {
-  /** The published address, such as `0.0.0.0:8080/tcp`. */
+  /** The published address, such as `0.0.0.0:8080/tcp`. A closed port has its limit instead: `10.0.7.0/24:8080/tcp`. */
   readonly publish: string;
   readonly container: string;
   readonly network: string;
@@ -119,7 +123,7 @@ function explainPort(port: PublishedPort, facts: FirewallFacts): PortReport {
   const where = target === undefined ? `no IPv${familyOf(hostAddress)} address` : formatHostPort(target, containerPort);
   const clients = admittedClients(port, facts.portsWithPolicy);
   return {
-    publish: isRouted ? `routed/${protocol}` : `${formatHostPort(hostAddress, hostPort)}/${protocol}`,
+    publish: isRouted ? `routed/${protocol}` : formatPublished(port),
     container,
     network,
     target: where,
@@ -137,6 +141,11 @@ function explainPort(port: PublishedPort, facts: FirewallFacts): PortReport {
     warnings: warningsOf(port, facts),
     ...(isTaken(port) && { taken: port.fault ?? "another program took it while weftd was not running" }),
   };
+}
+
+function formatPublished({ hostAddress, hostPort, protocol, hostRanges = [] }: PublishedPort): string {
+  if (hostRanges.length > 0) return entriesFor({ protocol, publishedPort: hostPort }, hostRanges).join();
+  return `${formatHostPort(hostAddress, hostPort)}/${protocol}`;
 }
 
 /** Whether another program has the port. The kernel may have no sockets for SCTP. */

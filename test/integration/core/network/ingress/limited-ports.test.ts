@@ -1,5 +1,6 @@
 // Tests `weft.publish-on` in the mesh and in host mode, with policy and a small MTU. The lab's first network stands for
 // the public one, and its data network for the private one. The switch is a neighbour on both.
+import "../../../../support/etcd.ts";
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacePath } from "../../../../../src/clients/lab/model.ts";
@@ -176,6 +177,7 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
     assert.match((await update(...mistyped, "other")).output, /no node is known to have 192\.168\.99\.0\/24/);
     const report = () => weftOk(lab, "firewall");
     await eventually("it is reported", async () => /192\.168\.99\.0\/24, and this host has no/.test(await report()));
+    assert.match(await report(), /^192\.168\.99\.0\/24:8090\/tcp -> service other /m);
     await eventually("the doctor reports it", async () => (await found(lab, 1)).includes("WEFT339"));
     assert.ok(!(await found(lab, 1)).includes("WEFT311"), "no other program has the port");
     await must(update("--label-rm", "weft.publish-on", "other"));
@@ -238,6 +240,7 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
     await untilOpen([neighbour, lab.host(2).address, ports.open]);
     await assertClosed(...forbidden(2), [inside(2), "127.0.0.1", ports.loopback]);
     assert.match((await update("web")).output, /earlier release of Weft runs on host2/);
+    await assertRefused(lab.docker(1, "node", "promote", "host2"), /stays a worker: .* would ignore weft\.publish-on/);
 
     await withDockerd({ name: "wlimiteddk", version: "28" }, async (dockerd) => {
       const address = await plugIn(lab, dockerd);
