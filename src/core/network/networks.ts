@@ -11,7 +11,7 @@ import { checkConfiningLabels } from "./confining-labels.ts";
 import type { Driver } from "./drivers/driver.ts";
 import type { EncryptionReport } from "./drivers/overlay/encryption/model.ts";
 import { checkOverlaySwitches } from "./drivers/overlay/mod.ts";
-import { connectHostKey } from "./drivers/parent/host-link.ts";
+import { checkConnectHostValue, connectHostKey } from "./drivers/parent/host-link.ts";
 import type { HostLinks } from "./drivers/parent/host-links.ts";
 import { checkSourceGuardOption, type SourceGuard } from "./firewall/source-guard.ts";
 import { type IgnoredSetting, ignoredSettings } from "./ignored-settings/mod.ts";
@@ -171,6 +171,7 @@ export class HostNetworks implements Networks {
     checkAdvertising(requested);
     checkSourceGuardOption(requested);
     checkOverlaySwitches(requested);
+    checkConnectHostValue(requested);
     checkNetworkPolicy(requested);
     checkConfiningLabels(requested.labels);
     return mutex.run(this.#turn(requested), async () => {

@@ -291,7 +291,23 @@ test("a service's label that is set on containers gets a warning", async () => {
     HostConfig: { PortBindings: { "80/tcp": [{ HostIp, HostPort: "8080" }] } },
   });
   assert.match((await warningsOf("/containers/create", publishedAt(""))).join(), /limits only the ports of services/);
-  assert.deepEqual(await warningsOf("/containers/create", publishedAt("127.0.0.1")), []);
+  assert.deepEqual(await warningsOf("/containers/create", publishedAt("127.0.0.1")), [
+    "label weft.at-most-one has no effect on a container: it is for a swarm's services",
+  ]);
+});
+
+test("a wrong value in a container's label gets a warning, also from a service", async () => {
+  await using api = await manager();
+  const container = { Image: "toolbox", Labels: { "weft.ipv6-egress": "ture" } };
+  const expected = ['label weft.ipv6-egress has no effect: "ture" is not true or false'];
+
+  const plain = await api.request("POST", "/containers/create", container);
+  assert.deepEqual(plain.json<Json>()["Warnings"], expected);
+  const service = await api.request("POST", "/services/create", {
+    Name: "a",
+    TaskTemplate: { ContainerSpec: container },
+  });
+  assert.deepEqual(service.json<Json>()["Warnings"], expected);
 });
 
 test("for clients of before 1.30 the image is pinned to its digest, or the answer warns", async () => {

@@ -27,3 +27,16 @@ test("only some wrong values keep a service from being stored", () => {
   assert.throws(() => checkLabelValues({ "weft.volumes": "kept" }), /"kept" is not keep, share or ignore/);
   assert.doesNotThrow(() => checkLabelValues({ "weft.http.hold": "soon", "weft.ipv6": "x", "weft.pid": "x" }));
 });
+
+test("a container's wrong values and misspelt labels are named, and a service's label is not taken for one", () => {
+  for (const [name, text, reason] of [
+    ["weft.ipv6-egress", "ture", '"ture" is not true or false'],
+    ["weft.ipv6-egres", "true", "did you mean weft.ipv6-egress?"],
+    ["weft.publish_on", "127.0.0.1", "did you mean weft.publish-on?"],
+    ["weft.backup", "no", '"no" is not off'],
+  ] as const)
+    assert.deepEqual(labelWarnings({ [name]: text }, "container"), [`label ${name} has no effect: ${reason}`]);
+
+  const others = { "weft.ipv6-egress": "true", "weft.ipv6": "direct", "weft.backup.every": "1h", "weft.deploy": "x" };
+  assert.deepEqual(labelWarnings(others, "container"), []);
+});

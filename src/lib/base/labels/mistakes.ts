@@ -30,7 +30,9 @@ export function checkLabelValues(labels: Labels = {}): void {
 
 /** One warning for each label that has no effect. Such labels are accepted, because Docker accepts any. */
 export function labelWarnings(labels: Labels, object: LabelledObject): readonly string[] {
-  const ignored = findInvalidLabels(labels, object).filter(({ ifInvalid }) => ifInvalid === "ignored");
+  // The table's "rejected" is for services and nodes. A container is created with any value.
+  const isIgnored = ({ ifInvalid }: InvalidLabel) => ifInvalid === "ignored" || object === "container";
+  const ignored = findInvalidLabels(labels, object).filter(isIgnored);
   const hosts = "com.docker.lb.hosts";
   const lacksHost = readLabel(labels, hosts)?.length === 0 && !readLabel(labels, "com.docker.lb.default_backend");
   return [
@@ -54,7 +56,7 @@ export function misplacedLabelWarnings(
     .map((name) => `label ${name} has no effect on containers: set it on the service, in a compose file under deploy`);
 }
 
-function isOnlyForServices(name: string): boolean {
+export function isOnlyForServices(name: string): boolean {
   return findLabel(name, "service") !== undefined && findLabel(name, "container") === undefined;
 }
 
@@ -72,9 +74,12 @@ function findMisspeltNames(labels: Labels, object: LabelledObject) {
     ...(requestsRoute(labels) ? ["weft.http."] : []),
     ...(Object.hasOwn(labels, "com.docker.lb.hosts") ? ["com.docker.lb."] : []),
   ];
-  const known = labelNamesOf(object);
+  // A service's label on a container is misplaced, and has its own warning.
+  const objects: readonly LabelledObject[] = object === "container" ? [object, "service"] : [object];
+  const known = objects.flatMap(labelNamesOf);
   return Object.keys(labels).flatMap((name) => {
-    if (!/^(?:weft\.|com\.docker\.l)/.test(name) || findLabel(name, object) !== undefined) return [];
+    const isKnown = objects.some((one) => findLabel(name, one) !== undefined);
+    if (!/^(?:weft\.|com\.docker\.l)/.test(name) || isKnown) return [];
     const meant = skipped.some((prefix) => name.startsWith(prefix)) ? undefined : nearestName(name, known);
     return meant === undefined ? [] : { name, reason: `did you mean ${meant}?` };
   });

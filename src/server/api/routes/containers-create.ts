@@ -5,6 +5,8 @@ import {
   refusePrivateDataRoot,
 } from "../../../core/engine/mod.ts";
 import { containerWorkload, openingAttributes } from "../../../core/network/mod.ts";
+import { isOnlyForServices, labelWarnings } from "../../../lib/base/labels/mistakes.ts";
+import { publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import { type Call, json, type Reply, type Route } from "../call.ts";
 import type { ApiModules } from "../modules.ts";
 import { parseContainer } from "../parse/container.ts";
@@ -40,9 +42,20 @@ async function create(call: Call, modules: ApiModules): Promise<Reply> {
     publishForContainer(modules, modules.containers.find(made.id), "update", openingAttributes(policy.opened));
   }
   const ofNetworks = await containerNetworkWarnings(complete, modules.networks);
-  const ofPorts = containerPortWarnings(spec);
-  const Warnings = [...warnings, ...foreign, ...made.warnings, ...ofNetworks, ...ofPorts, ...policy.warnings];
+  const ofLabels = containerLabelWarnings(spec);
+  const Warnings = [...warnings, ...foreign, ...made.warnings, ...ofNetworks, ...ofLabels, ...policy.warnings];
   return json({ Id: made.id, Warnings }, 201);
+}
+
+function containerLabelWarnings(spec: ContainerSpec): readonly string[] {
+  // `weft.publish-on` needs a warning only if a port is open at every address.
+  const isMisplaced = (name: string) => name.startsWith("weft.") && name !== publishOnLabel && isOnlyForServices(name);
+  const misplaced = Object.keys(spec.labels).filter(isMisplaced);
+  return [
+    ...labelWarnings(spec.labels, "container"),
+    ...misplaced.map((name) => `label ${name} has no effect on a container: it is for a swarm's services`),
+    ...containerPortWarnings(spec),
+  ];
 }
 
 /** compat: dockerd's warning about an image for another platform. */

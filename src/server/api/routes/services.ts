@@ -124,6 +124,7 @@ async function withProblems(warnings: readonly string[] | null, change: ServiceC
     ...(await modules.policy.serviceWarnings(change)),
     ...(await protectionWarnings(change, modules)),
     ...labelWarnings(labels, "service"),
+    ...labelWarnings(ofContainers, "container"),
     ...misplacedLabelWarnings({ ofContainers, ofService: labels }),
     ...edgeLabelWarnings(labels, await modules.swarm.nodes()),
     ...(await portAddressWarnings(change, modules)),

@@ -53,15 +53,25 @@ export function givenHostAddress(spec: Pick<NetworkSpec, "options">): IpAddress 
   return wanted?.kind === "given" ? wanted.address : undefined;
 }
 
+/** Checks the value alone, which is all that a config-only network has. Pure. @throws {EngineError} `invalid`. */
+export function checkConnectHostValue(spec: Pick<NetworkSpec, "options">): void {
+  const text = spec.options[connectHostKey];
+  if (text === undefined || parseGoBool(text) === false || connectsHost(spec)) return;
+
+  throw invalidValue(text, "expected true, false or an IPv4 address");
+}
+
+function invalidValue(text: string, reason: string): EngineError {
+  return new EngineError("invalid", `invalid ${connectHostKey} value ${JSON.stringify(text)}: ${reason}`);
+}
+
 /** Checks the option of a new macvlan or ipvlan network. Pure. @throws {EngineError} `invalid`. */
 export function checkConnectHost({ spec, pools }: Pick<Network, "spec" | "pools">): void {
-  const text = spec.options[connectHostKey];
-  if (text === undefined || parseGoBool(text) === false) return;
-
-  const refusal = (reason: string) =>
-    new EngineError("invalid", `invalid ${connectHostKey} value ${JSON.stringify(text)}: ${reason}`);
+  checkConnectHostValue(spec);
   const wanted = hostAddressOf(spec);
-  if (wanted === undefined) throw refusal("expected true, false or an IPv4 address");
+  if (wanted === undefined) return;
+
+  const refusal = (reason: string) => invalidValue(spec.options[connectHostKey] ?? "", reason);
   if (!spec.enableIpv4) throw refusal("the network needs IPv4");
 
   const [option, mode] =
