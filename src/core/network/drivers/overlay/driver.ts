@@ -1,54 +1,26 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { isDeepStrictEqual } from "node:util";
 import { KeyedMutex } from "../../../../lib/base/async.ts";
-import type { Clock } from "../../../../lib/base/clock.ts";
 import { crashPoint } from "../../../../lib/base/crash-point.ts";
 import { EngineError } from "../../../../lib/base/errors.ts";
-import { familyOf, formatCidr } from "../../../../lib/base/ip.ts";
-import type { Log } from "../../../../lib/base/log.ts";
-import { rateLimitedWarn } from "../../../../lib/base/rate-limited-warn.ts";
-import type { Kernel, KernelObject } from "../../../kernel/mod.ts";
+import type { KernelObject } from "../../../kernel/mod.ts";
 import type { SourceGuard } from "../../firewall/source-guard.ts";
-import type { InheritedState } from "../../inherited-state.ts";
 import type { Endpoint, Network } from "../../model.ts";
 import { ingressSandboxId } from "../../scope.ts";
-import type { OverlayPeer, PeerTable, SwarmNetworks } from "../../swarm.ts";
+import type { OverlayPeer } from "../../swarm.ts";
 import { requestedSysctls } from "../bridge/desired.ts";
 import type { Driver } from "../driver.ts";
-import {
-  endpointObjects,
-  guardedPort,
-  networkObjects,
-  type OverlayHost,
-  overlayNamespace,
-  peerObjects,
-  subnetsOf,
-} from "./desired.ts";
+import { endpointObjects, guardedPort, type OverlayHost, overlayNamespace, subnetsOf } from "./desired.ts";
 import { DirectPaths } from "./direct/mod.ts";
-import { Encryption, type NetworkSecurity } from "./encryption/mod.ts";
+import { Encryption } from "./encryption/mod.ts";
 import type { EncryptionKey, EncryptionReport } from "./encryption/model.ts";
+import { type DataPath, InstalledOverlay, type InstalledOverlayDeps } from "./installed-overlay.ts";
 import { arpTable, hasMulticast } from "./multicast.ts";
 import { overlayOptionKeys, parseOverlayOptions } from "./options.ts";
-import { peerProblem } from "./peer-problem.ts";
-import { PeerProgrammer } from "./peer-programmer.ts";
-import { type PeerKey, PeerSet } from "./peer-set.ts";
-import type { OverlayPolicy } from "./policy.ts";
 import { tuningObjects } from "./tuning.ts";
 
-export interface OverlayDeps {
-  readonly kernel: Kernel;
-  readonly peers: PeerTable;
+export interface OverlayDeps extends InstalledOverlayDeps {
   readonly sourceGuard: Pick<SourceGuard, "ensure" | "remove">;
-  readonly policy?: OverlayPolicy;
-  /** Called when a remote endpoint comes or changes; with undefined when it goes, or its network does. */
-  readonly onPeer?: (network: Network, endpointId: string, peer: OverlayPeer | undefined) => void;
-  readonly hasStoredEndpoints?: (networkId: string) => boolean;
-  readonly inherited: Pick<InheritedState, "whenSweepable">;
-  readonly swarm: () => Pick<SwarmNetworks, "dataPath" | "hasTunnels">;
-  /** The directory for namespace files, `<exec root>/netns`. Sandboxes have theirs there too. */
-  readonly netnsDirectory: string;
-  readonly clock: Clock;
-  readonly log: Log;
 }
 
 /**
@@ -73,35 +45,14 @@ export function openOverlayDriver(deps: OverlayDeps): OverlayDriver {
   return new Overlays(deps);
 }
 
-/** A network that this host knows. Its kernel objects may not exist. */
-interface Installed {
-  network: Network;
-  readonly peers: PeerSet;
-  readonly programmer: PeerProgrammer;
-  readonly watch: Disposable;
-  readonly announcing: Map<string, Disposable>;
-  /** Records of this host's endpoints, as published but without `hostMac`. */
-  readonly published: Map<string, OverlayPeer>;
-  /** Set during recovery, while running containers may use the namespace although they have not joined again. */
-  awaitsEndpoints: boolean;
-  /** Whether this process has created its namespace. */
-  isUp: boolean;
-  /** The local end of its tunnels while peers are programmed. After an interrupted change it stays undefined. */
-  dataPath: DataPath | undefined;
-  /** The wait before inherited peer entries are removed. */
-  readonly sweeping: DisposableStack;
-  /** Whether the namespace has no peer entries of an earlier process. */
-  isSwept: boolean;
-  /** Encrypts the network's traffic; undefined for plain networks. */
-  readonly security: NetworkSecurity | undefined;
-}
-
 class Overlays implements OverlayDriver {
   readonly name = "overlay";
   readonly addresses = true;
   readonly direct: DirectPaths;
   readonly #deps: OverlayDeps;
-  readonly #installed = new Map<string, Installed>();
+  readonly #installed = new Map<string, InstalledOverlay>();
+  /** The timers that announce new endpoints again, by endpoint id. */
+  readonly #announcing = new Map<string, Disposable>();
   /** Allows only one change of a network's namespace at a time. */
   readonly #mutex = new KeyedMutex();
   readonly #closed = new AbortController();
@@ -142,7 +93,7 @@ class Overlays implements OverlayDriver {
     for (const [id, installed] of this.#installed) {
       if (!installed.awaitsEndpoints) continue;
       installed.awaitsEndpoints = false;
-      await this.#mutex.run(id, () => this.#takeDownIfUnused(installed, this.#closed.signal));
+      await this.#mutex.run(id, () => installed.takeDownIfUnused(this.#closed.signal));
     }
     await this.#encryption.recovered();
     await this.direct.recovered();
@@ -168,24 +119,8 @@ class Overlays implements OverlayDriver {
     if (known === undefined) return;
     await this.#mutex.run(network.id, async () => {
       const { dataPath } = this.#deps.swarm();
-      if (dataPath !== undefined) await this.#follow(known, dataPath, signal);
+      if (dataPath !== undefined) await known.follow(dataPath, signal);
     });
-  }
-
-  /**
-   * After a change of this node's data path address, tunnels start at the new one and other hosts are notified. The
-   * kernel needs a new VXLAN device for this, so the entries move from the old one to the new one.
-   */
-  async #follow(installed: Installed, dataPath: DataPath, signal: AbortSignal): Promise<void> {
-    const { network, dataPath: before, published } = installed;
-    if (published.size === 0) return;
-    if (before?.address === dataPath.address && before.portHostOrder === dataPath.portHostOrder) return;
-    await this.#stopTunnels(installed, signal);
-    installed.isUp = false;
-    this.#encryption.refresh();
-    await this.#bringUp(installed, dataPath, signal);
-    for (const peer of published.values()) this.#publish(installed, { ...peer, vtep: dataPath.address });
-    this.#deps.log.info("the local tunnel address has changed", { network: network.id, address: dataPath.address });
   }
 
   announceAgain(network: Network, endpoint: Endpoint): void {
@@ -193,116 +128,29 @@ class Overlays implements OverlayDriver {
     const before = installed?.published.get(endpoint.id);
     if (installed === undefined || before === undefined) return;
     const peer = { ...before, ...this.#deps.policy?.describe(network, endpoint) };
-    if (!isDeepStrictEqual(peer, before)) this.#publish(installed, peer);
+    if (!isDeepStrictEqual(peer, before)) installed.publish(peer);
   }
 
-  #publish({ network, published }: Installed, peer: OverlayPeer): void {
-    published.set(peer.endpointId, peer);
-    const hostMac = this.direct.hostMac(network.id);
-    this.#deps.peers.publishPeer(network.id, { ...peer, ...(hostMac !== undefined && { hostMac }) });
-  }
-
-  #mark({ network, programmer }: Pick<Installed, "network" | "programmer">, keys: readonly PeerKey[]): void {
-    programmer.mark(keys);
-    this.direct.mark(network.id, keys);
-  }
-
-  #install(network: Network): Installed {
-    const peers = new PeerSet({ floods: hasMulticast(network.spec) });
-    const log = this.#deps.log.child({ network: network.id });
-    // This log repeats warnings only seldom, because other nodes decide how many records there are.
-    const warn = rateLimitedWarn(log, this.#deps.clock);
-    const { encrypted } = parseOverlayOptions(network.spec.options);
-    const security = encrypted ? this.#encryption.open(network) : undefined;
-    const programmer = new PeerProgrammer({
-      kernel: this.#deps.kernel,
-      clock: this.#deps.clock,
-      log,
-      networkId: network.id,
-      desired: (key) => peerObjects(installed, key, this.#host(installed.network)),
-      security,
+  #install(network: Network): InstalledOverlay {
+    return new InstalledOverlay(network, {
+      ...this.#deps,
+      encryption: this.#encryption,
+      direct: this.direct,
+      mutex: this.#mutex,
+      closed: this.#closed.signal,
+      hostFor: (one) => this.#host(one),
+      ensureTuning: (signal) => this.#ensureTuning(signal),
     });
-    // A table that already has records reports them during this call.
-    const watch = this.#deps.peers.watchPeers(network.id, (endpointId, peer) => {
-      const usable = peer === undefined ? undefined : this.#usable(network, peer, warn);
-      const changed = peers.put(endpointId, usable);
-      security?.record(endpointId, usable?.vtep);
-      this.#deps.policy?.setPeer(network, endpointId, usable);
-      this.#mark({ network, programmer }, changed);
-      this.#deps.onPeer?.(network, endpointId, usable);
-    });
-    const sweeping = new DisposableStack();
-    const installed: Installed = {
-      network,
-      peers,
-      programmer,
-      watch,
-      announcing: new Map(),
-      published: new Map(),
-      awaitsEndpoints: !this.#encryption.isRecovered && this.#deps.hasStoredEndpoints?.(network.id) === true,
-      isUp: false,
-      dataPath: undefined,
-      sweeping,
-      isSwept: this.#encryption.isRecovered,
-      security,
-    };
-    const onSweepable = () => {
-      // Recovery has removed the namespaces of networks that are not up.
-      if (installed.isUp) this.#sweep(installed);
-      else installed.isSwept = true;
-    };
-    if (!installed.isSwept) sweeping.use(this.#deps.inherited.whenSweepable(network.id, onSweepable));
-    return installed;
-  }
-
-  /** Removes the inherited entries of peers that are gone. */
-  #sweep(installed: Installed): void {
-    void this.#mutex.run(installed.network.id, () => this.#sweepPeers(installed)); // logs its own failure
-  }
-
-  async #sweepPeers(installed: Installed): Promise<void> {
-    const { kernel, netnsDirectory, log } = this.#deps;
-    const { network, programmer, sweeping } = installed;
-    await programmer.settle();
-    if (!installed.isUp || sweeping.disposed) return;
-    try {
-      const removed = await kernel.sweepPeers(overlayNamespace(network, netnsDirectory), this.#closed.signal);
-      installed.isSwept = true;
-      if (removed.length > 0) log.info("removed stale peers", { network: network.id, entries: removed.length });
-      crashPoint("overlay.sweep");
-      await this.#encryption.sweepIfDue();
-    } catch (error) {
-      if (sweeping.disposed) return;
-      log.warn("cannot remove stale peers, trying again", { network: network.id, error });
-      sweeping.use(this.#deps.clock.after(sweepRetryMs, () => this.#sweep(installed)));
-    }
-  }
-
-  /** Returns the record, unless it belongs to this host or cannot be programmed. */
-  #usable(network: Network, peer: OverlayPeer, warn: Log["warn"]): OverlayPeer | undefined {
-    const own = this.#deps.swarm().dataPath?.address;
-    if (peer.vtep === own) return undefined;
-    const problem = peerProblem(subnetsOf(network), peer, own === undefined ? undefined : familyOf(own));
-    if (problem === undefined) return peer;
-    warn("ignoring a peer record", {
-      fault: problem,
-      endpoint: peer.endpointId,
-      address: formatCidr(peer.address),
-      mac: peer.mac,
-      vtep: peer.vtep,
-    });
-    return undefined;
   }
 
   removeNetwork(network: Network, signal: AbortSignal): Promise<void> {
     return this.#mutex.run(network.id, async () => {
       const installed = this.#installed.get(network.id);
       if (installed === undefined) return;
-      await this.#takeDown(installed, signal);
+      await installed.takeDown(signal);
       await installed.security?.unguard(signal);
       this.#installed.delete(network.id);
-      installed.watch[Symbol.dispose]();
-      installed.sweeping.dispose();
+      installed.stopWatching();
       this.#deps.peers.leave(network.id);
       this.#deps.policy?.forgetPeers(network.id);
       for (const { endpointId } of installed.peers.remote()) this.#deps.onPeer?.(network, endpointId, undefined);
@@ -319,9 +167,9 @@ class Overlays implements OverlayDriver {
       const dataPath = this.#dataPath(network);
       const objects = endpointObjects(network, endpoint, namespacePath, netnsDirectory);
       if (!this.#installed.has(network.id)) await this.ensureNetwork(network, signal);
-      const installed = this.#installed.get(network.id) as Installed;
-      await this.#follow(installed, dataPath, signal);
-      await this.#bringUp(installed, dataPath, signal);
+      const installed = this.#installed.get(network.id) as InstalledOverlay;
+      await installed.follow(dataPath, signal);
+      await installed.bringUp(dataPath, signal);
       const { mac, ipv4 } = endpoint;
       if (mac === undefined || ipv4 === undefined) return;
       try {
@@ -333,18 +181,18 @@ class Overlays implements OverlayDriver {
         crashPoint("overlay.endpoint");
       } catch (error) {
         // A failed endpoint must not keep an unused namespace.
-        await this.#takeDownIfUnused(installed, signal);
+        await installed.takeDownIfUnused(signal);
         throw error;
       }
       // The endpoint is announced at once, because other hosts are waiting for it.
       const isEntry = network.spec.ingress && endpoint.sandboxId === ingressSandboxId;
       const own = { isWeft: true, ...(isEntry && { isEntry }), ...this.#deps.policy?.describe(network, endpoint) };
-      this.#publish(installed, { endpointId: endpoint.id, address: ipv4, mac, vtep: dataPath.address, ...own });
+      installed.publish({ endpointId: endpoint.id, address: ipv4, mac, vtep: dataPath.address, ...own });
       crashPoint("overlay.publish");
       const local = { endpointId: endpoint.id, address: ipv4, mac };
-      this.#mark(installed, installed.peers.putLocal(local));
-      installed.announcing.get(endpoint.id)?.[Symbol.dispose]();
-      installed.announcing.set(endpoint.id, this.#announce(endpoint, namespacePath));
+      installed.mark(installed.peers.putLocal(local));
+      this.#announcing.get(endpoint.id)?.[Symbol.dispose]();
+      this.#announcing.set(endpoint.id, this.#announce(endpoint, namespacePath));
       await this.direct.settle(network.id);
     });
   }
@@ -357,12 +205,12 @@ class Overlays implements OverlayDriver {
       await this.#deps.kernel.reconcile(`endpoint/${endpoint.id}`, [], signal);
       await this.#deps.sourceGuard.remove(endpoint.id, signal);
       crashPoint("overlay.endpoint");
+      this.#announcing.get(endpoint.id)?.[Symbol.dispose]();
+      this.#announcing.delete(endpoint.id);
       const installed = this.#installed.get(network.id);
       if (installed === undefined) return;
-      installed.announcing.get(endpoint.id)?.[Symbol.dispose]();
-      installed.announcing.delete(endpoint.id);
-      this.#mark(installed, installed.peers.deleteLocal(endpoint.id));
-      await this.#takeDownIfUnused(installed, signal);
+      installed.mark(installed.peers.deleteLocal(endpoint.id));
+      await installed.takeDownIfUnused(signal);
     });
   }
 
@@ -380,82 +228,10 @@ class Overlays implements OverlayDriver {
     return timers;
   }
 
-  async #bringUp(installed: Installed, dataPath: DataPath, signal: AbortSignal): Promise<void> {
-    const { kernel } = this.#deps;
-    const { network } = installed;
-    if (!this.#isTuned) {
-      await kernel.reconcile("overlay/tuning", await tuningObjects(), signal);
-      this.#isTuned = true;
-    }
-    const objects = networkObjects(network, { ...this.#host(network), dataPath });
-    await installed.security?.guard(dataPath, signal);
-    try {
-      await kernel.reconcile(`network/${network.id}`, objects, signal);
-    } catch (error) {
-      await this.#withdrawGuard(installed);
-      throw error;
-    }
-    crashPoint("overlay.network");
-    if (installed.dataPath === undefined) {
-      await installed.security?.start();
-      installed.programmer.start(installed.peers.keys());
-      const onHostMac = () => {
-        for (const peer of installed.published.values()) this.#publish(installed, peer);
-      };
-      this.direct.open(network, { peers: installed.peers, onHostMac });
-    }
-    installed.isUp = true;
-    installed.dataPath = dataPath;
-  }
-
-  async #stopTunnels(installed: Installed, signal: AbortSignal): Promise<void> {
-    installed.dataPath = undefined;
-    await this.direct.close(installed.network.id, signal);
-    await installed.programmer.clear(signal);
-    crashPoint("overlay.peer");
-    await installed.security?.stop();
-  }
-
-  async #takeDownIfUnused(installed: Installed, signal: AbortSignal): Promise<void> {
-    if (installed.peers.localCount === 0 && !installed.awaitsEndpoints) await this.#takeDown(installed, signal);
-  }
-
-  /** Removes the network's objects, but only a namespace that this process has brought up. What is left is swept later. */
-  async #takeDown(installed: Installed, signal: AbortSignal): Promise<void> {
-    if (!installed.isUp) return;
-    const { kernel, netnsDirectory } = this.#deps;
-    const { network } = installed;
-    await this.#stopTunnels(installed, signal);
-    await this.#deps.policy?.closeOverlay(network.id, signal);
-    // The devices go first. If they went with the namespace, their VNIs would stay in use for a while.
-    await kernel.reconcile(
-      `network/${network.id}`,
-      [{ kind: "netns", ...overlayNamespace(network, netnsDirectory) }],
-      signal,
-    );
-    await kernel.reconcile(`network/${network.id}`, [], signal);
-    installed.isUp = false;
-    installed.isSwept = true;
-    crashPoint("overlay.network");
-    await installed.security?.unguard(signal);
-    await this.#encryption.sweepIfDue();
-  }
-
-  /**
-   * Removes what is left of a network that did not come up. During recovery everything stays, because a namespace from
-   * before the restart may still have devices in use.
-   */
-  async #withdrawGuard({ network, security, isUp }: Installed): Promise<void> {
-    if (security === undefined || isUp || !this.#encryption.isRecovered) return;
-    try {
-      await this.#deps.kernel.reconcile(`network/${network.id}`, [], this.#closed.signal);
-      await security.unguard(this.#closed.signal);
-    } catch (error) {
-      this.#deps.log.warn("cannot clean up a network that failed to come up", {
-        network: network.id,
-        error,
-      });
-    }
+  async #ensureTuning(signal: AbortSignal): Promise<void> {
+    if (this.#isTuned) return;
+    await this.#deps.kernel.reconcile("overlay/tuning", await tuningObjects(), signal);
+    this.#isTuned = true;
   }
 
   #host({ spec }: Network): Omit<OverlayHost, "dataPath"> {
@@ -498,10 +274,9 @@ class Overlays implements OverlayDriver {
   /** The networks stay known: a container that is just starting or ending must not count as the last one on them. */
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed.abort(new Error("closed"));
+    for (const timers of this.#announcing.values()) timers[Symbol.dispose]();
     for (const installed of this.#installed.values()) {
-      for (const timers of installed.announcing.values()) timers[Symbol.dispose]();
-      installed.watch[Symbol.dispose]();
-      installed.sweeping.dispose();
+      installed.stopWatching();
       await installed.programmer.stop();
     }
     await this.direct[Symbol.asyncDispose]();
@@ -511,7 +286,3 @@ class Overlays implements OverlayDriver {
 
 /** When an endpoint is announced again. Docker continues for two seconds (reference: network-data-plane 10.4). */
 const announcementsMs = [20, 200];
-
-const sweepRetryMs = 15_000;
-
-type DataPath = NonNullable<SwarmNetworks["dataPath"]>;
