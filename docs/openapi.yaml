@@ -507,6 +507,12 @@ paths:
                           type: string
                         additionalProperties:
                           type: string
+                      spec:
+                        description: As in Docker's API, to check its settings.
+                        type: object
+                        propertyNames:
+                          type: string
+                        additionalProperties: {}
                     required:
                       - name
                       - labels
@@ -560,6 +566,22 @@ paths:
                         - service
                         - text
                         - isWarning
+                  networkProblems:
+                    description: Settings that are refused or have no effect, each once. Releases up to 0.6.0 do not send them.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        network:
+                          type: string
+                        text:
+                          type: string
+                        isRefusal:
+                          type: boolean
+                      required:
+                        - network
+                        - text
+                        - isRefusal
                 required:
                   - refusals
         default:

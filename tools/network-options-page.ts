@@ -26,13 +26,16 @@ right name for a misspelt one.
 
 | command | shows the warning |
 |---|---|
-| \`docker network create\`, \`docker network connect\` | No, because the docker command prints no warnings for these |
+| \`docker network create\`, \`docker network connect\` | No, because the docker command prints no warnings for these. weftd logs those of a new network |
+| \`weft deploy\` | Yes, once in the plan, before it creates the network. \`--dry-run\` shows them too |
 | \`docker run\`, \`docker create\`, \`docker compose up\` | Yes, for each new container on the network |
-| \`docker service create\`, \`weft deploy\` | Yes, for each new service |
+| \`docker service create\` | Yes, for each new service |
 | \`docker service update\`, and deployments that update a service | Only for mistakes. \`docker stack deploy\` prints nothing for a new service |
 | \`weft doctor\` | Mistakes are the finding \`WEFT335\`. \`--all\` lists the others |
 
-Mistakes are misspelt names, settings in the wrong place, and those that \`--scope swarm\` leaves out.
+Mistakes are misspelt names, settings in the wrong place, and those that \`--scope swarm\` leaves out. A wrong value, such as \`weft.multicast=ture\`, is refused.
+
+So a silent \`docker network create\` does not mean that its options are right. To check them before the first container, run \`weft doctor --all\`.
 
 Options of other programs, such as \`com.example.team\`, get no warning. Nor does an option that weftd's \`--default-network-opt\` gives to a network that it does not fit.
 

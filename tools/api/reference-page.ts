@@ -90,7 +90,7 @@ function typeOf(schema: Schema): string {
     if (variant.items) return `list of ${typeOf(asSchema(variant.items))}`;
     if (variant.additionalProperties) return `map of ${typeOf(asSchema(variant.additionalProperties))}`;
     const values = valuesOf(variant);
-    return values.length > 0 ? values.map((value) => `\`${value || '""'}\``) : String(variant.type);
+    return values.length > 0 ? values.map((value) => `\`${value || '""'}\``) : String(variant.type ?? "any value");
   });
   return [...new Set(types)].join(" or ");
 }

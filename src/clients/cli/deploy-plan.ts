@@ -10,7 +10,7 @@ import type { Command, ParsedArguments } from "./command.ts";
 import { openPrompt } from "./confirm.ts";
 import { formatChanges, formatData, formatFinding, formatNewPort, formatUnmount } from "./deploy-output.ts";
 import { loadDeploy, openStatusLine, operatorName, reportToStderr } from "./deploy-project.ts";
-import { findPlanWarnings, labelFinding } from "./deploy-warnings.ts";
+import { findPlanWarnings, labelFinding, repeatsNetworkWarning } from "./deploy-warnings.ts";
 import { partsOf } from "./option-values.ts";
 import { print, printLine, table } from "./output.ts";
 import { isWatched } from "./status-line.ts";
@@ -104,7 +104,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const deploy = await loadDeploy();
   const { api, given, whole, deployment, isRollback = false } = options;
   const { stack, swarm } = deployment;
-  const warnings = await presentPlan(options, signal);
+  const { warnings, managerNotes } = await presentPlan(options, signal);
   if (given.has("dry-run")) return;
 
   if (given.has("backup")) await backUpStack(stack.name, signal);
@@ -116,6 +116,7 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   const status = openStatusLine(given);
   const reportProgress = (line: string, remark?: Remark) => {
     if (remark?.kind === "warning") {
+      if (repeatsNetworkWarning(remark, managerNotes)) return;
       const isKnown = warnings.some((known) => known.endsWith(` ${remark.text}`));
       if (!isKnown) warnings.push(line);
     }
@@ -141,11 +142,11 @@ export async function deployRelease(options: ReleaseOptions, signal: AbortSignal
   for (const line of warnings) reportToStderr(line);
 }
 
-/** Checks and prints a plan, and asks a person before it takes data from a path or requests from another stack. @returns its warnings. */
+/** Checks and prints a plan, and asks a person before it takes data from a path or requests from another stack. */
 async function presentPlan(
   { api, given, deployment, files = [] }: ReleaseOptions,
   signal: AbortSignal,
-): Promise<string[]> {
+): Promise<{ readonly warnings: string[]; readonly managerNotes: readonly Finding[] }> {
   const deploy = await loadDeploy();
   const { stack, swarm, unmounts } = deployment;
   if (files.length > 0 && !given.has("json")) reportToStderr(`Stack ${stack.name}, from ${files.join(" + ")}`);
@@ -193,7 +194,7 @@ async function presentPlan(
     const others = await deploy.findOtherOwners(api, { openings, stack: stack.name });
     await confirmLosses({ unmounts: deploy.unmountsToAsk(unmounts, confirmedUnmountsOf(given)), others }, signal);
   }
-  return warnings;
+  return { warnings, managerNotes };
 }
 
 /** @param losses `others` are the services of other stacks that lose requests. @throws {Error} at the first no. */

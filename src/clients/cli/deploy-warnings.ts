@@ -1,6 +1,6 @@
-// The warnings of a deployment's plan about labels and variables. Pure.
+// The warnings of a deployment's plan about labels, variables and networks. Pure.
 import { labelWarnings } from "../../lib/base/labels/mistakes.ts";
-import type { Change, ChangedValue, Finding, Stack } from "../deploy/mod.ts";
+import type { Change, ChangedValue, Finding, Remark, Stack } from "../deploy/mod.ts";
 
 interface LabelProblem {
   /** Its name in the swarm. */
@@ -25,6 +25,14 @@ export function findPlanWarnings(stack: Stack, { changes, problems }: Planned): 
   );
   const ofLabels = [...ineffective, ...problems].map((one) => labelFinding(stack, one));
   return [...ofLabels, ...emptied].map((one) => ({ ...one, isWarning: true }));
+}
+
+/** Whether the plan has a rollout's warning already. The manager repeats it for the new network and for each service on it. */
+export function repeatsNetworkWarning({ subject, text }: Remark, planned: readonly Finding[]): boolean {
+  return planned.some((note) => {
+    const isOfCreation = note.owner === `network ${subject}` && note.text === text;
+    return isOfCreation || text === `${note.owner}: ${note.text}`;
+  });
 }
 
 export function labelFinding(stack: Stack, { service, text }: LabelProblem): Finding {

@@ -60,6 +60,11 @@ export interface Networks {
    * @throws {EngineError} in Docker's words (reference: network-data-plane 15). A refusal changes nothing.
    */
   create(spec: NetworkSpec, signal: AbortSignal): Promise<{ readonly network: Network; readonly warning: string }>;
+  /**
+   * The `ignoredSettings` that a new network would have. Nothing is created.
+   * @throws {EngineError} for settings that `create` refuses whatever other networks exist.
+   */
+  preview(spec: NetworkSpec): readonly IgnoredSetting[];
   /** Warnings about the settings of a network that have no effect. */
   ignoredSettings(network: Network): readonly IgnoredSetting[];
   remove(term: string, signal: AbortSignal): Promise<void>;
@@ -159,7 +164,31 @@ export class HostNetworks implements Networks {
     spec: NetworkSpec,
     signal: AbortSignal,
   ): Promise<{ readonly network: Network; readonly warning: string }> {
-    const { config, events, local, mutex, swarm } = this.#deps;
+    const { events, local, mutex, swarm } = this.#deps;
+    const requested = this.#checked(spec);
+    return mutex.run(this.#turn(requested), async () => {
+      const network = isMadeBySwarm(requested, swarm())
+        ? await this.#createInSwarm(requested, signal)
+        : await local.create(requested, signal, (act) => this.#exclusively(requested, act));
+      events.emit({ action: "create", network });
+      const warning = this.#ignoredIn(requested, network)
+        .map(({ text }) => text)
+        .join("\n");
+      if (warning !== "") this.#deps.log.warn("a network's setting has no effect", { network: spec.name, warning });
+      return { network, warning };
+    });
+  }
+
+  preview(spec: NetworkSpec): readonly IgnoredSetting[] {
+    const swarm = this.#deps.swarm();
+    const requested = this.#checked(spec);
+    if (requested.driver === "overlay") this.#deps.driver("overlay").check(requested, this.#deps.known.all());
+    return this.#ignoredInSpec(requested, isMadeBySwarm(requested, swarm) ? (swarm.scope ?? "swarm") : "local");
+  }
+
+  /** Checks the settings of a new network. @returns them with the daemon's default options. */
+  #checked(spec: NetworkSpec): NetworkSpec {
+    const { config, swarm } = this.#deps;
     const driver = spec.driver === "" || spec.driver === "default" ? "bridge" : spec.driver;
     if (!spec.enableIpv4 && swarm().role === "manager" && isMadeBySwarm({ ...spec, driver }, swarm())) {
       throw new EngineError("invalid", "IPv4 cannot be disabled in a Swarm scoped network");
@@ -174,17 +203,7 @@ export class HostNetworks implements Networks {
     checkConnectHostValue(requested);
     checkNetworkPolicy(requested);
     checkConfiningLabels(requested.labels);
-    return mutex.run(this.#turn(requested), async () => {
-      const network = isMadeBySwarm(requested, swarm())
-        ? await this.#createInSwarm(requested, signal)
-        : await local.create(requested, signal, (act) => this.#exclusively(requested, act));
-      events.emit({ action: "create", network });
-      const warning = this.#ignoredIn(requested, network)
-        .map(({ text }) => text)
-        .join("\n");
-      if (warning !== "") this.#deps.log.warn("a network's setting has no effect", { network: spec.name, warning });
-      return { network, warning };
-    });
+    return requested;
   }
 
   ignoredSettings(network: Network): readonly IgnoredSetting[] {
@@ -193,13 +212,17 @@ export class HostNetworks implements Networks {
   }
 
   #ignoredIn(spec: NetworkSpec, { id, scope }: Network): readonly IgnoredSetting[] {
-    const { catalogue, config, hostLinks } = this.#deps;
-    const source = catalogue.named(spec.configFrom ?? "").find((other) => other.spec.configOnly);
-    const warnings = ignoredSettings({ spec, scope }, { config: source?.spec, defaults: config.networkOptions });
+    const warnings = this.#ignoredInSpec(spec, scope);
 
-    const problem = hostLinks.problem(id);
+    const problem = this.#deps.hostLinks.problem(id);
     if (problem === undefined) return warnings;
     return [...warnings, { kind: "pending", text: `${connectHostKey} has no effect now: ${problem}` }];
+  }
+
+  #ignoredInSpec(spec: NetworkSpec, scope: Network["scope"]): readonly IgnoredSetting[] {
+    const { catalogue, config } = this.#deps;
+    const source = catalogue.named(spec.configFrom ?? "").find((other) => other.spec.configOnly);
+    return ignoredSettings({ spec, scope }, { config: source?.spec, defaults: config.networkOptions });
   }
 
   async remove(term: string, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,5 @@
 import type { ContainerRecord } from "../../core/engine/mod.ts";
-import type { Network, NetworkEvent, NetworkSpec, Networks, Sandbox } from "../../core/network/mod.ts";
+import type { IgnoredSetting, Network, NetworkEvent, NetworkSpec, Networks, Sandbox } from "../../core/network/mod.ts";
 import { EngineError } from "../../lib/base/errors.ts";
 import { parseCidr, parseIp, parseMac } from "../../lib/base/ip.ts";
 import { created } from "./fake-facts.ts";
@@ -57,7 +57,10 @@ export class FakeNetworks implements Networks {
     this.networks.push(network);
     return { network, warning: "" };
   }
-  ignoredSettings() {
+  preview(_spec: NetworkSpec): readonly IgnoredSetting[] {
+    return [];
+  }
+  ignoredSettings(): readonly IgnoredSetting[] {
     return [];
   }
   async remove(term: string) {

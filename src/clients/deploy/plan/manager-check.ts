@@ -28,7 +28,7 @@ export async function checkAtManager(api: DockerApi, plan: Plan): Promise<Pick<S
     removed: changes.flatMap(({ action, name }) =>
       action === "remove" && handovers.some(({ from }) => from === name) ? name : [],
     ),
-    networks: networks.map(({ Name, Labels }) => ({ name: Name, labels: Labels })),
+    networks: networks.map((spec) => ({ name: spec.Name, labels: spec.Labels, spec })),
     services,
   };
   const response = await orRefusal(api.call<ResponseOf<"POST /weft/deploy/check">>("POST", "/weft/deploy/check", body));
@@ -37,21 +37,30 @@ export async function checkAtManager(api: DockerApi, plan: Plan): Promise<Pick<S
     if (response.code === "unsupported") return { refusals: [], notes: [] };
     throw response;
   }
-  const ownerOf = (service: string) => `service ${service.slice(stack.name.length + 1)}`;
-  const { refusals, updateNotes = [] } = response;
-  return {
-    refusals: refusals.map(({ service, reason }) => ({
-      owner: ownerOf(service),
-      key: "refused by the manager",
-      text: reason,
-    })),
-    notes: updateNotes.map(({ service, text, isWarning }) => ({
-      owner: ownerOf(service),
-      key: "updates",
-      text,
-      ...(isWarning && { isWarning }),
-    })),
-  };
+  return findingsIn(response, stack.name);
+}
+
+function findingsIn(response: ResponseOf<"POST /weft/deploy/check">, stack: string): Pick<Stack, "refusals" | "notes"> {
+  const ownerOf = (service: string) => `service ${service.slice(stack.length + 1)}`;
+  const key = "refused by the manager";
+  const refusals: Finding[] = response.refusals.map(({ service, reason }) => ({
+    owner: ownerOf(service),
+    key,
+    text: reason,
+  }));
+  const notes: Finding[] = (response.updateNotes ?? []).map(({ service, text, isWarning }) => ({
+    owner: ownerOf(service),
+    key: "updates",
+    text,
+    ...(isWarning && { isWarning }),
+  }));
+
+  for (const { network, text, isRefusal } of response.networkProblems ?? []) {
+    const owner = `network ${network}`;
+    if (isRefusal) refusals.push({ owner, key, text });
+    else notes.push({ owner, key: "settings", text, isWarning: true });
+  }
+  return { refusals, notes };
 }
 
 /** An earlier manager would accept the labels, and run a scheduled job at once, or a task without its devices. */

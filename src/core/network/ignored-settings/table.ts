@@ -14,6 +14,29 @@ import { declaredDrivers as all, type Flag, type Setting } from "./model.ts";
 const onLan = ["macvlan", "ipvlan"] as const;
 const ofOneHost = ["bridge", ...onLan] as const;
 
+const gatewayModes = [
+  "How other machines reach the containers",
+  "With `nat`, the default, they use the host's address and a published port",
+  "With `nat-unprotected`, those with a route to the containers also reach all their ports",
+  "With `routed`, the host translates no addresses, so they need such a route",
+  "With `isolated`, not even the host reaches the containers of an `--internal` network",
+].join(". ");
+
+const macvlanModes = [
+  "How the containers of one host reach each other",
+  "With `bridge`, the default, they do so directly",
+  "With `vepa`, their packets go through the LAN's switch",
+  "With `private`, they do not reach each other",
+  "With `passthru`, a single container gets the parent interface",
+].join(". ");
+
+const internalEffect = [
+  "The network gives its containers no default route",
+  "A container with `docker run -p` therefore needs another network",
+  "A service's ports are still open through the routing mesh",
+  "With macvlan and ipvlan, containers still reach their subnet on the LAN",
+].join(". ");
+
 /** The keys of `--opt`, and of `driver_opts` in a Compose file. */
 // biome-ignore format: a table
 export const networkOptions: ReadonlyMap<string, Setting> = new Map<string, Setting>([
@@ -43,7 +66,7 @@ export const networkOptions: ReadonlyMap<string, Setting> = new Map<string, Sett
   [bridge.hostBinding, { drivers: ["bridge"], example: "127.0.0.1", exceptions: [except.unlessValueIs("0.0.0.0", except.ifInternal)],
     effect: "The address for [published ports](published-ports.md) that name none" }],
   [bridge.gatewayMode4, { drivers: ["bridge"], example: "routed", exceptions: [except.withoutFamily(4)],
-    effect: "`nat` is the default. With `nat-unprotected`, machines with a route to the containers reach all their ports. `routed` translates no addresses. `isolated` keeps even the host out of an `--internal` network" }],
+    effect: gatewayModes }],
   [bridge.gatewayMode6, { drivers: ["bridge"], example: "routed", exceptions: [except.withoutFamily(6)],
     effect: "The same for IPv6" }],
   [bridge.trustedInterfaces, { drivers: ["bridge"], example: "eth1:wg0", exceptions: [except.ifInternal],
@@ -69,7 +92,7 @@ export const networkOptions: ReadonlyMap<string, Setting> = new Map<string, Sett
   [connectHostKey, { drivers: onLan, example: "192.168.7.250",
     effect: "[The host and its containers reach each other](macvlan.md#connect-the-host). With macvlan, `true` uses the host's own address" }],
   ["macvlan_mode", { drivers: ["macvlan"], example: "private",
-    effect: "A host's containers reach each other directly (`bridge`, the default), through the switch (`vepa`) or not at all (`private`). `passthru` gives the parent to one container" }],
+    effect: macvlanModes }],
   ["ipvlan_mode", { drivers: ["ipvlan"], example: "l3",
     effect: "`l2` is the default. With `l3` and `l3s`, the host routes for its containers" }],
   ["ipvlan_flag", { drivers: ["ipvlan"], example: "private",
@@ -107,7 +130,7 @@ export const networkFlags: ReadonlyMap<string, Flag> = new Map<string, Flag>([
     effect: "Containers get no IPv4 address. The swarm rejects it" }],
   ["--internal", { drivers: all, example: "", reachesNodes: true,
     valuesIn: ifSet(({ internal }) => internal),
-    effect: "The network gives its containers no default route, so `docker run -p` needs another network. A service's ports are still open through the routing mesh. With macvlan and ipvlan, they still reach their subnet on the LAN" }],
+    effect: internalEffect }],
   ["--attachable", { drivers: all, example: "", reachesNodes: true,
     valuesIn: ifSet(({ attachable }) => attachable),
     effect: "Containers of `docker run` may join a network of the swarm. They may always join other networks" }],

@@ -9,7 +9,13 @@ export const nameBody = z.object({ name: z.string() });
 export const deployPlanBody = z.object({
   removed: z.array(z.string()).max(1000).describe("The names of the services that are removed first."),
   networks: z
-    .array(z.object({ name: z.string(), labels: z.record(z.string(), z.string()) }))
+    .array(
+      z.object({
+        name: z.string(),
+        labels: z.record(z.string(), z.string()),
+        spec: z.record(z.string(), z.unknown()).optional().describe("As in Docker's API, to check its settings."),
+      }),
+    )
     .max(1000)
     .describe("New overlays."),
   services: z

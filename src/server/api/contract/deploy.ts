@@ -22,6 +22,10 @@ export const deployOperations = {
         .array(z.object({ service: z.string(), text: z.string(), isWarning: z.boolean() }))
         .optional()
         .describe("What visitors meet when the tasks are replaced. Releases up to 0.5.0 do not send it."),
+      networkProblems: z
+        .array(z.object({ network: z.string(), text: z.string(), isRefusal: z.boolean() }))
+        .optional()
+        .describe("Settings that are refused or have no effect, each once. Releases up to 0.6.0 do not send them."),
     }),
   },
   "GET /weft/deploy/image": {

@@ -6,11 +6,13 @@ import {
   type IgnoredSetting,
   ignoredEndpointSettings,
   type Network,
+  type NetworkSpec,
   type Networks,
   whyPortsAreIgnored,
 } from "../../../core/network/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
+import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { networksOfService } from "../../../swarm/shared/mod.ts";
 
 interface Joined {
@@ -42,7 +44,58 @@ export async function serviceNetworkWarnings(
     const network = await ifKnown(networks.findInSwarm(target));
     if (network !== undefined) warnings.push(...warningsOf({ network, request: { driverOptions } }, networks));
   }
-  return warnings.filter(({ kind }) => before === undefined || kind !== "leftover").map(({ text }) => text);
+  return (before === undefined ? warnings : warnings.filter(isWorthRepeating)).map(({ text }) => text);
+}
+
+function isWorthRepeating({ kind }: IgnoredSetting): boolean {
+  return kind !== "leftover";
+}
+
+interface PlannedChanges {
+  /** The networks that do not exist yet. */
+  readonly created: readonly NetworkSpec[];
+  readonly services: readonly { readonly spec: ServiceSpec; readonly isNew: boolean }[];
+}
+
+interface NetworkProblem {
+  readonly network: string;
+  readonly text: string;
+  readonly isRefusal: boolean;
+}
+
+/** The refusals and warnings about networks that a deployment's writes would get, each once. */
+export async function planNetworkProblems(
+  { created, services }: PlannedChanges,
+  networks: Networks,
+): Promise<readonly NetworkProblem[]> {
+  const problems = created.flatMap((spec) => previewProblems(spec, networks));
+
+  for (const { spec, isNew } of services) {
+    for (const { target, driverAttachmentOpts: driverOptions } of networksOfService({ spec })) {
+      const planned = created.find(({ name }) => name === target);
+      const existing = planned === undefined ? await ifKnown(networks.findInSwarm(target)) : undefined;
+      const joined = planned ?? existing?.spec;
+      if (joined === undefined) continue;
+
+      const ignored = [
+        ...(existing === undefined ? [] : networks.ignoredSettings(existing)),
+        ...ignoredEndpointSettings({ spec: joined }, { driverOptions }),
+      ];
+      const shown = isNew ? ignored : ignored.filter(isWorthRepeating);
+      problems.push(...shown.map(({ text }) => ({ network: joined.name, text, isRefusal: false })));
+    }
+  }
+
+  return [...new Map(problems.map((one) => [`${one.network} ${one.text}`, one])).values()];
+}
+
+function previewProblems(spec: NetworkSpec, networks: Networks): readonly NetworkProblem[] {
+  try {
+    return networks.preview(spec).map(({ text }) => ({ network: spec.name, text, isRefusal: false }));
+  } catch (error) {
+    if (error instanceof EngineError) return [{ network: spec.name, text: error.message, isRefusal: true }];
+    throw error;
+  }
 }
 
 function warningsOf({ network, request }: Joined, networks: Networks): readonly IgnoredSetting[] {

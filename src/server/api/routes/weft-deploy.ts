@@ -15,9 +15,11 @@ import type { Call, Reply, Route } from "../call.ts";
 import { deployPlanBody } from "../contract/bodies.ts";
 import type { ApiModules } from "../modules.ts";
 import { decodeBody } from "../parse/go-json.ts";
+import { parseNetwork } from "../parse/network.ts";
 import { parseServiceSpec } from "../parse/service.ts";
 import { jsonRoute, streamRoute } from "./contract-route.ts";
 import { refuseLossOfDefaults } from "./legacy-deploy-client.ts";
+import { planNetworkProblems } from "./network-warnings.ts";
 
 const measureMs = 20_000;
 const describeMs = 5000;
@@ -41,10 +43,11 @@ export const weftDeployRoutes: readonly Route[] = [
   streamRoute("POST /weft/deploy/content", { handle: compareContent }),
 ];
 
-async function checkPlan(call: Call, { swarm }: ApiModules) {
+async function checkPlan(call: Call, { swarm, networks }: ApiModules) {
   const plan = decodeBody(deployPlanBody, await call.json(), "plan");
   const control = swarm.control();
   const services = plan.services.map((spec) => parseServiceSpec(spec));
+  const created = plan.networks.flatMap(({ spec }) => (spec === undefined ? [] : parseNetwork(spec, call.version)));
   const refusals = await control.checkPlan({ ...plan, services });
   const deployed = new Map((await control.services()).map((one) => [one.spec?.annotations?.name, one]));
   const tasks = Map.groupBy(await control.tasks(), ({ serviceId }) => serviceId);
@@ -57,7 +60,12 @@ async function checkPlan(call: Call, { swarm }: ApiModules) {
     const predictions = forecastRelease(after, tasks.get(id) ?? []).map(({ text }) => ({ text, isWarning: false }));
     updateNotes.push(...[...predictions, ...blueGreenNotes(after, nodes)].map((one) => ({ service, ...one })));
   }
-  return { refusals: [...refusals].map(([service, reason]) => ({ service, reason })), updateNotes };
+  const changed = services.map((spec) => ({ spec, isNew: !deployed.has(spec.annotations?.name) }));
+  return {
+    refusals: [...refusals].map(([service, reason]) => ({ service, reason })),
+    updateNotes,
+    networkProblems: await planNetworkProblems({ created, services: changed }, networks),
+  };
 }
 
 async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules) {

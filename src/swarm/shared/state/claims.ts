@@ -92,7 +92,7 @@ export function releasedBy<K extends Kind>(
 }
 
 /** The networks of a service. They are in its task spec, or in the service itself if an older client sent it. */
-export function networksOfService(service: Service): readonly NetworkAttachmentConfig[] {
+export function networksOfService(service: Pick<Service, "spec">): readonly NetworkAttachmentConfig[] {
   const ofTask = service.spec?.task?.networks ?? [];
   return ofTask.length > 0 ? ofTask : (service.spec?.networks ?? []);
 }

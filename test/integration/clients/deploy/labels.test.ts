@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
-import { healthcheck, openProject } from "../../../support/deploy.ts";
+import { healthcheck, idle, openProject } from "../../../support/deploy.ts";
 import { weft } from "../../../support/doctor.ts";
 import { unpackRelease } from "../../../support/earlier-release.ts";
 import { weftOk } from "../../../support/edge.ts";
@@ -46,6 +46,37 @@ test("labels of a project", { timeout: 900_000 }, async (t) => {
       assert.match(await project.deploy("--dry-run"), /Nothing changes/);
       await define({ "weft.http.hold": "2m30s", "weft.afinity": "node" });
       assert.match(await project.deploy("--dry-run"), /weft.http.hold: 90s -> 150s.*did you mean weft.affinity/s);
+    });
+
+    await t.test("the plan names a network's misspelt option once, and refuses a wrong value", async () => {
+      await using other = await openProject(lab, "options");
+      const defineWith = (driver_opts: object, service: object = idle) =>
+        other.define({ one: service, two: service }, { networks: { default: { driver_opts } } });
+      const mentions = (output: string) => output.split("\n").filter((line) => line.includes("encypted"));
+      const once = [
+        'Warning: network options_default, settings: the option "encypted" has no effect: did you mean encrypted?',
+      ];
+
+      await defineWith({ "weft.multicast": "ture" });
+      await other.fails(/nothing was changed:\s+network options_default, .*invalid weft\.multicast value "ture"/);
+
+      await defineWith({ encypted: "true" });
+      assert.deepEqual(mentions(await other.deploy("--dry-run")), once);
+      assert.doesNotMatch(await lab.ok(1, "network", "ls"), /options_default/);
+      assert.deepEqual(mentions(await other.deploy()), once);
+
+      await defineWith({ encypted: "true" }, { ...idle, environment: { RELEASE: "2" } });
+      assert.deepEqual(mentions(await other.deploy()), once);
+      await lab.ok(1, "stack", "rm", "options");
+    });
+
+    await t.test("docker network create refuses a wrong value, and the doctor names a misspelt option", async () => {
+      const config = await lab.docker(1, "network", "create", "--config-only", "-o", "weft.connect-host=ture", "lan");
+      assert.match(config.output, /invalid weft\.connect-host value "ture"/);
+
+      await lab.ok(1, "network", "create", "-d", "overlay", "-o", "weft.multicats=true", "unused");
+      assert.match((await project.run(...weft, "doctor", "--all")).output, /did you mean weft\.multicast\?/);
+      await lab.ok(1, "network", "rm", "unused");
     });
 
     await t.test("what would stop the route is refused before any change", async () => {
