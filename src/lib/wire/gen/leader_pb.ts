@@ -573,7 +573,7 @@ export const RebalanceReport_SkippedSchema: GenMessage<RebalanceReport_Skipped> 
   messageDesc(file_leader, 15, 1);
 
 /**
- * See VolumeRebinding in swarm/shared/swarm.ts.
+ * See VolumeRebinding in swarm/swarm.ts.
  *
  * @generated from message weft.leader.RebindVolumeRequest
  */
@@ -601,7 +601,7 @@ export type RebindVolumeRequest = Message<"weft.leader.RebindVolumeRequest"> & {
 export const RebindVolumeRequestSchema: GenMessage<RebindVolumeRequest> = /*@__PURE__*/ messageDesc(file_leader, 16);
 
 /**
- * See RestoredVolumes in swarm/shared/swarm.ts.
+ * See RestoredVolumes in swarm/swarm.ts.
  *
  * @generated from message weft.leader.SwitchToRestoredRequest
  */

@@ -40,7 +40,7 @@ export type NodeQuery = Message<"weft.NodeQuery"> & {
   id: string;
 
   /**
-   * JSON; see swarm/shared/calls/legacy-queries.ts.
+   * JSON; see swarm/calls/legacy-queries.ts.
    *
    * @generated from field: string text = 2;
    */

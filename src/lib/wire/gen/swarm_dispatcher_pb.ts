@@ -455,7 +455,7 @@ export type WeftServiceSettings = Message<"docker.swarmkit.v1.WeftServiceSetting
   version: bigint;
 
   /**
-   * Only those about the network (swarm/shared/state/service-settings.ts).
+   * Only those about the network (swarm/state/service-settings.ts).
    *
    * @generated from field: map<string, string> labels = 3;
    */

@@ -429,7 +429,7 @@ export type NodeDescription = Message<"docker.swarmkit.v1.NodeDescription"> & {
   weftManagerFault: string;
 
   /**
-   * what its release of Weft can do; see swarm/shared/capabilities.ts
+   * what its release of Weft can do; see swarm/capabilities.ts
    *
    * @generated from field: repeated string weft_capabilities = 1050;
    */

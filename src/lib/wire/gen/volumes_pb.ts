@@ -43,7 +43,7 @@ export type VolumeIdentity = Message<"weft.VolumeIdentity"> & {
 export const VolumeIdentitySchema: GenMessage<VolumeIdentity> = /*@__PURE__*/ messageDesc(file_volumes, 0);
 
 /**
- * Which volume a task may mount. swarm/shared/volumes/claims.ts has the rule.
+ * Which volume a task may mount. swarm/volumes/claims.ts has the rule.
  *
  * @generated from message weft.VolumeClaim
  */
