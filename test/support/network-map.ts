@@ -18,8 +18,14 @@ export async function testMap(
   { lab, page }: { readonly lab: TestLab; readonly page: Page },
 ): Promise<void> {
   const open = (name: string) => page.getByRole("link", { name, exact: true }).click();
-  const shows = (selector: string, hasText: string | RegExp) =>
-    page.locator(selector, { hasText }).first().waitFor({ timeout: 90_000 });
+  const shows = async (selector: string, hasText: string | RegExp) => {
+    try {
+      await page.locator(selector, { hasText }).first().waitFor({ timeout: 90_000 });
+    } catch (cause) {
+      const shown = await page.locator("body").ariaSnapshot();
+      throw new Error(`no ${selector} has ${hasText}; the page shows:\n${shown}`, { cause });
+    }
+  };
   const vxlan = (from: number, to: number) =>
     `ip saddr ${lab.host(from).address} ip daddr ${lab.host(to).address} udp dport 4789`;
 
@@ -45,13 +51,24 @@ export async function testMap(
       await page.locator(".chip.published").nth(1).click();
       await shows(".hops li.trouble", "on host3");
       await shows(".hops li.good", "on host1");
+
       await page.locator(".chip", { hasText: "guest" }).click();
       await page.locator(".chip", { hasText: "web." }).last().click();
       await shows(".hops li.trouble", "host2 → host3");
-      // The doctor picks the task of `web` on host1, which `guest` reaches.
+
+      // All tasks of a service are tested, and a path that fails is shown.
       await page.locator(".path-panel select").last().selectOption("web");
+      await shows(".hops li", /Other tasks of the destination.*3 tested/);
+      await shows(".hops li.trouble", "host2 → host3");
+      await shows(".path-panel .problem", /leave host2 but never arrive at host3.*WEFT204/);
+
+      // At least one task of `reader` is on a worker, whichever of them is tested.
+      await page.locator(".path-panel select").first().selectOption("reader");
+      await shows(".hops li.trouble", /Untested paths.*1 bad link/);
+
+      await page.locator(".chip", { hasText: "guest" }).click();
+      await page.locator(".chip", { hasText: "web." }).first().click();
       await shows(".hops li.good", "host2 → host1");
-      await shows(".hops li.trouble", /Other tasks.*1 bad link/);
       await shows(".problem", "between host2 and host3");
       await open("Nodes");
       await page.locator(".link-alert").click();

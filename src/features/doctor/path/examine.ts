@@ -143,11 +143,12 @@ function reportOn(traces: readonly [Trace, ...Trace[]], untested: readonly strin
 
   const ofOthers: Check[] = untested.map((detail) => ({ name: "other tasks", outcome: "untested", detail }));
   if (traces.length > 1) {
-    const isFailing = diagnosed.some((one) => one !== shown && one.findings.length > 0);
+    const failing = diagnosed.filter((one) => one !== shown && one.findings.length > 0).length;
+    const tested = `${traces.length - 1} tested`;
     ofOthers.unshift({
       name: "other tasks",
-      outcome: isFailing ? "problem" : "ok",
-      detail: `${traces.length - 1} tested`,
+      outcome: failing > 0 ? "problem" : "ok",
+      detail: failing > 0 ? `${tested}, ${failing} with a problem` : tested,
     });
   }
 

@@ -1,4 +1,5 @@
 import { useMemo, useState } from "preact/hooks";
+import type { Finding } from "../../../../server/api/mod.ts";
 import type { DetailReply } from "../../model.ts";
 import { State } from "../components.tsx";
 import { useDetail } from "../details.tsx";
@@ -41,9 +42,14 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
   const data = { index, rows, links: report?.links ?? [] };
   const trace =
     port === undefined
-      ? reply?.value && withOtherTasks(traceOfReport(reply.value, data), choice, data)
+      ? reply?.value && withOtherTasks(traceOfReport(reply.value, data), { report: reply.value, choice }, data)
       : traceOfPort({ port, entry: choice.to }, data);
   const denied = rows.flatMap(({ connections }) => connections.filter(isDenied));
+  const ofPath = reply?.value?.findings ?? [];
+  const problems = [
+    ...besidePath(report?.findings ?? [], ofPath).map(findingProblem),
+    ...(ofPath.some(({ code }) => code === "WEFT216") ? [] : denied.map((line) => denialProblem(line, nowMs))),
+  ];
   const stacks = [...new Set(index.services.flatMap((service) => service.stack || []))];
   const notes =
     measured?.error === undefined
@@ -80,14 +86,7 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
         <div class="map-side">
           <PathPanel {...shared} reply={reply} />
           {report !== undefined && choice.host !== "" && <HostLinks id={choice.host} report={report} />}
-          {!reply?.value?.findings.length && (
-            <Problems
-              problems={[
-                ...(report?.findings ?? []).map(findingProblem),
-                ...denied.map((line) => denialProblem(line, nowMs)),
-              ]}
-            />
-          )}
+          <Problems problems={problems} />
           {report !== undefined && choice.host === "" && <RecentLinks report={report} />}
           {notes.map((note) => (
             <p key={note} class="note">
@@ -96,12 +95,18 @@ export function NetworkMap({ index, nowMs }: { readonly index: Index; readonly n
           ))}
           <p class="note">
             Columns are hosts, and rows are overlay networks. Arcs are links, and get thicker with traffic. Click a host
-            to list its links, with their last hour.
+            to list its links, with their last hour. A host forgets that hour when its weftd restarts.
           </p>
         </div>
       </div>
     </>
   );
+}
+
+/** A path's finding stands for the links' finding with its code, unless the links have several. */
+function besidePath(ofLinks: readonly Finding[], ofPath: readonly Finding[]): readonly Finding[] {
+  const byCode = Map.groupBy(ofLinks, ({ code }) => code);
+  return ofLinks.filter(({ code }) => byCode.get(code)?.length !== 1 || !ofPath.some((one) => one.code === code));
 }
 
 const countedStates = [

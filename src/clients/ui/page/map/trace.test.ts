@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { emptyState, indexOf } from "../state.ts";
-import { traceOfReport } from "./trace.ts";
+import { traceOfReport, withOtherTasks } from "./trace.ts";
 
 function tonesOf(passed: readonly string[], { code = "", what = "", untried = "", detail = "" } = {}): string {
   const { hops } = traceOfReport(
@@ -31,4 +31,24 @@ test("a path ends at its first error, and what the doctor has not tested is neve
   assert.equal(tonesOf([network], { code: "WEFT216" }), "good good trouble off off");
   assert.equal(tonesOf([network], { code: "WEFT304" }), "good good good trouble off");
   assert.equal(tonesOf([network, packets], { code: "WEFT601" }), "good good good good trouble");
+});
+
+test("the destination's other tasks are good only if the doctor has reached all of them", () => {
+  const toneOf = (...outcomes: readonly ("ok" | "problem" | "untested")[]) => {
+    const report = {
+      from: { container: "app", node: "a" },
+      to: { container: "web", node: "b" },
+      tookMs: 0,
+      findings: [{ code: "WEFT204", what: "", severity: "error" as const, evidence: [], remedy: "", node: "a" }],
+      checks: outcomes.map((outcome) => ({ name: "other tasks", outcome, detail: "" })),
+      untried: null,
+    };
+    const trace = { hops: [], note: "", links: [], ends: [] };
+    const data = { index: indexOf(emptyState), rows: [], links: [] };
+    return withOtherTasks(trace, { report, choice: { from: "app", to: "web" } }, data).hops[0]?.tone;
+  };
+  assert.equal(toneOf(), undefined);
+  assert.equal(toneOf("ok"), "good");
+  assert.equal(toneOf("ok", "untested"), "off");
+  assert.equal(toneOf("problem", "untested"), "trouble");
 });

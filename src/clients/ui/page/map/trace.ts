@@ -136,28 +136,50 @@ export function traceOfReport(report: PathReport, { index, rows, links }: MapDat
   };
 }
 
-/** The doctor tests one task of the source. This adds the paths between their other tasks, by the links' last probes. Pure. */
-export function withOtherTasks(trace: Trace, choice: Pick<Choice, "from" | "to">, { index, links }: MapData): Trace {
+/** Adds the results for the destination's other tasks, and the last probes of the links of untested tasks. Pure. */
+export function withOtherTasks(
+  trace: Trace,
+  { report, choice }: { readonly report: PathReport; readonly choice: Pick<Choice, "from" | "to"> },
+  { index, links }: MapData,
+): Trace {
+  const tested = hopOfOtherTasks(report);
+  const hops = tested === undefined ? trace.hops : [...trace.hops, tested];
+
   const [sources = [], destinations = []] = [choice.from, choice.to].map((term) =>
     [...index.onNode.values()]
       .flat()
       .filter(({ service, task }) => [service?.name, `${service?.name}.${task.slot || task.node}`].includes(term))
       .map(({ task }) => task.node),
   );
-  if (sources.length <= 1 && destinations.length <= 1) return trace;
+  // The doctor tests from one task of the source. Up to 0.6.0, it also tests only one task of the destination.
+  const hasUntested = sources.length > 1 || (destinations.length > 1 && tested === undefined);
+  if (!hasUntested) return { ...trace, hops };
+
   const near = new Set([...sources, trace.ends[0]?.node]);
   const far = new Set([...destinations, trace.ends[1]?.node]);
-  const failing = badLinksBetween(near, far, links).filter((link) => !trace.links.includes(link));
-  const others: Hop =
+  const failing = badLinksBetween(near, far, links);
+  const title = "Untested paths";
+  const untested: Hop =
     failing.length === 0
-      ? { title: "Other tasks", detail: "not checked: click two tasks to test them", tone: "off" }
-      : { title: "Other tasks", detail: `Their packets cross ${plural(failing.length, "bad link")}`, tone: "trouble" };
+      ? { title, detail: "Click two tasks to test them", tone: "off" }
+      : { title, detail: `${plural(failing.length, "bad link")} between these tasks' hosts`, tone: "trouble" };
   return {
     ...trace,
-    hops: [...trace.hops, others],
+    hops: [...hops, untested],
     note: `Only one task of the source is tested. ${trace.note}`,
-    links: [...trace.links, ...failing],
+    links: [...new Set([...trace.links, ...failing])],
   };
+}
+
+function hopOfOtherTasks({ checks, findings }: PathReport): Hop | undefined {
+  const others = checks.filter(({ name }) => name === "other tasks");
+  if (others.length === 0) return undefined;
+
+  const hop = { title: "Other tasks of the destination", detail: others.map(({ detail }) => detail).join("; ") };
+  if (others.some(({ outcome }) => outcome === "problem")) {
+    return { ...hop, tone: findings.some(({ severity }) => severity === "error") ? "trouble" : "warning" };
+  }
+  return { ...hop, tone: others.every(({ outcome }) => outcome === "ok") ? "good" : "off" };
 }
 
 /** The paths from a published port of one host to the service's running tasks, by the links' last probes. Pure. */
