@@ -52,6 +52,7 @@ test("no cause is false, and nine faults in ten are named with their place", asy
   const falseCauses: string[] = [];
   const repeated: string[] = [];
   const unnamed: string[] = [];
+  const withSeveralCodes: string[] = [];
 
   for (let seed = firstSeed; seed < firstSeed + cases; seed++) {
     const [kind, plant] = kinds[seed % kinds.length] ?? assert.fail("no fault");
@@ -68,12 +69,16 @@ test("no cause is false, and nine faults in ten are named with their place", asy
 
     if (linesOf(answers, (finding) => names(finding, fault)).length === 0) unnamed.push(title);
     if ((answers.get("weft doctor")?.length ?? 0) > 1) repeated.push(title);
+
+    const codes = new Set(answers.get("weft doctor db")?.map(({ code }) => code));
+    if (codes.size > 1) withSeveralCodes.push(`${title}: ${[...codes].join(", ")}`);
   }
 
   t.diagnostic(`${cases - unnamed.length} of ${cases} named with their place; ${repeated.length} more than once`);
   for (const title of unnamed) t.diagnostic(`not named: ${title}`);
   for (const title of repeated) t.diagnostic(`more than once: ${title}`);
   assert.deepEqual(falseCauses, []);
+  assert.deepEqual(withSeveralCodes, []);
   assert.ok(unnamed.length <= cases / 10, `${unnamed.length} of ${cases} are not named`);
   assert.ok(repeated.length <= cases / 20, `${repeated.length} of ${cases} are named more than once`);
 });

@@ -21,7 +21,7 @@ import type { DescribedContainer } from "./responses.ts";
 import { bad, checkOf, type End, named, nameOf, ok, type Path, type Step, untested } from "./step.ts";
 
 /** These causes are concluded from a missing reply or record, which packet loss explains as well. */
-const concludedFromSilence: ReadonlySet<string> = new Set<CauseCode>([
+export const concludedFromSilence: ReadonlySet<string> = new Set<CauseCode>([
   ...(["WEFT101", "WEFT201", "WEFT202", "WEFT203", "WEFT204", "WEFT207"] as const),
   ...(["WEFT208", "WEFT213", "WEFT299", "WEFT304", "WEFT410", "WEFT501"] as const),
 ]);

@@ -18,6 +18,7 @@ import { failedLookupsCheck } from "../swarm/failed-lookups.ts";
 import { httpRoutesCheck } from "../swarm/http-routes.ts";
 import { workloadCheck } from "../swarm/workloads.ts";
 import { closingPorts, describeVisits, diagnosePorts, isFailing } from "./diagnose-ports.ts";
+import { mergeWithLinks } from "./merge.ts";
 import { type PortResult, visitPorts } from "./ports.ts";
 import { isTcp, planVisits, type Routes, readRoutes } from "./published.ts";
 import { examineTasks } from "./tasks.ts";
@@ -63,8 +64,7 @@ export async function examineService(
   const failingHosts = ofPorts.results.filter(isFailing).map(({ host }) => host.id);
   const involved = new Set([...tasks.map(({ nodeId }) => nodeId), ...failingHosts]);
   const used = view.links.filter(({ ends }) => ends.some(({ id }) => involved.has(id)));
-  const ofLinks = mergeFindings([], used);
-  const ofPaths = ofTasks.findings.filter(({ code }) => !ofLinks.some((finding) => finding.code === code));
+  const ofPaths = mergeWithLinks(ofTasks.findings, used);
 
   const hasFailingTask = [...ofTasks.findings, ...ofRecords.findings].some(({ severity }) => severity === "error");
   const isExplained = ({ host }: PortResult) =>
@@ -73,7 +73,7 @@ export async function examineService(
     used.some(({ ends, finding }) => finding !== undefined && ends.some(({ id }) => id === host.id));
   const visited = diagnosePorts(ofPorts.results, isExplained);
 
-  const all = [...ofRecords.findings, ...ofPorts.findings, ...ofPaths, ...ofLinks, ...visited.findings];
+  const all = [...ofRecords.findings, ...ofPorts.findings, ...ofPaths, ...visited.findings];
   const linkChecks = used.length === 0 ? [] : [linksCheck({ ...view, links: used })];
   return {
     service: service.spec?.annotations?.name ?? service.id,

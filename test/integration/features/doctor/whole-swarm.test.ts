@@ -226,8 +226,10 @@ async function onWorkerHosts(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("a worker's firewall drops VXLAN", async (one) => {
     one.after(removeRules);
     await addRule("input", "udp dport 4789 drop");
-    await untilNamed(lab, { by, code: "WEFT204", place: /^host2: VXLAN packets get lost/, orElse: ["WEFT304"] });
-    const { remedy } = await untilNamed(lab, { by: ["path"], code: "WEFT304", place: /^host2: .*its own firewall/ });
+    const ofLinks = /^host2: VXLAN packets get lost/;
+    await untilNamed(lab, { by: ["swarm"], code: "WEFT204", place: ofLinks, orElse: ["WEFT304"] });
+    const place = /^host2: .*its own firewall/;
+    const { remedy } = await untilNamed(lab, { by: ["service", "path"], code: "WEFT304", place });
     await addRule("input", `udp dport ${/allow UDP (\d+) in/.exec(remedy)?.[1]} accept`);
     await untilWell(lab);
   });
@@ -371,6 +373,7 @@ async function withClosedPorts(t: TestContext, lab: TestLab): Promise<void> {
           place,
           orElse: ["WEFT404", "WEFT405"],
         });
+        await untilNamed(lab, { by: ["service"], code: "WEFT406", place });
         await eventually("host3 reports it", async () =>
           /gossip reaches no other node/.test((await doctor(lab, 3)).stdout),
         );
