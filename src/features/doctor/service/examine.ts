@@ -22,6 +22,7 @@ import { mergeWithLinks } from "./merge.ts";
 import { type PortResult, visitPorts } from "./ports.ts";
 import { isTcp, planVisits, type Routes, readRoutes } from "./published.ts";
 import { examineTasks } from "./tasks.ts";
+import { describeUnknownService, pairHint } from "./unknown-service.ts";
 
 export interface ServiceOptions extends FindOptions, TraceOptions, SwarmSources {
   readonly swarm: SwarmSources["swarm"] & Pick<Swarm, "underlay">;
@@ -86,7 +87,6 @@ export async function examineService(
 
 async function findService(term: string, { swarm }: ServiceOptions): Promise<Service> {
   const { controlAvailable, isLeaderless } = swarm.info();
-  const pairHint = "To test the path between two containers, name both";
   if (!controlAvailable) {
     const reason = `this host is not a swarm manager. Run the command on a manager, or set DOCKER_HOST. ${pairHint}`;
     throw new EngineError("unavailable", `Cannot test service ${term}: ${reason}`);
@@ -97,7 +97,8 @@ async function findService(term: string, { swarm }: ServiceOptions): Promise<Ser
     return await swarm.control().findService(term);
   } catch (error) {
     if (!hasCode(error, "not-found")) throw error;
-    throw new EngineError("not-found", `No such service: ${term}. ${pairHint}`, { cause: error });
+    const message = describeUnknownService(term, await swarm.control().services());
+    throw new EngineError("not-found", message, { cause: error });
   }
 }
 

@@ -100,6 +100,14 @@ async function byName(t: TestContext, lab: TestLab): Promise<void> {
     assert.match(stdout, /^ok +other tasks: 1 tested$/m);
   });
 
+  await t.test("the name of a stack or of a task leads to its services", async (one) => {
+    one.after(() => lab.docker(1, "service", "rm", "shop_web"));
+    const inStack = ["--name", "shop_web", "--label", "com.docker.stack.namespace=shop", "--replicas", "0"];
+    await lab.ok(1, "service", "create", "-d", "--no-resolve-image", ...inStack, "toolbox");
+    assert.match((await doctor(lab, 1, "shop")).stderr, /shop is a stack\. Name one of its services: shop_web\./);
+    assert.match((await doctor(lab, 1, "db.1")).stderr, /run weft doctor db\. .* weft doctor CALLER db\.1/);
+  });
+
   await t.test("a service without a task is not called unknown", async (one) => {
     one.after(() => lab.docker(1, "service", "rm", "idle"));
     await lab.ok(1, "service", "create", "-d", "--no-resolve-image", "--name", "idle", "--replicas", "0", "toolbox");
