@@ -202,7 +202,7 @@ export function carries(path: Path): Step {
     });
   }
   if (from.node === to.node || sent === undefined || came === undefined) return bad(name, ...lostInside(path, loss));
-  const evidence = [`${a.node} sent ${sent} VXLAN packets to ${b.node}, and ${came} arrived`];
+  const evidence = [describeCounts(loss, { sent, came })];
   if (loss.isReturn) evidence.push(`the other direction works: ${b.node} to ${a.node}`);
   const common = { evidence, node: a.node, network: shared.to.networkName };
   if (sent > 0 && came === 0) return bad(name, ...lostBetween(path, loss, common));
@@ -227,6 +227,13 @@ export function carries(path: Path): Step {
     remedy: `on ${culprit.node}: find the rule with nft list ruleset, and allow ${what} ${sent === 0 ? "out to" : "in from"} ${(sent === 0 ? b : a).dataPath ?? "the other host"}`,
     node: culprit.node,
   });
+}
+
+/** The two hosts count all their VXLAN packets, and not for exactly the same time. So more may arrive than were sent. */
+function describeCounts({ a, b }: Loss, { sent, came }: { readonly sent: number; readonly came: number }): string {
+  if (sent === 0) return `${a.node} sent no VXLAN packets to ${b.node}`;
+  const arrived = came < sent ? came : "they";
+  return `${a.node} sent ${sent} VXLAN packets to ${b.node}, and ${arrived} arrived`;
 }
 
 /** A host's firewall drops all VXLAN packets of the other host, so the link's own probes cannot pass either. */

@@ -339,3 +339,9 @@ describe("diagnosePath()", () => {
     assert.equal(checks.find(({ name }) => name === "packets")?.outcome, "untested");
   });
 });
+
+it("the evidence never has more packets arrive than were sent", () => {
+  const trip = withTrip({ ...lost, frames: { ...frames, out: 536 } }, { sizes: [], frames: { ...frames, in: 546 } });
+  const [finding] = diagnosePath({ ...healthy, ...trip }).findings;
+  assert.deepEqual(finding?.evidence, ["node-a sent 536 VXLAN packets to node-b, and they arrived"]);
+});
