@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { open, readFile } from "node:fs/promises";
 import { type ContainerList, type ContainerRecord, healthName } from "../../../core/engine/mod.ts";
 import type { Gossip } from "../../../core/gossip/mod.ts";
-import type { Kernel } from "../../../core/kernel/mod.ts";
+import { isNotFound, type Kernel, type LinkInfo } from "../../../core/kernel/mod.ts";
 import {
   type Endpoint,
   gatewayBridgeName,
@@ -70,16 +70,17 @@ async function describeContainer(options: DescribeOptions, record: ContainerReco
   const { state, spec } = record;
   const isPaused = state.kind === "running" && state.paused === true;
   const sandbox = record.sandboxId === undefined ? undefined : networks.sandbox(record.sandboxId);
+  const links = sandbox === undefined ? [] : linksIn(options.kernel, sandbox);
   const sockets = state.kind === "running" ? await readListeners(state.pid) : [];
   const known = new Map((await networks.list()).map((network) => [network.id, network]));
   return {
     id: record.id,
     name: record.name,
-    isRunning: state.kind === "running" && !isPaused,
+    isRunning: state.kind === "running" && !isPaused && links !== undefined,
     isPaused,
     health: healthName(record),
     endpoints: (sandbox?.endpoints ?? []).flatMap((endpoint) => {
-      const seen = endpointOf(options.kernel, sandbox as Sandbox, endpoint);
+      const seen = links && endpointOf(endpoint, links);
       const network = known.get(endpoint.networkId);
       return seen === undefined || network === undefined ? [] : [{ ...seen, ...traitsOf(network, options) }];
     }),
@@ -94,11 +95,21 @@ async function describeContainer(options: DescribeOptions, record: ContainerReco
 type Seen = DescribedContainer["endpoints"][number];
 type Trait = "driver" | "isEncrypted" | "isClosed" | "told";
 
+/** Undefined if the namespace has gone. That of a container that stops goes before the records say so. */
+export function linksIn(kernel: Kernel, { netnsPath }: Sandbox): readonly LinkInfo[] | undefined {
+  try {
+    return kernel.links({ path: netnsPath });
+  } catch (error) {
+    if (isNotFound(error)) return undefined;
+    throw error;
+  }
+}
+
 /** Describes a container's endpoint; undefined on networks where it does not meet others. */
-export function endpointOf(kernel: Kernel, sandbox: Sandbox, endpoint: Endpoint): Omit<Seen, Trait> | undefined {
+export function endpointOf(endpoint: Endpoint, links: readonly LinkInfo[]): Omit<Seen, Trait> | undefined {
   const { ipv4, networkName, interfaceName, request } = endpoint;
   if (ipv4 === undefined || unseen.has(networkName)) return undefined;
-  const link = kernel.links({ path: sandbox.netnsPath }).find(({ name }) => name === interfaceName);
+  const link = links.find(({ name }) => name === interfaceName);
   const hasAddress = link?.addresses.some((address) => formatCidr(address) === formatCidr(ipv4)) ?? false;
   const { task } = request;
   return {

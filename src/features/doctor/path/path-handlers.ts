@@ -25,7 +25,8 @@ import type { Finding } from "../model.ts";
 import { maxFindingsOfHost } from "../nodes/read.ts";
 import { efforts, sendSeries, watchStalls } from "../probe-series.ts";
 import { icmpEcho, type Listener, listenForProbes, smallProbeBytes, tryConnection, udpEcho } from "../probes.ts";
-import { type DescribeOptions, describeHost, endpointOf } from "./describe.ts";
+import { shortName } from "../task-name.ts";
+import { type DescribeOptions, describeHost, endpointOf, linksIn } from "./describe.ts";
 import { countFrames } from "./frame-counter.ts";
 import { readConnectionsTo } from "./listeners.ts";
 import { type Refusals, readRefusals, since } from "./refusals.ts";
@@ -65,6 +66,11 @@ const probeRequest = z.object({
 const listenForMs = 15_000;
 /** The number of examinations that one host takes part in at the same time. */
 const maxListening = 16;
+
+interface Side {
+  readonly container: string;
+  readonly network: string;
+}
 
 interface Ear {
   readonly listener: Listener;
@@ -141,7 +147,11 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     const inner = checked.from === undefined ? undefined : ([checked.from, endpoint.address] as const);
     const frames = await this.#countFrames(ticket, { ...checked, inner }, signal);
     const ear = { pid, frames, refusedBefore: await readRefusals(pid) };
-    return await this.#receive(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
+    try {
+      return await this.#receive(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
+    } catch (error) {
+      throw this.#explain(error, checked);
+    }
   }
 
   async listenOnHost() {
@@ -225,6 +235,8 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
         frames: (await frames?.read()) ?? null,
         refused: since(refusedBefore, await readRefusals(pid)),
       };
+    } catch (error) {
+      throw this.#explain(error, checked);
     } finally {
       await frames?.stop();
     }
@@ -289,14 +301,25 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     return await countFrames(kernel, { ticket, peer, portHostOrder, isSealed: isEncrypted, inner }, signal);
   }
 
-  #find({ container, network }: { readonly container: string; readonly network: string }) {
+  /** If the container has stopped meanwhile, that is the error, and not what the kernel says about its namespace. */
+  #explain(error: unknown, side: Side): unknown {
+    try {
+      this.#find(side);
+      return error;
+    } catch (stopped) {
+      return stopped;
+    }
+  }
+
+  #find({ container, network }: Side) {
     const record = this.#options.containers.list().find(({ id }) => id === container);
     const sandbox = record?.sandboxId === undefined ? undefined : this.#options.networks.sandbox(record.sandboxId);
     const found = sandbox?.endpoints.find(({ networkId }) => networkId === network);
-    const endpoint =
-      sandbox === undefined || found === undefined ? undefined : endpointOf(this.#options.kernel, sandbox, found);
+    const links = sandbox && linksIn(this.#options.kernel, sandbox);
+    const endpoint = found && links && endpointOf(found, links);
     if (record?.state.kind !== "running" || sandbox === undefined || endpoint === undefined) {
-      throw new EngineError("not-found", `container ${container} is no longer on that network`);
+      const name = record === undefined ? "a container" : shortName(record.name);
+      throw new EngineError("not-found", `${name} has just stopped, or left the network`);
     }
     return { sandbox, endpoint, pid: record.state.pid };
   }
