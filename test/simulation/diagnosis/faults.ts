@@ -91,6 +91,9 @@ export const faults: Readonly<Record<string, Plant>> = {
     network.disturbance = ({ from, to }) => (to === host && isMisled(from) ? "lost" : 0);
     return { place: [host], strength: `${percent(share)} of the time`, codes: ["WEFT234"] };
   },
+  "another machine has a host's address, and no packet goes there yet": atWorker("WEFT234", (host) => {
+    host.twinMac = "02:00:00:00:00:99";
+  }),
   "a path has a small MTU": (network) => {
     const place = hostOrLink(network);
     const mtuBytes = Math.round(network.between(1200, 1499));

@@ -107,6 +107,7 @@ function fakeTransport(options: {
       });
       return { read: () => (knows(host) ? answers() : undefined), [Symbol.dispose]: () => {} };
     },
+    checkOwnAddress: () => ({ read: () => network.duplicate?.(address, address), [Symbol.dispose]: () => {} }),
     checkHost: (host) => {
       const hasArrived = arrivalsSince(clock.now());
       const ms = roundTripMs(host, "host", handshakeBytes);

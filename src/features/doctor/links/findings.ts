@@ -85,7 +85,7 @@ function duplicateCause(fault: LinkFault, address: string): Cause {
     });
   }
   return cause("WEFT234", "error", {
-    what: `another machine uses the address ${address} of ${name}, and gets some of its packets`,
+    what: `another machine uses the address ${address} of ${name}, and can take its packets at any time`,
     evidence: [answers, ...ownMacs.map((mac) => `${name} has ${mac}`)],
     remedy: renumber,
   });

@@ -1,15 +1,20 @@
+import { readFileSync } from "node:fs";
 import { gossipPort } from "../../../core/gossip/mod.ts";
 import { KernelError, type KernelProbes } from "../../../core/kernel/mod.ts";
 import { type ProbePath, type ProbePaths, probeHopLimit } from "../../../core/network/mod.ts";
 import { contains, familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
+import type { Duplicate } from "./figures.ts";
+import { foreignMacs } from "./foreign-macs.ts";
 import type { Answers, HostAnswers, LinkTransport, Probes, Sent } from "./transport.ts";
 import type { UplinkReader } from "./uplink.ts";
 
 interface KernelTransportOptions {
   readonly kernel: KernelProbes;
   readonly paths: Pick<ProbePaths, "hosts" | "overlay" | "pathsTo">;
-  readonly uplink: Pick<UplinkReader, "link">;
+  readonly uplink: Pick<UplinkReader, "link" | "macs">;
+  /** This host's data path address. */
+  readonly ownAddress: () => IpAddress | undefined;
   readonly routeTo: (host: IpAddress) => Route;
   readonly log: Log;
 }
@@ -101,6 +106,27 @@ export class KernelTransport implements LinkTransport {
     return { read, [Symbol.dispose]: () => sockets.dispose() };
   }
 
+  checkOwnAddress(): Sent<Duplicate | undefined> {
+    const { uplink, ownAddress } = this.#options;
+    const address = ownAddress();
+    const ownMac = uplink.link()?.mac;
+    const neighbours = this.hosts().filter((host) => this.#isNeighbour(host));
+    if (address === undefined || ownMac === undefined || neighbours.length === 0) {
+      return { read: () => undefined, [Symbol.dispose]: () => {} };
+    }
+
+    const arp = this.#attempt(() => this.#sendArpRequest(address));
+    const read = () => {
+      const answers = arp?.read() ?? [];
+      if (answers.length === 0) return undefined;
+
+      const arpTable = readFileSync("/proc/net/arp", "utf8");
+      const others = foreignMacs(answers, { ownMacs: uplink.macs(), neighbours, arpTable });
+      return others.length === 0 ? undefined : { address, macs: [ownMac, ...others] };
+    };
+    return { read, [Symbol.dispose]: () => arp?.[Symbol.dispose]() };
+  }
+
   /** A path is used again only if it has answered since its last use, because a container may ignore pings. */
   #choosePath(host: IpAddress): ProbePath | undefined {
     const paths = this.#options.paths.pathsTo(host);
@@ -113,10 +139,14 @@ export class KernelTransport implements LinkTransport {
     return paths[attempts % paths.length];
   }
 
+  #isNeighbour(address: IpAddress): boolean {
+    const subnets = this.#options.uplink.link()?.addresses ?? [];
+    return familyOf(address) === 4 && subnets.some((subnet) => contains(subnet, address));
+  }
+
   #sendArpRequest(address: IpAddress) {
     const link = this.#options.uplink.link();
-    const isNeighbour = familyOf(address) === 4 && link?.addresses.some((subnet) => contains(subnet, address));
-    if (link?.mac === undefined || !isNeighbour) return undefined;
+    if (link?.mac === undefined || !this.#isNeighbour(address)) return undefined;
     return this.#options.kernel.sendArpRequest({ linkIndex: link.index, linkMac: link.mac, address });
   }
 

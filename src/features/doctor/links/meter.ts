@@ -45,6 +45,7 @@ export class LinkMeter implements AsyncDisposable {
       kernel: kernel.probes,
       paths: examiner.probePaths,
       uplink: this.#uplink,
+      ownAddress: () => options.dataPath()?.address,
       routeTo: (host) => this.#routeTo(host),
       log,
     });

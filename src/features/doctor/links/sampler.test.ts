@@ -164,6 +164,18 @@ test("a duplicate address is named even if its host is down, but not a host with
   assert.deepEqual(swarm.faults([first, second, { ...third, measured }]), ["vxlan-lost at host3"]);
 });
 
+test("a request finds a duplicate address that loses no packets", async () => {
+  const swarm = openSwarm(8);
+  const macs = ["02:00:00:00:00:07", "02:00:00:00:00:99"];
+  swarm.network.duplicate = (_, to) => (to === fakeAddress(7) ? { address: to, macs } : undefined);
+  await swarm.measure();
+  assert.deepEqual(swarm.faults(), ["duplicate-address at host7"]);
+
+  swarm.network.duplicate = () => undefined;
+  await swarm.measure();
+  assert.deepEqual(swarm.faults(), []);
+});
+
 function unchecked({ measured: _, ...host }: MeasuredHost): MeasuredHost {
   return { ...host, unchecked: "it does not respond" };
 }

@@ -9,7 +9,7 @@
 import type { Clock, Instant } from "../../../lib/base/clock.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { smallProbeBytes } from "../probes.ts";
-import { historyMinutes, type LinkFigures } from "./figures.ts";
+import { type Duplicate, historyMinutes, type LinkFigures } from "./figures.ts";
 import { LinkRecord, probesOfInterruption, type Round } from "./link-record.ts";
 import type { Answers, HostAnswers, LinkTransport, Sent } from "./transport.ts";
 
@@ -26,6 +26,8 @@ const timeoutMs = 1750;
 const minTimeoutMs = 200;
 /** After so many probes without an answer, one set a round is enough to notice the link's return. */
 const probesOfLongSilence = 60;
+/** Only a request checks this host's address, so the result is for that request's report. */
+const ownAddressMs = 5000;
 
 interface PendingRound {
   readonly sentAt: Instant;
@@ -60,6 +62,8 @@ export class LinkSampler implements Disposable {
   /** The hosts that have not had their turn in this pass. */
   #turns: IpAddress[] = [];
   #roundAt: Instant = Number.NEGATIVE_INFINITY;
+  /** The last check of this host's address. */
+  #ownAddress: { readonly duplicate?: Duplicate | undefined; readonly at: Instant } = { at: 0 };
   #timer: Disposable | undefined;
   #isClosed = false;
 
@@ -90,6 +94,7 @@ export class LinkSampler implements Disposable {
     const sets = Math.max(1, Math.min(setsInDoubt, Math.floor(request.setsPerStep / hosts.length)));
     const hostsPerStep = Math.min(hosts.length, request.setsPerStep);
     this.start();
+    using duplicate = this.#transport.checkOwnAddress();
 
     for (let step = 0; ; step++) {
       const inTurn = step < request.steps ? this.#takeTurns(hostsPerStep) : [];
@@ -103,17 +108,21 @@ export class LinkSampler implements Disposable {
       if (step + 1 < request.steps) continue;
       const elapsedMs = this.#clock.now() - startedAt;
       const isFinished = this.#waiting.size === 0 && (this.#doubted.size === 0 || elapsedMs >= request.doubtMs);
-      if (isFinished || elapsedMs >= request.doubtMs + timeoutMs) return;
+      if (isFinished || elapsedMs >= request.doubtMs + timeoutMs) break;
     }
+
+    this.#ownAddress = { duplicate: duplicate.read(), at: this.#clock.now() };
   }
 
   /** All links that were probed within the last hour. */
   figures(): LinkFigures[] {
     const now = this.#clock.now();
     const wallMs = this.#clock.wall().getTime();
+    const ownDuplicate = now - this.#ownAddress.at < ownAddressMs ? this.#ownAddress.duplicate : undefined;
     return [...this.#links.values()].map(({ host, record }) => {
       if (this.#transport.pathTo(host) === undefined) record.losePath();
-      return { host, ...record.figures(now, wallMs) };
+      const figures = record.figures(now, wallMs);
+      return { host, ...figures, duplicate: figures.duplicate ?? ownDuplicate };
     });
   }
 

@@ -11,6 +11,11 @@ export interface LinkTransport {
   send(host: IpAddress, probes: Probes): Sent<Answers | undefined> | undefined;
   /** Tries the host itself, outside the overlay. */
   checkHost(host: IpAddress): Sent<HostAnswers>;
+  /**
+   * Asks by ARP whether another machine has this host's address. Asking for that of another host could break a link that
+   * works, because the kernel believes whichever reply comes first.
+   */
+  checkOwnAddress(): Sent<Duplicate | undefined>;
 }
 
 export interface Probes {

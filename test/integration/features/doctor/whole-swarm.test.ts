@@ -296,6 +296,25 @@ async function onLinks(t: TestContext, lab: TestLab): Promise<void> {
     await untilWell(lab);
   });
 
+  await t.test("another machine has a host's address, and no packet goes there yet", async (one) => {
+    const ip = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
+    const removeOther = async () => {
+      await ip(`address delete ${third}/32 dev br0`);
+      for (const host of [1, 2]) await lab.inHost(host, "ip", "neighbour", "delete", third, "dev", "eth0");
+    };
+    one.after(removeOther);
+    const mac = /link\/ether (\S+)/.exec((await lab.inHost(3, "ip", "link", "show", "eth0")).stdout)?.[1] ?? "";
+    for (const host of [1, 2]) {
+      await must(lab.inHost(host, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", mac));
+    }
+    await must(ip(`address add ${third}/32 dev br0`));
+
+    const place = /^host3: another machine uses the address/;
+    await untilNamed(lab, { by: ["swarm", "service"], code: "WEFT234", place });
+    await removeOther();
+    await untilWell(lab);
+  });
+
   await t.test("another machine has a host's address", async (one) => {
     const ip = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
     const removeOther = async () => {
