@@ -9,7 +9,6 @@ import { type Answers, World } from "./diagnosis/world.ts";
 const cases = Number(process.env["CASES"] ?? 200);
 const firstSeed = Number(process.env["SEED"] ?? 1);
 const unknownCause = "WEFT299";
-const lacksCpu = "WEFT408";
 
 /** The findings about links, whose sentences list the links' ends. */
 const ofLinks: readonly string[] = ["WEFT204", "WEFT208", "WEFT230", "WEFT231", "WEFT232", "WEFT406"];
@@ -83,7 +82,7 @@ test("no cause is false, and nine faults in ten are named with their place", asy
   assert.ok(repeated.length <= cases / 20, `${repeated.length} of ${cases} are named more than once`);
 });
 
-test("on a healthy network whose daemons lack CPU time, nothing else is found", async () => {
+test("on a healthy network whose daemons lack CPU time, nothing is found", async () => {
   for (let seed = firstSeed; seed < firstSeed + cases / 5; seed++) {
     const world = new World(seed);
     const { network } = world;
@@ -94,7 +93,7 @@ test("on a healthy network whose daemons lack CPU time, nothing else is found", 
     world.wait(60_000);
     const answers = await world.askManager();
     assert.deepEqual(
-      linesOf(answers, ({ code }) => code !== lacksCpu),
+      linesOf(answers, () => true),
       [],
       `seed ${seed}`,
     );

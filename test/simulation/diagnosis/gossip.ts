@@ -6,8 +6,8 @@ export interface GossipView {
   readonly dead: readonly Host[];
   readonly withoutUdp: readonly Host[];
   readonly withoutTcp: readonly Host[];
-  /** How often this host's own timer was late in the last minute. */
-  readonly lateTimes: number;
+  /** By how much this host's own timer was late, each time in the last minute. */
+  readonly delaysMs: readonly number[];
 }
 
 const timeoutMs = 500;
@@ -31,6 +31,9 @@ export function gossipOf(host: Host, network: Network): GossipView {
     dead,
     withoutUdp: alive.filter((other) => !succeeds(2, () => byUdp(host, other))),
     withoutTcp: alive.filter((other) => !succeeds(2, () => byTcp(other))),
-    lateTimes: host.process.stalls.filter(({ from, until }) => until - from >= timeoutMs && from > now - 60_000).length,
+    delaysMs: host.process.stalls
+      .filter(({ from }) => from > now - 60_000)
+      .map(({ from, until }) => until - from)
+      .filter((ms) => ms >= timeoutMs),
   };
 }

@@ -40,7 +40,7 @@ export class ModelNode {
   readonly #network: Network;
   readonly #listeners: Listeners;
   readonly #links: FakeHost;
-  #gossip: GossipView = { dead: [], withoutUdp: [], withoutTcp: [], lateTimes: 0 };
+  #gossip: GossipView = { dead: [], withoutUdp: [], withoutTcp: [], delaysMs: [] };
   #measuring: Promise<void> | undefined;
   #tickets = 0;
 
@@ -57,8 +57,8 @@ export class ModelNode {
   }
 
   #gossipProblems(): GossipProblems {
-    const { withoutUdp, withoutTcp, lateTimes } = this.#gossip;
-    const late = { times: lateTimes, worstMs: 3000 };
+    const { withoutUdp, withoutTcp, delaysMs } = this.#gossip;
+    const late = { times: delaysMs.length, worstMs: Math.max(0, ...delaysMs) };
     return { withoutUdp: addresses(withoutUdp), withoutTcp: addresses(withoutTcp), lost: [], unreadable: [], late };
   }
 

@@ -244,7 +244,11 @@ const planted: readonly (readonly [code: CauseCode, now: Partial<HostReadings>, 
     { swarm: { ...swarm, silent: [address], gossip: { ...gossip, unreadable: [address, parseIp("203.0.113.9")] } } },
     /^node host2 .* different gossip keys/,
   ],
-  ["WEFT408", { swarm: { ...swarm, gossip: { ...gossip, late: { times: 9, worstMs: 1900 } } } }, /not get enough CPU/],
+  [
+    "WEFT408",
+    { swarm: { ...swarm, gossip: { ...gossip, late: { times: 9, worstMs: 5900 } } } },
+    /DNS lookups time out/,
+  ],
   [
     "WEFT506",
     { swarm: { ...swarm, dataPort: 7789 }, networks: [web, { ...cloth, isEncrypted: true }] },
@@ -513,4 +517,11 @@ it("a worker with a manager reports that gossip reaches nobody, unless it has ju
     [["WEFT406", ["10.30.10.111"]]],
   );
   assert.deepEqual(diagnoseHost([alone, { ...alone, isGossipPortClosed: false }]).findings, []);
+});
+
+it("the short delays of a busy host are mentioned, but are no finding", () => {
+  const busy = { ...healthy, swarm: { ...swarm, gossip: { ...gossip, late: { times: 20, worstMs: 1900 } } } };
+  const { findings, checks } = diagnoseHost([busy, busy]);
+  assert.deepEqual(findings, []);
+  assert.match(checks.find(({ name }) => name === "swarm")?.detail ?? "", /late 20 times .* by up to 1\.9 s$/);
 });

@@ -22,7 +22,7 @@ import { peerCheck } from "./peers.ts";
 import { programCheck } from "./programs.ts";
 import type { Fill, HostReadings } from "./readings.ts";
 import { savedRulesCheck } from "./saved-rules.ts";
-import { findOldEncryption, findStrayAddress, findSwarmProblems } from "./swarm.ts";
+import { describeSwarm, findOldEncryption, findStrayAddress, findSwarmProblems } from "./swarm.ts";
 import { tunnelPathCheck } from "./tunnel-paths.ts";
 import { underlayCheck, withoutLostPaths } from "./underlay.ts";
 import { vulnerabilityCheck } from "./vulnerabilities.ts";
@@ -192,7 +192,7 @@ export const hostChecks: readonly HostCheck[] = [
   },
   {
     name: "swarm",
-    seen: ({ swarm }) => swarm.state,
+    seen: ({ swarm }) => describeSwarm(swarm),
     find: ([, now]) => [
       ...findSwarmProblems(withoutLostPaths(now)),
       ...findMissingGossip(now),

@@ -1,7 +1,8 @@
+import type { GossipProblems } from "../../../core/gossip/mod.ts";
 import { shell } from "../../../lib/base/foreign-text.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { requestErrorReason } from "../../../lib/problems/mod.ts";
-import { advise, run } from "../remedy.ts";
+import { advise, joinRemedies, run } from "../remedy.ts";
 import { type Cause, cause } from "./check.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
 import { isBefore } from "./releases.ts";
@@ -131,13 +132,16 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
         peers: [address],
       }),
     ),
-    ...(late.times < latenessThatCounts
+    ...(late.times < latenessThatCounts || late.worstMs < resolverTimeoutMs
       ? []
       : [
           cause("WEFT408", "warning", {
-            what: "weftd does not get enough CPU time, so DNS, tasks and commands are slow on this node",
-            evidence: [`late ${late.times} times in the last minute, by up to ${(late.worstMs / 1000).toFixed(1)} s`],
-            remedy: advise`give this host fewer tasks or more CPUs, or weftd a higher priority: ${run`renice -n -10 -p ${process.pid}`}`,
+            what: "weftd stalls for so long that DNS lookups time out on this node",
+            evidence: [describeLateness(late)],
+            remedy: joinRemedies([
+              'its log has the reason, at "the main thread stalled"',
+              advise`if it waits for a CPU, give this host fewer tasks or more CPUs, or run ${run`renice -n -10 -p ${process.pid}`}`,
+            ]),
           }),
         ]),
   ];
@@ -147,6 +151,18 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
 const silenceThatCountsMs = 10_000;
 /** Fewer times do not count, because a host may have been stopped for a backup. */
 const latenessThatCounts = 3;
+/** The default of resolv.conf. Shorter delays are usual on a busy host, and nothing fails because of them. */
+const resolverTimeoutMs = 5000;
+
+/** Mentions the delays that are too short for a finding. Pure. */
+export function describeSwarm({ state, gossip }: SwarmReadings): string {
+  if (gossip === undefined || gossip.late.times < latenessThatCounts) return state;
+  return `${state}; weftd was ${describeLateness(gossip.late)}`;
+}
+
+function describeLateness({ times, worstMs }: GossipProblems["late"]): string {
+  return `late ${times} times in the last minute, by up to ${(worstMs / 1000).toFixed(1)} s`;
+}
 
 /** Before these releases dockerd only encrypts on the usual port (moby/moby#45636). */
 const firstOnAnyPort = ["23.0.7", "24.0.3"];

@@ -237,10 +237,10 @@ async function inGossip(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("a weftd that gets no processor time", async () => {
     const pid = weftdIn(lab.host(2).pidFile);
     assert.ok(pid !== undefined);
-    for (let i = 0; i < 3; i++) {
+    for (const stallMs of [2000, 2000, 6500]) {
       process.kill(pid, "SIGSTOP");
       // weftd's timer rings at least once a second.
-      await sleep(2000);
+      await sleep(stallMs);
       process.kill(pid, "SIGCONT");
       // weftd has to notice each delay by itself, and remembers it for a minute.
       await lab.ok(2, "version");
