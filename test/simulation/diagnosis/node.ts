@@ -336,7 +336,7 @@ export class ModelNode {
 function describeTask(task: Task): HostDescription["container"] {
   const { id, service, address, listensAt, overflows } = task;
   const endpoint = { network: "net", networkName: "net", driver: "overlay", address, names: [nameOf(task)] };
-  const traits = { isUp: true, mtuBytes: overlayMtuBytes, isEncrypted: false, isClosed: false, told: [] };
+  const traits = { isUp: true, mtuBytes: overlayMtuBytes, isEncrypted: false, isClosed: false, gossipDigests: [] };
   return {
     id,
     name: nameOf(task),

@@ -55,7 +55,7 @@ export function listens(path: Path): Step {
   const common = { node: to.node, network: networkName };
   const failed = tried.find(({ outcome }) => outcome !== "open");
   if (hasFullQueue(path)) {
-    const dropped = trip.heard.refused.overflowed;
+    const dropped = trip.received.refused.overflowed;
     const count =
       dropped === undefined
         ? `${to.container.overflows} connections dropped since it started`
@@ -91,7 +91,7 @@ export function listens(path: Path): Step {
 
 /** Whether connections get no answer while the destination's kernel drops some because the queue is full. */
 export function hasFullQueue({ to, shared, trip }: Path): boolean {
-  if (trip === undefined || (trip.heard.refused.overflowed ?? to.container.overflows) === 0) return false;
+  if (trip === undefined || (trip.received.refused.overflowed ?? to.container.overflows) === 0) return false;
   return trip.reach.connections.some(({ address, outcome, count }) => {
     const isSomeSilent = count === undefined ? outcome === "silent" : count.opened + count.refused < count.tried;
     return address === shared?.to.address && isSomeSilent;

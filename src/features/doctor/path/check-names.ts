@@ -90,7 +90,7 @@ export function differences({ from, to, shared }: Pick<Path, "from" | "to" | "sh
   /** A text that is the same at two checks if nothing has changed in between. */
   readonly state: string;
 }[] {
-  const [here, there] = [shared?.from.told ?? [], shared?.to.told ?? []];
+  const [here, there] = [shared?.from.gossipDigests ?? [], shared?.to.gossipDigests ?? []];
   const owners = new Set([...here, ...there].map(({ owner }) => owner));
   return [...owners].flatMap((owner) => {
     const [one, other] = [here, there].map((digests) => digests.find((node) => node.owner === owner));

@@ -99,7 +99,7 @@ interface Loss {
 /** Where probes of this size get lost; undefined if they come back. */
 function lossOf({ from, to, trip }: Path, size: number): Loss | undefined {
   if (trip === undefined || trip.reach.answered.includes(size)) return undefined;
-  const { reach, heard: received } = trip;
+  const { reach, received } = trip;
   return received.sizes.includes(size)
     ? { a: to, b: from, sent: received.frames?.out, came: reach.frames?.in, refused: reach.refused, isReturn: true }
     : {
@@ -120,7 +120,7 @@ export function hasValidChecksums(path: Path): Step {
   const name = "checksums";
   const { shared, trip } = path;
   if (trip === undefined || shared === undefined) return untested(name);
-  const { reach, heard: received } = trip;
+  const { reach, received } = trip;
   const unanswered = (reach.counts?.sizes ?? []).reduce((sum, { sent, answered }) => sum + sent - answered, 0);
   // Some cards only damage TCP packets, so a connection without a response counts too.
   const isSilent = reach.connections.some(({ outcome }) => outcome === "silent");
@@ -152,7 +152,7 @@ export function keepsAddress(path: Path): Step {
   if (trip === undefined || shared === undefined || from.node === to.node) return untested(name);
   if (lossOf(path, smallProbeBytes) === undefined) return ok(name, "not in the way");
   const seen = [
-    { a: from, b: to, source: trip.heard.frames?.strangers[0] },
+    { a: from, b: to, source: trip.received.frames?.strangers[0] },
     { a: to, b: from, source: trip.reach.frames?.strangers[0] },
   ].find(({ source }) => source !== undefined);
   if (seen === undefined) return ok(name, "packets come from the right addresses");
@@ -334,7 +334,7 @@ export function carriesLarge(path: Path): Step {
   if (trip.reach.sent.length === 0 || !trip.reach.answered.includes(smallProbeBytes)) return untested(name);
   const largest = Math.max(...trip.reach.sent);
   if (trip.reach.answered.includes(largest)) return ok(name, `${largest} bytes arrive, and replies come back`);
-  const [a, b] = trip.heard.sizes.includes(largest) ? [to, from] : [from, to];
+  const [a, b] = trip.received.sizes.includes(largest) ? [to, from] : [from, to];
   const largestBytes = trip.reach.counts?.largestBytes;
   return bad(name, "WEFT208", {
     what: `packets of ${largest} bytes do not get from ${a.node} to ${b.node}, but smaller ones do`,

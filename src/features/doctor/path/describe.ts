@@ -93,7 +93,7 @@ async function describeContainer(options: DescribeOptions, record: ContainerReco
 }
 
 type Seen = DescribedContainer["endpoints"][number];
-type Trait = "driver" | "isEncrypted" | "isClosed" | "told";
+type Trait = "driver" | "isEncrypted" | "isClosed" | "gossipDigests";
 
 /** Undefined if the namespace has gone. That of a container that stops goes before the records say so. */
 export function linksIn(kernel: Kernel, { netnsPath }: Sandbox): readonly LinkInfo[] | undefined {
@@ -130,12 +130,12 @@ function traitsOf({ id, spec }: Network, { gossip }: DescribeOptions): Pick<Seen
     driver: spec.driver,
     isEncrypted: isOverlay && spec.options["encrypted"] !== undefined,
     isClosed: spec.options["com.docker.network.bridge.enable_icc"] === "false",
-    told: isOverlay ? gossipDigestsOn(id, gossip()) : [],
+    gossipDigests: isOverlay ? gossipDigestsOn(id, gossip()) : [],
   };
 }
 
 /** Summarizes which containers gossip has given this node, in a few bytes for each of the other nodes. */
-function gossipDigestsOn(networkId: string, gossip: ReturnType<DescribeOptions["gossip"]>): Seen["told"] {
+function gossipDigestsOn(networkId: string, gossip: ReturnType<DescribeOptions["gossip"]>): Seen["gossipDigests"] {
   const byOwner = Map.groupBy(gossip?.entries(peerTable, networkId) ?? [], ({ owner }) => owner);
   return [...byOwner].map(([owner, entries]) => {
     const keys = entries.map(({ key }) => key).sort();

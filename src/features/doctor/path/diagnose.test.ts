@@ -22,7 +22,7 @@ const endpoint = (address: typeof webIp, names: string[]): Endpoint => ({
   service: { name: names[0] ?? "", virtualIp },
   isEncrypted: false,
   isClosed: false,
-  told: [{ owner: "m2", entries: 3, digest: "d3" }],
+  gossipDigests: [{ owner: "m2", entries: 3, digest: "d3" }],
 });
 const container = (name: string, address: typeof webIp): DescribedContainer => ({
   id: name,
@@ -74,10 +74,10 @@ const reach: Reach = {
 };
 const received: Received = { sizes: [100, 1450], frames, refused };
 const shared = sharedNetwork(from.container, to.container);
-const healthy: Path = { from, to, shared, trip: { reach, heard: received } };
+const healthy: Path = { from, to, shared, trip: { reach, received } };
 
-const withTrip = (more: Partial<Reach>, hears: Partial<Received> = {}): Partial<Path> => ({
-  trip: { reach: { ...reach, ...more }, heard: { ...received, ...hears } },
+const withTrip = (more: Partial<Reach>, atReceiver: Partial<Received> = {}): Partial<Path> => ({
+  trip: { reach: { ...reach, ...more }, received: { ...received, ...atReceiver } },
 });
 const withTarget = (more: Partial<DescribedContainer>): Partial<Path> => ({
   to: { ...to, container: { ...to.container, ...more } },
@@ -139,7 +139,12 @@ const planted: readonly (readonly [CauseCode, Partial<Path>, RegExp])[] = [
   ],
   [
     "WEFT410",
-    { shared: shared && { ...shared, from: { ...shared.from, told: [{ owner: "m2", entries: 1, digest: "d1" }] } } },
+    {
+      shared: shared && {
+        ...shared,
+        from: { ...shared.from, gossipDigests: [{ owner: "m2", entries: 1, digest: "d1" }] },
+      },
+    },
     /^node-a does not know all containers of network "shop" that node-b knows/,
   ],
   ["WEFT501", { ...cut, ...onNetwork({ isEncrypted: true }) }, /between them drops IPsec/],
@@ -244,7 +249,7 @@ describe("diagnosePath()", () => {
     const { lookup: _, ...unnamed } = reach;
     const plain = {
       ...healthy,
-      trip: { reach: { ...unnamed, connections: [], way: null, frames: null }, heard: received },
+      trip: { reach: { ...unnamed, connections: [], way: null, frames: null }, received },
     };
     assert.deepEqual(diagnosePath(plain).findings, []);
   });

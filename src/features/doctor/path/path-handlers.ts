@@ -72,7 +72,7 @@ interface Side {
   readonly network: string;
 }
 
-interface Ear {
+interface Receiver {
   readonly listener: Listener;
   /** The process of the container that listens; undefined for the host itself. */
   readonly pid: number | undefined;
@@ -88,7 +88,7 @@ interface Ear {
  */
 export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisposable {
   readonly #options: PathHandlersOptions;
-  readonly #ears = new Map<string, Ear>();
+  readonly #receivers = new Map<string, Receiver>();
 
   constructor(options: PathHandlersOptions) {
     this.#options = options;
@@ -137,7 +137,7 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([...this.#ears.keys()].map((ticket) => this.#forget(ticket)));
+    await Promise.all([...this.#receivers.keys()].map((ticket) => this.#forget(ticket)));
   }
 
   async listen(request: ListenRequest, signal: AbortSignal) {
@@ -146,9 +146,9 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     const ticket = newHexId(this.#options.random).slice(0, 16);
     const inner = checked.from === undefined ? undefined : ([checked.from, endpoint.address] as const);
     const frames = await this.#countFrames(ticket, { ...checked, inner }, signal);
-    const ear = { pid, frames, refusedBefore: await readRefusals(pid) };
+    const receiver = { pid, frames, refusedBefore: await readRefusals(pid) };
     try {
-      return await this.#receive(ticket, { path: sandbox.netnsPath }, endpoint.address, ear);
+      return await this.#receive(ticket, { path: sandbox.netnsPath }, endpoint.address, receiver);
     } catch (error) {
       throw this.#explain(error, checked);
     }
@@ -157,21 +157,30 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
   async listenOnHost() {
     const address = this.#options.dataPath()?.address;
     if (address === undefined) throw new EngineError("unavailable", "this node is not in a swarm");
-    const ear = { pid: undefined, frames: undefined, refusedBefore: { damaged: 0, undecrypted: 0, overflowed: 0 } };
-    return await this.#receive(newHexId(this.#options.random).slice(0, 16), "host", address, ear);
+    const receiver = {
+      pid: undefined,
+      frames: undefined,
+      refusedBefore: { damaged: 0, undecrypted: 0, overflowed: 0 },
+    };
+    return await this.#receive(newHexId(this.#options.random).slice(0, 16), "host", address, receiver);
   }
 
-  async #receive(ticket: string, ns: Netns, address: IpAddress, ear: Omit<Ear, "listener" | "stalls" | "timer">) {
+  async #receive(
+    ticket: string,
+    ns: Netns,
+    address: IpAddress,
+    receiver: Omit<Receiver, "listener" | "stalls" | "timer">,
+  ) {
     const { kernel, clock } = this.#options;
     try {
-      if (this.#ears.size >= maxListening)
+      if (this.#receivers.size >= maxListening)
         throw new EngineError("exhausted", "too many checks at the same time; try again");
       const listener = listenForProbes(kernel, { ns, address, ticket });
       const timer = clock.after(listenForMs, () => void this.#forget(ticket)); // `#forget` logs its own failure
-      this.#ears.set(ticket, { ...ear, listener, stalls: watchStalls(clock), timer });
+      this.#receivers.set(ticket, { ...receiver, listener, stalls: watchStalls(clock), timer });
       return { ticket, port: listener.port };
     } catch (error) {
-      await ear.frames?.stop();
+      await receiver.frames?.stop();
       throw error;
     }
   }
@@ -259,23 +268,26 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
   }
 
   async stopListening({ ticket }: StopListeningRequest): Promise<Received> {
-    const ear = this.#ears.get(ticket);
-    if (ear === undefined) throw new EngineError("not-found", "the listener for these probes has closed");
-    const stalledMs = ear.stalls.longestMs();
-    const frames = (await ear.frames?.read()) ?? null;
-    const sizes = [...ear.listener.sizes];
-    const refused = ear.pid === undefined ? ear.refusedBefore : since(ear.refusedBefore, await readRefusals(ear.pid));
+    const receiver = this.#receivers.get(ticket);
+    if (receiver === undefined) throw new EngineError("not-found", "the listener for these probes has closed");
+    const stalledMs = receiver.stalls.longestMs();
+    const frames = (await receiver.frames?.read()) ?? null;
+    const sizes = [...receiver.listener.sizes];
+    const refused =
+      receiver.pid === undefined
+        ? receiver.refusedBefore
+        : since(receiver.refusedBefore, await readRefusals(receiver.pid));
     await this.#forget(ticket);
     return { sizes, frames, refused, stalledMs };
   }
 
   async #forget(ticket: string): Promise<void> {
-    const ear = this.#ears.get(ticket);
-    this.#ears.delete(ticket);
-    ear?.timer[Symbol.dispose]();
-    ear?.stalls[Symbol.dispose]();
-    ear?.listener[Symbol.dispose]();
-    await ear?.frames?.stop().catch((error: unknown) => {
+    const receiver = this.#receivers.get(ticket);
+    this.#receivers.delete(ticket);
+    receiver?.timer[Symbol.dispose]();
+    receiver?.stalls[Symbol.dispose]();
+    receiver?.listener[Symbol.dispose]();
+    await receiver?.frames?.stop().catch((error: unknown) => {
       this.#options.log.warn("cannot remove the doctor's nftables table; it remains until weftd restarts", {
         ticket,
         error,

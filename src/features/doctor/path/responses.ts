@@ -39,7 +39,7 @@ export const descriptionSchema = z.object({
           /** Whether containers on one host are not allowed to talk to each other on this network. */
           isClosed: z.boolean().default(false),
           /** The records that gossip has delivered, by node. Only overlays have some. */
-          told: z.array(digestSchema).max(10_000).default([]),
+          gossipDigests: z.array(digestSchema).max(10_000).default([]),
           service: orNull(z.object({ name: shortText, virtualIp: orNull(ip) })),
         }),
       ),

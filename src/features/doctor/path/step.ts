@@ -37,7 +37,7 @@ export interface Path {
 /** The probes as their sender and their receiver have seen them. */
 export interface Trip {
   readonly reach: Reach;
-  readonly heard: Received;
+  readonly received: Received;
 }
 
 /** The verdict of network policy on the connection to one TCP port. */

@@ -103,14 +103,17 @@ async function awaitingGossip(
   const later = from === undefined || to === undefined ? [] : differences({ ...path, shared: { from, to } });
   const lasting = first.filter((one) => later.some(({ state }) => state === one.state));
   const kept = (end: typeof shared.from) => {
-    return { ...end, told: end.told.filter(({ owner }) => lasting.some((one) => one.owner === owner)) };
+    return {
+      ...end,
+      gossipDigests: end.gossipDigests.filter(({ owner }) => lasting.some((one) => one.owner === owner)),
+    };
   };
   return { from: kept(shared.from), to: kept(shared.to) };
 }
 
 /** Whether packets of tunnels leave one host and never reach the other. */
 function isCutBetween({ trip }: Pick<Path, "trip">): boolean {
-  const [near, far] = [trip?.reach.frames, trip?.heard.frames];
+  const [near, far] = [trip?.reach.frames, trip?.received.frames];
   if (!near || !far || trip?.reach.answered.includes(smallProbeBytes)) return false;
   return (near.out > 0 && far.in === 0) || (far.out > 0 && near.in === 0);
 }
@@ -153,9 +156,12 @@ async function tryAllowedPorts(
   if (ports.length === 0) return { fault: "network policy would refuse them" };
   const attempt = await tryUntilSure({ ...request, ports, isTcpOnly: true }, signal);
   if (!("trip" in attempt) || attempt.trip === undefined) return attempt;
-  const { reach, heard } = attempt.trip;
+  const { reach, received } = attempt.trip;
   const isAnswered = reach.connections.some(({ outcome }) => outcome !== "silent");
-  return { ...attempt, trip: { heard, reach: { ...reach, sent: [], answered: isAnswered ? [smallProbeBytes] : [] } } };
+  return {
+    ...attempt,
+    trip: { received, reach: { ...reach, sent: [], answered: isAnswered ? [smallProbeBytes] : [] } },
+  };
 }
 
 async function tryUntilSure(request: TripRequest, signal: AbortSignal): Promise<Attempt> {
@@ -211,10 +217,10 @@ export function isFlawless(
 }
 
 /** Probes that have arrived, and whose replies the receiver has held back, say nothing about the network. */
-function isAnsweredLate({ reach, heard }: Trip): boolean {
-  const hasStalled = (heard.stalledMs ?? 0) >= efforts.thorough.timeoutMs / 2;
+function isAnsweredLate({ reach, received }: Trip): boolean {
+  const hasStalled = (received.stalledMs ?? 0) >= efforts.thorough.timeoutMs / 2;
   const lacksReplies = reach.counts?.sizes.some(({ sent, answered, lost }) => answered + lost < sent) ?? true;
-  return hasStalled && lacksReplies && heard.sizes.length > 0;
+  return hasStalled && lacksReplies && received.sizes.length > 0;
 }
 
 /** Lets one container listen and the other send, and then asks the first what it has received. */
@@ -248,8 +254,8 @@ async function tryTrip(request: TripRequest, signal: AbortSignal): Promise<Attem
       isThorough,
     };
     const reach = reachSchema.parse(await a.host.probe(probe, signal, { timeoutMs: probeTimeoutMs }));
-    const heard = receivedSchema.parse(await b.host.stopListening({ ticket }, signal));
-    return { trip: { reach, heard } };
+    const received = receivedSchema.parse(await b.host.stopListening({ ticket }, signal));
+    return { trip: { reach, received } };
   } catch (error) {
     signal.throwIfAborted();
     return { fault: messageOf(error) };

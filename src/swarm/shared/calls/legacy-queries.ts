@@ -1,5 +1,6 @@
 // Translates between calls to nodes and the JSON queries that releases up to 0.2.0 have instead. A query has a `kind`
-// and the fields of today's request, and its response has those of today's response. So these fields keep their names.
+// and the fields of today's request, and its response has those of today's response. So a field that is renamed keeps its
+// old name as its `json_name`, and is listed in `renamedFields`.
 
 import { type DescField, type DescMethod, fromJson, isMessage, type JsonValue, type Message } from "@bufbuild/protobuf";
 import * as z from "zod";
@@ -50,6 +51,8 @@ const nullFields: readonly DescField[] = [
   HostTunnels_PeerSchema.field.mtuBytes,
   HostTunnels_PeerSchema.field.lastContactMs,
 ];
+
+const renamedFields: readonly DescField[] = [doctor.DescribedContainer_EndpointSchema.field.gossipDigests];
 
 /** These responses are the value of their only field, or null. */
 const bareResponses = new Map<DescMethod, string>([
@@ -138,5 +141,10 @@ function legacyJson(key: string, value: unknown): unknown {
   if (!isMessage(value)) return value;
   const { $typeName, $unknown: _unknown, ...fields } = value;
   const nulls = nullFields.filter(({ parent }) => parent.typeName === $typeName);
-  return { ...Object.fromEntries(nulls.map(({ localName }) => [localName, null])), ...fields };
+  const renamed = renamedFields.filter(({ parent }) => parent.typeName === $typeName);
+  const oldName = (name: string) => renamed.find(({ localName }) => localName === name)?.jsonName ?? name;
+  return Object.fromEntries([
+    ...nulls.map(({ localName }) => [localName, null]),
+    ...Object.entries(fields).map(([name, field]) => [oldName(name), field]),
+  ]);
 }
