@@ -110,10 +110,17 @@ function checkIngress({ nodes, services, tasks }: SwarmObjects): Result {
   const virtualIps = services.flatMap(({ endpoint }) => endpoint?.virtualIps ?? []);
   const used = attachments.length + virtualIps.filter(({ networkId }) => networkId === network.id).length;
   const detail = `${used} of ${size} addresses are used`;
+  const createIngress = run`docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`;
   const problem = cause("WEFT903", "warning", {
     what: "the ingress network may run out of addresses, and tasks with published ports would then wait",
     evidence: [detail],
-    remedy: advise`plan an outage of all published ports; note them and the options of ingress, such as encrypted; unpublish them, and run: ${run`docker network rm ingress`}; create a larger one with those options: ${run`docker network create -d overlay --ingress --subnet 10.255.0.0/20 ingress`}; then publish the ports again`,
+    remedy: joinRemedies([
+      "plan an outage of all published ports",
+      "note them and the options of ingress, such as encrypted",
+      advise`unpublish them, and run: ${run`docker network rm ingress`}`,
+      advise`create a larger one with those options: ${createIngress}`,
+      "then publish the ports again",
+    ]),
   });
   return { detail, problem: used > size * maxIngressShare ? problem : undefined };
 }

@@ -7,6 +7,9 @@ import { type Cause, cause } from "./check.ts";
 import type { HostReadings, SwarmReadings } from "./readings.ts";
 import { isBefore } from "./releases.ts";
 
+const rejoin = advise`run ${run`docker swarm leave --force`} here and join again`;
+const leavingDeletes = "on the only manager, leaving deletes all services, secrets and configs";
+
 /** Finds problems with this node's part in the swarm, and with other nodes as far as this one knows them. Pure. */
 export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
   const { state, error, nodes, silent, gossip, aloneMs, managers } = swarm;
@@ -25,7 +28,11 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       cause("WEFT402", "error", {
         what: `this node cannot take part in its swarm: ${error}`,
         evidence: [],
-        remedy: advise`check this host's clock; if it is right, run "weft readmit NODE" on a manager, and this node returns with its volumes; only if that fails, run ${run`docker swarm leave --force`} here and join again`,
+        remedy: joinRemedies([
+          "check this host's clock",
+          'if it is right, run "weft readmit NODE" on a manager, and this node returns with its volumes',
+          advise`only if that fails, ${rejoin}`,
+        ]),
       }),
     ];
   }
@@ -34,7 +41,10 @@ export function findSwarmProblems(swarm: SwarmReadings): readonly Cause[] {
       cause("WEFT402", "error", {
         what: `this node cannot take part in its swarm: ${error}`,
         evidence: [],
-        remedy: advise`check this host's clock and disk, and see docs/troubleshooting.md for the message; only if the swarm has a working manager on another host, run ${run`docker swarm leave --force`} here and join again: on the only manager, leaving deletes all services, secrets and configs`,
+        remedy: joinRemedies([
+          "check this host's clock and disk, and see docs/troubleshooting.md for the message",
+          advise`only if the swarm has a working manager on another host, ${rejoin}: ${leavingDeletes}`,
+        ]),
       }),
     ];
   }

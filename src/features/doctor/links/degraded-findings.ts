@@ -1,6 +1,6 @@
 // The words for links that carry packets, but lose or delay them. Pure.
 import { type Cause, cause } from "../host/check.ts";
-import { advise, onNode, type Remedy, run } from "../remedy.ts";
+import { advise, joinRemedies, onNode, type Remedy, run } from "../remedy.ts";
 import { hasFullQueue, type LinkFault } from "./faults.ts";
 import { type Count, sumOf } from "./figures.ts";
 import { medianOf } from "./history.ts";
@@ -19,7 +19,10 @@ export function lossCause(fault: LinkFault, now: Date): Cause {
     return cause("WEFT231", "error", {
       what: `${percent} % of TCP packets have been lost ${where}, while pings pass`,
       evidence,
-      remedy: advise`check firewalls that inspect VXLAN, bonded cards and parallel routes ${between(fault, "address")}; on virtual machines, try without the card's checksum offload: ${offload}`,
+      remedy: joinRemedies([
+        `check firewalls that inspect VXLAN, bonded cards and parallel routes ${between(fault, "address")}`,
+        advise`on virtual machines, try without the card's checksum offload: ${offload}`,
+      ]),
     });
   }
   if (kind === "large-loss") {
@@ -49,7 +52,10 @@ export function delayCause(fault: LinkFault, now: Date): Cause {
     return cause("WEFT233", "warning", {
       what: `the link of ${host.name} is saturated: ${delay}`,
       evidence,
-      remedy: advise`limit or move what sends the most on ${host.name}, or give it a faster link; ${onNode(host.name, run`docker stats --no-stream`)} shows its containers' traffic`,
+      remedy: joinRemedies([
+        `limit or move what sends the most on ${host.name}, or give it a faster link`,
+        advise`${onNode(host.name, run`docker stats --no-stream`)} shows its containers' traffic`,
+      ]),
     });
   }
   return cause("WEFT233", "warning", {
@@ -102,5 +108,8 @@ function checkEquipment(fault: LinkFault): Remedy {
   }
   const { name } = fault.place.host;
   const showErrors = onNode(name, run`ip -s link show ${uplinkName(fault)}`);
-  return advise`check the card, cable, switch port and rate limits of ${name}, or report it to its provider; there, ${showErrors} shows the card's errors`;
+  return joinRemedies([
+    `check the card, cable, switch port and rate limits of ${name}, or report it to its provider`,
+    advise`there, ${showErrors} shows the card's errors`,
+  ]);
 }

@@ -169,10 +169,13 @@ export function keepsAddress(path: Path): Step {
       remedy: `on ${a.node}: find the masquerade or snat rule with nft list ruleset, and exclude UDP ${a.dataPort} from it; or let the node join again with --data-path-addr ${source}`,
     });
   }
+
+  const joinAgain = `let ${a.node} join again with --advertise-addr ${source ?? "ADDRESS"}, if other nodes reach that address`;
+  const useTunnels = advise`connect the hosts by tunnels: ${run`weft underlay enable`}`;
   return bad(name, "WEFT211", {
     ...common,
     what: `${a.node} is seen as ${source}, but advertises ${a.dataPath}: there is NAT between it and ${b.node}`,
-    remedy: advise`let ${a.node} join again with --advertise-addr ${source ?? "ADDRESS"}, if other nodes reach that address. Otherwise, and for encrypted networks, connect the hosts by tunnels: ${run`weft underlay enable`}`,
+    remedy: advise`${joinAgain}. Otherwise, and for encrypted networks, ${useTunnels}`,
   });
 }
 

@@ -2,7 +2,7 @@
 import type { CauseCode } from "../causes.ts";
 import { cause } from "../host/check.ts";
 import type { Check, Finding, ServiceReport } from "../model.ts";
-import { advise, onNode, run } from "../remedy.ts";
+import { advise, joinRemedies, onNode, run } from "../remedy.ts";
 import type { PortResult, Visit } from "./ports.ts";
 
 /** The findings of a host's own doctor that keep visitors from its published ports. */
@@ -84,7 +84,10 @@ function unknownCauses(failing: readonly PortResult[]): readonly Finding[] {
       what: `connections to port ${port} of ${namesOf(results)} fail, and the doctor does not know why`,
       evidence: results.slice(0, maxNamed).flatMap(describeVisits),
       remedy: isClosed
-        ? advise`unless it is closed to other nodes on purpose, look for a firewall on ${host.name} or in front of it; there, ${firewall} lists the chains that a visitor passes`
+        ? joinRemedies([
+            `unless it is closed to other nodes on purpose, look for a firewall on ${host.name} or in front of it`,
+            advise`there, ${firewall} lists the chains that a visitor passes`,
+          ])
         : advise`${run`weft doctor`} checks all hosts and the links between them`,
     });
     return [{ ...found, node: host.name }];
