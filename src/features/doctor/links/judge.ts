@@ -71,7 +71,7 @@ export function judgeLink(from: MeasuredHost, to: MeasuredHost): JudgedLink {
   const readings = [certainReading(from, to), certainReading(to, from)].filter((one) => one !== undefined);
 
   // Advice about the link would mislead if a host is down, unless its address is the reason.
-  const duplicate = duplicateOf(ends, figures, readings);
+  const duplicate = duplicateOf(ends, figures);
   const isUp = !from.isDown && !to.isDown;
   const problem = duplicate ?? (isUp ? (blockageOf(readings) ?? softProblemOf(ends, figures)) : undefined);
 
@@ -111,14 +111,11 @@ function isSettled({ isNew = false, measured }: MeasuredHost): boolean {
 
 /**
  * A host with several cards on one network answers ARP on all of them. Without its own list, two answers count only
- * while it is certainly cut off.
+ * while it is down or its link is silent.
  */
-function duplicateOf(
-  ends: JudgedLink["ends"],
-  figures: readonly LinkFigures[],
-  readings: readonly Reading[],
-): LinkProblem | undefined {
-  const isCutOff = ends.some(({ isDown }) => isDown) || readings.some(({ largestBytes }) => largestBytes === 0);
+function duplicateOf(ends: JudgedLink["ends"], figures: readonly LinkFigures[]): LinkProblem | undefined {
+  const isSilent = figures.some(({ silence }) => (silence?.probes ?? 0) >= minSilentProbes);
+  const isCutOff = isSilent || ends.some(({ isDown }) => isDown);
   for (const { address, macs } of figures.flatMap(({ duplicate }) => duplicate ?? [])) {
     const ownMacs = ends.find((end) => end.address === address)?.measured?.sampling?.macs;
     const isForeign = ownMacs === undefined ? isCutOff : macs.some((mac) => !ownMacs.includes(mac));

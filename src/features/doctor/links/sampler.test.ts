@@ -164,6 +164,21 @@ test("a duplicate address is named even if its host is down, but not a host with
   assert.deepEqual(swarm.faults([first, second, { ...third, measured }]), ["vxlan-lost at host3"]);
 });
 
+test("a duplicate address is named while its host keeps losing and regaining its manager", () => {
+  const swarm = openSwarm(3);
+  const macs = ["02:00:00:00:00:03", "02:00:00:00:00:99"];
+  swarm.network.duplicate = (_, to) => (to === fakeAddress(3) ? { address: to, macs } : undefined);
+  const view = () => swarm.reports().map((host) => (host.name === "host3" ? unchecked(host) : host));
+
+  swarm.lose(touches(3));
+  swarm.advance(20_000);
+  assert.deepEqual(swarm.faults(view()), ["duplicate-address at host3"]);
+
+  swarm.repair();
+  swarm.advance(20_000);
+  assert.deepEqual(swarm.faults(view()), [], "a host whose links work may have two cards");
+});
+
 test("a request finds a duplicate address that loses no packets", async () => {
   const swarm = openSwarm(8);
   const macs = ["02:00:00:00:00:07", "02:00:00:00:00:99"];
