@@ -296,6 +296,8 @@ async function onLinks(t: TestContext, lab: TestLab): Promise<void> {
     await untilWell(lab);
   });
 
+  const mac = /link\/ether (\S+)/.exec((await lab.inHost(3, "ip", "link", "show", "eth0")).stdout)?.[1] ?? "";
+
   await t.test("another machine has a host's address, and no packet goes there yet", async (one) => {
     const ip = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
     const removeOther = async () => {
@@ -303,7 +305,6 @@ async function onLinks(t: TestContext, lab: TestLab): Promise<void> {
       for (const host of [1, 2]) await lab.inHost(host, "ip", "neighbour", "delete", third, "dev", "eth0");
     };
     one.after(removeOther);
-    const mac = /link\/ether (\S+)/.exec((await lab.inHost(3, "ip", "link", "show", "eth0")).stdout)?.[1] ?? "";
     for (const host of [1, 2]) {
       await must(lab.inHost(host, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", mac));
     }
@@ -319,10 +320,11 @@ async function onLinks(t: TestContext, lab: TestLab): Promise<void> {
     const ip = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
     const removeOther = async () => {
       await ip(`address delete ${third}/32 dev br0`);
-      await lab.inHost(2, "ip", "neighbour", "delete", third, "dev", "eth0");
-      await lab.inHost(1, "ip", "neighbour", "flush", "to", third);
+      for (const host of [1, 2]) await lab.inHost(host, "ip", "neighbour", "delete", third, "dev", "eth0");
     };
     one.after(removeOther);
+    // The manager believes the right machine. Otherwise host3 could not report which of the two cards is its own.
+    await must(lab.inHost(1, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", mac));
     await must(ip(`address add ${third}/32 dev br0`));
     // Which of the two machines a host believes is chance, so this one is made to lose its packets.
     await must(lab.inHost(2, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", "02:00:00:00:00:99"));
