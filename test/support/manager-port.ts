@@ -2,12 +2,13 @@
 // single frames.
 import { readdirSync } from "node:fs";
 import { type ClientHttp2Session, connect, type SecureClientSessionOptions } from "node:http2";
-import type { DescService } from "@bufbuild/protobuf";
+import { create, type DescService } from "@bufbuild/protobuf";
 import { systemClock } from "../../src/lib/base/clock.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
 import { systemRandom } from "../../src/lib/base/random.ts";
 import { Secret } from "../../src/lib/base/secret.ts";
 import { aesSeal, MemoryStore } from "../../src/lib/store/mod.ts";
+import { IssueNodeCertificateRequestSchema } from "../../src/lib/wire/gen/swarm_ca_pb.ts";
 import { Manager } from "../../src/swarm/manager/control/manager.ts";
 import { createSwarm } from "../../src/swarm/manager/control/new-swarm.ts";
 import { createAuthority, type Sources, signNodeCertificate } from "../../src/swarm/shared/ca/authority.ts";
@@ -65,7 +66,7 @@ export async function openManagerPort(address: string, port = 2377): Promise<Man
     async admit() {
       const { csrPem, keyPem } = await createCertificateRequest();
       const token = objects.cluster().rootCa?.joinTokens?.worker ?? "";
-      const request = { $typeName: "docker.swarmkit.v1.IssueNodeCertificateRequest", csr: csrPem, token } as never;
+      const request = create(IssueNodeCertificateRequestSchema, { csr: csrPem, token });
       const { nodeId: id } = await manager.term.certificates.issue(
         request,
         { identity: undefined, address: "", isOurs: true },
