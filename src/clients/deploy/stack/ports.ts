@@ -7,11 +7,14 @@
  * | loopback           | published        | not published             | not published                    |
  * | another            | published        | refused                   | published, and added to it       |
  *
+ * A port with an address is limited to those ranges of the label that contain the address.
+ *
  * Loopback needs the label because `weft init` writes 127.0.0.1 to mean "not published", and many projects of one
  * swarm have the same port there.
  */
 import { type Cidr, contains, formatHostPort, isLoopback, isUnspecified, tryParseIp } from "../../../lib/base/ip.ts";
 import {
+  entriesFor,
   hostRangesOf,
   type PublishedPort,
   publishOnLabel,
@@ -37,16 +40,16 @@ export function translatePorts(
   const translated = (labelled.service.ports ?? []).flatMap((port) => translatePort(port, labelled, translation) ?? []);
   // A file may list a port once for IPv4 and once for IPv6.
   const ports = new Map(translated.map(({ port }) => [JSON.stringify(port), port]));
-  const entries = translated.flatMap(({ entry }) => entry ?? []);
+  const entries = translated.flatMap((one) => one.entries);
   return { ports: [...ports.values()], labels: withPublishEntries(labelled.labels, entries) };
 }
 
-/** @returns the port with the entry that it adds to the label; undefined if it is not published. */
+/** @returns the port with the entries that it adds to the label; undefined if it is not published. */
 function translatePort(
   composed: ComposePort,
   { serviceName, labels }: LabelledService,
   { refuse, note }: Translation,
-): { readonly port: Port; readonly entry?: string } | undefined {
+): { readonly port: Port; readonly entries: readonly string[] } | undefined {
   const { target = 0, published = "", host_ip: host = "0.0.0.0", protocol = "tcp", mode = "ingress", name } = composed;
   const number = Number(published);
   const port = { Name: name, Protocol: protocol, TargetPort: target, PublishedPort: number, PublishMode: mode };
@@ -57,7 +60,8 @@ function translatePort(
     return undefined;
   }
   const ranges = limitOf(labels, port);
-  const isInLabel = ranges?.some((range) => contains(range, address)) === true;
+  const matching = ranges?.filter((range) => contains(range, address)) ?? [];
+  const isInLabel = matching.length > 0;
 
   if (isLoopback(address) && !isInLabel) {
     // An entry without the port would limit the service's other ports too.
@@ -69,9 +73,10 @@ function translatePort(
     return undefined;
   }
   if (published.includes("-")) refuse("ports", `a swarm cannot choose from ${published}: name one port`);
-  if (isUnspecified(address) || isInLabel) return { port };
+  const isLimitedAsAsked = isUnspecified(address) || (isInLabel && matching.length === ranges?.length);
+  if (isLimitedAsAsked) return { port, entries: [] };
 
-  if (ranges !== undefined) {
+  if (ranges !== undefined && !isInLabel) {
     refuse(
       "ports",
       `port ${target} is for ${host}, which the label ${publishOnLabel} does not have: remove the address`,
@@ -82,10 +87,12 @@ function translatePort(
     refuse("ports", `port ${target} is only for ${host}, so it needs a fixed port on the host: name one`);
     return undefined;
   }
+  if (isInLabel) return { port, entries: entriesFor(publishedOf(port), matching) };
+
   const subnet = `for each node's own address, give its subnet in the label ${publishOnLabel}`;
   const advice = mode === "host" ? `add a constraint for that node, or, ${subnet}` : subnet;
   note("ports", `port ${published} is open only on the node that has ${host}: ${advice}`);
-  return { port, entry: `${formatHostPort(address, number)}/${protocol}` };
+  return { port, entries: [`${formatHostPort(address, number)}/${protocol}`] };
 }
 
 /** The ranges of each node's addresses at which a port is open; undefined for all addresses. */

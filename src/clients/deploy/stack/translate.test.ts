@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { formatHostRanges } from "../../../lib/base/labels/publish-on.ts";
 import { stackOf, swarmOf } from "../testing.ts";
+import { limitOf } from "./ports.ts";
 
 const file = (text: string, name = "") => ({ name, data: Buffer.from(text), isExecutable: false });
 const bind = (source: string, more = {}) => ({ type: "bind", source, target: "/in", ...more });
@@ -59,6 +61,17 @@ test("a port's address goes into weft.publish-on, and loopback is published only
   assert.deepEqual(translate("127.0.0.1:8081", "127.0.0.1", "127.0.0.1"), [[8081], "127.0.0.1:8081"]);
   assert.deepEqual(translate("10.0.0.0/24", "127.0.0.1", "10.0.0.5", "0.0.0.0"), [[8081, 8082], "10.0.0.0/24"]);
   assert.match(String(translate("10.0.0.0/24", "192.0.2.1")), /which the label weft\.publish-on does not have/);
+});
+
+test("a port with an address is not opened at the label's other addresses", () => {
+  const labels = { "weft.publish-on": "127.0.0.1,10.0.0.0/24" };
+  const addresses = ["127.0.0.1", "10.0.0.5", "0.0.0.0"];
+  const ports = addresses.map((host_ip, index) => ({ target: 80, published: `${8080 + index}`, host_ip }));
+  const { spec } = web({ ports, labels });
+
+  const limits = spec.EndpointSpec?.Ports?.map((port) => formatHostRanges(limitOf(spec.Labels, port) ?? []));
+  assert.deepEqual(limits, [["127.0.0.1"], ["10.0.0.0/24"], ["127.0.0.1", "10.0.0.0/24"]]);
+  assert.match(web({ ports: [{ target: 80, host_ip: "127.0.0.1" }], labels }).refused, /needs a fixed port/);
 });
 
 test("a service with a volume keeps it and is stopped before its replacement starts", () => {

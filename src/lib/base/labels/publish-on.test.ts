@@ -18,6 +18,13 @@ test("an entry limits the ports that it names, or all of them", () => {
   assert.deepEqual(rangesOf("127.0.0.1", tcp(0)), ["127.0.0.1"]);
 });
 
+test("the entries that name a port replace those for all ports", () => {
+  const label = "10.0.0.0/24,127.0.0.1:53/tcp";
+  assert.deepEqual(rangesOf(label), ["127.0.0.1"]);
+  assert.deepEqual(rangesOf(label, tcp(54)), ["10.0.0.0/24"]);
+  assert.deepEqual(rangesOf(label, { protocol: "udp", publishedPort: 53 }), ["10.0.0.0/24"]);
+});
+
 test("a label with a mistake is refused, and opens nothing if it was stored anyway", () => {
   const mistakes = ["", "localhost", "eth1", "127.0.0.1,", "127.0.0.1:0", "127.0.0.1:80:80", "10.0.0.0/33", "8080"];
   for (const text of [...mistakes, "0.0.0.0", "0.0.0.0/0", "::", "10.0.0.1/0"]) {

@@ -66,6 +66,7 @@ export function appliesTo(entry: PublishEntry, port: PublishedPort): boolean {
 
 /**
  * The ranges in which a node's addresses must be for the port to be open there; undefined if it is open at all of them.
+ * Entries that name the port replace those for all ports, so that one port can be closed further than the others.
  * An invalid label, which only a manager of an earlier release accepts, opens no port.
  */
 export function hostRangesOf(label: string | undefined, port: PublishedPort): readonly Cidr[] | undefined {
@@ -73,8 +74,11 @@ export function hostRangesOf(label: string | undefined, port: PublishedPort): re
   const entries = publishEntries.parse(label);
   if (entries === undefined) return [];
 
-  const ranges = entries.filter((entry) => appliesTo(entry, port)).map(({ range }) => range);
-  return ranges.length === 0 ? undefined : ranges;
+  const applying = entries.filter((entry) => appliesTo(entry, port));
+  if (applying.length === 0) return undefined;
+
+  const own = applying.filter(({ publishedPort }) => publishedPort !== undefined);
+  return (own.length > 0 ? own : applying).map(({ range }) => range);
 }
 
 /** Writes single addresses without a prefix length. */
