@@ -55,7 +55,7 @@ export function findSeparatedMembers(
         what: `containers of ${program} listen for multicast or broadcast, but do not hear each other across hosts`,
         evidence: [...describeTargets(ofProgram), `their overlays lack weft.multicast: ${listOf(networks)}`],
         remedy:
-          "create the overlay on which they should meet again, with --opt weft.multicast=true (Compose: driver_opts). If they find each other in another way, weft.multicast=false ends this warning",
+          "remove their overlay, and create it with --opt weft.multicast=true; in a Compose file, put that into its driver_opts and give it another name. If they find each other in another way, weft.multicast=false ends this warning",
       }),
     );
   });

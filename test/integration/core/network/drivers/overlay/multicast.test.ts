@@ -142,7 +142,7 @@ async function withSeparatedMembers(t: TestContext, lab: TestLab): Promise<void>
         await eventually("the doctor reports them", isReported);
         const finding = await reported(lab, 1, "WEFT807");
         assert.ok(finding.includes(`listening for ${evidence}: member1 on host1, member2 on host2`), finding);
-        assert.match(finding, /--opt weft\.multicast=true/);
+        assert.match(finding, /--opt weft\.multicast=true; in a Compose file, .* another name/);
         assert.equal(cluster.heard.has("member2"), false);
       }
 
