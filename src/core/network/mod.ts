@@ -15,6 +15,7 @@ export { parseResolvConf } from "./dns/host-resolv-conf.ts";
 export { type PeerResolvers, peerZone } from "./dns/peer-resolver.ts";
 export type { HostQueries, QueryBatch } from "./dns/query-log.ts";
 export { gatewayBridgeName } from "./drivers/bridge/gateway-bridge.ts";
+export { bridgeOptionKeys } from "./drivers/bridge/options.ts";
 export { builtInDrivers } from "./drivers/driver.ts";
 export type { DirectPathReport } from "./drivers/overlay/direct/mod.ts";
 export type * from "./drivers/overlay/encryption/model.ts";

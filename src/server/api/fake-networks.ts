@@ -79,7 +79,7 @@ export class FakeNetworks implements Networks {
   async firewall() {
     return { ports: [], chains: [], userRules: 0, obeysInput: false, directRouting: false, notes: [] };
   }
-  defaultPublishAddress() {
+  defaultPublishAddress(): ReturnType<Networks["defaultPublishAddress"]> {
     return undefined;
   }
   knowsHostIn() {

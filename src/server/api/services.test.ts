@@ -296,6 +296,24 @@ test("a service's label that is set on containers gets a warning", async () => {
   ]);
 });
 
+test("a container whose ports the daemon's setting ip does not limit gets a warning", async (t) => {
+  await using api = await manager();
+  t.mock.method(api.modules.networks, "defaultPublishAddress", () => "127.0.0.1");
+  const limited = { "com.docker.network.bridge.host_binding_ipv4": "127.0.0.1" };
+  await api.request("POST", "/networks/create", { Name: "own" });
+  await api.request("POST", "/networks/create", { Name: "limited", Options: limited });
+  const warningsOf = async (NetworkMode: string, HostIp = "") => {
+    const HostConfig = { NetworkMode, PortBindings: { "80/tcp": [{ HostIp, HostPort: "8080" }] } };
+    const body = { Image: "toolbox", ExposedPorts: { "80/tcp": {} }, HostConfig };
+    return String((await api.request("POST", "/containers/create", body)).json<Json>()["Warnings"]);
+  };
+
+  assert.match(await warningsOf("own"), /"ip": "127\.0\.0\.1" in daemon\.json applies only to the default bridge/);
+  assert.equal(await warningsOf("own", "127.0.0.1"), "");
+  assert.equal(await warningsOf("limited"), "");
+  assert.doesNotMatch(await warningsOf("host"), /daemon\.json/);
+});
+
 test("a wrong value in a container's label gets a warning, also from a service", async () => {
   await using api = await manager();
   const container = { Image: "toolbox", Labels: { "weft.ipv6-egress": "ture" } };

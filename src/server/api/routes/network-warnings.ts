@@ -14,6 +14,7 @@ import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { EngineError } from "../../../lib/base/errors.ts";
 import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { networksOfService } from "../../../swarm/shared/mod.ts";
+import { containerDefaultAddressWarnings } from "./port-addresses.ts";
 
 interface Joined {
   readonly network: Network;
@@ -31,7 +32,10 @@ export async function containerNetworkWarnings(spec: ContainerSpec, networks: Ne
   const warnings = joined.flatMap((one) => warningsOf(one, networks)).map(({ text }) => text);
   const knowsAll = joined.length === spec.endpoints.length;
   const reason = knowsAll && spec.host.publish.length > 0 ? whyPortsAreIgnored(joined) : undefined;
-  return reason === undefined ? warnings : [...warnings, `published ports have no effect: ${reason}`];
+  if (reason !== undefined) return [...warnings, `published ports have no effect: ${reason}`];
+
+  const ofAddress = await containerDefaultAddressWarnings(spec, { joined: joined.map((one) => one.network), networks });
+  return [...warnings, ...ofAddress];
 }
 
 /** The same for a service's networks. An update leaves out the leftovers, which would be repeated with each release. */

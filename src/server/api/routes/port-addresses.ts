@@ -1,12 +1,15 @@
 // Warnings about the addresses at which published ports are open.
 
 import type { ContainerSpec } from "../../../core/engine/mod.ts";
+import { bridgeOptionKeys, gatewayBridgeName, type Network, type Networks } from "../../../core/network/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { formatHostRanges, keptLimitsNote, publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
 import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { isHostPort, limitedPortWarnings, limitOf } from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
+
+const containerRemedy = "name the address with each port, as in -p 127.0.0.1:8080:80";
 
 export async function portAddressWarnings(change: ServiceChange, modules: ApiModules): Promise<readonly string[]> {
   const service = change.after;
@@ -19,12 +22,33 @@ export async function portAddressWarnings(change: ServiceChange, modules: ApiMod
 }
 
 /** Whoever sets a service's label on a plain container would believe that its ports are limited. */
-export function containerPortWarnings({ labels, host }: ContainerSpec): readonly string[] {
-  const hasOpenPort = host.publishAll || host.publish.some(({ hostAddress }) => hostAddress === undefined);
-  if (!hasOpenPort || labels[publishOnLabel] === undefined) return [];
+export function containerPortWarnings(spec: ContainerSpec): readonly string[] {
+  if (!hasPortWithoutAddress(spec) || spec.labels[publishOnLabel] === undefined) return [];
+  return [`label ${publishOnLabel} limits only the ports of services: ${containerRemedy}`];
+}
 
-  const remedy = "name the address with each port, as in -p 127.0.0.1:8080:80";
-  return [`label ${publishOnLabel} limits only the ports of services: ${remedy}`];
+/**
+ * The daemon's setting `ip` reaches a container's ports as an option of the default bridge. Other bridges may have
+ * that option too, and then need no warning.
+ */
+export async function containerDefaultAddressWarnings(
+  spec: ContainerSpec,
+  { joined, networks }: { readonly joined: readonly Network[]; readonly networks: Networks },
+): Promise<readonly string[]> {
+  const address = networks.defaultPublishAddress();
+  const canPublish = joined.some(({ spec: { driver } }) => driver === "bridge" || driver === "overlay");
+  if (address === undefined || !canPublish || !hasPortWithoutAddress(spec)) return [];
+
+  const own = joined.filter(({ spec: { driver } }) => driver === "bridge");
+  const bridges = own.length > 0 ? own : (await networks.list()).filter((one) => one.spec.name === gatewayBridgeName);
+  if (bridges.some(({ spec: { options } }) => options[bridgeOptionKeys.hostBinding] !== undefined)) return [];
+
+  const setting = `"ip": "${address}" in daemon.json`;
+  return [`${setting} applies only to the default bridge, not to this container's ports: ${containerRemedy}`];
+}
+
+function hasPortWithoutAddress({ host }: ContainerSpec): boolean {
+  return host.publishAll || host.publish.some(({ hostAddress }) => hostAddress === undefined);
 }
 
 /** It is no error, because the address may come later. */

@@ -196,6 +196,10 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
 
     assert.match((await update("other")).output, /open at every address, in spite of "ip": "127\.0\.0\.1"/);
     assert.match(await weftOk(lab, "firewall"), /"ip": "127\.0\.0\.1" in daemon\.json applies only/);
+    await lab.ok(1, "network", "create", "own");
+    const created = (network: string) => lab.docker(1, "create", "--network", network, "-p", "80", "toolbox", "true");
+    assert.match((await created("own")).output, /applies only to the default bridge, not to this container's ports/);
+    assert.doesNotMatch((await created("bridge")).output, /daemon\.json/);
     await lab.ok(1, "service", "rm", "other");
   });
 
@@ -221,6 +225,12 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
       [neighbour, lab.host(1).address, 8091],
       [neighbour, lab.host(1).dataAddress, 8093],
     );
+
+    const wider = { "weft.publish-on": `127.0.0.1,${privateSubnet}` };
+    await project.define({ app: { ...app, ports: ["127.0.0.1:8091:80", "8096:80"], labels: wider } });
+    await project.deploy();
+    await untilOpen([inside(1), "127.0.0.1", 8091], [neighbour, lab.host(1).dataAddress, 8096]);
+    await assertClosed([neighbour, lab.host(1).dataAddress, 8091]);
     await lab.ok(1, "service", "rm", "site_app");
   });
 
