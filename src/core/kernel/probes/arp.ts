@@ -9,17 +9,15 @@ const maxFramesRead = 256;
 const maxMacs = 8;
 const arpReply = 2;
 
-/**
- * Sends an ARP probe (RFC 5227 s2.1.1) in the thread's current namespace. It has no sender address, so it changes no
- * other machine's cache. announce/codec.ts has the layout of the frame.
- */
-export function sendArpRequest({ linkIndex, linkMac, address }: ArpRequest): SentProbes<readonly MacAddress[]> {
+/** Sends an ARP request in the thread's current namespace. announce/codec.ts has the layout of the frame. */
+export function sendArpRequest({ linkIndex, linkMac, address, sender }: ArpRequest): SentProbes<readonly MacAddress[]> {
   const step = `send an ARP request for ${address}`;
   const wanted = ipToBytes(address);
   const request = Buffer.alloc(frameBytes).fill(0xff, 0, 6);
   request.set(macToBytes(linkMac), 6);
   request.set([0x08, 0x06, 0, 1, 0x08, 0x00, 6, 4, 0, 1], 12);
   request.set(macToBytes(linkMac), 22);
+  if (sender !== undefined) request.set(ipToBytes(sender), 28);
   request.set(wanted, 38);
 
   const fd = raiseDescriptor(openSocketFd(step, AF.packet, SOCK.raw | SOCK.nonBlocking, 0));

@@ -21,6 +21,11 @@ export interface ArpRequest {
   readonly linkIndex: number;
   readonly linkMac: MacAddress;
   readonly address: IpAddress;
+  /**
+   * Without one, the request is a probe (RFC 5227 s2.1.1). Probe only for an address of this host: a machine that is
+   * starting gives its address up if it sees another one probe for it.
+   */
+  readonly sender: IpAddress | undefined;
 }
 
 /** The root queue of a link. */

@@ -108,10 +108,10 @@ function fakeTransport(options: {
       return { read: () => (knows(host) ? answers() : undefined), [Symbol.dispose]: () => {} };
     },
     checkOwnAddress: () => ({ read: () => network.duplicate?.(address, address), [Symbol.dispose]: () => {} }),
-    checkHost: (host) => {
+    checkHost: (host, { withArp }) => {
       const hasArrived = arrivalsSince(clock.now());
       const ms = roundTripMs(host, "host", handshakeBytes);
-      const duplicate = network.duplicate?.(address, host);
+      const duplicate = withArp ? network.duplicate?.(address, host) : undefined;
       return { read: () => ({ isAnswering: hasArrived(ms), duplicate }), [Symbol.dispose]: () => {} };
     },
   };

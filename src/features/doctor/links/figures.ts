@@ -44,7 +44,7 @@ export const figuresSchema = z.object({
   silence: z.object({ forMs: amount, probes: amount, isHostAnswering: z.boolean() }).optional(),
   /** Set while no large probe is answered: the largest packet that has come back. */
   sizeLimit: z.object({ bytes: amount, isExact: z.boolean() }).optional(),
-  /** The other host's address, if it was found twice while the link failed. Or this host's, if a request has just found it twice. */
+  /** The other host's address, if it was found twice during the present silence. Or this host's, if a request has just found it twice. */
   duplicate: duplicateSchema.optional(),
   /** The minutes of the last hour in which probes were sent. In a large swarm most links have none. */
   history: z.array(minuteSchema).max(historyMinutes),

@@ -109,16 +109,11 @@ function isSettled({ isNew = false, measured }: MeasuredHost): boolean {
   return !isNew && (measured?.sampling?.runningMs ?? settleMs) >= settleMs;
 }
 
-/**
- * A host with several cards on one network answers ARP on all of them. Without its own list, two answers count only
- * while it is down or its link is silent.
- */
+/** A host with several cards on one network answers ARP on all of them, which only its own report can show. */
 function duplicateOf(ends: JudgedLink["ends"], figures: readonly LinkFigures[]): LinkProblem | undefined {
-  const isSilent = figures.some(({ silence }) => (silence?.probes ?? 0) >= minSilentProbes);
-  const isCutOff = isSilent || ends.some(({ isDown }) => isDown);
   for (const { address, macs } of figures.flatMap(({ duplicate }) => duplicate ?? [])) {
     const ownMacs = ends.find((end) => end.address === address)?.measured?.sampling?.macs;
-    const isForeign = ownMacs === undefined ? isCutOff : macs.some((mac) => !ownMacs.includes(mac));
+    const isForeign = ownMacs === undefined || macs.some((mac) => !ownMacs.includes(mac));
     if (isForeign) return { kind: "duplicate-address", address };
   }
   return undefined;

@@ -6,7 +6,7 @@ import { contains, familyOf, type IpAddress } from "../../../lib/base/ip.ts";
 import type { Log } from "../../../lib/base/log.ts";
 import type { Duplicate } from "./figures.ts";
 import { foreignMacs } from "./foreign-macs.ts";
-import type { Answers, HostAnswers, LinkTransport, Probes, Sent } from "./transport.ts";
+import type { Answers, HostAnswers, HostCheck, LinkTransport, Probes, Sent } from "./transport.ts";
 import type { UplinkReader } from "./uplink.ts";
 
 interface KernelTransportOptions {
@@ -91,11 +91,11 @@ export class KernelTransport implements LinkTransport {
     return { read, [Symbol.dispose]: () => owned.dispose() };
   }
 
-  checkHost(host: IpAddress): Sent<HostAnswers> {
+  checkHost(host: IpAddress, { withArp }: HostCheck): Sent<HostAnswers> {
     const { kernel } = this.#options;
     const sockets = new DisposableStack();
     const handshake = sockets.use(this.#attempt(() => kernel.sendHandshake("host", host, gossipPort)));
-    const arp = sockets.use(this.#attempt(() => this.#sendArpRequest(host)));
+    const arp = withArp ? sockets.use(this.#attempt(() => this.#sendArpRequest(host))) : undefined;
 
     const read = () => {
       const state = handshake?.read();
@@ -145,9 +145,14 @@ export class KernelTransport implements LinkTransport {
   }
 
   #sendArpRequest(address: IpAddress) {
-    const link = this.#options.uplink.link();
-    if (link?.mac === undefined || !this.#isNeighbour(address)) return undefined;
-    return this.#options.kernel.sendArpRequest({ linkIndex: link.index, linkMac: link.mac, address });
+    const { kernel, uplink, ownAddress } = this.#options;
+    const link = uplink.link();
+    const own = ownAddress();
+    if (link?.mac === undefined || own === undefined || familyOf(own) !== 4) return undefined;
+    if (!this.#isNeighbour(address)) return undefined;
+
+    const sender = address === own ? undefined : own;
+    return kernel.sendArpRequest({ linkIndex: link.index, linkMac: link.mac, address, sender });
   }
 
   /** A failure on this side says nothing about the link. The namespace may just have been removed. */

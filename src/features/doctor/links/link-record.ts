@@ -9,7 +9,6 @@ import { type Count, type Duplicate, type LinkFigures, sumOf } from "./figures.t
 import { LinkHistory, medianOf } from "./history.ts";
 import { isLossy, minDelayedRounds } from "./quality.ts";
 import { SizeSearch } from "./size-search.ts";
-import type { HostAnswers } from "./transport.ts";
 
 /** Probes that were sent together. */
 export interface Round {
@@ -35,6 +34,7 @@ interface Silence {
   /** Only the first ones, which may still turn out to be loss. */
   readonly rounds: Round[];
   host: "unchecked" | "answering" | "missed";
+  duplicate?: Duplicate | undefined;
 }
 
 const maxRounds = 30;
@@ -49,8 +49,6 @@ const expectedLosses = 10;
 const priorProbes = 60;
 /** Two hosts that have just met may not know each other's endpoints for this long. */
 const meetingMs = 10_000;
-/** A duplicate address interrupts a link only at times, so it is reported this long after a silence. */
-const duplicateMs = 600_000;
 
 /** Pure. */
 export class LinkRecord {
@@ -61,7 +59,6 @@ export class LinkRecord {
   #rounds: CountedRound[] = [];
   #trouble: { readonly since: Instant; count: Count } | undefined;
   #silence: Silence | undefined;
-  #duplicate: (Duplicate & { readonly silentAt: Instant }) | undefined;
 
   get isInTrouble(): boolean {
     return this.#trouble !== undefined;
@@ -69,10 +66,6 @@ export class LinkRecord {
 
   get silentProbes(): number {
     return this.#silence?.probes ?? 0;
-  }
-
-  get hasDuplicate(): boolean {
-    return this.#duplicate !== undefined;
   }
 
   /** Takes rounds in the order in which they were sent. */
@@ -94,13 +87,14 @@ export class LinkRecord {
     this.#history.add(wallMs, total, round.roundTripMs);
   }
 
-  addHostCheck({ isAnswering, duplicate }: HostAnswers, now: Instant): void {
+  addHostCheck(isAnswering: boolean): void {
     const silence = this.#silence;
     if (silence !== undefined && silence.host !== "missed") silence.host = isAnswering ? "answering" : "missed";
+  }
 
-    const silentAt = silence === undefined && isAnswering ? this.#duplicate?.silentAt : now;
-    const isRelevant = duplicate !== undefined && silentAt !== undefined && now - silentAt < duplicateMs;
-    this.#duplicate = isRelevant ? { ...duplicate, silentAt } : undefined;
+  /** It is forgotten with the silence. A host whose links work checks its address itself. */
+  setDuplicate(duplicate: Duplicate | undefined): void {
+    if (this.#silence !== undefined) this.#silence.duplicate = duplicate;
   }
 
   /** Called when no probe can be sent to the host. What is known of its faults would get stale. */
@@ -114,7 +108,6 @@ export class LinkRecord {
     const rounds = this.#rounds;
     const trouble = this.#trouble;
     const silence = this.#silence;
-    const duplicate = this.#duplicate;
     return {
       small: sumOf(rounds.map(({ small }) => small)),
       large: sumOf(rounds.map(({ large }) => large)),
@@ -131,7 +124,7 @@ export class LinkRecord {
         isHostAnswering: silence.host === "answering",
       },
       sizeLimit: trouble && this.search.limit(),
-      duplicate: duplicate && { address: duplicate.address, macs: duplicate.macs },
+      duplicate: silence?.duplicate,
       history: this.#history.read(wallMs),
     };
   }

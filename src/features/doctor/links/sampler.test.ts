@@ -179,6 +179,28 @@ test("a duplicate address is named while its host keeps losing and regaining its
   assert.deepEqual(swarm.faults(view()), [], "a host whose links work may have two cards");
 });
 
+test("asking who has a host's address does not interrupt its link again", async () => {
+  const swarm = openSwarm(3);
+  const macs = ["02:00:00:00:00:03", "02:00:00:00:00:99"];
+  let isMisled = true;
+  let requests = 0;
+  swarm.network.duplicate = (asking, to) => {
+    if (to !== fakeAddress(3)) return undefined;
+    // Linux takes the reply that differs from its entry.
+    if (asking === fakeAddress(1)) {
+      isMisled = !isMisled;
+      requests++;
+    }
+    return { address: to, macs };
+  };
+  swarm.lose((packet) => isMisled && onLink(1, 3)(packet));
+
+  swarm.advance(5 * minuteMs);
+  await swarm.measure();
+  assert.equal(requests, 1);
+  assert.deepEqual(swarm.faults(), ["duplicate-address at host3"]);
+});
+
 test("a request finds a duplicate address that loses no packets", async () => {
   const swarm = openSwarm(8);
   const macs = ["02:00:00:00:00:07", "02:00:00:00:00:99"];

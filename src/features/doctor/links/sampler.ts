@@ -26,6 +26,8 @@ const timeoutMs = 1750;
 const minTimeoutMs = 200;
 /** After so many probes without an answer, one set a round is enough to notice the link's return. */
 const probesOfLongSilence = 60;
+/** An ARP request can end a silence, and the next one would begin it again. By this time the probes have shown the end. */
+const arpIntervalMs = 10_000;
 /** Only a request checks this host's address, so the result is for that request's report. */
 const ownAddressMs = 5000;
 
@@ -42,6 +44,8 @@ interface Link {
   readonly record: LinkRecord;
   readonly pending: PendingRound[];
   hostCheck?: { readonly sentAt: Instant; readonly sent: Sent<HostAnswers> } | undefined;
+  /** When the last check with an ARP request was sent. */
+  arpAt?: Instant;
   probedAt: Instant;
 }
 
@@ -184,10 +188,9 @@ export class LinkSampler implements Disposable {
       if (!plan.doubted.includes(link)) this.#probe(link, plan.sets);
     }
     for (const link of plan.doubted) {
-      const { silentProbes, isInTrouble, hasDuplicate } = link.record;
-      const isDecided = silentProbes >= probesOfLongSilence || (hasDuplicate && !isInTrouble);
-      this.#probe(link, isDecided ? 1 : setsInDoubt);
-      if (silentProbes >= probesOfInterruption || hasDuplicate) this.#checkHost(link);
+      const { silentProbes } = link.record;
+      this.#probe(link, silentProbes >= probesOfLongSilence ? 1 : setsInDoubt);
+      if (silentProbes >= probesOfInterruption) this.#checkHost(link);
     }
   }
 
@@ -214,7 +217,12 @@ export class LinkSampler implements Disposable {
   }
 
   #checkHost(link: Link): void {
-    link.hostCheck ??= { sent: this.#transport.checkHost(link.host), sentAt: this.#clock.now() };
+    if (link.hostCheck !== undefined) return;
+
+    const sentAt = this.#clock.now();
+    const withArp = link.arpAt === undefined || sentAt - link.arpAt >= arpIntervalMs;
+    if (withArp) link.arpAt = sentAt;
+    link.hostCheck = { sent: this.#transport.checkHost(link.host, { withArp }), sentAt };
     this.#waiting.add(link);
   }
 
@@ -225,8 +233,7 @@ export class LinkSampler implements Disposable {
 
       const { record, pending, hostCheck } = link;
       const hasLateProbes = pending.length > 0;
-      if (hasLateProbes || record.isInTrouble || record.silentProbes > 0 || record.hasDuplicate)
-        this.#doubted.add(link);
+      if (hasLateProbes || record.isInTrouble || record.silentProbes > 0) this.#doubted.add(link);
       if (!hasLateProbes && hostCheck === undefined) this.#waiting.delete(link);
     }
   }
@@ -254,7 +261,8 @@ export class LinkSampler implements Disposable {
 
     link.hostCheck = undefined;
     sent[Symbol.dispose]();
-    link.record.addHostCheck(answers, now);
+    link.record.addHostCheck(answers.isAnswering);
+    if (sentAt === link.arpAt) link.record.setDuplicate(answers.duplicate);
   }
 }
 

@@ -10,11 +10,8 @@ export interface LinkTransport {
   /** Undefined if a probe could not leave this host. */
   send(host: IpAddress, probes: Probes): Sent<Answers | undefined> | undefined;
   /** Tries the host itself, outside the overlay. */
-  checkHost(host: IpAddress): Sent<HostAnswers>;
-  /**
-   * Asks by ARP whether another machine has this host's address. Asking for that of another host could break a link that
-   * works, because the kernel believes whichever reply comes first.
-   */
+  checkHost(host: IpAddress, check: HostCheck): Sent<HostAnswers>;
+  /** Asks by ARP whether another machine has this host's address. */
   checkOwnAddress(): Sent<Duplicate | undefined>;
 }
 
@@ -36,6 +33,11 @@ export interface Answers {
   readonly roundTripsMs: readonly (number | undefined)[];
   /** How many were answered at the first attempt. */
   readonly handshakes: number;
+}
+
+export interface HostCheck {
+  /** Whether to ask who has its address. If two machines reply, the kernel sends to the other one from then on. */
+  readonly withArp: boolean;
 }
 
 export interface HostAnswers {

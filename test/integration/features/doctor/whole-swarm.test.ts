@@ -8,7 +8,7 @@ import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import type { Finding } from "../../../../src/server/api/mod.ts";
 import { doctor, must, ofThisMachine, onTheWire } from "../../../support/doctor.ts";
 import { inNamespace, lan, pageAt, taskNamespace } from "../../../support/edge.ts";
-import { eventually, restartWith, type TestLab, withLab } from "../../../support/lab.ts";
+import { eventually, type Result, restartWith, type TestLab, withLab } from "../../../support/lab.ts";
 import { starveCpu } from "../../../support/overload.ts";
 import { runPrinted } from "../../../support/remedies.ts";
 
@@ -296,44 +296,7 @@ async function onLinks(t: TestContext, lab: TestLab): Promise<void> {
     await untilWell(lab);
   });
 
-  const mac = /link\/ether (\S+)/.exec((await lab.inHost(3, "ip", "link", "show", "eth0")).stdout)?.[1] ?? "";
-
-  await t.test("another machine has a host's address, and no packet goes there yet", async (one) => {
-    const ip = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
-    const removeOther = async () => {
-      await ip(`address delete ${third}/32 dev br0`);
-      for (const host of [1, 2]) await lab.inHost(host, "ip", "neighbour", "delete", third, "dev", "eth0");
-    };
-    one.after(removeOther);
-    for (const host of [1, 2]) {
-      await must(lab.inHost(host, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", mac));
-    }
-    await must(ip(`address add ${third}/32 dev br0`));
-
-    const place = /^host3: another machine uses the address/;
-    await untilNamed(lab, { by: ["swarm", "service"], code: "WEFT234", place });
-    await removeOther();
-    await untilWell(lab);
-  });
-
-  await t.test("another machine has a host's address", async (one) => {
-    const ip = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
-    const removeOther = async () => {
-      await ip(`address delete ${third}/32 dev br0`);
-      for (const host of [1, 2]) await lab.inHost(host, "ip", "neighbour", "delete", third, "dev", "eth0");
-    };
-    one.after(removeOther);
-    // The manager believes the right machine. Otherwise host3 could not report which of the two cards is its own.
-    await must(lab.inHost(1, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", mac));
-    await must(ip(`address add ${third}/32 dev br0`));
-    // Which of the two machines a host believes is chance, so this one is made to lose its packets.
-    await must(lab.inHost(2, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", "02:00:00:00:00:99"));
-
-    const place = /^host3: another machine uses the address/;
-    await untilNamed(lab, { by: ["swarm", "service"], code: "WEFT234", place });
-    await removeOther();
-    await untilWell(lab);
-  });
+  await withDuplicateAddress(t, lab);
 
   await t.test("a path has an MTU of 1280", async () => {
     const rules = [pair(lab, 1, 3), pair(lab, 3, 1)].map((rule) => `${rule} ip length > 1280`);
@@ -355,6 +318,53 @@ async function onLinks(t: TestContext, lab: TestLab): Promise<void> {
       }
       await untilWell(lab);
     });
+  });
+}
+
+/** The other machine is the lab's switch. */
+async function withDuplicateAddress(t: TestContext, lab: TestLab): Promise<void> {
+  const { address: third } = lab.host(3);
+  const atSwitch = (words: string) => inNamespace(lan(lab), "ip", ...words.split(" "));
+  const macIn = ({ stdout }: Result) => /link\/ether (\S+)/.exec(stdout)?.[1] ?? assert.fail(stdout);
+  const ownMac = macIn(await lab.inHost(3, "ip", "link", "show", "eth0"));
+  const otherMac = macIn(await atSwitch("link show br0"));
+
+  const sendTo = (host: number, mac: string, state: "permanent" | "reachable") =>
+    must(lab.inHost(host, "ip", "neighbour", "replace", third, "dev", "eth0", "lladdr", mac, "nud", state));
+  const addOther = () => must(atSwitch(`address add ${third}/32 dev br0`));
+  const removeOther = async () => {
+    await atSwitch(`address delete ${third}/32 dev br0`);
+    for (const host of [1, 2]) await lab.inHost(host, "ip", "neighbour", "delete", third, "dev", "eth0");
+  };
+  const isNamed = async () => {
+    const place = /^host3: another machine uses the address/;
+    await untilNamed(lab, { by: ["swarm", "service"], code: "WEFT234", place });
+    await removeOther();
+    await untilWell(lab);
+  };
+
+  await t.test("another machine has a host's address, and no packet goes there yet", async (one) => {
+    one.after(removeOther);
+    for (const host of [1, 2]) await sendTo(host, ownMac, "permanent");
+    await addOther();
+    await isNamed();
+  });
+
+  await t.test("another machine has a host's address", async (one) => {
+    one.after(removeOther);
+    // Which of the two machines a host believes is chance, so each is told.
+    await sendTo(1, ownMac, "permanent");
+    await sendTo(2, otherMac, "permanent");
+    await addOther();
+    await isNamed();
+  });
+
+  await t.test("the manager believes another machine with a host's address", async (one) => {
+    one.after(removeOther);
+    await sendTo(2, ownMac, "permanent");
+    await addOther();
+    await sendTo(1, otherMac, "reachable");
+    await isNamed();
   });
 }
 
