@@ -34,6 +34,11 @@ export class Connection {
     return this.#here.signal.aborted;
   }
 
+  /** Why the store is away; undefined while it answers. */
+  get failure(): string | undefined {
+    return this.isAway ? messageOf(this.#here.signal.reason) : undefined;
+  }
+
   /** @throws the reason, if the store is away. */
   check(): void {
     this.#here.signal.throwIfAborted();

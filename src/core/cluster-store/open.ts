@@ -49,6 +49,8 @@ export interface ClusterStore extends AsyncDisposable {
   readonly peerTable: PeerTable;
   /** The `ip:port` at which other hosts see this one; undefined if it does not advertise itself. */
   readonly advertised: string | undefined;
+  /** Why the store does not answer; undefined while it does. */
+  readonly failure: () => string | undefined;
 }
 
 /**
@@ -168,7 +170,13 @@ export async function openClusterStore(options: ClusterStoreOptions): Promise<Cl
   }
   stack.use(connection.onBack(() => claims.checkAll()));
   const owned = stack.move();
-  return { networks, peerTable, advertised: advertise?.key, [Symbol.asyncDispose]: () => owned.disposeAsync() };
+  return {
+    networks,
+    peerTable,
+    advertised: advertise?.key,
+    failure: () => connection.failure,
+    [Symbol.asyncDispose]: () => owned.disposeAsync(),
+  };
 }
 
 /** Opens what this host remembers of the store. If the settings name another store, it remembers nothing. */

@@ -85,6 +85,7 @@ export const causes = {
   WEFT416: "this host has lost its swarm address",
   WEFT417: "this node advertises an address outside the managers' network",
   WEFT418: "overlay traffic has no route on the swarm's network",
+  WEFT419: "the cluster store does not respond",
   ...managerCauses,
   WEFT501: "something between two hosts drops encrypted packets",
   WEFT502: "a host cannot decrypt what another one sends",

@@ -1,6 +1,7 @@
+import type { ClusterStore } from "../../core/cluster-store/mod.ts";
 import type { MissingFiles } from "../../core/engine/mod.ts";
 import type { Gossip } from "../../core/gossip/mod.ts";
-import type { NetworkInspector, SwarmNetworks } from "../../core/network/mod.ts";
+import type { NetworkInspector } from "../../core/network/mod.ts";
 import type { Instant } from "../../lib/base/clock.ts";
 import type { DoctorCalls } from "../../lib/wire/gen/node_doctor_pb.ts";
 import type { NodeHandlers } from "../../swarm/shared/mod.ts";
@@ -8,6 +9,7 @@ import { readInventory } from "../backups/swarm/mod.ts";
 import { readNodePaths } from "./host/blocked-paths.ts";
 import type { Cause, HostCheck } from "./host/check.ts";
 import { hostChecks } from "./host/checks.ts";
+import { clusterStoreCheckName, diagnoseClusterStore } from "./host/cluster-store.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
 import { areGossipPortsClosed, isWithoutGossip } from "./host/gossip-port.ts";
 import { listenersCheck, readMissedListeners } from "./host/listeners.ts";
@@ -117,7 +119,7 @@ export interface DoctorOptions
   readonly kernel: ReadOptions["kernel"] & LinkMeterOptions["kernel"];
   readonly examiner: NetworkInspector;
   /** Set if this host shares its networks by a cluster store. */
-  readonly storeNetworks: Pick<SwarmNetworks, "dataPath"> | undefined;
+  readonly clusterStore: Pick<ClusterStore, "networks" | "failure"> | undefined;
   readonly gossip: () => Gossip | undefined;
   readonly missingFiles: (signal: AbortSignal) => Promise<MissingFiles>;
   readonly containers: PathHandlersOptions["containers"];
@@ -129,9 +131,9 @@ export interface DoctorOptions
 }
 
 export function openDoctor(options: DoctorOptions): Doctor {
-  const { clock, swarm, storeNetworks } = options;
-  const hasClusterStore = storeNetworks !== undefined;
-  const dataPath = () => storeNetworks?.dataPath ?? options.dataPath();
+  const { clock, swarm, clusterStore } = options;
+  const hasClusterStore = clusterStore !== undefined;
+  const dataPath = () => clusterStore?.networks.dataPath ?? options.dataPath();
   const links = new LinkMeter({ ...options, dataPath, hasClusterStore });
   links.start();
   const linkSources: LinkSources = { ...options, hasClusterStore, meter: links };
@@ -212,13 +214,17 @@ export function openDoctor(options: DoctorOptions): Doctor {
     const view = await readLinkView(linkSources, "measure", signal);
     return { findings: mergeFindings([], view.links), checks: [linksCheck(view)] };
   };
+  const examineStore = (only: readonly string[]): Results => {
+    const isWanted = hasClusterStore && wantedBy(only)({ name: clusterStoreCheckName });
+    return isWanted ? diagnoseClusterStore(options.node, clusterStore.failure()) : { findings: [], checks: [] };
+  };
   const examineHost = async (only: readonly string[], signal: AbortSignal): Promise<DoctorReport> => {
     const startedMs = clock.now();
     const [own, ofLinks] = await Promise.all([
       examineOwn(only, signal, { asksNodes: true }),
       examineStoreLinks(only, signal),
     ]);
-    return reportSince(startedMs, combine([own, ofLinks, await examineRecords(only, signal)]));
+    return reportSince(startedMs, combine([own, examineStore(only), ofLinks, await examineRecords(only, signal)]));
   };
   return {
     examineLinks: async (signal) => diagnoseLinks(await readLinkHosts(linkSources, "measure", signal), clock.wall()),

@@ -239,7 +239,7 @@ export async function openModules(options: ModulesOptions, signal: AbortSignal):
       missingFiles: (until) => findMissingFiles({ containerd: containerd.client, containers, images, volumes }, until),
       dnsServers: () => config().networks.dns.servers,
       dataPath: () => swarm.networks.dataPath,
-      storeNetworks: clusterStore?.networks,
+      clusterStore,
       edge,
       policy,
       slowestWriteMs: () => store.slowestWriteMs(),

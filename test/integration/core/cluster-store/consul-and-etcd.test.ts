@@ -15,7 +15,7 @@ import { attachRequest, openTestHost, overlaySpec } from "../../../../src/core/c
 import { systemClock } from "../../../../src/lib/base/clock.ts";
 import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { missingStore, openRealStore, withStore } from "../../../support/cluster-store.ts";
-import { doctor, onTheWire } from "../../../support/doctor.ts";
+import { doctor, found, onTheWire, reported } from "../../../support/doctor.ts";
 import { eventually } from "../../../support/lab.ts";
 import { makeTlsFiles } from "../../../support/tls-files.ts";
 
@@ -202,10 +202,12 @@ for (const kind of kinds) {
         const refused = await lab.docker(1, "run", "--rm", "--network", "cloth", "toolbox", "true");
         assert.match(refused.output, /the cluster store (consul|etcd):\/\/10\.30\.10\.1:8500 does not answer: /);
         assert.match(await lab.ok(2, "network", "ls"), /cloth .*global/);
+        assert.match(await reported(lab, 1, "WEFT419"), /10\.30\.10\.1:8500 does not answer/);
         await store.start();
         await eventually("new containers start again", async () => {
           return (await lab.docker(1, "run", "--rm", "--network", "cloth", "toolbox", "true")).code === 0;
         });
+        assert.ok(!(await found(lab, 1)).includes("WEFT419"));
       });
 
       await t.test("at the end nothing is left", async () => {
