@@ -79,7 +79,22 @@ async function openFiles({ pidFile }: Engine): Promise<readonly string[]> {
 }
 
 const logReaders = async (engine: Engine) => (await openFiles(engine)).filter((path) => /-json\.log/.test(path)).length;
-const sockets = async (engine: Engine) => (await openFiles(engine)).filter((path) => /^socket:/.test(path)).length;
+
+/** Counts a daemon's TCP and Unix sockets on its host. The sockets of link probes are in an overlay's namespace. */
+async function sockets(engine: Engine): Promise<number> {
+  const pid = (await readFile(engine.pidFile, "utf8")).trim();
+  const inodeColumns = { tcp: 9, tcp6: 9, unix: 6 };
+
+  const onHost = new Set<string>();
+  for (const [table, column] of Object.entries(inodeColumns)) {
+    const rows = (await readFile(`/proc/${pid}/net/${table}`, "utf8")).split("\n");
+    for (const row of rows) onHost.add(`socket:[${row.trim().split(/\s+/)[column]}]`);
+  }
+
+  const count = (await openFiles(engine)).filter((path) => onHost.has(path)).length;
+  assert.ok(count > 0, "the daemon has at least the socket of its API");
+  return count;
+}
 
 const runs = (manager: Engine, service: string, count: number) =>
   eventually(`${count} of ${service} run`, async () => {

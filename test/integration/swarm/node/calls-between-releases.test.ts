@@ -101,7 +101,8 @@ async function useCalls(lab: TestLab, manager: number, { signal }: TestContext, 
   const path = await openWeft("GET /weft/doctor/path", { environment, query: { from: client, to: web } }, signal);
   const report = await path.json();
   assert.deepEqual([report.to.node, report.untried, report.findings], ["host3", null, []]);
-  assert.ok(JSON.stringify(report.checks).includes(`${web} is `), JSON.stringify(report.checks));
+  // Release 0.2.0 adds the task's id to its name.
+  assert.match(JSON.stringify(report.checks), /"web\.1(\.\w+)? is \d/);
 
   const { nodes } = await (await openWeft("GET /weft/underlay", { environment }, signal)).json();
   assert.deepEqual(
