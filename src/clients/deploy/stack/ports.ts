@@ -1,20 +1,24 @@
 /*
  * Translates a service's `ports`. A swarm's port has no field for an address, so that goes into `weft.publish-on`.
  *
- * | address in `ports` | the label has it | the label has only others | the label does not name the port |
- * |--------------------|------------------|---------------------------|----------------------------------|
- * | none               |                  | published                 | published                        |
- * | loopback           | published        | not published             | not published                    |
- * | another            | published        | refused                   | published, and added to it       |
+ * A port with addresses is limited to those ranges of the label that contain one of them, or to the addresses themselves
+ * if the label does not limit it. If the label cannot say exactly that, the port is refused.
  *
- * A port with an address is limited to those ranges of the label that contain the address.
- *
- * Loopback needs the label because `weft init` writes 127.0.0.1 to mean "not published", and many projects of one
- * swarm have the same port there.
+ * A port on loopback is published only if the label has that address. `weft init` writes 127.0.0.1 to mean "not
+ * published", and many projects of one swarm have the same port there.
  */
-import { type Cidr, contains, formatHostPort, isLoopback, isUnspecified, tryParseIp } from "../../../lib/base/ip.ts";
+import {
+  type Cidr,
+  contains,
+  formatHostPort,
+  type IpAddress,
+  isLoopback,
+  isUnspecified,
+  tryParseIp,
+} from "../../../lib/base/ip.ts";
 import {
   entriesFor,
+  formatHostRanges,
   hostRangesOf,
   type PublishedPort,
   publishOnLabel,
@@ -32,24 +36,38 @@ interface LabelledService {
   readonly labels: Labels;
 }
 
+/** One line of `ports` that is published. */
+interface Mapping {
+  readonly port: Port;
+  readonly address: IpAddress;
+}
+
 /** @returns the ports, and the service's labels with their addresses. */
 export function translatePorts(
   labelled: LabelledService,
   translation: Translation,
 ): { readonly ports: readonly Port[]; readonly labels: Labels } {
-  const translated = (labelled.service.ports ?? []).flatMap((port) => translatePort(port, labelled, translation) ?? []);
+  const mappings = (labelled.service.ports ?? []).flatMap((port) => translatePort(port, labelled, translation) ?? []);
+  const addressed = mappings.filter(({ address }) => !isUnspecified(address));
+  const entries = addressed.flatMap((mapping) => entriesOf(mapping, labelled.labels, translation));
+  const labels = withPublishEntries(labelled.labels, entries);
+
   // A file may list a port once for IPv4 and once for IPv6.
-  const ports = new Map(translated.map(({ port }) => [JSON.stringify(port), port]));
-  const entries = translated.flatMap((one) => one.entries);
-  return { ports: [...ports.values()], labels: withPublishEntries(labelled.labels, entries) };
+  const ports = new Map(mappings.map(({ port }) => [JSON.stringify(port), port]));
+  for (const [key, port] of ports) {
+    const addresses = addressed.filter((one) => JSON.stringify(one.port) === key).map(({ address }) => address);
+    const problem = whyNotLimited(port, addresses, labels);
+    if (problem !== undefined) translation.refuse("ports", problem);
+  }
+  return { ports: [...ports.values()], labels };
 }
 
-/** @returns the port with the entries that it adds to the label; undefined if it is not published. */
+/** Undefined if the port is not published. */
 function translatePort(
   composed: ComposePort,
   { serviceName, labels }: LabelledService,
   { refuse, note }: Translation,
-): { readonly port: Port; readonly entries: readonly string[] } | undefined {
+): Mapping | undefined {
   const { target = 0, published = "", host_ip: host = "0.0.0.0", protocol = "tcp", mode = "ingress", name } = composed;
   const number = Number(published);
   const port = { Name: name, Protocol: protocol, TargetPort: target, PublishedPort: number, PublishMode: mode };
@@ -59,10 +77,8 @@ function translatePort(
     refuse("ports", `${host} is no IP address: for a subnet, use the label ${publishOnLabel}`);
     return undefined;
   }
-  const ranges = limitOf(labels, port);
-  const matching = ranges?.filter((range) => contains(range, address)) ?? [];
-  const isInLabel = matching.length > 0;
 
+  const isInLabel = limitOf(labels, port)?.some((range) => contains(range, address)) === true;
   if (isLoopback(address) && !isInLabel) {
     // An entry without the port would limit the service's other ports too.
     const label = `${publishOnLabel}=${formatHostPort(address, number)}`;
@@ -73,26 +89,39 @@ function translatePort(
     return undefined;
   }
   if (published.includes("-")) refuse("ports", `a swarm cannot choose from ${published}: name one port`);
-  const isLimitedAsAsked = isUnspecified(address) || (isInLabel && matching.length === ranges?.length);
-  if (isLimitedAsAsked) return { port, entries: [] };
+  return { port, address };
+}
 
-  if (ranges !== undefined && !isInLabel) {
-    refuse(
-      "ports",
-      `port ${target} is for ${host}, which the label ${publishOnLabel} does not have: remove the address`,
-    );
-    return undefined;
+/** The entries that the label needs to limit the port to its address. An entry can name only a fixed port. */
+function entriesOf({ port, address }: Mapping, labels: Labels, { note }: Translation): readonly string[] {
+  const { PublishedPort: number = 0, Protocol: protocol, PublishMode: mode } = port;
+  if (!(number > 0)) return [];
+
+  const ranges = limitOf(labels, port);
+  if (ranges !== undefined) {
+    const matching = ranges.filter((range) => contains(range, address));
+    return matching.length < ranges.length ? entriesFor(publishedOf(port), matching) : [];
   }
-  if (!(number > 0)) {
-    refuse("ports", `port ${target} is only for ${host}, so it needs a fixed port on the host: name one`);
-    return undefined;
-  }
-  if (isInLabel) return { port, entries: entriesFor(publishedOf(port), matching) };
 
   const subnet = `for each node's own address, give its subnet in the label ${publishOnLabel}`;
   const advice = mode === "host" ? `add a constraint for that node, or, ${subnet}` : subnet;
-  note("ports", `port ${published} is open only on the node that has ${host}: ${advice}`);
-  return { port, entries: [`${formatHostPort(address, number)}/${protocol}`] };
+  note("ports", `port ${number} is open only on the node that has ${address}: ${advice}`);
+  return [`${formatHostPort(address, number)}/${protocol}`];
+}
+
+/** Undefined if the port has no addresses, or if the finished labels open it at these and in no range without one. */
+function whyNotLimited(port: Port, addresses: readonly IpAddress[], labels: Labels): string | undefined {
+  if (addresses.length === 0) return undefined;
+
+  const ranges = limitOf(labels, port) ?? [];
+  const isEachOpen = addresses.every((address) => ranges.some((range) => contains(range, address)));
+  const isEachWanted = ranges.every((range) => addresses.some((address) => contains(range, address)));
+  if (isEachOpen && isEachWanted) return undefined;
+
+  const wish = `port ${port.TargetPort} is only for ${addresses.join(" and ")}`;
+  if (!port.PublishedPort) return `${wish}, so it needs a fixed port on the host: name one`;
+  const open = formatHostRanges(ranges).join(" and ") || "no address";
+  return `${wish}, but the label ${publishOnLabel} opens it at ${open}: correct the label, or remove the port's address`;
 }
 
 /** The ranges of each node's addresses at which a port is open; undefined for all addresses. */

@@ -60,7 +60,7 @@ test("a port's address goes into weft.publish-on, and loopback is published only
   ]);
   assert.deepEqual(translate("127.0.0.1:8081", "127.0.0.1", "127.0.0.1"), [[8081], "127.0.0.1:8081"]);
   assert.deepEqual(translate("10.0.0.0/24", "127.0.0.1", "10.0.0.5", "0.0.0.0"), [[8081, 8082], "10.0.0.0/24"]);
-  assert.match(String(translate("10.0.0.0/24", "192.0.2.1")), /which the label weft\.publish-on does not have/);
+  assert.match(String(translate("10.0.0.0/24", "192.0.2.1")), /for 192\.0\.2\.1, but the label .* at 10\.0\.0\.0\/24:/);
 });
 
 test("a port with an address is not opened at the label's other addresses", () => {
@@ -72,6 +72,19 @@ test("a port with an address is not opened at the label's other addresses", () =
   const limits = spec.EndpointSpec?.Ports?.map((port) => formatHostRanges(limitOf(spec.Labels, port) ?? []));
   assert.deepEqual(limits, [["127.0.0.1"], ["10.0.0.0/24"], ["127.0.0.1", "10.0.0.0/24"]]);
   assert.match(web({ ports: [{ target: 80, host_ip: "127.0.0.1" }], labels }).refused, /needs a fixed port/);
+});
+
+test("a port is refused if the label's entries for it differ from its addresses", () => {
+  const refusalOf = (label: string, ...addresses: readonly string[]) => {
+    const ports = addresses.map((host_ip) => ({ target: 80, published: "8080", host_ip }));
+    return web({ ports, labels: { "weft.publish-on": label } }).refused;
+  };
+  const both = "127.0.0.1:8080,10.0.0.0/24:8080";
+
+  assert.match(refusalOf(both, "127.0.0.1"), /only for 127\.0\.0\.1, but .* at 127\.0\.0\.1 and 10\.0\.0\.0\/24:/);
+  assert.match(refusalOf("127.0.0.1:8080", "127.0.0.1", "10.0.0.5"), /but the label .* at 127\.0\.0\.1:/);
+  assert.equal(refusalOf(both, "127.0.0.1", "10.0.0.5"), "");
+  assert.equal(refusalOf(both, "0.0.0.0"), "");
 });
 
 test("a service with a volume keeps it and is stopped before its replacement starts", () => {

@@ -81,10 +81,10 @@ export function hostRangesOf(label: string | undefined, port: PublishedPort): re
   return (own.length > 0 ? own : applying).map(({ range }) => range);
 }
 
-/** Writes single addresses without a prefix length. */
+/** Writes each range once, and single addresses without a prefix length. */
 export function formatHostRanges(ranges: readonly Cidr[]): readonly string[] {
   const isSingle = ({ address, prefix }: Cidr) => prefix === bitsOf(familyOf(address));
-  return ranges.map((range) => (isSingle(range) ? range.address : formatCidr(range)));
+  return [...new Set(ranges.map((range) => (isSingle(range) ? range.address : formatCidr(range))))];
 }
 
 /** The labels with further entries in `weft.publish-on`. */
