@@ -1,5 +1,6 @@
 // The choices of `weft init`: the labels and ports of each service.
 import type { Labels } from "../../lib/base/labels/model.ts";
+import { publishOnLabel } from "../../lib/base/labels/publish-on.ts";
 import { readLabel } from "../../lib/base/labels/read.ts";
 import { hasWeftRoute, type PublicPort, type SurveyedService } from "../deploy/mod.ts";
 import { askYesOrNo, type Interview } from "./init-interview.ts";
@@ -16,6 +17,7 @@ export interface ServiceChoice {
 export async function askChoices(interview: Interview): Promise<readonly ServiceChoice[]> {
   const { services } = interview;
   checkNames(interview);
+  checkUnpublishing(interview);
   const route = await askRoute(interview);
   const routed = services.filter((service) => service.isRouted || service === route?.service);
   // A project that has only Traefik's labels needs the ports of its own Traefik.
@@ -58,6 +60,14 @@ function checkNames({ services, given }: Interview): void {
     if (unknown === undefined) continue;
     throw new Error(`--${option}: the project has no ${kind} "${unknown}"; it has ${known.join(", ") || "none"}`);
   }
+}
+
+/** With the label, the address 127.0.0.1 may no longer mean that a port is not published. */
+function checkUnpublishing({ services, given }: Interview): void {
+  const chosen = services.filter(({ name }) => given.values("unpublish").includes(name));
+  const limited = chosen.find(({ labels }) => labels[publishOnLabel] !== undefined);
+  if (limited === undefined) return;
+  throw new Error(`--unpublish: the label ${publishOnLabel} of ${limited.name} would keep ports open: remove it first`);
 }
 
 /** @returns the services that write only to volumes that may be shared. */

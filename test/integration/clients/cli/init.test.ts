@@ -142,6 +142,16 @@ test("a script shares and unpublishes only what is safe, and hears of the rest",
   assert.equal(git.ports[0].host_ip, "127.0.0.1");
 });
 
+test("it does not pretend to unpublish the ports that weft.publish-on opens", async (t) => {
+  const text = tracker.replace("ports: [3306]", "ports: [3306]\n        labels: {weft.publish-on: 10.0.7.0/24}");
+  const folder = await openFolder(t, { "compose.yaml": text });
+
+  const { code, output } = await folder.tryInit(["--host", "a.example", "--unpublish", "db", "--yes"]);
+  assert.match(output, /the label weft\.publish-on of db would keep ports open/);
+  assert.equal(code, 1);
+  assert.equal(await folder.read(), text);
+});
+
 test("without a clear answer nothing changes", async (t) => {
   const text = "services:\n  web: { image: a }\n  worker: { extends: web }\n";
   const folder = await openFolder(t, { "compose.yaml": text });
