@@ -53,6 +53,14 @@ function reported(change: Partial<FirewallFacts>): readonly string[] {
   ]);
 }
 
+test("explainFirewall() does not promise a limited port to the containers of a macvlan network", () => {
+  const limited = port({ hostAddress: parseIp("10.0.7.2"), isLimited: true });
+  assert.equal(
+    reported({ ports: [limited] })[2],
+    "10.0.7.2:8080/tcp containers: yes, on networks that are not internal, macvlan or ipvlan, at 10.0.7.2 only",
+  );
+});
+
 test("explainFirewall() of a plain port, and of one on loopback", () => {
   const local = port({ hostAddress: parseIp("127.0.0.1"), hostPort: 9090 });
   assert.deepEqual(reported({ ports: [port(), local] }), [

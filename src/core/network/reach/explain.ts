@@ -198,7 +198,9 @@ function containers(port: PublishedPort, facts: FirewallFacts): Reach {
   }
   const lost = unreachable(port);
   if (lost !== undefined) return { who, ...lost };
-  const sent = `on networks that are not internal, at ${addressesOf(port)}`;
+  // Their packets arrive at another interface than the one that has the address.
+  const exception = port.isLimited ? ", macvlan or ipvlan" : "";
+  const sent = `on networks that are not internal${exception}, at ${addressesOf(port)}`;
   if (port.isRelayed) return { who, ...byInput(port, facts, `${sent}, through weftd`) };
   const verdict: Verdict = facts.obeysInput
     ? byInput(port, facts, `${sent}, if the host's input rules allow it`)
