@@ -582,6 +582,19 @@ paths:
                         - network
                         - text
                         - isRefusal
+                  portWarnings:
+                    description: Ports that may be open at more or fewer addresses than meant. Releases up to 0.6.0 do not send them.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        service:
+                          type: string
+                        text:
+                          type: string
+                      required:
+                        - service
+                        - text
                 required:
                   - refusals
         default:

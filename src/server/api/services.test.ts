@@ -314,6 +314,24 @@ test("a container whose ports the daemon's setting ip does not limit gets a warn
   assert.doesNotMatch(await warningsOf("host"), /daemon\.json/);
 });
 
+test("the check of a plan has the same warnings about ports as the creation of its services", async (t) => {
+  await using api = await manager();
+  t.mock.method(api.modules.networks, "defaultPublishAddress", () => "127.0.0.1");
+  t.mock.method(api.modules.networks, "knowsHostIn", () => false);
+  const Ports = [8080, 8081].map((PublishedPort) => ({ TargetPort: 80, PublishedPort }));
+  const web = spec("web", { Labels: { "weft.publish-on": "192.0.2.0/24:8080" }, EndpointSpec: { Ports } });
+
+  const plan = { removed: [], networks: [], services: [web, spec("quiet")] };
+  const { portWarnings } = (await api.request("POST", "/weft/deploy/check", plan)).json<Json>();
+  const { Warnings } = (await api.request("POST", "/services/create", web)).json<Json>();
+
+  assert.match(Warnings.join(), /no node is known to have 192\.0\.2\.0\/24.*in spite of "ip"/);
+  assert.deepEqual(
+    portWarnings,
+    Warnings.map((text: string) => ({ service: "web", text })),
+  );
+});
+
 test("a wrong value in a container's label gets a warning, also from a service", async () => {
   await using api = await manager();
   const container = { Image: "toolbox", Labels: { "weft.ipv6-egress": "ture" } };

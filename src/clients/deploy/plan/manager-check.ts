@@ -55,6 +55,9 @@ function findingsIn(response: ResponseOf<"POST /weft/deploy/check">, stack: stri
     ...(isWarning && { isWarning }),
   }));
 
+  for (const { service, text } of response.portWarnings ?? []) {
+    notes.push({ owner: ownerOf(service), key: "ports", text, isWarning: true });
+  }
   for (const { network, text, isRefusal } of response.networkProblems ?? []) {
     const owner = `network ${network}`;
     if (isRefusal) refusals.push({ owner, key, text });

@@ -26,6 +26,12 @@ export const deployOperations = {
         .array(z.object({ network: z.string(), text: z.string(), isRefusal: z.boolean() }))
         .optional()
         .describe("Settings that are refused or have no effect, each once. Releases up to 0.6.0 do not send them."),
+      portWarnings: z
+        .array(z.object({ service: z.string(), text: z.string() }))
+        .optional()
+        .describe(
+          "Ports that may be open at more or fewer addresses than meant. Releases up to 0.6.0 do not send them.",
+        ),
     }),
   },
   "GET /weft/deploy/image": {

@@ -4,7 +4,8 @@ import type { ContainerSpec } from "../../../core/engine/mod.ts";
 import { bridgeOptionKeys, gatewayBridgeName, type Network, type Networks } from "../../../core/network/mod.ts";
 import type { ServiceChange } from "../../../features/policy/mod.ts";
 import { formatHostRanges, keptLimitsNote, publishOnLabel } from "../../../lib/base/labels/publish-on.ts";
-import type { Service } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { ServiceSpec } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { UpdateStatus_UpdateState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { isHostPort, limitedPortWarnings, limitOf } from "../../../swarm/shared/mod.ts";
 import type { ApiModules } from "../modules.ts";
@@ -12,12 +13,19 @@ import type { ApiModules } from "../modules.ts";
 const containerRemedy = "name the address with each port, as in -p 127.0.0.1:8080:80";
 
 export async function portAddressWarnings(change: ServiceChange, modules: ApiModules): Promise<readonly string[]> {
-  const service = change.after;
+  const nodes = await modules.swarm.nodes();
+  return [...specPortWarnings(change.after.spec, { nodes, networks: modules.networks }), ...keptLimitWarnings(change)];
+}
+
+/** The warnings that follow from the spec alone, so that a deployment's plan can have them too. */
+export function specPortWarnings(
+  spec: ServiceSpec | undefined,
+  { nodes, networks }: { readonly nodes: readonly Node[]; readonly networks: Networks },
+): readonly string[] {
   return [
-    ...limitedPortWarnings(service.spec, await modules.swarm.nodes()),
-    ...unknownAddressWarnings(service, modules),
-    ...keptLimitWarnings(change),
-    ...defaultAddressWarnings(service, modules),
+    ...limitedPortWarnings(spec, nodes),
+    ...unknownAddressWarnings(spec, networks),
+    ...defaultAddressWarnings(spec, networks),
   ];
 }
 
@@ -52,7 +60,7 @@ function hasPortWithoutAddress({ host }: ContainerSpec): boolean {
 }
 
 /** It is no error, because the address may come later. */
-function unknownAddressWarnings({ spec }: Service, { networks }: ApiModules): readonly string[] {
+function unknownAddressWarnings(spec: ServiceSpec | undefined, networks: Networks): readonly string[] {
   const unknown = (spec?.endpoint?.ports ?? []).flatMap((port) => {
     const ranges = limitOf(spec?.annotations, port);
     return ranges === undefined || networks.knowsHostIn(ranges) ? [] : formatHostRanges(ranges).join(" or ");
@@ -70,7 +78,7 @@ function keptLimitWarnings({ before, after }: ServiceChange): readonly string[] 
 }
 
 /** As in Docker, the daemon's setting `ip` applies only to tasks on the default bridge. Operators expect more of it. */
-function defaultAddressWarnings({ spec }: Service, { networks }: ApiModules): readonly string[] {
+function defaultAddressWarnings(spec: ServiceSpec | undefined, networks: Networks): readonly string[] {
   const address = networks.defaultPublishAddress();
   const ports = spec?.endpoint?.ports ?? [];
   const isOnDefaultBridge = ports.every(isHostPort) && (spec?.task?.networks ?? []).length === 0;

@@ -20,6 +20,7 @@ import { parseServiceSpec } from "../parse/service.ts";
 import { jsonRoute, streamRoute } from "./contract-route.ts";
 import { refuseLossOfDefaults } from "./legacy-deploy-client.ts";
 import { planNetworkProblems } from "./network-warnings.ts";
+import { specPortWarnings } from "./port-addresses.ts";
 
 const measureMs = 20_000;
 const describeMs = 5000;
@@ -61,10 +62,14 @@ async function checkPlan(call: Call, { swarm, networks }: ApiModules) {
     updateNotes.push(...[...predictions, ...blueGreenNotes(after, nodes)].map((one) => ({ service, ...one })));
   }
   const changed = services.map((spec) => ({ spec, isNew: !deployed.has(spec.annotations?.name) }));
+  const portWarnings = services.flatMap((spec) =>
+    specPortWarnings(spec, { nodes, networks }).map((text) => ({ service: spec.annotations?.name ?? "", text })),
+  );
   return {
     refusals: [...refusals].map(([service, reason]) => ({ service, reason })),
     updateNotes,
     networkProblems: await planNetworkProblems({ created, services: changed }, networks),
+    portWarnings,
   };
 }
 
