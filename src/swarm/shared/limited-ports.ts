@@ -15,6 +15,7 @@ import { earlierManagerOf, hasCapability } from "./capabilities.ts";
 import type { View } from "./state/draft.ts";
 import { servicePort } from "./state/ports.ts";
 import { isLive, isPredefined, stateOf } from "./state/tasks.ts";
+import { containerOf } from "./volumes/mounts.ts";
 
 /** Undefined for a port that is open at all addresses. */
 export function limitOf(annotations: Annotations | undefined, port: PortConfig): readonly Cidr[] | undefined {
@@ -65,9 +66,16 @@ function labelledPortsOf(spec: ServiceSpec | undefined) {
 /** @throws {Error} that names the label, if it would not limit what it seems to. `serviceId` is empty for a new service. */
 export function checkPublishOnLabel(view: View, spec: ServiceSpec, serviceId: string): void {
   const { labels, ports } = labelledPortsOf(spec);
+  const refuse = (reason: string) => new Error(`label ${publishOnLabel}: ${reason}`);
+
+  // A warning is not enough, because `docker stack deploy` does not print it for a new service.
+  const isOnContainers = containerOf(spec.task)?.labels[publishOnLabel] !== undefined;
+  if (isOnContainers && labels[publishOnLabel] === undefined && ports.length > 0) {
+    throw refuse("on containers it would leave the ports open: set it on the service, in a compose file under deploy");
+  }
+
   const entries = publishEntries.parse(labels[publishOnLabel] ?? "");
   if (entries === undefined) return;
-  const refuse = (reason: string) => new Error(`label ${publishOnLabel}: ${reason}`);
 
   const withPort = entries.filter(({ publishedPort }) => publishedPort !== undefined);
   const unused = withPort.find((entry) => !ports.some((port) => appliesTo(entry, port)));

@@ -97,6 +97,8 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
     await assertRefused(create("127.0.0.1:80"), /does not publish the port of 127\.0\.0\.1:80/);
     const onHost = ["--network", "host", "-p", "8080:80", "--label", "weft.publish-on=127.0.0.1"];
     await assertRefused(lab.docker(1, ...webService("bad", ...onHost)), /on the host's network/);
+    const misplaced = ["-p", "8080:80", "--container-label", "weft.publish-on=127.0.0.1"];
+    await assertRefused(lab.docker(1, ...webService("bad", ...misplaced)), /on containers it would leave the ports/);
     assert.equal(await lab.ok(1, "service", "ls", "-q"), "");
   });
 
@@ -213,6 +215,7 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
       ports: ["127.0.0.1:8091:80", "127.0.0.1:8092:80", `${lab.host(2).dataAddress}:8093:80`, "8096:80"],
     };
     await project.define({ app });
+    assert.match(await project.deploy("--dry-run"), /^Warning: service app.* in spite of "ip": "127\.0\.0\.1"/m);
     const advised = /add the label weft\.publish-on=(\S+8091)\)/.exec(await project.deploy())?.[1];
     await project.define({ app: { ...app, labels: { "weft.publish-on": advised } } });
     const output = await project.deploy();
