@@ -108,7 +108,7 @@ export interface TableLayout<Chain extends string = string> {
 
 /** The kernel's own priorities (linux/netfilter_ipv4.h). It runs all `nat` chains at `dstnat` or `srcnat`. */
 export const priorities = { raw: -300, conntrack: -200, mangle: -150, dstnat: -100, filter: 0, srcnat: 100 } as const;
-const { raw, mangle, dstnat, filter, srcnat } = priorities;
+const { raw, conntrack, mangle, dstnat, filter, srcnat } = priorities;
 /** Priorities outside those that firewalls use. */
 const [beforeOthers, afterOthers] = [-1000, 1000];
 
@@ -148,7 +148,7 @@ export const nftTables = {
     forward: { hook: "forward", priority: filter - 5, purpose: "Drops what the host did not forward before" },
   } },
   policy: { name: "weft-policy", where: ["host", "overlay"], when: "with network policy", chains: {
-    prerouting: { hook: "prerouting", priority: dstnat - 10, where: ["host"], purpose: "Evaluates containers' connections to published ports" },
+    prerouting: { type: "nat", hook: "prerouting", priority: conntrack + 1, where: ["host"], purpose: "Evaluates containers' connections to published ports" },
     input: { hook: "input", priority: filter - 21, where: ["host"], purpose: "Evaluates connections to the host" },
     forward: { hook: "forward", priority: filter - 21, purpose: "Evaluates containers' connections" },
   } },
@@ -199,8 +199,8 @@ export const nftTables = {
     prerouting: { hook: "prerouting", priority: -300, purpose: "Allows only a container's own addresses" },
     input: { hook: "input", priority: -300, purpose: "Blocks router advertisements and tagged frames to the host" },
   } },
-  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "with network policy, beside a copy of `weft-guard prerouting`", chains: {
-    sending: { hook: "prerouting", priority: -290, purpose: "Allows only sources that the rules know" },
+  policyBridge: { name: "weft-policy", where: ["host", "overlay"], isBridge: true, when: "with network policy", chains: {
+    prerouting: { hook: "prerouting", priority: -290, purpose: "Repeats the source guard, and allows only sources that the rules know" },
     receiving: { hook: "forward", priority: -300, purpose: "Allows only destinations that the rules know" },
   } },
   policyMulticast: { name: "weft-multicast", where: ["host", "overlay"], isBridge: true, when: "with network policy", chains: {

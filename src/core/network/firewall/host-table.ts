@@ -223,7 +223,7 @@ export function hostTable(
     chain("refuse", refusalRules(directRouting)),
     chain("defer", [`${addMark("meta", marks.isolated)} accept`]),
     baseChain(nftTables.host, "toTunnels", [
-      "udp dport @tunnels iifname @bridges drop",
+      "meta l4proto udp iifname @bridges udp dport @tunnels drop",
       `${isForged} meta pkttype host drop`,
       noRouters,
     ]),

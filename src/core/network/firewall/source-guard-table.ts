@@ -7,9 +7,11 @@ import {
   chain,
   type KernelObject,
   type Netns,
+  type NftLines,
   type NftTable,
   nftLines,
   nftTables,
+  type TableLayout,
 } from "../../kernel/mod.ts";
 import type { Endpoint } from "../model.ts";
 import { joined, quoted } from "./host-table.ts";
@@ -30,7 +32,7 @@ const tableName = nftTables.sourceGuard.name;
 /** The table for one namespace. */
 export function guardTable(ns: Netns): NftTable {
   const body = nftLines([
-    portChecks(ns),
+    portChecks(ns, { table: nftTables.sourceGuard }),
     "set open { type ifname; }",
     baseChain(nftTables.sourceGuard, "input", [
       "meta protocol ip accept",
@@ -40,6 +42,12 @@ export function guardTable(ns: Netns): NftTable {
     ]),
   ]);
   return { family: "bridge", name: tableName, body };
+}
+
+interface PortCheckOptions {
+  readonly table: TableLayout<"prerouting">;
+  /** Rules for a listed port's frames, other than those from its IPv4 address on the network. */
+  readonly furtherChecks?: NftLines;
 }
 
 /**
@@ -52,8 +60,17 @@ export function guardTable(ns: Netns): NftTable {
  * `@th,64,128` is the target of a neighbour advertisement (RFC 4861 s4.4). nft 1.0.2 has no name for it, and cannot
  * combine it with the port in one key. So a map gives a number for it first.
  */
-export function portChecks(ns: Netns): string {
-  const [listed, untagged] = ["iifname != @ports accept", "ether type != { ip, ip6, arp } drop"];
+export function portChecks(ns: Netns, { table, furtherChecks = [] }: PortCheckOptions): string {
+  const listed = "iifname != @ports accept";
+  const untagged = "ether type != ip ether type != { ip6, arp } drop";
+  const fromTunnel = 'iifname "vxlan*" ether type ip accept';
+  const isOwnIpv4 = "iifname . ether saddr . ip saddr @own4";
+  // `own4` has the endpoint's address on the network, and link-local ones. Only the first may skip the further checks.
+  const fromEndpoint = `ether type ip ip saddr != 169.254.0.0/16 ${isOwnIpv4} accept`;
+
+  // Most ports of the host are not listed, and most ports of an overlay are.
+  const firstRules = ns === "host" ? [listed, untagged, fromEndpoint] : [fromTunnel, fromEndpoint, untagged, listed];
+
   return nftLines([
     "set ports { type ifname; }",
     "set routers { type ifname; }",
@@ -63,10 +80,10 @@ export function portChecks(ns: Netns): string {
     "set ownTargets { type ifname . classid; }",
     "set protected4 { type ipv4_addr; }",
     "set protectedMacs { type ether_addr; }",
-    baseChain(nftTables.sourceGuard, "prerouting", [
-      ns === "host" ? listed : untagged,
-      ns === "host" ? untagged : listed,
-      "iifname . ether saddr . ip saddr @own4 accept",
+    baseChain(table, "prerouting", [
+      ...firstRules,
+      ...furtherChecks,
+      `${isOwnIpv4} accept`,
       "iifname . ether saddr . arp saddr ip @own4 iifname . arp saddr ether . arp saddr ip @own4 accept",
       "icmpv6 type { nd-router-advert, nd-redirect } drop",
       "iifname @routers goto router",

@@ -22,8 +22,8 @@ export const maxCallers = 2 ** 20;
 export const overflowCounter = "callersOverflow";
 
 const tcp = 6;
-/** nft also needs this match to know the type of a tracked port. */
-const datagrams = "meta l4proto { udp, sctp }";
+/** nft also needs this match to know the type of a tracked port. The comparison spares TCP the lookup. */
+const datagrams = "meta l4proto != tcp meta l4proto { udp, sctp }";
 
 /** The rule for packets of both directions. It must come after the source port has been translated. */
 export const rememberCaller = `${datagrams} ${hasMark("ct", marks.entry)} jump remember`;

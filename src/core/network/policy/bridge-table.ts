@@ -1,40 +1,43 @@
 // The table of the bridge family. It pins addresses to ports, so that the filter table can trust them.
 import { familyOf, type MacAddress } from "../../../lib/base/ip.ts";
-import { baseChain, type Netns, type NftElement, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
+import { baseChain, chain, type Netns, type NftElement, type NftTable, nftLines, nftTables } from "../../kernel/mod.ts";
 import { joined, quoted } from "../firewall/host-table.ts";
 import { portChecks, portElements } from "../firewall/source-guard-table.ts";
 import type { Endpoint } from "../model.ts";
 import { policyTableName } from "./filter-table.ts";
 import { addressesOf } from "./members.ts";
 
-const discovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept";
+const discovery = "ip6 hoplimit 255 icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }";
 
 /**
  * Beside a source guard without exemptions, this leaves a container with rules only the addresses that the rules know.
  * Otherwise it could use its link-local address, and be reached there or at its address on another network.
  */
 export function bridgeTable(ns: Netns): NftTable {
+  const listed = "oifname != @receivers accept";
+  const toEndpoint = "ether type ip oifname . ip daddr @judged4 accept";
+  const firstRules = ns === "host" ? [listed, toEndpoint] : ['oifname "vxlan*" accept', toEndpoint, listed];
+
   const body = nftLines([
-    portChecks(ns),
+    portChecks(ns, { table: nftTables.policyBridge, furtherChecks: ["jump sending"] }),
     "set senders { type ifname; }",
     "set receivers { type ifname; }",
     "set judged4 { type ifname . ipv4_addr; }",
     "set judged6 { type ifname . ipv6_addr; }",
-    baseChain(nftTables.policyBridge, "sending", [
-      "iifname != @senders accept",
-      "iifname . ip saddr @judged4 accept",
-      "iifname . ip6 saddr @judged6 accept",
-      "ether type arp accept",
-      discovery,
-      "ip6 daddr ff02::/16 icmpv6 type { mld-listener-report, mld-listener-done, mld2-listener-report } accept",
+    chain("sending", [
+      "iifname != @senders return",
+      "iifname . ip saddr @judged4 return",
+      "iifname . ip6 saddr @judged6 return",
+      "ether type arp return",
+      `${discovery} return`,
+      "ip6 daddr ff02::/16 icmpv6 type { mld-listener-report, mld-listener-done, mld2-listener-report } return",
       "drop",
     ]),
     baseChain(nftTables.policyBridge, "receiving", [
-      "oifname != @receivers accept",
-      "ether type ip oifname . ip daddr @judged4 accept",
+      ...firstRules,
       "ether type ip6 oifname . ip6 daddr @judged6 accept",
       "ether type arp accept",
-      discovery,
+      `${discovery} accept`,
       "drop",
     ]),
   ]);

@@ -46,6 +46,8 @@ type Check = Side | "multicast";
 const families = [4, 6] as const;
 const tuples = ["original", "reply"] as const;
 
+const isOpenTcp = "tcp flags & syn == 0 ct state established meta pkttype host";
+
 const tables = new Map<string, NftTable>();
 
 /** Without `writesHeaders` it cannot filter multicast by receiver (multicast.ts). */
@@ -107,7 +109,7 @@ function body(kind: TableKind, { writesHeaders }: HeaderWrites): string {
     baseChain(nftTables.policy, "forward", [
       ...(kind === "host" ? families.flatMap(unrelatedForwardRules) : []),
       // Most packets are of this kind, for which the rules in between do nothing.
-      ...byFamily((family) => `meta l4proto tcp ct state established meta pkttype host goto ${established}${family}`),
+      ...byFamily((family) => `${isOpenTcp} goto ${established}${family}`),
       ...hookRules,
       "meta pkttype { broadcast, multicast } ct direction original jump multicast",
       "ct state new tcp flags & syn == 0 jump pickUp",
@@ -153,7 +155,8 @@ function isUnrelatedCall(family: IpFamily): string {
 
 /**
  * Filters a container's first packet to the host before it is translated. If it is then bridged to a published port, a
- * refusal would come from the translated address, and the caller would ignore it.
+ * refusal would come from the translated address, and the caller would ignore it. The chain translates nothing: it has the
+ * type `nat` so that no later packet passes it, and comes first because the kernel skips such chains after a translation.
  */
 function earlyChain(): string {
   return baseChain(nftTables.policy, "prerouting", [
@@ -161,7 +164,7 @@ function earlyChain(): string {
     "iifname != @bridges accept",
     `meta nfproto ipv4 ${hasMark("ct", marks.hairpin)} jump hairpin`,
     "fib daddr type != local accept",
-    ...byFamily((family) => `ct status & confirmed == 0 jump judgeLocal${family}`),
+    ...byFamily((family) => `jump judgeLocal${family}`),
     addMark("ct", marks.reportedEarly),
   ]);
 }

@@ -19,7 +19,7 @@ export const multicastTable: NftTable = {
     "map receivers6 { type ifname : ipv6_addr; }",
     "set broadcasts { type ifname . ipv4_addr; }",
     baseChain(nftTables.policyMulticast, "forward", [
-      "meta pkttype != { broadcast, multicast } accept",
+      "meta pkttype != broadcast meta pkttype != multicast accept",
       // These manage groups and neighbours, and are no calls.
       "meta l4proto { igmp, ipv6-icmp } accept",
       "ip daddr { 224.0.0.0/4, 255.255.255.255 } ip daddr set oifname map @receivers4",

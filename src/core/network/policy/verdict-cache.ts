@@ -8,18 +8,17 @@ import { nftKeywords } from "../firewall/nft-keywords.ts";
 const sampling = 16;
 
 /**
- * The chain `cachedFAMILY` and its set. If the set is full, packets are evaluated as usual.
+ * The chain `cachedFAMILY` for TCP segments without SYN, and its set. If the set is full, packets are evaluated as usual.
  * @param evaluation the chain that returns only for a packet that may pass.
  */
 export function verdictCache(family: IpFamily, evaluation: string): readonly string[] {
   const { ip, address } = nftKeywords(family);
-  const key = `meta priority . ${ip} saddr . ${ip} daddr . tcp sport . tcp dport`;
+  const key = `meta priority . ${ip} saddr . ${ip} daddr . th sport . th dport`;
   const type = `classid . ${address} . ${address} . inet_service . inet_service`;
   const clear = "meta priority set none";
   return [
     `set passed${family} { type ${type}; size 16384; flags dynamic,timeout; timeout 1s; }`,
     chain(`cached${family}`, [
-      `tcp flags & syn == syn goto ${evaluation}`,
       loadRevision,
       `${key} @passed${family} ${clear} accept`,
       `${clear} jump ${evaluation}`,

@@ -119,6 +119,7 @@ interface ResolverPorts {
 function dnsRewriting(dns: ResolverPorts, hasDnsChains: boolean): string {
   const [fromLoopback, requested] = hasDnsChains ? [" ip saddr 127.0.0.0/8", " ip daddr 127.0.0.0/8"] : ["", ""];
   return baseChain(nftTables.dns, "output", [
+    `ip daddr != ${embeddedDnsAddress} ip saddr != ${embeddedDnsAddress} accept`,
     `ip daddr ${embeddedDnsAddress}${fromLoopback} udp dport 53 udp dport set ${dns.udpPort}`,
     `ip daddr ${embeddedDnsAddress}${fromLoopback} tcp dport 53 tcp dport set ${dns.tcpPort}`,
     `ip saddr ${embeddedDnsAddress}${requested} udp sport ${dns.udpPort} udp sport set 53`,

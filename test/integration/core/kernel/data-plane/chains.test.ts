@@ -1,10 +1,13 @@
-// Compares the chains that docs/protocols/chains.md lists as "always" with what nft finds.
+// Compares the chains that docs/protocols/chains.md lists as "always" with what nft finds, and counts those that
+// an open connection meets.
 import assert from "node:assert/strict";
-import { readdirSync, readFileSync } from "node:fs";
+import { globSync, readdirSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 import { namespacePath } from "../../../../../src/clients/lab/model.ts";
-import { inNamespace, webService, weftOk } from "../../../../support/edge.ts";
-import { eventually, succeeds, withLab } from "../../../../support/lab.ts";
+import { formSwarm } from "../../../../support/app-image.ts";
+import { inNamespace, lan, taskNamespace, webService, weftOk } from "../../../../support/edge.ts";
+import { eventually, succeeds, type TestLab, withLab } from "../../../../support/lab.ts";
+import { type Passage, tracePackets } from "../../../../support/rule-trace.ts";
 
 const page = readFileSync(new URL("../../../../../docs/protocols/chains.md", import.meta.url), "utf8");
 
@@ -26,8 +29,43 @@ async function chainsIn(path: string): Promise<ReadonlySet<string>> {
   );
 }
 
+/** Only the last request and its response are this large. The small ones before them fill the cache of verdicts. */
+const tracedPackets = ["tcp dport 8000", "tcp sport 8000", "udp dport 4789"].map((to) => `meta length 700-900 ${to}`);
+
+const requestsTo = (address: string) => `
+  const sizes = [...Array(200).fill(1), 700];
+  const socket = net.connect({ host: "${address}", port: 8000, noDelay: true });
+  const next = () => (sizes.length === 0 ? socket.end() : socket.write("x".repeat(sizes.shift())));
+  socket.on("connect", next).on("data", next);`;
+
+function untilEchoes(from: string, address: string): Promise<unknown> {
+  const client = ["timeout", "5", process.execPath, "--eval", requestsTo(address)];
+  return eventually(`${address} echoes`, async () => (await inNamespace(from, ...client)).code === 0);
+}
+
+/** The passages of one request and its response on an open connection, in all namespaces of the hosts. */
+function traceRequest(lab: TestLab, from: string, address: string): Promise<readonly Passage[]> {
+  const namespaces = lab.hosts.flatMap(({ namespace, execRoot }) => [
+    namespacePath(namespace),
+    ...globSync(`${execRoot}/netns/*`),
+  ]);
+  const send = () => succeeds("the client", () => inNamespace(from, process.execPath, "--eval", requestsTo(address)));
+  return tracePackets(namespaces, { matches: tracedPackets, send });
+}
+
+function assertAtMost(passages: readonly Passage[], limit: { readonly hooks: number; readonly rules: number }): void {
+  const listing = passages.map(({ hook, rules }) => [hook, ...rules].join("\n  ")).join("\n");
+  const ruleCount = passages.flatMap(({ rules }) => rules).length;
+  assert.ok(passages.length <= limit.hooks, `${passages.length} hooks:\n${listing}`);
+  assert.ok(ruleCount <= limit.rules, `${ruleCount} rules:\n${listing}`);
+}
+
+function countOf(passages: readonly Passage[], hook: string): number {
+  return passages.filter((passage) => passage.hook === hook).length;
+}
+
 test("the chains that always exist", async (t) => {
-  await withLab("wchains", 1, async (lab) => {
+  await withLab("wchains", 2, async (lab) => {
     const { namespace, address, execRoot } = lab.host(1);
     const untilSandboxHas = (heading: string) =>
       eventually(`a sandbox has the chains of "${heading}"`, async () => {
@@ -42,8 +80,44 @@ test("the chains that always exist", async (t) => {
     });
 
     await t.test("in the mesh's sandbox, without published ports", async () => {
-      await lab.ok(1, "swarm", "init", "--advertise-addr", address);
+      await formSwarm(lab);
       await untilSandboxHas("The mesh's sandbox");
+    });
+
+    // docs/decisions/network.md has these numbers.
+    await t.test("few of them see a request on an open connection", async (t) => {
+      await lab.ok(1, "network", "create", "-d", "overlay", "-o", "weft.direct=false", "front");
+      const start = async (name: string, host: number, ...options: readonly string[]) => {
+        const usual = ["--quiet", "--detach", "--no-resolve-image", "--constraint", `node.hostname==host${host}`];
+        const echo = ["nc", "-ll", "-p", "8000", "-e", "cat"];
+        await lab.ok(1, "service", "create", "--name", name, ...usual, ...options, "toolbox", ...echo);
+        return await taskNamespace(lab, host, name);
+      };
+      await start("db", 2, "--network=front", "--label=weft.allow.from=api:8000");
+      await start("site", 2, "--network=front", "--publish=8000:8000");
+      const api = await start("api", 1, "--network=front", "--label=weft.allow.to=db:8000");
+      const virtualIp = await lab.ok(1, "service", "inspect", "-f", "{{(index .Endpoint.VirtualIPs 0).Addr}}", "db");
+      const db = virtualIp.replace(/\/.*/, "");
+
+      await t.test("under a policy at both ends", async () => {
+        await untilEchoes(api, db);
+        // A cached verdict expires after a second, which may be just before the traced request.
+        const passages = await eventually("both hosts have cached the verdict", async () => {
+          const traced = await traceRequest(lab, api, db);
+          const isCached = traced.every(({ rules }) => !rules.includes("goto original4"));
+          return isCached && traced;
+        });
+        assert.equal(countOf(passages, "inet weft-policy forward"), 4);
+        assertAtMost(passages, { hooks: 34, rules: 62 });
+      });
+
+      await t.test("through the mesh, to a task on another node", async () => {
+        await untilEchoes(lan(lab), address);
+        const passages = await traceRequest(lab, lan(lab), address);
+        assert.equal(countOf(passages, "ip filter FORWARD"), 2);
+        assert.equal(countOf(passages, "ip weft-mesh input"), 1);
+        assertAtMost(passages, { hooks: 51, rules: 94 });
+      });
     });
 
     await t.test("in an egress gateway and a peer's sandbox", async () => {

@@ -4,6 +4,7 @@ import { test } from "node:test";
 import { kernelOperations } from "../../../../../src/core/kernel/mod.ts";
 import { plainEndpoint } from "../../../../../src/core/network/mod.ts";
 import { testSpec } from "../../../../../src/core/network/testing.ts";
+import { parseIp } from "../../../../../src/lib/base/ip.ts";
 import { receiver, sendFrames, tagged, udpFrame } from "../../../../support/frames.ts";
 import { eventually } from "../../../../support/lab.ts";
 import { hostIp, inOwnMachine, outsideIp, shell } from "../../../../support/network-world.ts";
@@ -220,6 +221,19 @@ inOwnMachine(import.meta.filename, () => {
       await recorded(world, "other > db:7000/udp audited from");
     });
   }
+
+  test("a container with rules cannot send from its own link-local address", async () => {
+    await using world = await openPolicyWorld();
+    await world.network("bridge", "net", 1);
+    const linkLocal = parseIp("169.254.0.7");
+    const endpoints = [{ ...plainEndpoint("net"), linkLocal: [linkLocal] }];
+    const api = await world.run("api", "net", { "weft.allow.to": "10.1.0.0/24" }, { endpoints });
+    const db = await world.run("db", "net");
+    using server = await receiver(world.kernel, db, 7000);
+    const to = { ...db, port: 7000 };
+    sendFrames(api, udpFrame({ ...api, ip: linkLocal }, to, "link-local"), udpFrame(api, to, "own"));
+    assert.deepEqual(await server.received(), ["own"]);
+  });
 
   test("a task that the engine has not adopted yet has the rules of its service", async () => {
     await using world = await openPolicyWorld();
