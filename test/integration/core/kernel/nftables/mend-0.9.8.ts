@@ -7,7 +7,7 @@ import koffi from "koffi";
  */
 function inOlderWords(script: string): string {
   return script
-    .replace(/^.*(map @?addressed\b|dnat to :).*$/gm, "")
+    .replace(/^.*(map @?(addressed|limitedTo|learntLimitedTo)\b|dnat to :).*$/gm, "")
     .replace(/dnat (ip6?) to (?=meta l4proto \. th dport map)/g, "meta l4proto { tcp, udp } dnat $1 addr . port to ");
 }
 
