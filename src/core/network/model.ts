@@ -282,7 +282,7 @@ export interface Sandbox {
 /** A swarm overlay as the manager allocated it and as it is installed on a node. */
 export interface SwarmNetwork {
   readonly network: Network;
-  /** This node's own address on the network. */
+  /** This node's own address on the network. Without one it has no endpoint of its own there. */
   readonly nodeAddress: Cidr | undefined;
 }
 

@@ -134,6 +134,31 @@ test("a network that the manager has taken back goes after its last container, u
   );
 });
 
+test("the node's own endpoint comes and goes with its address, and a container's stays untouched", async (t) => {
+  const holder: { module?: NetworkModule } = {};
+  const fake = fakeSwarm(() => holder.module as NetworkModule);
+  await withNetworks(
+    async ({ module, kernel, request }) => {
+      holder.module = module;
+      const install = (nodeAddress: SwarmNetwork["nodeAddress"]) =>
+        module.node.installSwarmNetwork({ network: fake.overlay, nodeAddress }, signal);
+      const names = () => module.networks.endpoints(fake.overlay.id).map(({ name }) => name);
+      const hasBalancer = () => kernel.namespaces().some((path) => path.includes("/lb_"));
+      const { endpoints } = await module.containers.openSandbox(request("proxy", "ov"), signal);
+      const { mock } = t.mock.method(kernel, "reconcile");
+
+      await install(undefined);
+      assert.deepEqual([names(), hasBalancer(), fake.published.includes("no peer")], [["proxy"], false, true]);
+      const units = mock.calls.map(({ arguments: [unit] }) => unit);
+      assert.ok(!units.includes(`network/${fake.overlay.id}`) && !units.includes(`endpoint/${endpoints[0]?.id}`));
+
+      await install(parseCidr("10.0.1.9/24"));
+      assert.deepEqual([names(), hasBalancer()], [["proxy", "ov-endpoint"], true]);
+    },
+    { swarm: () => fake.swarm, peerTable: fake.peers },
+  );
+});
+
 test("a network that is taken back while the disk is full goes when there is space", async (t) => {
   const store = new MemoryStore();
   const fake = fakeSwarm(() => assert.fail("nobody attaches"));

@@ -37,6 +37,7 @@ test("what hosts of other releases look for keeps its name", () => {
     "defaults-2027",
     "data-path-only",
     "publish-on",
+    "attachments-without-node-address",
   ]);
   assert.deepEqual([etcdHeader, managerProblemHeader], ["weft-etcd", "weft-manager-fault"]);
   assert.deepEqual([encryptionLabel, encryptionProblemLabel], ["weft.encryption", "weft.encryption.fault"]);

@@ -37,6 +37,7 @@ test("a node has the capabilities in its list, or in the fields of an earlier re
     "defaults-2027",
     "data-path-only",
     "publish-on",
+    "attachments-without-node-address",
   ]);
   assert.deepEqual(capabilitiesOf({ weftCapabilities: ["policy-updates", "of-a-later-release"] }), ["policy-updates"]);
   assert.deepEqual(capabilitiesOf({ weftEdge: true }), ["edge"]);

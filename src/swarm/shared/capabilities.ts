@@ -55,6 +55,8 @@ const capabilities = [
   "data-path-only",
   /** Opens the ports of a service with `weft.publish-on` only at those addresses. As the leader, it chooses such nodes. */
   "publish-on",
+  /** Installs a network for a feature's attachment without an address of its own there. */
+  "attachments-without-node-address",
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -249,12 +249,21 @@ export class SharedNetworks implements AsyncDisposable {
   }
 
   async #open(network: Network, nodeAddress: SwarmNetwork["nodeAddress"], signal: AbortSignal): Promise<void> {
-    if (nodeAddress === undefined) return;
     const { sandboxes, mesh, dataPath } = this.#deps;
+    if (nodeAddress === undefined) {
+      if (!network.spec.ingress) await this.#closeBalancer(network, signal);
+      return mesh.networksChanged(signal);
+    }
     const { netnsPath } = await sandboxes.openBalancer({ network, nodeAddress }, signal);
     if (!network.spec.ingress) return mesh.networksChanged(signal);
     await mesh.open(network, netnsPath, signal);
     dataPath.open(network, { path: netnsPath });
+  }
+
+  async #closeBalancer(network: Network, signal: AbortSignal): Promise<void> {
+    const { catalogue, sandboxes } = this.#deps;
+    const own = catalogue.endpointsOn(network.id).find(({ sandboxId }) => isBalancer(sandboxId));
+    if (own !== undefined) await sandboxes.close(own.sandboxId, signal);
   }
 
   #hasContainers(networkId: string): boolean {

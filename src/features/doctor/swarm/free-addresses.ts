@@ -31,7 +31,7 @@ export function findFullNetworks(
       cause("WEFT660", "warning", {
         what: `network ${network.spec.name} has used ${Math.floor(ratio * 100)} % of its addresses`,
         evidence: [
-          "each service, task and node on it takes one, and each node's HTTP proxy another if it has routes",
+          "each service and task on it takes one, as does each node with such a task, and each HTTP proxy if it has routes",
           "an update that starts a new task or proxy beside the old one waits for a free address",
         ],
         remedy: "move services to a network with a larger subnet: see docs/managers.md#manager-sizing",

@@ -5,11 +5,13 @@ import { parseCidr } from "../../../lib/base/ip.ts";
 import { aesSeal, MemoryStore } from "../../../lib/store/mod.ts";
 import { type Network, NetworkSchema, NodeSchema, TaskSchema } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NetworkAttachmentConfigSchema, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { ownCapabilities } from "../../shared/capabilities.ts";
 import { vnisOf } from "../../shared/state/network-facts.ts";
 import { type Draft, ObjectStore } from "../../shared/state/objects.ts";
+import { featureAttachmentAnnotations } from "../../shared/state/tasks.ts";
 import { ManualTestClock } from "../orchestrator/testing.ts";
 import { AddressPointers } from "./addresses.ts";
-import { allocateNodes, attachTask, networksOn } from "./attachments.ts";
+import { allocateNodes, attachTask, networksOn, nodesTouched } from "./attachments.ts";
 import { allocateNetwork } from "./networks.ts";
 
 const pools = [{ base: parseCidr("10.0.0.0/8"), size: 24 }];
@@ -116,6 +118,35 @@ describe("addresses", () => {
       allocateNodes(draft, touched(draft), pointers);
     });
     assert.deepEqual(ofNode("n1"), ["ingress 10.0.0.2/24"]);
+  });
+
+  it("of nodes: none for a feature's attachment alone, unless the node runs an earlier release", async () => {
+    const objects = await cluster();
+    const pointers = new AddressPointers();
+    const networksAfter = async (change: (draft: Draft) => void) => {
+      await objects.write((draft) => {
+        change(draft);
+        allocateNodes(draft, nodesTouched(draft, draft.edited()), pointers);
+      });
+      return objects.get("node", "n1")?.attachments.map(({ network }) => network?.id);
+    };
+    const describing = (description: object) => (draft: Draft) => {
+      const { attachments = [] } = draft.get("node", "n1") ?? {};
+      draft.put("node", create(NodeSchema, { id: "n1", description, attachments }));
+    };
+    const adding = (id: string, more: object) => (draft: Draft) => {
+      const networks = attachTask(draft, [create(NetworkAttachmentConfigSchema, { target: "net" })], pointers);
+      const status = { state: TaskState.ASSIGNED };
+      draft.put("task", create(TaskSchema, { id, nodeId: "n1", status, networks, ...more }));
+    };
+    const [without, withAddress] = [["ingress"], ["ingress", "net"]];
+    await networksAfter(describing(ownCapabilities));
+
+    assert.deepEqual(await networksAfter(adding("proxy", { annotations: featureAttachmentAnnotations })), without);
+    assert.deepEqual(await networksAfter(adding("web", {})), withAddress);
+    assert.deepEqual(await networksAfter((draft) => draft.delete("task", "web")), without);
+    assert.deepEqual(await networksAfter(describing({ weftCapabilities: ["edge"] })), withAddress, "a downgrade");
+    assert.deepEqual(await networksAfter(describing(ownCapabilities)), without, "an upgrade");
   });
 
   const fail = (draft: Draft, id: string) => {

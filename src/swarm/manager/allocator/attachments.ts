@@ -6,10 +6,12 @@ import {
   type Network,
   type NetworkAttachment,
   NetworkAttachmentSchema,
+  type Node,
   type Task,
 } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import type { NetworkAttachmentConfig } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { ingressClaim, nodeNetworkClaim } from "../../shared/state/claims.ts";
+import { hasCapability } from "../../shared/capabilities.ts";
+import { featureNetworkClaim, ingressClaim, nodeNetworkClaim } from "../../shared/state/claims.ts";
 import { isOverlay } from "../../shared/state/network-facts.ts";
 import type { ClaimsView, Draft, ObjectChange, View } from "../../shared/state/objects.ts";
 import { isIngress, isLive } from "../../shared/state/tasks.ts";
@@ -53,6 +55,17 @@ export function attachTask(
  */
 export type Arrivals = ReadonlyMap<string, ReadonlyMap<string, Network>>;
 
+/** Whether the node's tasks need it to have an address of its own on this overlay. */
+export function needsNodeAddress(view: ClaimsView, node: Node, network: Network): boolean {
+  if (view.isClaimed(nodeNetworkClaim(node.id, network.id))) return true;
+  return waitsForAddresses(node) && view.isClaimed(featureNetworkClaim(node.id, network.id));
+}
+
+/** Releases up to 0.6.0 install no overlay without the node's address, not even for a feature's attachment. */
+function waitsForAddresses(node: Node): boolean {
+  return !hasCapability(node, "attachments-without-node-address");
+}
+
 /**
  * Gives nodes the addresses that their tasks need: one on each overlay network in use there, and always one on
  * ingress (reference: swarm-control-plane 10.3). Keeps existing ones.
@@ -65,19 +78,19 @@ export function allocateNodes(
   pointers: AddressPointers,
 ): ReadonlyMap<string, string> {
   const ingress = ingressOf(draft);
-  const isWanted = (nodeId: string, network: Network) =>
+  const isWanted = (node: Node, network: Network) =>
     // A node can only have one ingress network. Tasks on a removed one work without the node's address.
-    isIngress(network) ? network.id === ingress?.id : draft.isClaimed(nodeNetworkClaim(nodeId, network.id));
+    isIngress(network) ? network.id === ingress?.id : needsNodeAddress(draft, node, network);
   const failures = new Map<string, string>();
   for (const [nodeId, arrived] of arrivals) {
     const node = draft.get("node", nodeId);
     if (node === undefined) continue;
-    const kept = node.attachments.filter(({ network }) => network !== undefined && isWanted(nodeId, network));
+    const kept = node.attachments.filter(({ network }) => network !== undefined && isWanted(node, network));
     const wanted = [...(ingress === undefined ? [] : [ingress]), ...arrived.values()];
     const attachments: NetworkAttachment[] = [...kept];
     for (const network of wanted) {
       if (attachments.some((attachment) => attachment.network?.id === network.id)) continue;
-      if (!isWanted(nodeId, network)) continue;
+      if (!isWanted(node, network)) continue;
       try {
         const addresses = [formatCidr(allocateAddress(draft, network, "", pointers))];
         attachments.push(create(NetworkAttachmentSchema, { network, addresses }));
@@ -112,7 +125,8 @@ export function ingressOf(view: ClaimsView): Network | undefined {
 }
 
 /**
- * Nodes whose attachments may have to change, with their new networks. Only checks the changes, except for networks.
+ * Nodes whose attachments may have to change, with their new networks. Only checks the changes, except for networks
+ * and downgrades.
  */
 export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arrivals {
   const touched = new Map<string, Map<string, Network>>();
@@ -120,6 +134,14 @@ export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arri
     const networks = touched.get(nodeId) ?? new Map<string, Network>();
     touched.set(nodeId, networks);
     return networks;
+  };
+
+  const touchByNode = ({ id, before, after }: Extract<ObjectChange, { kind: "node" }>) => {
+    const networks = touch(id);
+    if (before === undefined || after === undefined) return;
+
+    const isDowngraded = !waitsForAddresses(before) && waitsForAddresses(after);
+    if (isDowngraded) for (const [networkId, network] of networksOn(view, id)) networks.set(networkId, network);
   };
 
   const touchByTask = ({ before, after }: Extract<ObjectChange, { kind: "task" }>) => {
@@ -139,7 +161,7 @@ export function nodesTouched(view: View, changes: readonly ObjectChange[]): Arri
   };
 
   for (const change of changes) {
-    if (change.kind === "node") touch(change.id);
+    if (change.kind === "node") touchByNode(change);
     if (change.kind === "task") touchByTask(change);
     if (change.kind === "network") touchByNetwork(change);
   }

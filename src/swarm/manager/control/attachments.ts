@@ -14,7 +14,7 @@ import { isOverlay } from "../../shared/state/network-facts.ts";
 import type { Draft, ObjectStore, View } from "../../shared/state/objects.ts";
 import { featureAttachmentAnnotations } from "../../shared/state/tasks.ts";
 import { AddressPointers, allocateAddress } from "../allocator/addresses.ts";
-import { attachTask } from "../allocator/attachments.ts";
+import { attachTask, needsNodeAddress } from "../allocator/attachments.ts";
 
 interface AttachmentsOptions {
   readonly objects: ObjectStore;
@@ -71,8 +71,9 @@ export class Attachments {
         networks: refusingAsRpc(() => attachTask(draft, [config], pointers)),
       });
       draft.put("task", task);
-      // The node needs an address there too, and would wait for it until its timeout.
-      if (isOverlay(network) && !node.attachments.some((one) => one.network?.id === network.id))
+      // A node that needs an address there too would wait for it until its timeout.
+      const hasAddress = node.attachments.some((one) => one.network?.id === network.id);
+      if (isOverlay(network) && !hasAddress && needsNodeAddress(draft, node, network))
         refusingAsRpc(() => allocateAddress(draft, network, "", new AddressPointers()));
       reallocate(draft);
     });

@@ -25,7 +25,7 @@ import {
 import { TaskState, type TaskStatus } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { decodeNetwork } from "../../shared/state/network-codec.ts";
 import { isOverlay } from "../../shared/state/network-facts.ts";
-import { isIngress, isPredefined } from "../../shared/state/tasks.ts";
+import { isFeatureAttachment, isIngress, isPredefined } from "../../shared/state/tasks.ts";
 import { isServiceTask } from "../tasks/mod.ts";
 import { statusOf } from "./agent.ts";
 import { Claims, type ClaimsOptions } from "./claims.ts";
@@ -68,7 +68,8 @@ export class Worker {
   readonly #options: WorkerOptions;
   readonly #tasks = new Map<string, Task>();
   readonly #progress = new Map<string, Progress>();
-  readonly #installed = new Map<string, string>();
+  /** This node's addresses on the installed networks; undefined while they change. */
+  readonly #installed = new Map<string, string | undefined>();
   readonly #installing = new KeyedMutex();
   readonly #taskWakeup = new Wakeup();
   readonly #ingressWakeup = new Wakeup();
@@ -161,12 +162,19 @@ export class Worker {
 
   /** Installs networks for tasks and removes unused ones. */
   async runTasks(signal: AbortSignal): Promise<void> {
+    const { log, clock } = this.#options;
     for (;;) {
       // Each new network waits for the disk and for other hosts, and a proxy asks for many at once.
-      await Promise.allSettled([...this.#tasks.values()].map((task) => this.#advance(task, signal)));
+      const results = await Promise.allSettled([...this.#tasks.values()].map((task) => this.#advance(task, signal)));
       signal.throwIfAborted();
       await this.#removeUnused(signal);
-      await this.#taskWakeup.wait(signal);
+
+      const failure = results.find((result) => result.status === "rejected");
+      if (failure === undefined) await this.#taskWakeup.wait(signal);
+      else {
+        log.error("cannot update the network of a running attachment, trying again", { error: failure.reason });
+        await this.#taskWakeup.waitAtMost(retryMs, clock, signal);
+      }
     }
   }
 
@@ -195,7 +203,7 @@ export class Worker {
     }
   }
 
-  /** Rejects only if the signal aborts. */
+  /** Rejects if the signal aborts, or if the attachment needs another attempt. */
   async #advance(task: Task, signal: AbortSignal): Promise<void> {
     const progress = this.#progress.get(task.id) ?? waiting;
     if (progress.kind === "ended" || this.#tasks.get(task.id) !== task) return;
@@ -213,6 +221,9 @@ export class Worker {
       this.#notify();
     } catch (error) {
       if (signal.aborted) throw error;
+      // The node's address comes and goes with other tasks. A rejection would free an address that is still in use.
+      const isRunning = progress.kind === "running" || task.status?.state === TaskState.RUNNING;
+      if (isRunning && isFeatureAttachment(task)) throw error;
       this.#options.log.error("cannot prepare an attachment", { task: task.id, error });
       const reason =
         error instanceof EngineError ? error : new EngineError("internal", messageOf(error), { cause: error });
@@ -225,14 +236,11 @@ export class Worker {
     return this.#node?.attachments.some((attachment) => attachment.network?.id === network.id) !== true;
   }
 
-  /** Installs the task's networks. False until this node has its address on all of them (T16). */
+  /** Installs the task's networks. False until this node has the addresses that it needs on them (T16). */
   async #installAll(task: Task, signal: AbortSignal): Promise<boolean> {
     for (const { network } of task.networks) {
       if (network === undefined || isPredefined(network)) continue;
-      // The manager gives nodes addresses on overlays only. Of any other network this node has a part of its own.
-      const ours = isOverlay(network)
-        ? this.#node?.attachments.find((attachment) => attachment.network?.id === network.id)
-        : create(NetworkAttachmentSchema, { network });
+      const ours = this.#attachmentFor(task, network);
       if (ours === undefined) return false;
       if (isIngress(network)) {
         if (this.#ingress !== ingressKey(ours)) return false;
@@ -243,9 +251,22 @@ export class Worker {
     return true;
   }
 
+  /** This node's own part in one of the task's networks; undefined while it waits for its address there. */
+  #attachmentFor(task: Task, network: Network): NetworkAttachment | undefined {
+    // The manager gives nodes addresses on overlays only. Of any other network this node has a part of its own.
+    if (!isOverlay(network)) return create(NetworkAttachmentSchema, { network });
+    if (this.#node === undefined) return undefined;
+
+    const assigned = this.#node.attachments.find((attachment) => attachment.network?.id === network.id);
+    if (assigned === undefined && isFeatureAttachment(task)) return create(NetworkAttachmentSchema, { network });
+    return assigned;
+  }
+
   async #install(networkId: string, ours: NetworkAttachment, signal: AbortSignal): Promise<void> {
     const key = ours.addresses.join();
     if (this.#installed.get(networkId) === key) return;
+    // A change that fails halfway leaves neither the old address nor the new one.
+    if (this.#installed.has(networkId)) this.#installed.set(networkId, undefined);
     await this.#options.networks().installSwarmNetwork(swarmNetworkOf(ours), signal);
     crashPoint("swarm.install-network");
     this.#installed.set(networkId, key);

@@ -16,14 +16,14 @@ import {
 import { fixedAddressesOf } from "./fixed-addresses.ts";
 import type { Kind, Objects } from "./object-records.ts";
 import { registryOf } from "./registries.ts";
-import { isIngress, isLive } from "./tasks.ts";
+import { isFeatureAttachment, isIngress, isLive } from "./tasks.ts";
 
 /**
  * Something that stored objects hold: an address, a published port, or the use of a network. The store indexes the
  * holders, so it takes one look-up to find out whether an address is free, and nothing can leak.
  */
 export type Claim =
-  `${"address" | "reserved" | "registry" | "ingress-port" | "host-port" | "network" | "node-network" | "role"} ${string}`;
+  `${"address" | "reserved" | "registry" | "ingress-port" | "host-port" | "network" | "node-network" | "feature-network" | "role"} ${string}`;
 
 export function addressClaim(networkId: string, ip: string): Claim {
   return `address ${networkId} ${ip}`;
@@ -53,9 +53,14 @@ export function networkClaim(networkId: string): Claim {
   return `network ${networkId}`;
 }
 
-/** The use of a network by a running task on the node. */
+/** The use of a network by a running task on the node, other than a feature's attachment. */
 export function nodeNetworkClaim(nodeId: string, networkId: string): Claim {
   return `node-network ${nodeId} ${networkId}`;
+}
+
+/** The use of a network by a feature's attachment on the node, such as an HTTP proxy's. */
+export function featureNetworkClaim(nodeId: string, networkId: string): Claim {
+  return `feature-network ${nodeId} ${networkId}`;
 }
 
 /** The role of the ingress network. The network that has it holds it. */
@@ -111,13 +116,14 @@ function claimsOfService(service: Service): readonly Claim[] {
   ];
 }
 
-function claimsOfTask({ nodeId, networks }: Task): readonly Claim[] {
+function claimsOfTask(task: Task): readonly Claim[] {
+  const { nodeId, networks } = task;
   const addresses = networks.flatMap(addressesOf);
   if (nodeId === "") return addresses;
-  return [
-    ...addresses,
-    ...networks.flatMap(({ network }) => (network === undefined ? none : [nodeNetworkClaim(nodeId, network.id)])),
-  ];
+
+  const useClaim = isFeatureAttachment(task) ? featureNetworkClaim : nodeNetworkClaim;
+  const uses = networks.flatMap(({ network }) => (network === undefined ? none : [useClaim(nodeId, network.id)]));
+  return [...addresses, ...uses];
 }
 
 function portClaim({ publishMode, protocol, publishedPort }: PortConfig): Claim {

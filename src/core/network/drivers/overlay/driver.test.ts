@@ -19,11 +19,11 @@ function network(overrides: { options?: Record<string, string>; vnis?: number[];
   return {
     id: "abcdefghij0123456789abcde",
     createdAt: "",
-    scope: "swarm",
+    scope: "global",
     spec: {
       name: "web",
       driver: "overlay",
-      scope: "swarm",
+      scope: "global",
       ipam: { driver: "default", options: {}, pools: [] },
       enableIpv4: true,
       enableIpv6: false,
@@ -192,6 +192,22 @@ test("nothing is in the kernel before the first endpoint and after the last, and
     "publish e3 10.0.1.7 192.0.2.1",
     "leave abc",
   ]);
+});
+
+test("a swarm's network stays after its last endpoint, follows this host's address, and goes with its removal", async () => {
+  const { driver, host, units, keys, report } = world();
+  const net = { ...network(), scope: "swarm" } as const;
+  await driver.join(net, endpoint("e1", "10.0.1.5/24"), "/x/netns/s", signal);
+  await report("r1", peer("r1", "10.0.1.9/24"));
+  await driver.leave(net, endpoint("e1", "10.0.1.5/24"), signal);
+  assert.deepEqual([keys("endpoint/").length, keys("peer/").length], [0, 2]);
+
+  host.address = parseIp("192.0.2.77");
+  await driver.ensureNetwork(net, signal);
+  assert.match(JSON.stringify(units.get(`network/${net.id}`)), /"local":"192\.0\.2\.77"/);
+
+  await driver.removeNetwork(net, signal);
+  assert.deepEqual([...keys("network/"), ...keys("peer/")], []);
 });
 
 test("tunnels follow this host's address, with their entries, and the others are reported", async () => {

@@ -25,7 +25,8 @@ export interface OverlayDeps extends InstalledOverlayDeps {
 
 /**
  * `ensureNetwork` joins the network's gossip and keeps its peers in memory. Kernel objects are created with the first
- * `join` and removed with the last `leave`. Both also publish or withdraw the endpoint's peer record.
+ * `join`. They are removed with the last `leave`, or by `removeNetwork` in a swarm. `join` and `leave` also publish or
+ * withdraw the endpoint's peer record.
  */
 export interface OverlayDriver extends Driver, AsyncDisposable {
   readonly direct: Pick<DirectPaths, "report" | "workingHosts">;
@@ -210,7 +211,8 @@ class Overlays implements OverlayDriver {
       const installed = this.#installed.get(network.id);
       if (installed === undefined) return;
       installed.mark(installed.peers.deleteLocal(endpoint.id));
-      await installed.takeDownIfUnused(signal);
+      // The agent removes a swarm's unused networks, so a container with many of them need not wait for that.
+      if (network.scope !== "swarm") await installed.takeDownIfUnused(signal);
     });
   }
 

@@ -150,7 +150,7 @@ export class InstalledOverlay {
   async follow(dataPath: DataPath, signal: AbortSignal): Promise<void> {
     const { network, published } = this;
     const before = this.#dataPath;
-    if (published.size === 0) return;
+    if (published.size === 0 && !this.isUp) return;
     if (before?.address === dataPath.address && before.portHostOrder === dataPath.portHostOrder) return;
 
     await this.#stopTunnels(signal);

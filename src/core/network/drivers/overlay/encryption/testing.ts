@@ -34,11 +34,11 @@ export function network(number: number, { isPlain = false } = {}): Network {
   return {
     id: `net${number}`.padEnd(25, "0"),
     createdAt: "",
-    scope: "swarm",
+    scope: "global",
     spec: {
       name: `secret${number}`,
       driver: "overlay",
-      scope: "swarm",
+      scope: "global",
       ipam: { driver: "default", options: {}, pools: [] },
       enableIpv4: true,
       enableIpv6: false,
