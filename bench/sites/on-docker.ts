@@ -4,6 +4,7 @@ import { type Lab, type LabHost, labHost, powerOn } from "../../src/clients/lab/
 import { openSwitch } from "../../src/clients/lab/switch.ts";
 import { cgroupParentOf } from "../../src/lib/base/cgroup.ts";
 import { cacheDirectory } from "../../src/lib/base/installation.ts";
+import { chat, chatCommand, visit } from "../../test/sites/scenario.ts";
 import { certificateOf, createSite, shareImage, tenAtOnce } from "../../test/sites/sites.ts";
 import { hostNameOf, Visitors } from "../../test/sites/visitors.ts";
 import { aside } from "../../test/support/dockerd.ts";
@@ -11,10 +12,10 @@ import { type TestLab, withLab } from "../../test/support/lab.ts";
 import { joinHosts } from "../engines.ts";
 import { timed } from "../measure.ts";
 import { traefik } from "../shop/sites.ts";
-import { measureReboot, type Run, seconds } from "./swarm.ts";
+import { measureReboot, type Run, seconds, type Times } from "./swarm.ts";
 
-/** @returns the milliseconds that a reboot takes. */
-export async function onDocker({ sites, managers, kernel, print }: Run): Promise<number> {
+export async function onDocker({ sites, managers, kernel, print }: Run): Promise<Times> {
+  let createMs = Number.NaN;
   let rebootMs = Number.NaN;
   const prepare = async (lab: Lab) => {
     await openSwitch(lab, print, new AbortController().signal);
@@ -23,14 +24,23 @@ export async function onDocker({ sites, managers, kernel, print }: Run): Promise
   const measure = async (lab: TestLab) => {
     await joinHosts(lab, "manager");
     const image = await shareImage(lab);
-    await startTraefik(lab, sites, image);
-    const untilServed = () => new Visitors(lab, kernel).until(sites);
-    print(`deployed in ${seconds(await timed(() => createSites(lab, sites, image).then(untilServed)))}`);
+    await startTraefik(lab, [...sites, chat], image);
+    const visitors = new Visitors(lab, kernel);
+    const [visited = "", ...others] = sites;
+    await createSites(lab, [visited], { image });
+    await createSites(lab, [chat], { image, command: chatCommand });
+    {
+      await using _visit = await visit(lab, { visitors, site: visited });
+      createMs = await timed(() => createSites(lab, others, { image }).then(() => visitors.until(others)));
+    }
+    print(`deployed in ${seconds(createMs)}; ${visitors.failures.length} of ${visitors.count} visits have failed`);
+
+    const untilServed = () => visitors.until(sites);
     rebootMs = await measureReboot(lab, { boot: (host) => bootDockerd(lab.lab, host), untilServed });
     print(`after a reboot, all sites answer in ${seconds(rebootMs)}`);
   };
   await withLab("dbsites", managers, measure, { prepare });
-  return rebootMs;
+  return { createMs, rebootMs };
 }
 
 /** dockerd takes weftd's place, flags and cgroup, so that the lab cuts the power of both in the same way. */
@@ -69,7 +79,11 @@ async function startTraefik(lab: TestLab, sites: readonly string[], image: strin
   }
 }
 
-async function createSites(lab: TestLab, sites: readonly string[], image: string): Promise<void> {
+async function createSites(
+  lab: TestLab,
+  sites: readonly string[],
+  options: { readonly image: string; readonly command?: readonly string[] },
+): Promise<void> {
   await tenAtOnce(sites, async (site) => {
     const labels = {
       "traefik.enable": "true",
@@ -77,6 +91,6 @@ async function createSites(lab: TestLab, sites: readonly string[], image: string
       [`traefik.http.routers.${site}.tls`]: "true",
       [`traefik.http.services.${site}.loadbalancer.server.port`]: "80",
     };
-    await createSite(lab, site, { image, labels, sharedNetworks: ["proxy"], endpointMode: "dnsrr" });
+    await createSite(lab, site, { ...options, labels, sharedNetworks: ["proxy"], endpointMode: "dnsrr" });
   });
 }

@@ -14,16 +14,16 @@ import { median } from "../figures.ts";
 import { openInstallation } from "../installed.ts";
 import { timed } from "../measure.ts";
 import { cpuMsOf } from "../process-usage.ts";
-import { measureReboot, type Run, seconds } from "./swarm.ts";
+import { measureReboot, type Run, seconds, type Times } from "./swarm.ts";
 
 const deployRuns = 3;
 
-/** @returns the milliseconds that a reboot takes. */
-export async function onWeft({ sites, managers, kernel, print }: Run): Promise<number> {
+export async function onWeft({ sites, managers, kernel, print }: Run): Promise<Times> {
   await using installed = await openInstallation();
   process.env["WEFTD_PROGRAM"] = `${installed.path}/lib/weftd.mjs`;
   process.env["PATH"] = `${etcdDirectory}:${process.env["PATH"]}`;
   const client = [`NODE_COMPILE_CACHE=${installed.path}/compiled`, process.execPath, `${installed.path}/lib/weft.mjs`];
+  let createMs = 0;
   let rebootMs = Number.NaN;
   const measure = async (lab: TestLab) => {
     await joinHosts(lab, "manager");
@@ -36,7 +36,11 @@ export async function onWeft({ sites, managers, kernel, print }: Run): Promise<n
     let usage = beginUsage(lab);
     let amongFewMs = Number.NaN;
     const after = async (stage: Stage) => {
-      print(`${stage} in ${usage()}; ${visitors.failures.length} of ${visitors.count} visits have failed`);
+      const { elapsedMs, cpu } = usage();
+      const failed = `${visitors.failures.length} of ${visitors.count} visits have failed`;
+      print(`${stage} in ${seconds(elapsedMs)}, with weftd's CPU at ${cpu}; ${failed}`);
+      if (stage === "a tenth deployed" || stage === "deployed") createMs += elapsedMs;
+
       if (stage === "a tenth deployed") {
         amongFewMs = await measureDeploy(lab, { client, prefix: "early" });
         print(`weft deploy among a tenth of the sites: ${seconds(amongFewMs)}`);
@@ -55,18 +59,18 @@ export async function onWeft({ sites, managers, kernel, print }: Run): Promise<n
     if (visitors.failures.length > 0) process.exitCode = 1;
   };
   await withLab("wbsites", managers, measure, { flags: ["--default-runtime=runc", "--dns=127.0.0.1"] });
-  return rebootMs;
+  return { createMs, rebootMs };
 }
 
-/** @returns a function that describes the time since this call, and the CPU time of each weftd. */
-function beginUsage({ hosts }: TestLab): () => string {
+/** @returns a function that gives the time since this call, and the CPU time of each weftd. */
+function beginUsage({ hosts }: TestLab): () => { readonly elapsedMs: number; readonly cpu: string } {
   const began = performance.now();
   const daemons = hosts
     .map(({ pidFile }) => weftdIn(pidFile) ?? assert.fail("weftd has ended"))
     .map((pid) => ({ pid, beforeMs: cpuMsOf(pid) }));
   return () => {
     const cpu = daemons.map(({ pid, beforeMs }) => seconds(cpuMsOf(pid) - beforeMs));
-    return `${seconds(performance.now() - began)}, with weftd's CPU at ${cpu.join(", ")}`;
+    return { elapsedMs: performance.now() - began, cpu: cpu.join(", ") };
   };
 }
 

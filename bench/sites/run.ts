@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { openKernel } from "../../src/core/kernel/mod.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
-import { siteNames } from "../../test/sites/sites.ts";
+import { certificateOf, siteNames } from "../../test/sites/sites.ts";
 import { traefik } from "../shop/sites.ts";
 import { onDocker } from "./on-docker.ts";
 import { onWeft } from "./on-weft.ts";
@@ -20,12 +20,18 @@ if (engine !== "weft" && !existsSync(traefik)) {
   throw new Error(`${traefik} is missing: install micromamba, or put Traefik 3 there`);
 }
 await using kernel = await openKernel({ log: silentLog }, new AbortController().signal);
+const names = siteNames(Number(sites));
+for (const site of names) certificateOf(site, 1);
+
 const runOf = (name: string) => ({
-  sites: siteNames(Number(sites)),
+  sites: names,
   managers: Number(hosts),
   kernel,
   print: (line: string) => console.log(`${name}: ${line}`),
 });
-const weftMs = engine === "docker" ? undefined : await onWeft(runOf("weft"));
-const dockerMs = engine === "weft" ? undefined : await onDocker(runOf("docker"));
-if (weftMs && dockerMs) console.log(`after a reboot, Weft takes ${(weftMs / dockerMs).toFixed(2)} of Docker's time`);
+const weft = engine === "docker" ? undefined : await onWeft(runOf("weft"));
+const docker = engine === "weft" ? undefined : await onDocker(runOf("docker"));
+if (weft !== undefined && docker !== undefined) {
+  console.log(`to create the sites, Weft takes ${(weft.createMs / docker.createMs).toFixed(2)} of Docker's time`);
+  console.log(`after a reboot, Weft takes ${(weft.rebootMs / docker.rebootMs).toFixed(2)} of Docker's time`);
+}

@@ -13,6 +13,13 @@ export interface Run {
   readonly print: (line: string) => void;
 }
 
+/** In milliseconds, each until all hosts serve all sites. */
+export interface Times {
+  /** For all sites but the first, which is visited meanwhile. */
+  readonly createMs: number;
+  readonly rebootMs: number;
+}
+
 /** Cuts the power of all hosts. @returns the milliseconds from their start until the sites answer. */
 export async function measureReboot(
   lab: TestLab,

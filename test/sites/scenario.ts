@@ -13,7 +13,14 @@ import {
 } from "./sites.ts";
 import { changeTimeoutMs, handshake, type Visitors } from "./visitors.ts";
 
-export type Stage = "a tenth deployed" | "deployed" | "crashed" | "renewed" | "proxies replaced" | "removed";
+export type Stage =
+  | "visited"
+  | "a tenth deployed"
+  | "deployed"
+  | "crashed"
+  | "renewed"
+  | "proxies replaced"
+  | "removed";
 
 interface Scenario {
   readonly sites: readonly string[];
@@ -24,15 +31,26 @@ interface Scenario {
 }
 
 /** The visited site's service for WebSockets. */
-const chat = "chat";
+export const chat = "chat";
 const chatScript = String.raw`
-  while read -r name value && [ -n "$value" ]; do [ "$name" != upgrade: ] || upgrade=$value; done
+  while read -r name value && [ -n "$value" ]; do case $name in [Uu]pgrade:) upgrade=$value;; esac; done
   if [ -n "$upgrade" ]; then
     printf 'HTTP/1.1 101 Switching Protocols\r\nConnection: upgrade\r\nUpgrade: websocket\r\n'
     printf 'Sec-WebSocket-Accept: ${handshake.accept}\r\n\r\n'
     exec cat
   fi
   printf 'HTTP/1.0 200 OK\r\n\r\n${chat}'`;
+export const chatCommand = ["nc", "-ll", "-p", "80", "-e", "sh", "-c", chatScript];
+
+/** Keeps requesting a site, and holds an idle connection and a WebSocket to each host. */
+export async function visit(lab: TestLab, { visitors, site }: { visitors: Visitors; site: string }) {
+  await visitors.until([site, chat]);
+  await using stack = new AsyncDisposableStack();
+  for (const _host of lab.hosts) stack.use(await visitors.chat(chat));
+  for (const _host of lab.hosts) stack.use(visitors.idle(site));
+  stack.use(visitors.request([site]));
+  return stack.move();
+}
 
 /** @param lab a swarm with HTTP routing. */
 export async function runScenario(lab: TestLab, { sites, visitors, after }: Scenario): Promise<void> {
@@ -45,19 +63,12 @@ export async function runScenario(lab: TestLab, { sites, visitors, after }: Scen
     });
     await visitors.until(names, ({ body, serial }, site) => body === site && serial === 1);
   };
-  const visit = async () => {
-    await visitors.until([visited, chat]);
-    await using stack = new AsyncDisposableStack();
-    for (const _host of lab.hosts) stack.use(await visitors.chat(chat));
-    for (const _host of lab.hosts) stack.use(visitors.idle(visited));
-    stack.use(visitors.request([visited]));
-    return stack.move();
-  };
 
   await deploy([visited]);
-  await deploy([chat], { command: ["nc", "-ll", "-p", "80", "-e", "sh", "-c", chatScript] });
+  await deploy([chat], { command: chatCommand });
   {
-    await using _visit = await visit();
+    await using _visit = await visit(lab, { visitors, site: visited });
+    await after?.("visited");
     const tenth = Math.ceil(sites.length / 10);
     await deploy(sites.slice(1, tenth));
     await after?.("a tenth deployed");
@@ -81,7 +92,7 @@ export async function runScenario(lab: TestLab, { sites, visitors, after }: Scen
   }
   await after?.("proxies replaced");
 
-  await using _visit = await visit();
+  await using _visit = await visit(lab, { visitors, site: visited });
   await tenAtOnce(others, (site) => removeSite(lab, site));
   await visitors.until(others, ({ status }) => status === 503);
   const haveLeft = async () => {

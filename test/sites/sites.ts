@@ -1,6 +1,7 @@
 // Small sites, each with a network and a service. They are made through the API, which costs far less than commands.
 import assert from "node:assert/strict";
 import * as z from "zod";
+import { valueFor } from "../../src/lib/base/groups.ts";
 import { makeCertificate } from "../../src/lib/base/testing-certificate.ts";
 import { callDocker } from "../support/call-docker.ts";
 import type { TestLab } from "../support/lab.ts";
@@ -19,8 +20,12 @@ export function routeLabels(site: string): Readonly<Record<string, string>> {
   return { "com.docker.lb.hosts": hostNameOf(site), "com.docker.lb.port": "80" };
 }
 
+const certificates = new Map<string, string>();
+
+/** Each is made once, so a benchmark can make them before it measures. */
 export function certificateOf(site: string, serial: number): string {
-  return makeCertificate({ names: [`DNS:${hostNameOf(site)}`], serial, days: 60 + serial }).pem;
+  const make = () => makeCertificate({ names: [`DNS:${hostNameOf(site)}`], serial, days: 60 + serial }).pem;
+  return valueFor(certificates, `${site} ${serial}`, make);
 }
 
 /** Gives all hosts the same toolbox. @returns its id, for which no engine asks a registry. */

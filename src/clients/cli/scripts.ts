@@ -112,7 +112,8 @@ export const scriptCommands: readonly Command[] = [
   },
   {
     name: "bench sites",
-    summary: "Deploy, crash and reboot many HTTPS sites, and compare the reboot with Docker 28 and Traefik",
+    summary:
+      "Deploy, crash and reboot many HTTPS sites, and compare their creation and reboot with Docker 28 and Traefik",
     options: {
       hosts: hosts(3),
       sites: { about: "the number of sites (default 100)", value: "COUNT", takes: wholeNumber },
