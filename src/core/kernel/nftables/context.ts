@@ -17,6 +17,8 @@ const asideBytes = 16 * 1024;
 /** A transaction is one message. The library enlarges the buffer only in a way that user namespaces forbid. */
 const sendBufferBytes = 256 * 1024 * 1024;
 
+const invalidScript = "}";
+
 let loaded: Libnftables | undefined;
 
 function libnftables(): Libnftables {
@@ -74,6 +76,7 @@ export class NftContext implements AsyncDisposable {
       script.length > asideBytes ? await library.runAside(this.#handle, script) : library.run(this.#handle, script);
     if (result !== 0) throw nftError(step, library.errors(this.#handle));
     library.output(this.#handle);
+    this.#releaseCache();
   }
 
   /** Whether one of its scripts deleted something. */
@@ -88,6 +91,7 @@ export class NftContext implements AsyncDisposable {
     if (library.run(this.#handle, command) === 0) {
       const output = library.output(this.#handle);
       operations.nftBytes += output.length;
+      this.#releaseCache();
       return output;
     }
     const error = nftError(step, library.errors(this.#handle));
@@ -116,6 +120,16 @@ export class NftContext implements AsyncDisposable {
     } finally {
       libnftables().setOutput(this.#handle, "plain");
     }
+  }
+
+  /**
+   * The library keeps what it has read of the ruleset, with 256 KB for each table, although any change outdates it. It
+   * has no function to free that, but does so after each script that fails.
+   */
+  #releaseCache(): void {
+    const library = libnftables();
+    library.run(this.#handle, invalidScript);
+    library.errors(this.#handle);
   }
 
   /**
