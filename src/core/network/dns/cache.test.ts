@@ -145,3 +145,14 @@ test("the oldest answers go when 2 MiB are full", () => {
   assert.ok(!isCached.slice(0, 500).includes(true));
   assert.ok(!isCached.slice(-300).includes(false));
 });
+
+test("answers that nobody has asked for again hold no buffers", () => {
+  const cache = new AnswerCache({ now: () => 0 });
+  const query = decodeQuery(dnsPacket.encode(plain));
+  const response = dnsPacket.encode({ ...plain, type: "response", ...addresses(1, 2, 3, 4, 5, 6, 7, 8) });
+  const scopes = Array.from({ length: 1000 }, () => ({}));
+  const before = process.memoryUsage().arrayBuffers;
+  for (const scope of scopes) cache.store(scope, query, response);
+  const bytesPerEntry = (process.memoryUsage().arrayBuffers - before) / scopes.length;
+  assert.ok(bytesPerEntry < response.length / 2, `${bytesPerEntry} bytes for each of ${response.length}`);
+});

@@ -13,7 +13,7 @@ import {
 const maxAgeSeconds = 5;
 const maxCacheBytes = 2 << 20;
 const maxAnswerBytes = 4096;
-/** Estimates of what the objects around an answer take on the heap. */
+/** Estimates of what the objects around a decoded answer take on the heap. */
 const entryOverheadBytes = 800;
 const recordOverheadBytes = 100;
 
@@ -21,7 +21,11 @@ const recordOverheadBytes = 100;
 type Order = "unknown" | "fixed" | "rotating";
 
 interface Entry {
-  readonly answer: AddressAnswer;
+  /** The response in Latin-1. Most entries of a flood are never used, and a string is the smallest form. */
+  readonly response: string;
+  /** The decoded response, once the entry has been used. */
+  answer: AddressAnswer | undefined;
+  readonly ttlSeconds: number;
   readonly storedAt: Instant;
   readonly order: Order;
   readonly sizeBytes: number;
@@ -54,9 +58,11 @@ export class AnswerCache {
     if (entry === undefined || entry.order === "unknown") return undefined;
     const ageSeconds = this.#ageSeconds(entry);
     if (ageSeconds === undefined) return undefined;
+    const answer = answerOf(entry, query);
+    if (answer === undefined) return undefined;
     entry.hits += 1;
     const rotation = entry.order === "rotating" ? entry.hits : 0;
-    return { bytes: repeatAnswer(query, entry.answer, { ageSeconds, rotation }), addresses: entry.answer.addresses };
+    return { bytes: repeatAnswer(query, answer, { ageSeconds, rotation }), addresses: answer.addresses };
   }
 
   /** Replaces the query's entry. */
@@ -66,15 +72,21 @@ export class AnswerCache {
     const previous = this.#entries.get(key);
     this.#delete(key);
     if (response.length > maxAnswerBytes) return;
-    // The bytes are copied, because a part of a larger buffer would retain all of it.
-    const answer = decodeAddressAnswer(query, new Uint8Array(response));
+    const answer = decodeAddressAnswer(query, response);
     if (answer === undefined) return;
     // Programs poll for new names. But the C library waits for AAAA too, which many names never have.
     if (answer.addressOffsets.length === 0 && !this.#hasIpv4(scope, query)) return;
     const overheadBytes = entryOverheadBytes + recordOverheadBytes * answer.ttlOffsets.length;
     const sizeBytes = key.length + response.length + overheadBytes;
-    const order = orderOf(answer, previous);
-    this.#entries.set(key, { answer, storedAt: this.#clock.now(), order, sizeBytes, hits: 0 });
+    this.#entries.set(key, {
+      response: answer.bytes.toString("latin1"),
+      answer: undefined,
+      ttlSeconds: answer.ttlSeconds,
+      storedAt: this.#clock.now(),
+      order: orderOf(answer, previous, query),
+      sizeBytes,
+      hits: 0,
+    });
     this.#sizeBytes += sizeBytes;
     for (const oldest of this.#entries.keys()) {
       if (this.#sizeBytes <= maxCacheBytes) break;
@@ -88,9 +100,9 @@ export class AnswerCache {
   }
 
   /** Rounded up, so that no client keeps a record for too long. Undefined if the entry has expired. */
-  #ageSeconds({ answer, storedAt }: Entry): number | undefined {
+  #ageSeconds({ ttlSeconds, storedAt }: Entry): number | undefined {
     const seconds = (this.#clock.now() - storedAt) / 1000;
-    return seconds < Math.min(answer.ttlSeconds, maxAgeSeconds) ? Math.ceil(seconds) : undefined;
+    return seconds < Math.min(ttlSeconds, maxAgeSeconds) ? Math.ceil(seconds) : undefined;
   }
 
   /** The key has the whole query but its id. So flags, EDNS size and the name's case are those that the upstream saw. */
@@ -107,10 +119,16 @@ export class AnswerCache {
   }
 }
 
+function answerOf(entry: Entry, query: Query): AddressAnswer | undefined {
+  // The bytes are copied, because a part of Node's pool of buffers would retain all of it.
+  entry.answer ??= decodeAddressAnswer(query, new Uint8Array(Buffer.from(entry.response, "latin1")));
+  return entry.answer;
+}
+
 /** Some servers spread load by the order, and others put the nearest address first. */
-function orderOf({ addresses = [] }: AddressAnswer, previous: Entry | undefined): Order {
+function orderOf({ addresses = [] }: AddressAnswer, previous: Entry | undefined, query: Query): Order {
   if (addresses.length <= 1) return "fixed";
-  const before = previous?.answer.addresses ?? [];
+  const before = (previous && answerOf(previous, query)?.addresses) ?? [];
   if (before.toSorted().join() !== addresses.toSorted().join()) return "unknown";
   return previous?.order === "rotating" || before[0] !== addresses[0] ? "rotating" : "fixed";
 }

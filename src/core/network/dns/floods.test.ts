@@ -3,12 +3,14 @@
 import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { createSocket } from "node:dgram";
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { readdirSync } from "node:fs";
 import { connect } from "node:net";
 import { createInterface } from "node:readline";
 import { type TestContext, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import dnsPacket, { type DecodedPacket } from "dns-packet";
 import { systemClock } from "../../../lib/base/clock.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
@@ -156,6 +158,47 @@ test("one container's flood leaves others their answers, and weftd its memory", 
   // The container that flooded is answered again when its own queries have timed out.
   const deadline = AbortSignal.timeout(60_000);
   while ((await exchange(flooded, "example.net")) !== "192.0.2.9") await sleep(100, undefined, { signal: deadline });
+});
+
+test("forwarded queries that were answered do not stay until a full garbage collection", { skip }, async (t) => {
+  setFlagsFromString("--expose-gc");
+  const collect: NodeJS.GCFunction = runInNewContext("gc");
+  await using kernel = await openKernel({ log: silentLog }, signal);
+  const upstream = await openUpstream(t);
+  await using server = await openDnsServer(
+    { kernel, clock: systemClock, random: systemRandom, log: silentLog },
+    {
+      namespace: "host",
+      names: openNameTable().view(() => []),
+      upstreams: () => [upstream],
+      searchesFirst: () => false,
+    },
+    signal,
+  );
+  const socket = createSocket("udp4");
+  t.after(() => socket.close());
+
+  const query = dnsPacket.encode({ type: "query", id: 7, flags: 256, questions: [{ name: "example.net", type: "A" }] });
+  const inFlight = 20;
+  const exchange = async (count: number) => {
+    let sent = 0;
+    let answered = 0;
+    for (; sent < inFlight; sent++) socket.send(query, server.udpPort, resolver);
+    for await (const _ of on(socket, "message")) {
+      if (++answered === count) return;
+      if (sent++ < count) socket.send(query, server.udpPort, resolver);
+    }
+  };
+
+  await exchange(3000);
+  collect();
+  const before = process.memoryUsage().heapUsed;
+  const count = 3000;
+  await exchange(count);
+  collect({ type: "minor" });
+  const bytesPerQuery = Math.round((process.memoryUsage().heapUsed - before) / count);
+  t.diagnostic(`${bytesPerQuery} bytes`);
+  assert.ok(bytesPerQuery < 600, `${bytesPerQuery} bytes are left of each query`);
 });
 
 test("one container's thousands of connections: its datagrams and other containers are answered", {

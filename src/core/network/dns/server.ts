@@ -100,8 +100,11 @@ class Resolver implements DnsServer {
   readonly #forwarder: Forwarder;
   readonly #loopGuard = new LoopGuard();
   readonly #sockets: UpstreamSockets;
-  /** The queries that are forwarded or wait for it. */
-  readonly #forwarded = new Set<Forwarded>();
+  /**
+   * The queries that are forwarded or wait for it. A `Set` that changes this often would keep finished ones until a full
+   * garbage collection, because each of its former tables refers to the next.
+   */
+  readonly #forwarded: Forwarded[] = [];
   /** Set only while there are such queries, so that a new name costs nothing for idle containers. */
   #namesAdded: Disposable | undefined;
   /** The number of cached answers that wait for the filter. */
@@ -201,7 +204,7 @@ class Resolver implements DnsServer {
       if (local !== undefined) return this.#counted(query, local, "internal");
       const cached = this.#domainsFor(query).length > 0 ? undefined : this.#answerFromCache(query, transport);
       if (cached instanceof Uint8Array) return this.#counted(query, cached, "external");
-      if (cached === undefined && this.#forwarded.size >= maxForwarded)
+      if (cached === undefined && this.#forwarded.length >= maxForwarded)
         return this.#counted(query, this.#refuseBusy(query), "external");
       const pending = cached ?? this.#forward(query, transport, limit);
       return pending.then((answer) => this.#counted(query, answer, "external"));
@@ -248,7 +251,7 @@ class Resolver implements DnsServer {
   #forward(query: Query, transport: Transport, limit: number): Promise<Uint8Array> {
     return new Promise((resolve) => {
       const forwarded = { query, limit, resolve, stop: new AbortController() };
-      this.#forwarded.add(forwarded);
+      this.#forwarded.push(forwarded);
       this.#namesAdded ??= this.#options.names.onAdded(() => this.#answerForwarded());
       // A search never rejects.
       void this.#search(query, { transport, limit, signal: forwarded.stop.signal }).then((answer) =>
@@ -259,15 +262,16 @@ class Resolver implements DnsServer {
 
   #finish(forwarded: Forwarded, answer: Uint8Array): void {
     forwarded.resolve(answer);
-    this.#forwarded.delete(forwarded);
-    if (this.#forwarded.size > 0) return;
+    const index = this.#forwarded.indexOf(forwarded);
+    if (index >= 0) this.#forwarded.splice(index, 1);
+    if (this.#forwarded.length > 0) return;
     this.#namesAdded?.[Symbol.dispose]();
     this.#namesAdded = undefined;
   }
 
   /** If a name appears while upstreams are asked, the client is answered at once. */
   #answerForwarded(): void {
-    for (const forwarded of this.#forwarded) {
+    for (const forwarded of [...this.#forwarded]) {
       const answer = this.#answerLocally(forwarded.query, forwarded.limit);
       if (answer === undefined) continue;
       this.#finish(forwarded, answer);
