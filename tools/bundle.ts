@@ -1,7 +1,7 @@
 // Bundles each program into one file, because most of a start is needed to find, open and link a thousand modules, and
-// until weftd has started, nobody answers containers that request names. The path of each source stands above its
-// lines. (There is no source map, because it would cost a quarter of a second at every start: the library for the log
-// requests its callers.)
+// until weftd has started, nobody answers containers that request names. Functions keep their names, by which a
+// stack trace leads to the sources. (There is no source map, because it would cost a quarter of a second at every
+// start: the library for the log requests its callers.)
 //   bundle.ts OUTFILE MADE_OF       weftd for a checkout, and its threads beside it; the first line is MADE_OF
 //   bundle.ts OUTFILE MADE_OF COPY  the same, with the files in COPY instead of those of their names in src
 //   bundle.ts --programs DIRECTORY  all programs, HAProxy's Lua and the dashboard's page, for a package
@@ -67,6 +67,11 @@ const shared: BuildOptions = {
   external: ["koffi", "esbuild"],
   logLevel: "error",
 };
+/**
+ * V8 keeps a program's text and an index of its lines in memory. Without whitespace and comments, that is 4 MB less for
+ * weftd. Lines stay short enough for a stack trace to point at something.
+ */
+const compact: BuildOptions = { minifyWhitespace: true, lineLimit: 200 };
 /** CommonJS packages need `require`, which does not exist in an ES module. */
 const requireLine =
   'import { createRequire as _createRequire } from "node:module"; const require = _createRequire(import.meta.url);';
@@ -102,6 +107,7 @@ async function bundleSource(
   const fresh = `${outfile}.${process.pid}`;
   try {
     await bundle({
+      ...compact,
       entryPoints: [`${home}src/${source}`],
       outfile: fresh,
       banner: { js: `// ${madeOf}\n${requireLine}` },
@@ -127,7 +133,7 @@ function optionsFor(sources: Readonly<Record<string, string>>, directory: string
 
 async function bundlePrograms(directory: string): Promise<void> {
   const { weft, ...others } = programs;
-  await bundle(optionsFor(others, directory));
+  await bundle({ ...optionsFor(others, directory), ...compact });
   await bundle({ ...optionsFor({ weft }, directory), plugins: [lazyKoffi] });
   // After an install from a git address this script is bundled itself, so `luaDirectory` would be the package's.
   const lua = `${home}src/features/http-routing/haproxy/lua`;

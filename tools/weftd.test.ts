@@ -12,9 +12,10 @@ import {
   writeFileSync,
 } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { fileURLToPath } from "node:url";
+import { builtThreads, programs } from "../src/lib/base/installation.ts";
 import { needsProgram } from "../src/lib/base/testing-programs.ts";
 import { makeTlsFiles } from "../test/support/tls-files.ts";
 
@@ -34,9 +35,11 @@ before(() => {
     cpSync(join(here, name), join(home, name));
   }
   symlinkSync(join(here, "node_modules"), join(home, "node_modules"));
-  mkdirSync(join(home, "src/server/daemon"), { recursive: true });
-  mkdirSync(join(home, "src/core/engine/builds/files"), { recursive: true });
-  writeFileSync(join(home, "src/core/engine/builds/files/thread.ts"), "");
+  for (const name of builtThreads) {
+    const path = join(home, "src", programs[name]);
+    mkdirSync(dirname(path), { recursive: true });
+    writeFileSync(path, "");
+  }
 });
 after(() => rmSync(home, { recursive: true }));
 
@@ -60,6 +63,59 @@ test("the one file is in ASCII, and its texts are what they were", () => {
   writeFileSync(source, '/* … */ console.log("5 µs 🙂", /^µ$/.test("\\xb5"), `…`.length)');
   assert.equal(weftd(), "5 µs 🙂 true 1\n");
   assert.match(readFileSync(join(home, ".weft/weftd.mjs"), "latin1"), /^[\0-\x7f]*$/);
+});
+
+test("the one file has few lines, and its stack traces have the names of functions", () => {
+  const statements = Array.from({ length: 1000 }, (_, index) => `  globalThis.last = ${index};`).join("\n");
+  writeFileSync(
+    source,
+    `function applyPlan() {\n${statements}\n  return new Error().stack;\n}\nconsole.log(applyPlan());`,
+  );
+  assert.match(weftd(), /at applyPlan \(.*weftd\.mjs:\d+:\d{1,3}\)/);
+  const lines = readFileSync(join(home, ".weft/weftd.mjs"), "latin1").split("\n");
+  assert.ok(lines.length < 200, `${lines.length} lines`);
+});
+
+test("the store's thread runs built files", () => {
+  writeFileSync(
+    source,
+    `import { programPath } from "../../lib/base/installation.ts";
+    console.log(programPath("store-worker"), programPath("stall-watchdog"));`,
+  );
+  assert.equal(weftd(), `${home}/.weft/store-worker.mjs ${home}/.weft/stall-watchdog.mjs\n`);
+});
+
+test("under load, the heap stays below twice what is in use", () => {
+  writeFileSync(
+    source,
+    `const recent = new Array(40_000);
+    const replace = (index) => (recent[index % recent.length] = new Array(128).fill(index));
+    for (let index = 0; index < recent.length; index++) replace(index);
+    gc();
+    const used = process.memoryUsage().heapUsed;
+    let peak = 0;
+    for (let index = 0; index < 8 * recent.length; index++) {
+      replace(index);
+      if (index % 1000 === 0) peak = Math.max(peak, process.memoryUsage().heapUsed);
+    }
+    console.log(peak / used);`,
+  );
+  const growth = Number(weftd());
+  assert.ok(growth < 2, `the heap grew to ${growth} times its size`);
+});
+
+test("functions that have run only a hundred times get no machine code", () => {
+  writeFileSync(
+    source,
+    `import { getHeapSpaceStatistics } from "node:v8";
+    for (let index = 0; index < 2000; index++) {
+      const sum = (globalThis["sum" + index] = new Function("a", "return a.x + a.y * a.x + " + index));
+      for (let call = 0; call < 100; call++) sum({ x: call, y: 1 });
+    }
+    console.log(getHeapSpaceStatistics().find((space) => space.space_name === "code_space").space_used_size);`,
+  );
+  const codeBytes = Number(weftd());
+  assert.ok(codeBytes < 200_000, `${codeBytes} bytes of machine code`);
 });
 
 test("a retry loop with `using` in weftd does not throw the error of an earlier attempt again", () => {

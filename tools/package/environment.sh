@@ -16,6 +16,11 @@ node_flags='--max-semi-space-size=2 --no-parallel-scavenge --no-concurrent-array
 # One large netlink dump outlives such an area. V8 would then put everything that the decoder allocates among the old
 # objects, where it piles up until a full collection.
 node_flags="$node_flags --no-allocation-site-pretenuring"
+# Under load, V8 would let the old objects grow to four times what is in use before it collects them.
+node_flags="$node_flags --heap-growing-percent=25"
+# The baseline compiler makes machine code for each function that has run a few times, and never frees it. Functions
+# that run often are still optimised.
+node_flags="$node_flags --no-sparkplug"
 # A start needs two seconds of processor time, and on a busy host it could take half a minute to get them. So weftd has
 # a higher priority than other processes until it answers (src/lib/base/priority.ts). If the kernel groups processes by
 # session, the priority of the group counts.

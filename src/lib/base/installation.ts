@@ -53,10 +53,10 @@ export const haproxyDirectory = isCheckout ? `${cacheDirectory}/tools/haproxy` :
 export const luaDirectory = isCheckout ? `${home}/src/features/http-routing/haproxy/lua` : `${home}/lib/lua`;
 
 /**
- * The threads that a checkout builds together with weftd. From its sources each takes a second of processor time and
- * 30 MB more.
+ * The code of weftd's threads, which a checkout builds together with weftd. A thread that runs sources loads a compiler
+ * for TypeScript, which takes up to a second of processor time and 30 MB.
  */
-export const builtThreads: readonly (keyof typeof programs)[] = ["build-files"];
+export const builtThreads: readonly (keyof typeof programs)[] = ["build-files", "stall-watchdog", "store-worker"];
 
 export function programPath(name: keyof typeof programs): string {
   // A checkout's built weftd has the source's `url`, and its own `filename`.
