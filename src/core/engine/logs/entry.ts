@@ -15,8 +15,15 @@ export function entryFormatter(stream: LogStream, time: string, attrs?: Entry["a
   return (log) => `{"log":${JSON.stringify(log)}${end}`;
 }
 
+/** An entry whose line needed no escapes, and that has no attributes. */
+const plainEntry = /^\{"log":"([ !#-[\]-~]*)\\n","stream":"(stdout|stderr)","time":"([\w:.+-]*)"\}$/;
+
 /** Parses a line of the file; undefined for an incomplete line, which a crash of the machine can leave. */
 export function parseEntry(text: string): Entry | undefined {
+  // `JSON.parse` interns short strings, so millions of short lines would pile up until a full garbage collection.
+  const plain = plainEntry.exec(text);
+  if (plain !== null) return { log: `${plain[1]}\n`, stream: plain[2] as LogStream, time: plain[3] as string };
+
   try {
     const { log, stream, time, attrs } = parseJsonObject(text);
     if (typeof log !== "string" || typeof time !== "string") return undefined;
