@@ -1,10 +1,10 @@
-// node bench/idle-managers.ts [RUNS]: the CPU time of three idle managers, on Weft and on Docker 28 at the same time.
+// node bench/idle-managers.ts [RUNS]: CPU time and memory of three idle managers, on Weft and on Docker 28 at once.
 import { setTimeout as sleep } from "node:timers/promises";
 import { command, eventually } from "../test/support/lab.ts";
 import { type Engine, etcdDirectory, joinHosts, must, openDocker, openWeft } from "./engines.ts";
 import { table } from "./figures.ts";
 import { Samples, type Turn } from "./host-samples.ts";
-import { cpuMsOf } from "./process-usage.ts";
+import { cpuMsOf, usageOf } from "./process-usage.ts";
 
 const managers = 3;
 const settleMs = 45_000;
@@ -30,6 +30,13 @@ async function measure(samples: Samples, turn: Turn): Promise<void> {
   add({ name: "idle CPU of three managers", target: 1.5 }, hosts.flat());
   add({ name: "the first manager's part" }, hosts[0] ?? []);
   add({ name: "etcd's part" }, etcds);
+
+  const addMemory = (heading: { readonly name: string; readonly target?: number }, pids: readonly number[]) => {
+    const residentMiB = pids.reduce((sum, pid) => sum + usageOf(pid).residentMiB, 0);
+    if (pids.length > 0) samples.add(turn, { ...heading, unit: "MiB" }, residentMiB);
+  };
+  addMemory({ name: "memory of three managers", target: 1.3 }, hosts.flat());
+  addMemory({ name: "etcd's part of the memory" }, etcds);
 }
 
 const interrupted = new AbortController();
