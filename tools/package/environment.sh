@@ -19,8 +19,9 @@ node_flags="$node_flags --no-allocation-site-pretenuring"
 # Under load, V8 would let the old objects grow to four times what is in use before it collects them.
 node_flags="$node_flags --heap-growing-percent=25"
 # The baseline compiler makes machine code for each function that has run a few times, and never frees it. Functions
-# that run often are still optimised.
-node_flags="$node_flags --no-sparkplug"
+# that run often are still optimised. The larger of the two optimising compilers waits ten times as long as usual, or
+# heartbeats would keep its 6 MB of Node's program in use.
+node_flags="$node_flags --no-sparkplug --invocation-count-for-turbofan=30000"
 # A start needs two seconds of processor time, and on a busy host it could take half a minute to get them. So weftd has
 # a higher priority than other processes until it answers (src/lib/base/priority.ts). If the kernel groups processes by
 # session, the priority of the group counts.
