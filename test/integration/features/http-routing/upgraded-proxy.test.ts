@@ -83,5 +83,5 @@ test("a proxy's node has an address of its own only with a task or with 0.6.0, a
     t.diagnostic(`${answered} requests were answered`);
     assert.deepEqual(failures, []);
   };
-  await withLab("whttpupg", 2, body, { prepare: async () => {} });
+  await withLab("whttpback", 2, body, { prepare: async () => {} });
 });
