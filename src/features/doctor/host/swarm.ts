@@ -116,6 +116,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
   const isNode = (address: IpAddress) => nodes.some((one) => one.address === address) || silent.includes(address);
   const remedy = (protocol: string, address: IpAddress) =>
     `allow ${protocol} 7946 between this host and ${address}, both ways, in cloud firewalls and security groups too`;
+  const raisePriority = run`renice -n -10 -p ${process.pid}`;
   return [
     ...unreadable.filter(isNode).map((address) =>
       cause("WEFT407", "error", {
@@ -150,7 +151,7 @@ function gossipProblems({ gossip, nodes, silent }: SwarmReadings): readonly Caus
             evidence: [describeLateness(late)],
             remedy: joinRemedies([
               'its log has the reason, at "the main thread stalled"',
-              advise`if it waits for a CPU, give this host fewer tasks or more CPUs, or run ${run`renice -n -10 -p ${process.pid}`}`,
+              advise`if it waits for a CPU, give this host fewer tasks or more CPUs, or run ${raisePriority}`,
             ]),
           }),
         ]),

@@ -54,8 +54,11 @@ export function findSeparatedMembers(
       cause("WEFT807", "warning", {
         what: `containers of ${program} listen for multicast or broadcast, but do not hear each other across hosts`,
         evidence: [...describeTargets(ofProgram), `their overlays lack weft.multicast: ${listOf(networks)}`],
-        remedy:
-          "remove their overlay, and create it with --opt weft.multicast=true; in a Compose file, put that into its driver_opts and give it another name. If they find each other in another way, weft.multicast=false ends this warning",
+        remedy: [
+          "remove their overlay, and create it with --opt weft.multicast=true;",
+          "in a Compose file, put that into its driver_opts and give it another name.",
+          "If they find each other in another way, weft.multicast=false ends this warning",
+        ].join(" "),
       }),
     );
   });

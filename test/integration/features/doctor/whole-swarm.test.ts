@@ -352,7 +352,7 @@ async function withDuplicateAddress(t: TestContext, lab: TestLab): Promise<void>
 
   await t.test("another machine has a host's address", async (one) => {
     one.after(removeOther);
-    // Which of the two machines a host believes is chance, so each is told.
+    // A host would learn either machine's MAC address by chance, so each gets a fixed neighbour entry.
     await sendTo(1, ownMac, "permanent");
     await sendTo(2, otherMac, "permanent");
     await addOther();
