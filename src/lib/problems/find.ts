@@ -41,11 +41,9 @@ function ofManager({ id, name, state, reachability }: NodeFacts): Found {
 function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number): Found {
   const { id, name } = service;
   const { running, wanted } = countTasks(service, tasks);
+  const history = tasks.history.get(id) ?? [];
   // A paused update is a problem of its own.
-  const { reason, crashes } = conditionOf(
-    { service: { ...service, update: "" }, tasks: tasks.history.get(id) ?? [] },
-    nowMs,
-  );
+  const { reason, crashes } = conditionOf({ service: { ...service, update: "" }, tasks: history }, nowMs);
   const latest = crashes.find(({ condition }) => condition === "failed");
   if (reason === "crash-loop" && latest === undefined) {
     const evidence = [
@@ -55,8 +53,10 @@ function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number):
     const command = shell`docker service logs --tail 50 ${name}`;
     return [{ code: "WEFT611", severity: "warning", what: `${name} keeps exiting`, evidence, command }];
   }
-  const missing = (tasks.current.get(id) ?? []).filter(({ condition }) => condition !== "running");
-  const isLate = missing.length === 0 || missing.some(({ task }) => nowMs > dueMs(task, service));
+  const missing = (tasks.current.get(id) ?? []).filter(isMissing);
+  const slots = Map.groupBy(history, (one) => one.name);
+  const isOverdue = (one: PlacedTask) => nowMs > dueMs(one.task, { service, slot: slots.get(one.name) ?? [] });
+  const isLate = missing.length === 0 || missing.some(isOverdue);
   const isOnlyLost = missing.length > 0 && running > 0 && missing.every(({ condition }) => condition === "lost");
   const count = crashes.length > 1 ? [`${crashes.length} tasks failed in the last ${crashLoop.minutes} min`] : [];
   const details = { evidence: [reasonOf(missing, latest), ...count], command: inspectCommand(name, latest) };
@@ -70,9 +70,24 @@ function ofService(service: ServiceFacts, tasks: TasksByService, nowMs: number):
   return [{ code: "WEFT610", severity: running === 0 ? "error" : "warning", what, ...details }];
 }
 
-/** When a task should run. */
-function dueMs({ state, sinceMs, createdMs }: TaskFacts, { startPeriodMs = 0 }: ServiceFacts): number {
-  return startTimeoutMs + (state === "starting" ? sinceMs + startPeriodMs : createdMs);
+/** Whether the task should run, and does not. */
+function isMissing({ condition }: PlacedTask): boolean {
+  return condition !== "running" && condition !== "stopping";
+}
+
+/** When a task should run. The time of a replacement begins when the task before it has stopped. */
+function dueMs(
+  { state, desired, sinceMs, createdMs }: TaskFacts,
+  { service, slot }: { readonly service: ServiceFacts; readonly slot: readonly PlacedTask[] },
+): number {
+  if (state === "starting") return sinceMs + (service.startPeriodMs ?? 0) + startTimeoutMs;
+
+  // The leader limits this wait.
+  const waitsForStop = desired === "ready" && slot.some(({ condition }) => condition === "stopping");
+  if (waitsForStop) return Number.POSITIVE_INFINITY;
+
+  const stoppedMs = slot.find(({ task }) => task.state === "shutdown")?.task.sinceMs ?? createdMs;
+  return Math.max(createdMs, stoppedMs) + startTimeoutMs;
 }
 
 /** Whether the task waits to become healthy. Its health check ends it if that takes too long. */
