@@ -1,11 +1,12 @@
 // The doctor's words about services that are updated or run no task, with the real orchestrator in virtual time.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { whyNoTaskRuns } from "../../src/features/doctor/no-running-task.ts";
 import { findServiceProblems } from "../../src/features/doctor/swarm/workloads.ts";
 import type { Task } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
-import { TaskState } from "../../src/lib/wire/gen/swarm_types_pb.ts";
+import { RestartPolicy_RestartCondition, TaskState } from "../../src/lib/wire/gen/swarm_types_pb.ts";
 import { imageOf, ServiceWorld } from "../../src/swarm/manager/orchestrator/testing.ts";
-import { type ServiceOptions, withImage } from "../../src/swarm/manager/orchestrator/testing-specs.ts";
+import { restartPolicy, type ServiceOptions, withImage } from "../../src/swarm/manager/orchestrator/testing-specs.ts";
 
 function isStopping({ desiredState, status }: Task): boolean {
   return desiredState === TaskState.SHUTDOWN && status?.state === TaskState.RUNNING;
@@ -72,3 +73,25 @@ test("a task that never stops hides its replacement's delay only while the leade
   await world.run(61_000);
   assert.deepEqual(problems(), ["web runs 2 of 3"]);
 });
+
+const once = { restart: restartPolicy({ condition: RestartPolicy_RestartCondition.NONE }) };
+const withoutTask: readonly (readonly [ServiceOptions, fate: TaskState, reason: string])[] = [
+  [{ replicas: 0 }, TaskState.RUNNING, "it is scaled to 0"],
+  [{ replicas: 1 }, TaskState.READY, "web.1 is ready"],
+  [{ mode: "replicatedJob", replicas: 2 }, TaskState.COMPLETE, "it is a job, and its last run has completed"],
+  [{ mode: "globalJob" }, TaskState.COMPLETE, "it is a job, and its last run has completed"],
+  [{ mode: "replicatedJob", task: once }, TaskState.FAILED, "it is a job, and its last run has not completed"],
+  [{ task: once }, TaskState.COMPLETE, "its command has completed, and is not restarted"],
+  [{ task: once }, TaskState.FAILED, "its tasks have ended"],
+];
+
+for (const [options, fate, reason] of withoutTask) {
+  test(`a ${options.mode ?? "replicated"} service runs no task, because ${reason}`, async () => {
+    const world = await ServiceWorld.open({ nodes: 2 });
+    world.fate = () => fate;
+    const id = await world.createService("web", options);
+    await world.run(60_000);
+
+    assert.equal(whyNoTaskRuns(world.service(id), world.tasks(id), world.clock.wall().getTime()), reason);
+  });
+}

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
+import { whyNoTaskRuns } from "../../src/features/doctor/no-running-task.ts";
 import { findScheduleProblems } from "../../src/features/doctor/swarm/schedules.ts";
 import { findServiceProblems } from "../../src/features/doctor/swarm/workloads.ts";
 import {
@@ -62,6 +63,17 @@ async function openJob(schedule: string, { timezone = "UTC", seed = 1 } = {}) {
   };
   return { world, runs, deploy, pass, finish, problems };
 }
+
+test("the doctor says why a scheduled job runs no task", async () => {
+  const { world, deploy, pass, finish } = await openJob("0 * * * *");
+  const reason = () => whyNoTaskRuns(world.service(id), world.tasks(id), world.clock.wall().getTime());
+  await deploy();
+  assert.equal(reason(), "it is a scheduled job, and its next run has not begun");
+
+  await pass(hourMs);
+  await finish();
+  assert.equal(reason(), "it is a scheduled job, and its last run has completed");
+});
 
 // Summer time skips or repeats each of these times.
 for (const [seed, timezone, hour] of [

@@ -12,6 +12,7 @@ import {
   type Swarm,
   taskName,
 } from "../../../swarm/shared/mod.ts";
+import { whyNoTaskRuns } from "../no-running-task.ts";
 import { shortName } from "../task-name.ts";
 import { descriptionSchema } from "./responses.ts";
 import { serviceMeant } from "./service-names.ts";
@@ -63,8 +64,9 @@ export async function findCalled(
   if (service === undefined) return undefined;
 
   if ((await tasksToTest(service, options)).length === 0) {
-    const advice = `See docker service ps --no-trunc ${service}, and its replicas in docker service ls`;
-    throw new EngineError("not-found", `Service ${service} has no running task. ${advice}`);
+    const reason = await readWhyNoTaskRuns(service, options);
+    const advice = `See docker service ps --no-trunc ${service}`;
+    throw new EngineError("not-found", `Service ${service} has no running task: ${reason}. ${advice}`);
   }
   return { service, found: await find(service, options, signal) };
 }
@@ -135,6 +137,12 @@ export async function tasksToTest(serviceTerm: string, { swarm }: FindOptions): 
   const service = await swarm.control().findService(serviceTerm);
   const tasks = servingTasks(service, await swarm.control().tasksOfService(service.id));
   return tasks.toSorted((a, b) => Number(a.slot - b.slot));
+}
+
+/** On a manager, for a service without tasks to test. */
+export async function readWhyNoTaskRuns(serviceTerm: string, { swarm, clock }: FindOptions): Promise<string> {
+  const service = await swarm.control().findService(serviceTerm);
+  return whyNoTaskRuns(service, await swarm.control().tasksOfService(service.id), clock.wall().getTime());
 }
 
 /** Tells which of a service's tasks have stopped serving meanwhile. They lose their names, and their failures are no faults. */

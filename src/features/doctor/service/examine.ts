@@ -8,7 +8,7 @@ import { bySeverity, type Check, type Finding, type ServiceReport } from "../mod
 import { linksCheck } from "../nodes/link-view.ts";
 import { mergeFindings } from "../nodes/merge.ts";
 import { readNodeFindings } from "../nodes/read.ts";
-import { type FindOptions, tasksToTest } from "../path/find.ts";
+import { type FindOptions, readWhyNoTaskRuns, tasksToTest } from "../path/find.ts";
 import { LinkReader } from "../path/link-evidence.ts";
 import { distinct } from "../path/several-tasks.ts";
 import type { TraceOptions } from "../path/trace.ts";
@@ -45,6 +45,8 @@ export async function examineService(
   const startedMs = clock.now();
   const service = await findService(request.service, options);
   const tasks = await tasksToTest(service.id, options);
+  const withoutTask =
+    tasks.length === 0 ? `no task runs, because ${await readWhyNoTaskRuns(service.id, options)}` : null;
   const routes = await readRoutes(service, options);
 
   const isWanted = (port: PortConfig) => [undefined, port.publishedPort, port.targetPort].includes(request.port);
@@ -81,7 +83,7 @@ export async function examineService(
     tookMs: Math.round(clock.now() - startedMs),
     findings: distinct(all).toSorted(bySeverity),
     checks: [...ofRecords.checks, ...ofTasks.checks, ...linkChecks, ...visited.checks, ...ofPorts.checks],
-    untried: tasks.length === 0 ? "it has no running task" : (ofTasks.untried ?? visited.untried),
+    untried: withoutTask ?? ofTasks.untried ?? visited.untried,
   };
 }
 

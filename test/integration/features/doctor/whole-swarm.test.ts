@@ -111,7 +111,11 @@ async function byName(t: TestContext, lab: TestLab): Promise<void> {
   await t.test("a service without a task is not called unknown", async (one) => {
     one.after(() => lab.docker(1, "service", "rm", "idle"));
     await lab.ok(1, "service", "create", "-d", "--no-resolve-image", "--name", "idle", "--replicas", "0", "toolbox");
-    assert.match((await doctor(lab, 1, "app", "idle")).stderr, /Service idle has no running task/);
+    assert.match((await doctor(lab, 1, "app", "idle")).stderr, /Service idle has no running task: it is scaled to 0/);
+
+    const { stdout, code } = await doctor(lab, 1, "idle");
+    assert.match(stdout, /^idle: nothing found, .*: no task runs, because it is scaled to 0$/m);
+    assert.equal(code, 2);
   });
 }
 
