@@ -4963,7 +4963,7 @@ components:
             - number
             - "null"
         lossPercent:
-          description: Of the latest probes. If a problem hits only one kind, of that kind.
+          description: Of the latest probes. If a problem hits only one kind, of that kind. Packets above the link's MTU do not count.
           type:
             - number
             - "null"
@@ -5043,7 +5043,7 @@ components:
           description: The start of the minute, in RFC 3339.
         sent:
           type: number
-          description: Probes of all kinds, from both ends.
+          description: Probes of all kinds, from both ends, without those above the link's MTU.
         lost:
           type: number
         roundTripMs:

@@ -74,7 +74,8 @@ export class LinkRecord {
     this.#route = round.route;
 
     const total = totalOf(round);
-    if (total.lost === total.sent) {
+    const isSilent = total.lost === total.sent;
+    if (isSilent) {
       this.#silence ??= { since: round.sentAt, probes: 0, rounds: [], host: "unchecked" };
       this.#silence.probes += total.sent;
       if (this.#silence.probes < probesOfInterruption) this.#silence.rounds.push(round);
@@ -84,7 +85,10 @@ export class LinkRecord {
       this.search.add(round.large, round.triedBytes, round.answeredBytes);
       this.#hasAnswered = true;
     }
-    this.#history.add(wallMs, total, round.roundTripMs);
+
+    // Packets above the link's MTU are not counted as loss.
+    const hasSizeLimit = !isSilent && this.search.limit() !== undefined;
+    this.#history.add(wallMs, hasSizeLimit ? sumOf([round.small, round.tcp]) : total, round.roundTripMs);
   }
 
   addHostCheck(isAnswering: boolean): void {

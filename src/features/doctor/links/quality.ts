@@ -40,7 +40,7 @@ export function degradationOf(ends: readonly LinkFigures[]): Degradation | undef
   if (lost < minLost || lossyRounds < minLossyRounds) return undefined;
 
   const mayBeDelay = troubled.some(({ rounds, delayedRounds }) => delayedRounds * 2 >= rounds);
-  const mayBeMtu = troubled.some(({ sizeLimit }) => sizeLimit !== undefined);
+  const mayBeMtu = hasSizeLimit(troubled);
   if (mayBeDelay || mayBeMtu) return undefined;
 
   let kind: Degradation = "loss";
@@ -59,12 +59,17 @@ function isDelayed({ rounds, delayedRounds, trouble }: LinkFigures): boolean {
   return hasLasted && delayedRounds >= minDelayedRounds && delayedRounds * 2 >= rounds;
 }
 
-/** The latest probes of the kinds that a problem hits. */
+/** The latest probes of the kinds that a problem hits. Packets above the link's MTU are not counted as loss. */
 export function affectedProbes(ends: readonly LinkFigures[], kind: string | undefined): Count {
   const { small, large, tcp } = probesOf(ends);
   if (kind === "tcp-loss") return tcp;
-  if (kind === "large-loss" || kind === "small-mtu") return large;
-  return sumOf([small, large, tcp]);
+  if (kind === "large-loss") return large;
+  return sumOf(hasSizeLimit(ends) ? [small, tcp] : [small, large, tcp]);
+}
+
+/** Whether an end gets no answer to any probe of the full size, although smaller ones pass. */
+export function hasSizeLimit(ends: readonly LinkFigures[]): boolean {
+  return ends.some(({ sizeLimit }) => sizeLimit !== undefined);
 }
 
 /** With two significant digits. */

@@ -4,10 +4,12 @@ import { test } from "node:test";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { seededRandom } from "../../../lib/base/random.ts";
 import { virtualTime } from "../../../lib/base/testing-clock.ts";
+import { summaryOf } from "../nodes/link-view.ts";
 import { diagnoseLinks } from "./diagnose.ts";
 import { type FakeNetwork, type FakePacket, fakeAddress, openFakeHost } from "./fake.ts";
 import { findLinkFaults } from "./faults.ts";
 import { gaugesOf } from "./gauges.ts";
+import { judgeLinks } from "./judge.ts";
 import { hostLinksSchema, type MeasuredHost } from "./model.ts";
 import { surveyOfLinks } from "./survey.ts";
 
@@ -127,6 +129,22 @@ test("one request finds a fault that has just begun, and the exact MTU", async (
   swarm.lose((packet) => touches(3)(packet) && packet.kind !== "host");
   await swarm.measure();
   assert.deepEqual(swarm.faults(), ["vxlan-lost at host3"]);
+});
+
+test("packets above a link's MTU are not counted as its loss", () => {
+  const swarm = openSwarm(2);
+  swarm.lose(({ bytes }) => bytes > 1230);
+  swarm.advance(5 * minuteMs);
+
+  const [link] = swarm.report().links;
+  assert.deepEqual([link?.state, link?.lossPercent], ["small-mtu", 0]);
+  assert.deepEqual(
+    link?.history.slice(-3).map(({ lost }) => lost),
+    [0, 0, 0],
+  );
+  assert.deepEqual(judgeLinks(swarm.reports()).map(summaryOf), [
+    "the link between host1 and host2 answers small probes, but none of the full size",
+  ]);
 });
 
 test("a delay is called saturation only if a host's queue is full, and all its links are slow", () => {

@@ -3,7 +3,7 @@ import { type Freshness, type LinkSources, readLinkHosts } from "../links/examin
 import { faultsAmong } from "../links/faults.ts";
 import { findingOf } from "../links/findings.ts";
 import { type JudgedLink, judgeLinks } from "../links/judge.ts";
-import { affectedProbes } from "../links/quality.ts";
+import { affectedProbes, hasSizeLimit } from "../links/quality.ts";
 import type { Check, Finding } from "../model.ts";
 
 export interface LinkWithFinding extends JudgedLink {
@@ -51,6 +51,7 @@ export function summaryOf({ ends, figures, problem }: JudgedLink): string {
   const link = `the link between ${ends[0].name} and ${ends[1].name}`;
   if (figures.length === 0) return `${link} has no figures`;
   if (figures.some(({ silence }) => silence !== undefined)) return `${link} answers no probes`;
+  if (hasSizeLimit(figures)) return `${link} answers small probes, but none of the full size`;
   const { sent, lost } = affectedProbes(figures, problem?.kind);
   return `${link} has lost ${lost} of its last ${sent} probes`;
 }

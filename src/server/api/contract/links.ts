@@ -22,7 +22,7 @@ const linkProbes = namedObject("LinkProbes", {
 
 const linkMinute = namedObject("LinkMinute", {
   time: z.string().describe("The start of the minute, in RFC 3339."),
-  sent: z.number().describe("Probes of all kinds, from both ends."),
+  sent: z.number().describe("Probes of all kinds, from both ends, without those above the link's MTU."),
   lost: z.number(),
   roundTripMs: z.number().nullable().describe("The median."),
 });
@@ -46,7 +46,12 @@ const hostLink = namedObject("HostLink", {
   roundTripMs: z.number().nullable(),
   mtuBytes: z.number().nullable().describe("The MTU for containers, up to that of the ingress network."),
   bytesPerSecond: z.number().nullable().describe("The VXLAN traffic that both ends send, without ICMP."),
-  lossPercent: z.number().nullable().describe("Of the latest probes. If a problem hits only one kind, of that kind."),
+  lossPercent: z
+    .number()
+    .nullable()
+    .describe(
+      "Of the latest probes. If a problem hits only one kind, of that kind. Packets above the link's MTU do not count.",
+    ),
   probes: linkProbes.nullable().describe("The latest probes of both ends."),
   since: z.string().nullable().describe("When the link's problem began, in RFC 3339; null without one, or if unknown."),
   history: z
