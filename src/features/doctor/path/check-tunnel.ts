@@ -152,8 +152,8 @@ export function keepsAddress(path: Path): Step {
   if (trip === undefined || shared === undefined || from.node === to.node) return untested(name);
   if (lossOf(path, smallProbeBytes) === undefined) return ok(name, "not in the way");
   const seen = [
-    { a: from, b: to, source: trip.received.frames?.strangers[0] },
-    { a: to, b: from, source: trip.reach.frames?.strangers[0] },
+    { a: from, b: to, source: trip.received.frames?.unexpectedSources[0] },
+    { a: to, b: from, source: trip.reach.frames?.unexpectedSources[0] },
   ].find(({ source }) => source !== undefined);
   if (seen === undefined) return ok(name, "packets come from the right addresses");
   const { a, b, source } = seen;

@@ -55,7 +55,7 @@ const to: End = {
   clockMs: clockMs + 900,
   container: container("db", dbIp),
 };
-const frames = { out: 12, in: 12, strangers: [] };
+const frames = { out: 12, in: 12, unexpectedSources: [] };
 const refused = { damaged: 0, undecrypted: 0 };
 const open = { port: 5432, outcome: "open" } as const;
 const reach: Reach = {
@@ -87,7 +87,10 @@ const closed = { port: 5432, outcome: "refused" } as const;
 
 const cut = withTrip({ ...lost, frames }, { sizes: [], frames: { ...frames, in: 0 } });
 const seenAs = (source: string) =>
-  withTrip({ ...lost, frames: { ...frames, in: 0 } }, { frames: { ...frames, in: 0, strangers: [parseIp(source)] } });
+  withTrip(
+    { ...lost, frames: { ...frames, in: 0 } },
+    { frames: { ...frames, in: 0, unexpectedSources: [parseIp(source)] } },
+  );
 const onNetwork = (more: Partial<Endpoint>): Partial<Path> => ({
   shared: shared && { from: { ...shared.from, ...more }, to: { ...shared.to, ...more } },
 });

@@ -7,13 +7,10 @@ import {
   nftTables,
 } from "../../../core/kernel/mod.ts";
 import { familyOf, type IpAddress, ipToBytes, tryParseIp } from "../../../lib/base/ip.ts";
+import { type FramesMessage, framesMessageOf } from "./responses.ts";
 
-export interface Frames {
-  readonly out: number;
-  readonly in: number;
-  /** Addresses other than `peer` from which packets of the two containers came. */
-  readonly strangers: IpAddress[];
-}
+/** The nftables set of the addresses other than `peer` from which packets of the two containers came. */
+const sourcesSet = "other_sources";
 
 /**
  * Counts packets of tunnels between this host and another one: outgoing ones after all other rules, and incoming ones
@@ -39,7 +36,7 @@ export async function countFrames(
     readonly inner: readonly [IpAddress, IpAddress] | undefined;
   },
   signal: AbortSignal,
-): Promise<{ read(): Promise<Frames>; stop(): Promise<void> }> {
+): Promise<{ read(): Promise<FramesMessage>; stop(): Promise<void> }> {
   const family = familyOf(peer) === 4 ? "ip" : "ip6";
   const table: NftTable = {
     family,
@@ -53,8 +50,8 @@ export async function countFrames(
     read: async () => {
       const counters = await kernel.nftCounters("host", table);
       const packets = (name: string) => Number(counters.get(name)?.packets ?? 0n);
-      const unknownClients = [...counters.keys()].flatMap((name) => tryParseIp(name.replace(/^strangers /, "")) ?? []);
-      return { out: packets("leaving"), in: packets("coming"), strangers: unknownClients };
+      const sources = [...counters.keys()].flatMap((name) => tryParseIp(name.replace(`${sourcesSet} `, "")) ?? []);
+      return framesMessageOf({ out: packets("leaving"), in: packets("coming"), unexpectedSources: sources });
     },
     stop: () => kernel.reconcile(unit, [], new AbortController().signal),
   };
@@ -74,9 +71,9 @@ function body({ family, peer, port, isSealed: isEncrypted, inner }: Counted): st
     `${family} ${direction} ${peer} ${what} counter name ${counter}`;
   const unexpected =
     inner !== undefined &&
-    `udp dport ${port} ${carries(inner)} ${family} saddr != ${peer} add @strangers { ${family} saddr counter }`;
+    `udp dport ${port} ${carries(inner)} ${family} saddr != ${peer} add @${sourcesSet} { ${family} saddr counter }`;
   return nftLines([
-    `set strangers { type ${family === "ip" ? "ipv4_addr" : "ipv6_addr"}; size 64; flags dynamic; }`,
+    `set ${sourcesSet} { type ${family === "ip" ? "ipv4_addr" : "ipv6_addr"}; size 64; flags dynamic; }`,
     "counter leaving { }",
     "counter coming { }",
     baseChain(nftTables.doctor, "out", [count("daddr", "leaving")]),

@@ -30,7 +30,7 @@ import { type DescribeOptions, describeHost, endpointOf, linksIn } from "./descr
 import { countFrames } from "./frame-counter.ts";
 import { readConnectionsTo } from "./listeners.ts";
 import { type Refusals, readRefusals, since } from "./refusals.ts";
-import type { HostDescription, Reach, Received } from "./responses.ts";
+import type { AsSent, HostDescription, Reach, Received } from "./responses.ts";
 import { connectToAll, type ProbeSockets, runProbes } from "./run-probes.ts";
 
 export interface PathHandlersOptions extends DescribeOptions {
@@ -201,7 +201,7 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     return { clock, connect: (to, timeoutMs) => tryConnection({ kernel, clock }, { ns, ...to, timeoutMs }) };
   }
 
-  async probe(request: ProbeRequest, signal: AbortSignal): Promise<Reach> {
+  async probe(request: ProbeRequest, signal: AbortSignal): Promise<AsSent<Reach>> {
     const checked = probeRequest.parse(request);
     const { kernel, examiner, networks } = this.#options;
     const { address, ticket, probePort: port, name, targets, peer, isThorough } = checked;
@@ -267,7 +267,7 @@ export class PathHandlers implements NodeHandlers<typeof DoctorCalls>, AsyncDisp
     return until.aborted ? [] : undefined;
   }
 
-  async stopListening({ ticket }: StopListeningRequest): Promise<Received> {
+  async stopListening({ ticket }: StopListeningRequest): Promise<AsSent<Received>> {
     const receiver = this.#receivers.get(ticket);
     if (receiver === undefined) throw new EngineError("not-found", "the listener for these probes has closed");
     const stalledMs = receiver.stalls.longestMs();

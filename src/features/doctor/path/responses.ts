@@ -78,12 +78,26 @@ export type DescribedContainer = NonNullable<HostDescription["container"]>;
 export const listeningSchema = z.object({ ticket: shortText, port });
 
 /** The numbers of packets between the two hosts that this host's rules have seen. */
-const framesSchema = z.object({
+const framesMessage = z.object({
   out: z.int(),
   in: z.int(),
-  /** Addresses other than the other host's from which the other container's packets came. */
+  /** The protocol's name for `unexpectedSources`. */
   strangers: z.array(ip).default([]),
 });
+export type FramesMessage = z.infer<typeof framesMessage>;
+
+const framesSchema = framesMessage.transform(({ strangers, ...counts }) => ({
+  ...counts,
+  /** Addresses other than the other host's from which the other container's packets came. */
+  unexpectedSources: strangers,
+}));
+
+export function framesMessageOf({ unexpectedSources, ...counts }: z.infer<typeof framesSchema>): FramesMessage {
+  return { ...counts, strangers: unexpectedSources };
+}
+
+/** A response in the form in which it is sent. */
+export type AsSent<T extends Reach | Received> = Omit<T, "frames"> & { readonly frames: FramesMessage | null };
 
 /** The packets that this host has refused during the examination. */
 const refusedSchema = z
