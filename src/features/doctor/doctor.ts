@@ -9,7 +9,7 @@ import { readInventory } from "../backups/swarm/mod.ts";
 import { readNodePaths } from "./host/blocked-paths.ts";
 import type { Cause, HostCheck } from "./host/check.ts";
 import { hostChecks } from "./host/checks.ts";
-import { clusterStoreCheckName, diagnoseClusterStore } from "./host/cluster-store.ts";
+import { clusterStoreCheck } from "./host/cluster-store.ts";
 import { hasLostPackets } from "./host/full-tables.ts";
 import { areGossipPortsClosed, isWithoutGossip } from "./host/gossip-port.ts";
 import { listenersCheck, readMissedListeners } from "./host/listeners.ts";
@@ -214,17 +214,13 @@ export function openDoctor(options: DoctorOptions): Doctor {
     const view = await readLinkView(linkSources, "measure", signal);
     return { findings: mergeFindings([], view.links), checks: [linksCheck(view)] };
   };
-  const examineStore = (only: readonly string[]): Results => {
-    const isWanted = hasClusterStore && wantedBy(only)({ name: clusterStoreCheckName });
-    return isWanted ? diagnoseClusterStore(options.node, clusterStore.failure()) : { findings: [], checks: [] };
-  };
   const examineHost = async (only: readonly string[], signal: AbortSignal): Promise<DoctorReport> => {
     const startedMs = clock.now();
     const [own, ofLinks] = await Promise.all([
       examineOwn(only, signal, { asksNodes: true }),
       examineStoreLinks(only, signal),
     ]);
-    return reportSince(startedMs, combine([own, examineStore(only), ofLinks, await examineRecords(only, signal)]));
+    return reportSince(startedMs, combine([own, ofLinks, await examineRecords(only, signal)]));
   };
   return {
     examineLinks: async (signal) => diagnoseLinks(await readLinkHosts(linkSources, "measure", signal), clock.wall()),
@@ -328,7 +324,8 @@ export function diagnoseHost(
   ofSwarm: readonly SwarmOutcome[] = [],
 ): Results {
   const [, now] = samples;
-  const ofHost = hostChecks
+  const checks = now.clusterStore === undefined ? hostChecks : [...hostChecks, clusterStoreCheck];
+  const ofHost = checks
     .filter(wantedBy(only))
     .map(({ name, seen, find }) => resultOf({ name, node: now.node }, find(samples, only.length > 0), seen(now)));
   return combine([...ofHost, resultsOfSwarm(ofSwarm, now.node)]);

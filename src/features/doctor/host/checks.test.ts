@@ -525,3 +525,16 @@ it("the short delays of a busy host are mentioned, but are no finding", () => {
   assert.deepEqual(findings, []);
   assert.match(checks.find(({ name }) => name === "swarm")?.detail ?? "", /late 20 times .* by up to 1\.9 s$/);
 });
+
+it("a cluster store that fails is among the findings that metrics count, and is checked only where there is one", () => {
+  const resultsOf = (now: HostReadings) => diagnoseHost([now, now]);
+  const outcomeOf = (now: HostReadings) => resultsOf(now).checks.find(({ name }) => name === "cluster store")?.outcome;
+
+  const { findings } = resultsOf({ ...healthyHost, clusterStore: { failure: "it says 403" } });
+  assert.deepEqual(
+    findings.map(({ code, evidence }) => [code, evidence]),
+    [["WEFT419", ["it says 403"]]],
+  );
+  assert.equal(outcomeOf({ ...healthyHost, clusterStore: { failure: undefined } }), "ok");
+  assert.equal(outcomeOf(healthyHost), undefined);
+});

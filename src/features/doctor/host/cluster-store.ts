@@ -1,20 +1,17 @@
-import type { Check, Finding } from "../model.ts";
-import { cause } from "./check.ts";
+import { cause, type HostCheck } from "./check.ts";
 
-export const clusterStoreCheckName = "cluster store";
+/** Only for a host that has a cluster store. */
+export const clusterStoreCheck: HostCheck = {
+  name: "cluster store",
+  seen: ({ clusterStore }) => clusterStore?.failure ?? "no request fails",
+  find: ([, { clusterStore }]) => {
+    if (clusterStore?.failure === undefined) return [];
 
-/** @param failure why the store does not respond; undefined if it does. Pure. */
-export function diagnoseClusterStore(
-  node: string,
-  failure: string | undefined,
-): { readonly findings: readonly Finding[]; readonly checks: readonly Check[] } {
-  const name = clusterStoreCheckName;
-  if (failure === undefined) return { findings: [], checks: [{ name, outcome: "ok", detail: "no request fails" }] };
-
-  const found = cause("WEFT419", "error", {
-    what: "the cluster store does not respond, so new containers cannot join its networks",
-    evidence: [failure],
-    remedy: "check that the store runs and has a leader, and that this host can reach the address of cluster-store",
-  });
-  return { findings: [{ ...found, node }], checks: [{ name, outcome: "problem", detail: found.what }] };
-}
+    const remedy = [
+      "check that the store runs and has a leader, and that this host can reach the address of cluster-store",
+      "If it refuses requests, check weftd's certificate or token",
+    ].join(". ");
+    const what = "the cluster store does not respond, so new containers cannot join its networks";
+    return [cause("WEFT419", "error", { what, evidence: [clusterStore.failure], remedy })];
+  },
+};

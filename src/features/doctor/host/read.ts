@@ -1,4 +1,5 @@
 import { readdir, readFile, statfs } from "node:fs/promises";
+import type { ClusterStore } from "../../../core/cluster-store/mod.ts";
 import { type ContainerList, diskUsageOf, volumeWarnings } from "../../../core/engine/mod.ts";
 import type { Gossip } from "../../../core/gossip/mod.ts";
 import type { LinkInfo } from "../../../core/kernel/mod.ts";
@@ -36,6 +37,7 @@ export interface ReadOptions {
     "list" | "endpoints" | "encryption" | "firewall" | "closedHostPorts" | "ignoredSettings"
   >;
   readonly swarm: Pick<Swarm, "info" | "nodes" | "resources" | "underlay">;
+  readonly clusterStore: Pick<ClusterStore, "failure"> | undefined;
   readonly examiner: Pick<
     NetworkInspector,
     "claims" | "blockedHosts" | "tableUsage" | "unrecovered" | "outsideServers" | "ignoredEndpointSettings"
@@ -79,6 +81,7 @@ export async function readHost(
   return {
     node: options.node,
     swarm,
+    clusterStore: options.clusterStore && { failure: options.clusterStore.failure() },
     underlay,
     bypassedPackets: underlay && (await readBypassed(kernel)),
     misroutedPackets: swarm.dataPath && (await readMisrouted(kernel, swarm.dataPath)),

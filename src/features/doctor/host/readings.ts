@@ -22,6 +22,8 @@ import type { HostLoad } from "./load.ts";
 export interface HostReadings {
   readonly node: string;
   readonly swarm: SwarmReadings;
+  /** Missing without a cluster store. `failure` says why it does not respond. */
+  readonly clusterStore?: { readonly failure: string | undefined } | undefined;
   /** The running containers whose networks could not be set up again after a restart of weftd. */
   readonly unrecovered: readonly { readonly container: string; readonly reason: string }[];
   /** The containers that are no tasks of services. */
