@@ -25,6 +25,7 @@ export class Connection {
   readonly #back = new Hub<void>();
   /** Aborts when the store goes away. */
   #here = new AbortController();
+  #lastError: unknown;
 
   constructor(deps: ConnectionDeps) {
     this.#deps = deps;
@@ -34,9 +35,9 @@ export class Connection {
     return this.#here.signal.aborted;
   }
 
-  /** Why the store is away; undefined while it answers. */
+  /** Why the latest request has failed; undefined while the store answers. */
   get failure(): string | undefined {
-    return this.isAway ? messageOf(this.#here.signal.reason) : undefined;
+    return this.isAway ? messageOf(this.#lastError) : undefined;
   }
 
   /** @throws the reason, if the store is away. */
@@ -89,6 +90,7 @@ export class Connection {
   #lose(here: AbortController, error: unknown): void {
     if (here !== this.#here || here.signal.aborted) return;
     this.#deps.log.warn("the cluster store is not responding; networks keep working", { reason: messageOf(error) });
+    this.#lastError = error;
     here.abort(error);
     this.#deps.scope.run("cluster-store-probe", (signal) => this.#probe(signal));
   }
@@ -102,6 +104,7 @@ export class Connection {
         await kv.get(probeKey, signal);
       } catch (error) {
         if (signal.aborted) throw error;
+        this.#lastError = error;
         continue;
       }
       this.#here = new AbortController();
