@@ -69,8 +69,7 @@ export function checkPublishOnLabel(view: View, spec: ServiceSpec, serviceId: st
   const refuse = (reason: string) => new Error(`label ${publishOnLabel}: ${reason}`);
 
   // A warning is not enough, because `docker stack deploy` does not print it for a new service.
-  const isOnContainers = containerOf(spec.task)?.labels[publishOnLabel] !== undefined;
-  if (isOnContainers && labels[publishOnLabel] === undefined && ports.length > 0) {
+  if (isMisplaced(spec)) {
     throw refuse("on containers it would leave the ports open: set it on the service, in a compose file under deploy");
   }
 
@@ -101,6 +100,19 @@ export function checkPublishOnLabel(view: View, spec: ServiceSpec, serviceId: st
   if (unable !== undefined) {
     throw refuse(`node ${unable.description?.hostname} would keep the ports open: move the service's tasks away first`);
   }
+}
+
+/** Whether the containers have the label, where it has no effect, and the service's own does not make up for it. */
+function isMisplaced(spec: ServiceSpec): boolean {
+  const ofContainers = containerOf(spec.task)?.labels[publishOnLabel];
+  if (ofContainers === undefined) return false;
+
+  const { labels, ports } = labelledPortsOf(spec);
+  const ofService = labels[publishOnLabel];
+  if (ofService === undefined) return ports.length > 0;
+
+  const named = ports.filter((port) => hostRangesOf(ofContainers, port) !== undefined);
+  return named.some((port) => hostRangesOf(ofService, port) === undefined);
 }
 
 /** Says if the label limits no port, or names the nodes that do not know it. */
