@@ -20,7 +20,7 @@ export const vpnNetwork = "10.8.0";
 
 /** The servers have what Weft's package needs, so that setup installs only that. */
 const packages =
-  "openssh-server iproute2 containerd runc crun nftables netbase procps tini rsync docker-cli docker-compose curl ufw wireguard-go wireguard-tools";
+  "openssh-server iproute2 containerd runc crun nftables netbase procps tini rsync tcpdump xz-utils docker-cli docker-compose curl ufw wireguard-go wireguard-tools";
 
 export const hostAddress = (network: string, index: number): string => `${network}.${11 + index}`;
 export const hostIpv6 = (index: number): string => `2001:db8:a::${11 + index}`;

@@ -47,5 +47,8 @@ export async function deploy({ laptop }: Provider): Promise<void> {
   }
   laptop.write("/root/shop/Dockerfile", dockerfile);
   laptop.write("/root/shop/compose.yaml", composeFile);
-  await laptop.ok(`cd shop; weft init --host ${siteName} --service web --port 80 --yes; weft deploy`);
+
+  // A service that publishes a web port could be a proxy, so the route around it must be confirmed.
+  const init = `weft init --host ${siteName} --service web --port 80 --without named --yes`;
+  await laptop.ok(`cd shop; ${init}; weft deploy`);
 }
