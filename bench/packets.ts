@@ -8,6 +8,7 @@ import {
   type Hosts,
   inNamespace,
   type Kind,
+  medianRate,
   medianShare,
   openTraffic,
   portRange,
@@ -79,7 +80,7 @@ async function startPair(engine: Engine, index: number, { isDirect = false, hasP
   return { client: calling.inside, server: serving.inside, address };
 }
 
-/** dockerd gets plain containers, because its services need IPVS. */
+/** These are plain containers, because dockerd's services need IPVS. */
 async function startContainers(engine: Engine): Promise<Ends> {
   await makeSwarm(engine);
   for (const host of [0, 1])
@@ -114,6 +115,28 @@ export async function benchPackets(runs: number): Promise<void> {
     ["path", ...head],
     lines.map(({ cells }) => cells),
   );
+}
+
+/** Only a plain overlay beside Docker's, for which one run has time for many rounds: ./weft bench RUNS overlay. */
+export async function benchOverlay(runs: number): Promise<void> {
+  await using weft = await openWeft();
+  await using dockerd = await openDocker();
+  using own = await openOnOneCore(await startContainers(weft));
+  using dockers = await openOnOneCore(await startContainers(dockerd));
+
+  const compare = async (name: string) => {
+    for (const { samples } of [own, dockers]) samples.throughput.length = 0;
+    for (let run = 0; run < runs; run++) await sampleInTurn([own, dockers], run, ["throughput"]);
+
+    const rates = [own, dockers].map((traffic) => medianRate(traffic, { kind: "throughput", by: "cpu" }));
+    return [name, ...rates, medianShare(own, { of: dockers, kind: "throughput", by: "cpu" })];
+  };
+
+  const alone = await compare("no policy on the hosts");
+  await startPair(weft, 0, { hasPolicy: true });
+  const besidePolicy = await compare("other containers have a policy");
+
+  printTable(["Gbit/s for one core", "Weft", "Docker 28", "ratio"], [alone, besidePolicy]);
 }
 
 /** Only the routing mesh, as a share of a virtual IP: ./weft bench RUNS mesh. */

@@ -10,7 +10,7 @@ import { quantile, type Row, table } from "./figures.ts";
 import { localNetworking } from "./local.ts";
 import { inContainer, interleaved, timed, withServer } from "./measure.ts";
 import { benchOtherTraffic } from "./other-traffic.ts";
-import { benchMesh, benchPackets } from "./packets.ts";
+import { benchMesh, benchOverlay, benchPackets } from "./packets.ts";
 import { benchPolicy } from "./policy.ts";
 import { usageOf } from "./process-usage.ts";
 import { benchServices } from "./services-run.ts";
@@ -298,6 +298,7 @@ async function main(): Promise<void> {
 if (only === "services") await benchServices(runs);
 else if (only === "take-over") await benchTakeOver(runs);
 else if (only === "packets") await benchPackets(runs);
+else if (only === "overlay") await benchOverlay(runs);
 else if (only === "mesh") await benchMesh(runs);
 else if (only === "policy") await benchPolicy(runs);
 else if (only === "other-traffic") await benchOtherTraffic(runs);

@@ -112,9 +112,13 @@ export const trafficHead = ["Gbit/s", ...shares, "1,000 new connections/s", ...s
 /** The cells below `trafficHead`. */
 export function trafficCells(traffic: Traffic, none: Traffic): readonly string[] {
   return usualKinds.flatMap((kind) => [
-    median(traffic.samples[kind].map(({ wall }) => wall)).toPrecision(3),
+    medianRate(traffic, { kind, by: "wall" }),
     ...(["wall", "cpu"] as const).map((by) => medianShare(traffic, { of: none, kind, by })),
   ]);
+}
+
+export function medianRate({ samples }: Traffic, { kind, by }: { kind: Kind; by: keyof Rates }): string {
+  return median(samples[kind].map((one) => one[by])).toPrecision(3);
 }
 
 /** Neighbours in time meet the same load, so each ratio is taken within one run. */
