@@ -108,7 +108,9 @@ export function eventsOf(
     needsNoRule: isProbe || report.isMulticast === true,
   } as const;
   const { address, port } = server;
-  const publisher = report.side === "clients" ? directory.publisherOf(protocol, address, port) : undefined;
+  // A packet with a container's address has been translated, so its port is not the published one.
+  const hasPublishedPort = report.side === "clients" && server.workload === undefined;
+  const publisher = hasPublishedPort ? directory.publisherOf(protocol, address, port) : undefined;
   if (publisher !== undefined) return [{ ...connection, to: publisher.identity, port: publisher.targetPort }];
   const to = server.workload ?? outsideEnd(client.workload, { address, addressClass: directory.classOf(address) });
   return [{ ...connection, to, port }];

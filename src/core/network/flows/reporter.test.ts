@@ -77,6 +77,18 @@ test("a client of a published port calls the container's port", () => {
   assert.equal(event, "client 198.51.100.7 > service web:80 x1");
 });
 
+test("a container's port is not taken for the host's port of the same number", () => {
+  const [client, server] = ["198.51.100.7:40000", "10.0.0.2:8080"];
+  assert.equal(
+    reported("connection allowed clients 1 original", client, server),
+    "client 198.51.100.7 > service db:8080 x1",
+  );
+  assert.equal(
+    reported("connection allowed clients 0 reply", server, client),
+    "client 198.51.100.7 > service db:8080 x0",
+  );
+});
+
 test("a sender over its limit is named, and the packets of other rules are ignored", () => {
   assert.equal(reported("overflow allowed to original", "10.0.0.1:1", "10.0.0.2:9"), "dropped web");
   assert.equal(reported("somebody's rule", "10.0.0.1:1", "10.0.0.2:9"), "");
