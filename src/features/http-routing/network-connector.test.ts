@@ -25,6 +25,18 @@ test("a hundred networks take few changes of the container", async () => {
   assert.deepEqual(await connectHundred(), { endpoints: 100, changes: 8, refused: [] });
 });
 
+test("the task's own networks, the default bridge and the operator's are not connected for routes", () => {
+  const endpoints = [
+    { network: "ingress-id", task: {} },
+    { network: "bridge" },
+    { network: "debugging", isByName: true },
+    { network: "site-id" },
+  ];
+  const find = () => ({ spec: { endpoints } }) as unknown as ContainerRecord;
+  const connector = new NetworkConnector({ find, connectAll: async () => {} }, "c");
+  assert.deepEqual([...connector.connectedForRoutes()], ["site-id"]);
+});
+
 test("a full network keeps the proxy from no other, and spoils only one batch", async () => {
   assert.deepEqual(await connectHundred("n20"), { endpoints: 99, changes: 30, refused: ["n20"] });
   assert.deepEqual(await connectHundred("n0"), { endpoints: 99, changes: 9, refused: ["n0"] });

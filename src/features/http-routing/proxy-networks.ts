@@ -76,10 +76,10 @@ export class ProxyNetworks implements Disposable {
     this.#loop.mark([...networkIds].filter(isNew));
   }
 
-  /** Begins to leave all other networks. */
+  /** Begins to leave all other networks, including those whose routes went while weftd was down. */
   keepOnly(networkIds: ReadonlySet<string>): void {
-    const unwanted = [...this.#joined.keys()].filter((id) => !networkIds.has(id));
-    this.#loop.mark(unwanted);
+    const present = this.#connector.connectedForRoutes().union(this.#joined);
+    this.#loop.mark([...present.difference(networkIds)]);
   }
 
   /**
@@ -117,10 +117,11 @@ export class ProxyNetworks implements Disposable {
     const isWanted = wanted.has(networkId);
     const joined = this.#joined.get(networkId);
 
-    if (!isWanted && joined !== undefined) {
-      joined.followed[Symbol.dispose]();
+    if (!isWanted) {
+      joined?.followed[Symbol.dispose]();
       this.#joined.delete(networkId);
-      await containers.disconnect(containerId, networkId, true, signal);
+      const isConnected = joined !== undefined || this.#connector.connectedForRoutes().has(networkId);
+      if (isConnected) await containers.disconnect(containerId, networkId, true, signal);
     }
 
     if (isWanted && joined === undefined) {

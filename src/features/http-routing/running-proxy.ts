@@ -269,7 +269,8 @@ export class RunningProxy implements AsyncDisposable {
     );
     this.#servedTable = table;
 
-    networks.keepOnly(networkIds);
+    // After a restart of weftd, the route to one of the container's networks may still be on its way.
+    if (routes.isComplete) networks.keepOnly(networkIds);
   }
 
   /** Whether this set of proxies serves the service. */

@@ -8,6 +8,7 @@ import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { startHost } from "../../../../src/clients/lab/mod.ts";
 import { makeCertificate } from "../../../../src/lib/base/testing-certificate.ts";
+import { weftdIn } from "../../../../src/lib/base/weftd-process.ts";
 import { formSwarm } from "../../../support/app-image.ts";
 import { createService, labels, requestFrom, untilProxiesRun, weft } from "../../../support/http-routing.ts";
 import { command, eventually, type TestLab, withLab } from "../../../support/lab.ts";
@@ -177,6 +178,24 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
         await startHost(lab.host(number), () => {});
       }
       await sleep(3000);
+    });
+
+    await undropped("a proxy leaves a network whose site was removed while its weftd was down", async () => {
+      const createNetwork = () => lab.docker(1, "network", "create", "-d", "overlay", "--subnet", "10.9.9.0/24", "old");
+      assert.equal((await createNetwork()).code, 0);
+      const onManager = ["--constraint", `node.hostname==${lab.host(1).hostname}`];
+      await create("old", "old", ...onManager, ...labels("hosts=old.example.com", "port=80"));
+      await answers("old.example.com", "/", /^old 200$/);
+
+      const { pidFile } = lab.host(3);
+      process.kill(Number(await readFile(pidFile, "utf8")), "SIGKILL");
+      await eventually("weftd is gone", async () => weftdIn(pidFile) === undefined);
+      await lab.ok(1, "service", "rm", "old");
+      await eventually("the network is removed", async () => (await lab.docker(1, "network", "rm", "old")).code === 0);
+      await startHost(lab.host(3), () => {});
+
+      await eventually("the proxy has left", async () => (await lab.docker(3, "network", "inspect", "old")).code !== 0);
+      await eventually("the subnet is free", async () => (await createNetwork()).code === 0);
     });
   });
 });
