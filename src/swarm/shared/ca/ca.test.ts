@@ -13,10 +13,11 @@ import { aesSeal } from "../../../lib/store/mod.ts";
 import { swarmDefaults } from "../defaults.ts";
 import { createAuthority, signNodeCertificate } from "./authority.ts";
 import { CertificateStore } from "./certificate-store.ts";
-import { issuerOf, verifyChain, verifyRoots } from "./chain.ts";
+import { issuerOf, issuerOfRoot, verifyChain, verifyRoots } from "./chain.ts";
 import type { Authority, Role } from "./model.ts";
 import { freshPeriodOf } from "./renewal.ts";
 import { createCertificateRequest } from "./request.ts";
+import { certificatePem, exportKey, keyAlgorithm, newKeyPair, x509 } from "./x509.ts";
 
 const run = promisify(execFile);
 const sources = { clock: systemClock, random: systemRandom };
@@ -153,6 +154,22 @@ describe("verifyChain()", () => {
     assert.ok(Buffer.from(subject).includes("swarm-ca"));
     const root = new X509Certificate(authority.certificatePem);
     assert.deepEqual(Buffer.from(publicKey), root.publicKey.export({ type: "spki", format: "der" }));
+  });
+
+  it("reads an issuer's name of any length, as the X.509 library does", async () => {
+    for (const length of [1, 100, 120, 300]) {
+      const keys = await newKeyPair();
+      const name = new x509.Name([{ O: ["Müller & Söhne"] }, { CN: ["x".repeat(length)] }]);
+      const root = await x509.X509CertificateGenerator.createSelfSigned({ name, keys, signingAlgorithm: keyAlgorithm });
+      const own = { certificatePem: certificatePem(root), keyPem: await exportKey(keys) };
+      const { csrPem } = await createCertificateRequest();
+      const identity = { nodeId: "n", role: "worker", clusterId: "c" } as const;
+      const chainPem = await signNodeCertificate(own, { csrPem, identity, validityMs: 3_600_000 }, sources);
+
+      const expected = new Uint8Array(name.toArrayBuffer());
+      assert.deepEqual(issuerOf(chainPem, own.certificatePem).subject, expected);
+      assert.deepEqual(issuerOfRoot(own.certificatePem).subject, expected);
+    }
   });
 });
 

@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { EngineError } from "../../../lib/base/errors.ts";
+import { decodeSequence, tags } from "./der.ts";
 import { type Identity, roleOfUnit } from "./model.ts";
-import { x509 } from "./x509.ts";
 
 const pemBlock = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
 // Chains may only contain this. Engines refuse anything else (trap T25), so we neither create nor accept it.
@@ -109,7 +109,7 @@ export function issuerOf(chainPem: Uint8Array, rootPem: Uint8Array): Issuer {
   const leaf = parseBundle(chainPem)[0] as X509Certificate;
   const issuer = [...parseBundle(chainPem).slice(1), ...parseBundle(rootPem)].find((one) => isIssuedBy(leaf, one));
   return {
-    subject: new Uint8Array(new x509.X509Certificate(new Uint8Array(leaf.raw)).issuerName.toArrayBuffer()),
+    subject: namesOf(leaf).issuer,
     publicKey: new Uint8Array(issuer?.publicKey.export({ type: "spki", format: "der" }) ?? []),
   };
 }
@@ -118,9 +118,17 @@ export function issuerOf(chainPem: Uint8Array, rootPem: Uint8Array): Issuer {
 export function issuerOfRoot(rootPem: Uint8Array): Issuer {
   const root = parseBundle(rootPem)[0] as X509Certificate;
   return {
-    subject: new Uint8Array(new x509.X509Certificate(new Uint8Array(root.raw)).subjectName.toArrayBuffer()),
+    subject: namesOf(root).subject,
     publicKey: new Uint8Array(root.publicKey.export({ type: "spki", format: "der" })),
   };
+}
+
+/** A certificate's names as DER (RFC 5280, 4.1). Node only gives them as text. */
+export function namesOf(certificate: X509Certificate): { readonly issuer: Uint8Array; readonly subject: Uint8Array } {
+  const [signed = new Uint8Array()] = decodeSequence(certificate.raw);
+  const sequences = decodeSequence(signed).filter(([tag]) => tag === tags.sequence);
+  const [_algorithm, issuer = [], _validity, subject = []] = sequences;
+  return { issuer: Uint8Array.from(issuer), subject: Uint8Array.from(subject) };
 }
 
 export function isSameIssuer(a: Issuer, b: Issuer): boolean {

@@ -1,7 +1,7 @@
 import { createPublicKey, type X509Certificate } from "node:crypto";
 import { EngineError } from "../../../lib/base/errors.ts";
 import { sanNames } from "./authority.ts";
-import { identityOf, isIssuedBy, parseBundle } from "./chain.ts";
+import { identityOf, isIssuedBy, namesOf, parseBundle } from "./chain.ts";
 import type { Identity } from "./model.ts";
 import { x509 } from "./x509.ts";
 
@@ -48,7 +48,7 @@ export function verifyCrossSigned(
   const [next] = parseBundle(roots.nextPem);
   if (next === undefined || !spkiOf(signed).equals(spkiOf(next))) throw wrong("does not match the key of the new root");
   // The names are compared byte for byte, because engines compare issuers and subjects like this.
-  if (!Buffer.from(subjectOf(signed)).equals(Buffer.from(subjectOf(next)))) {
+  if (!Buffer.from(namesOf(signed).subject).equals(namesOf(next).subject)) {
     throw wrong(`is for ${JSON.stringify(signed.subject)} and not for ${JSON.stringify(next.subject)}`);
   }
   if (!signed.ca) throw wrong('is not a CA certificate: the external CA needs a profile "CA" with is_ca');
@@ -84,10 +84,6 @@ function requestedKey(csrPem: Uint8Array): Buffer {
 
 function spkiOf(certificate: X509Certificate): Buffer {
   return certificate.publicKey.export({ type: "spki", format: "der" });
-}
-
-function subjectOf(certificate: X509Certificate): ArrayBuffer {
-  return new x509.X509Certificate(new Uint8Array(certificate.raw)).subjectName.toArrayBuffer();
 }
 
 function tryIdentityOf(certificate: X509Certificate): Identity | undefined {
