@@ -45,8 +45,9 @@ export type Trust =
       readonly onIdentity?: (identity: Identity) => void;
     };
 
-// OpenSSL does not refuse certificates here, because `verifyManager` checks them.
-const common = { minVersion: "TLSv1.2", rejectUnauthorized: false } as const;
+// OpenSSL does not refuse certificates here, because `verifyManager` checks them. Without `ca`, Node would build its
+// store of all public authorities.
+const common: ConnectionOptions = { minVersion: "TLSv1.2", rejectUnauthorized: false, ca: [] };
 
 /** gRPC over TLS to `host:port`, opened by the first call. Ignores HTTP proxies (reference: swarm-control-plane 5). */
 export function dialManager(address: string, trust: Trust): ManagerConnection {
