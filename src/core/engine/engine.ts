@@ -41,6 +41,8 @@ export interface LoadOptions {
 export interface Images {
   /** Lists the newest image first. */
   list(): Promise<readonly ImageSummary[]>;
+  /** The length of `list`, without measuring any layers. */
+  count(): Promise<number>;
   /**
    * Finds an image by id, id prefix, `name[:tag]` or `name@digest`.
    * @throws {EngineError} `not-found` `No such image: x:latest`.

@@ -56,6 +56,10 @@ export class FakeImages implements Images {
   toRun(term: string) {
     return this.find(term);
   }
+  async count(): Promise<number> {
+    return this.images.length;
+  }
+
   async ancestorsOf(): Promise<readonly string[]> {
     return [];
   }

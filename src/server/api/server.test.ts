@@ -177,6 +177,14 @@ test("tcp:// serves the same API and says its port", async () => {
   assert.equal(((await response.json()) as { readonly ApiVersion: string }).ApiVersion, "1.56");
 });
 
+test("info counts the images without listing them, which would measure their layers", async (t) => {
+  await using api = await openFixture();
+  const list = t.mock.method(api.modules.images, "list");
+  const { text } = await api.request("GET", "/info");
+  assert.equal(JSON.parse(text).Images, 1);
+  assert.equal(list.mock.callCount(), 0);
+});
+
 test("a client that disconnects while it waits is not logged as an error", async (t) => {
   const [started, logged] = [Promise.withResolvers<void>(), Promise.withResolvers<string>()];
   for (const level of ["debug", "error"] as const) t.mock.method(silentLog, level, () => logged.resolve(level));

@@ -1,5 +1,5 @@
 import { execFile } from "node:child_process";
-import { stat } from "node:fs/promises";
+import { statSync } from "node:fs";
 import { promisify } from "node:util";
 import type { Containerd } from "../../core/engine/mod.ts";
 import type { Runtime } from "../../features/doctor/mod.ts";
@@ -20,7 +20,7 @@ export function runtimesOf(
   const runc = async () => {
     const path = findProgram("runc");
     if (path === undefined) return [];
-    const { ino, mtimeMs } = await stat(path);
+    const { ino, mtimeMs } = statSync(path);
     const file = `${path} ${ino} ${mtimeMs}`;
     // If the file has changed, the version may have changed too.
     if (known?.file !== file) known = { file, runtimes: queryRunc(path) };

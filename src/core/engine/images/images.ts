@@ -152,6 +152,10 @@ class OpenImages implements Images, AsyncDisposable {
     return newestFirst(details);
   }
 
+  async count(): Promise<number> {
+    return (await this.#catalog.entries()).length;
+  }
+
   async find(term: string): Promise<ImageDetail> {
     return await this.#catalog.detail(await this.#catalog.find(term));
   }

@@ -65,7 +65,7 @@ async function version(_call: Call, modules: ApiModules): Promise<Reply> {
 }
 
 async function info(_call: Call, modules: ApiModules): Promise<Reply> {
-  const [images, networks, runc] = await Promise.all([modules.images.list(), modules.networks.list(), modules.runc()]);
+  const [images, networks, runc] = await Promise.all([modules.images.count(), modules.networks.list(), modules.runc()]);
   const swarm = modules.swarm.info();
   return json(
     infoJson({
@@ -75,7 +75,7 @@ async function info(_call: Call, modules: ApiModules): Promise<Reply> {
       settings: modules.settings(),
       containers: modules.containers.list(),
       crunFailure: modules.containers.crunFailure(),
-      images: images.length,
+      images,
       swarm,
       tls: wantedTls(swarm.cluster),
       listeners: modules.events.listeners,
