@@ -185,6 +185,10 @@ class InMemoryKernel implements FakeKernel {
     return undefined;
   }
 
+  async acceptsTable(table: NftTable): Promise<boolean> {
+    return this.tableError(table) === undefined;
+  }
+
   async nftCounters(ns: Netns, { family, name }: Pick<NftTable, "family" | "name">) {
     const elements = this.#world.get(ns).tables.get(`${family} ${name}`)?.elements.values() ?? [];
     return new Map([...elements].map(({ set, key }) => [`${set} ${key}`, { packets: 0n, bytes: 0n }]));

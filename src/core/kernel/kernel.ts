@@ -45,6 +45,8 @@ export interface Kernel {
 
   /** Why this kernel refuses a table, in nft's words; undefined if it would load it. Changes nothing. */
   tableError(table: NftTable): string | undefined;
+  /** Whether `tableError` would find none. The main thread is free meanwhile. */
+  acceptsTable(table: NftTable): Promise<boolean>;
   /** Reads whether these tables are loaded, and no outdated copy of a guard beside them. If not, says so for users. */
   tableMismatch(ns: Netns, tables: readonly NftTable[]): string | undefined;
   /** Reads whether a table is loaded without one of its chains, as an earlier release may have left it. */

@@ -187,10 +187,14 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return commentOf(socket, table) !== undefined && !hasChain(socket, table, chain);
   }
 
-  tableError({ family, name, body }: NftTable): string | undefined {
-    if (family === "bridge" && isFeatureDisabled("nft-bridge")) return "WEFT_WITHOUT";
-    // Under its own name it would be merged with a table that is already there.
-    return this.#checkNft("host", `table ${family} ${name}-trial {\n${body}\n}`);
+  tableError(table: NftTable): string | undefined {
+    if (isDisabled(table)) return "WEFT_WITHOUT";
+    return this.#checkNft("host", trialScript(table));
+  }
+
+  async acceptsTable(table: NftTable): Promise<boolean> {
+    if (isDisabled(table)) return false;
+    return await this.#nft.use("host", (nft) => nft.accepts(trialScript(table)));
   }
 
   nftCounters(ns: Netns, table: Pick<NftTable, "family" | "name">): Promise<ReadonlyMap<string, CounterValue>> {
@@ -342,4 +346,13 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   #inside<T>(ns: Netns, body: () => T): T {
     return inNamespace(this.#namespaces.get(ns).fd, body);
   }
+}
+
+function isDisabled({ family }: NftTable): boolean {
+  return family === "bridge" && isFeatureDisabled("nft-bridge");
+}
+
+/** Under its own name, the table would be merged with one that is already there. */
+function trialScript({ family, name, body }: NftTable): string {
+  return `table ${family} ${name}-trial {\n${body}\n}`;
 }

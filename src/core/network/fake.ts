@@ -102,6 +102,7 @@ function withSockets(kernel: Kernel): Kernel {
     lacksChain: (ns, table, chain) => kernel.lacksChain(ns, table, chain),
     tableMismatch: (ns, tables) => kernel.tableMismatch(ns, tables),
     tableError: (table) => kernel.tableError(table),
+    acceptsTable: (table) => kernel.acceptsTable(table),
     nftCounters: (ns, table) => kernel.nftCounters(ns, table),
     securityAssociations: (ns, reqid) => kernel.securityAssociations(ns, reqid),
     links: (ns) => kernel.links(ns),

@@ -47,6 +47,8 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   setUnreachable(nodes: ReadonlySet<IpAddress>): void;
   /** Puts services' settings into force, also for tasks that run. */
   updateServiceSettings(update: SettingsUpdate): void;
+  /** Does the slow work of the first `policyProblem` beside the main thread. Never rejects. */
+  tryPolicy(): Promise<void>;
   /** Why this host cannot enforce network policy; undefined if it can. */
   policyProblem(): string | undefined;
   /** Sets all keys of encrypted networks, as the manager sent them last. They are only kept in memory. */
@@ -76,7 +78,7 @@ interface HostNodeNetworksDeps {
   readonly services: ServiceTable;
   readonly settings: SettingsTable;
   readonly held: HeldServices;
-  readonly policy: Pick<NetworkPolicy, "problem">;
+  readonly policy: Pick<NetworkPolicy, "problem" | "tryRules">;
   readonly balancers: Balancers;
   readonly drainAcks: DrainAcks;
   readonly followers: ServiceFollowers;
@@ -138,6 +140,10 @@ export class HostNodeNetworks implements NodeNetworks {
     this.#deps.settings.update(update);
     for (const serviceId of update.held ?? []) this.#deps.held.hold(serviceId);
     this.#deps.shared.rules.update(update);
+  }
+
+  tryPolicy(): Promise<void> {
+    return this.#deps.policy.tryRules();
   }
 
   policyProblem(): string | undefined {

@@ -29,6 +29,8 @@ export async function runJoin(
   const { remoteAddresses } = joiner;
   const { certificates } = runtime;
   const ability = managerSupport(etcdOf(options).programs);
+  // The first session reports the result.
+  const policyTrial = options.networks().tryPolicy();
   try {
     const gatewaySubnets = gatewaySubnetsOf(options);
     const enrolled = await enrolAgain(joiner, { ...options, certificates, tries, ability, gatewaySubnets }, signal);
@@ -39,6 +41,7 @@ export async function runJoin(
     const addresses = hiddenAddress === undefined ? joiner.addresses : atTunnel(joiner.addresses, hiddenAddress);
     await certificates.save(credentials);
     crashPoint("swarm.enrolled");
+    await policyTrial;
     const managers = remoteAddresses.map((address) => ({ nodeId: "", address }));
     let member: Member = { kind: "member", addresses, nodeId: identity.nodeId, role: identity.role, managers };
     if (identity.role === "manager") {

@@ -85,6 +85,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
     },
     updateServiceSettings() {},
     gatewayBridge: () => undefined,
+    tryPolicy: async () => {},
     policyProblem: () => undefined,
     setEncryptionKeys(keys: readonly { readonly lamportTime: bigint }[]) {
       node.encryptionKeys = keys.map(({ lamportTime }) => lamportTime);

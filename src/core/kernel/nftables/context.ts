@@ -112,6 +112,20 @@ export class NftContext implements AsyncDisposable {
     }
   }
 
+  /** Whether `check` would find no error. It runs on a thread of the pool, and needs `withLibraryLock`. */
+  async accepts(script: string): Promise<boolean> {
+    const library = libnftables();
+    operations.nftTransactions += 1;
+    library.setDryRun(this.#handle, true);
+    try {
+      return (await library.runAside(this.#handle, script)) === 0;
+    } finally {
+      library.output(this.#handle);
+      library.setDryRun(this.#handle, false);
+      this.#releaseCache();
+    }
+  }
+
   /** Like `query`, but the output is JSON (libnftables-json(5)). */
   queryJson(step: string, command: string): string | undefined {
     libnftables().setOutput(this.#handle, "json");

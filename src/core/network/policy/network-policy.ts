@@ -29,13 +29,20 @@ import {
 } from "./namespace-planner.ts";
 import { checkPlacement, needsPolicy, type Placement } from "./placement.ts";
 import { MeshPorts, publishedPorts } from "./published-ports.ts";
-import { type BridgeModule, findPolicyProblem } from "./support.ts";
+import { type BridgeModule, canEnforcePolicy, findPolicyProblem } from "./support.ts";
 import { matchesName, mayLookUp } from "./verdict.ts";
 
 export interface NetworkPolicyDependencies {
   readonly kernel: Pick<
     Kernel,
-    "reconcile" | "tableError" | "tableMismatch" | "watchPacketLog" | "links" | "watchAddresses" | "tcpConnections"
+    | "reconcile"
+    | "tableError"
+    | "acceptsTable"
+    | "tableMismatch"
+    | "watchPacketLog"
+    | "links"
+    | "watchAddresses"
+    | "tcpConnections"
   >;
   readonly catalogue: KnownRecords;
   /** The bridge of a network of this host. */
@@ -117,6 +124,13 @@ export class NetworkPolicy implements OverlayPolicy, AsyncDisposable {
 
   get members(): Pick<Members, "workloadOf" | "on" | "exists"> {
     return this.#members;
+  }
+
+  /** Lets `problem` answer at once if there is none. After any failure, `problem` tries again and finds the reason. */
+  async tryRules(): Promise<void> {
+    if (this.#support !== undefined) return;
+    const isAble = await canEnforcePolicy(this.#deps.kernel, this.#deps.bridgeModule).catch(() => false);
+    if (isAble) this.#support = { problem: undefined };
   }
 
   /** Why this host cannot enforce rules; undefined if it can. */

@@ -28,3 +28,13 @@ export function findPolicyProblem(kernel: Pick<Kernel, "tableError">, module: Br
   const error = kernel.tableError(filterTable("host", { writesHeaders: canWriteHeaders(kernel) }));
   return error === undefined ? undefined : `the kernel or nftables refuses the rules: ${error.split("\n")[0]}`;
 }
+
+/** Whether `findPolicyProblem` would find none. The tables are tried beside the main thread. */
+export async function canEnforcePolicy(
+  kernel: Pick<Kernel, "tableError" | "acceptsTable">,
+  module: BridgeModule,
+): Promise<boolean> {
+  if (!module.isLoaded() && !module.canLoad()) return false;
+  if (!(await kernel.acceptsTable(bridgeTable("host")))) return false;
+  return await kernel.acceptsTable(filterTable("host", { writesHeaders: canWriteHeaders(kernel) }));
+}

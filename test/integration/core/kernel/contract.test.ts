@@ -80,6 +80,20 @@ parentLinkContract("Linux", openSubject, {
   kinds: isFullKernel ? ["macvlan", "ipvlan", "vlan", "dummy"] : ["macvlan"],
 });
 
+test("Linux: a trial beside the main thread loads no table, and later changes are applied", async () => {
+  await using kernel = await openKernel({ log: silentLog }, signal);
+  const table = { family: "ip", name: "weft_test", body: "set s { type ipv4_addr; }" } as const;
+  const tables = () => execFileSync("nft", ["list", "tables"], { encoding: "utf8" });
+
+  assert.equal(await kernel.acceptsTable({ ...table, body: "chain c { jump missing; }" }), false);
+  assert.equal(await kernel.acceptsTable(table), true);
+  assert.doesNotMatch(tables(), /weft_test/);
+
+  await kernel.reconcile("test", [{ kind: "nft-table", ns: "host", table }], signal);
+  assert.match(tables(), /weft_test/);
+  await kernel.reconcile("test", [], signal);
+});
+
 test("Linux: in a directory that another engine uses, the sweep removes the namespaces that were noted as made here", async () => {
   const directory = mkdtempSync("/run/wk-shared-");
   const at = (name: string) => `${directory}/netns/${name}`;

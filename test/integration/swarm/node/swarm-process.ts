@@ -27,6 +27,7 @@ const networks = {
   setEncryptionKeys: () => {},
   setUnreachable: () => {},
   gatewayBridge: () => undefined,
+  tryPolicy: async () => {},
   policyProblem: () => undefined,
   leaveSwarm: async () => installed.clear(),
 };
