@@ -14,12 +14,13 @@ import { tunnelsOf, untilPath } from "../../../support/underlay.ts";
 const directory = fileURLToPath(new URL("../../../old-data/", import.meta.url));
 export const roots = readdirSync(directory).filter((name) => name.endsWith(".tar.xz"));
 /** The first tier opens only this one. */
-export const lastReleaseRoot = "3347a47.tar.xz";
+export const lastReleaseRoot = "2b330f6.tar.xz";
 const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
-const withoutLocks = [...withoutTunnels, "2f5c7e8.tar.xz", "4e93dbd.tar.xz", "23c8854.tar.xz"];
-const withoutBackups = [...withoutLocks, "f465482.tar.xz", "ea60346.tar.xz", "c437c22.tar.xz"];
-const withoutSchedules = [...withoutBackups, "01192f1.tar.xz", "7028c83.tar.xz"];
-const withoutBlueGreen = [...withoutSchedules, "2384291.tar.xz", "3347a47.tar.xz"];
+const withoutLocks = [...withoutTunnels, "4e93dbd.tar.xz", "23c8854.tar.xz"];
+const withoutBackups = [...withoutLocks, "ea60346.tar.xz", "c437c22.tar.xz"];
+const withoutSchedules = [...withoutBackups, "7028c83.tar.xz"];
+const withoutBlueGreen = [...withoutSchedules, "3347a47.tar.xz"];
+const withoutLimitedPorts = [...withoutBlueGreen, "2b330f6.tar.xz"];
 
 export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
@@ -118,6 +119,19 @@ export function testDataRoot(root: string): void {
               return page.stdout === "release green\n";
             });
             assert.match(await weft(lab, 1, "logs", "--project-name", "blog", "--since", "9999d"), /release removed/);
+          });
+        }
+
+        if (!withoutLimitedPorts.includes(root)) {
+          await t.test("ports that are open only on loopback, in the mesh and in host mode", async () => {
+            for (const port of [8093, 8094]) {
+              await eventually(`port ${port} is open on loopback`, async () => {
+                const page = await lab.inHost(1, "curl", "-s", "-m", "5", `http://127.0.0.1:${port}/`);
+                return page.stdout === "private\n";
+              });
+              const outside = await lab.inHost(2, "curl", "-s", "-m", "1", `http://${lab.host(1).address}:${port}/`);
+              assert.equal(outside.stdout, "");
+            }
           });
         }
 
