@@ -25,7 +25,7 @@ interface Change {
   readonly host?: string;
 }
 
-const changes: readonly Change[] = [
+export const changes: readonly Change[] = [
   { name: "works", program: {} },
   { name: "starts slowly", program: { listensAt: 45 } },
   { name: "crashes at once", program: { crashesAt: 1 } },

@@ -5,38 +5,23 @@ import { PassThrough } from "node:stream";
 import { create } from "@bufbuild/protobuf";
 import { timestampDate } from "@bufbuild/protobuf/wkt";
 import { ConnectError } from "@connectrpc/connect";
-import {
-  type DockerApi,
-  observeSwarm,
-  releaseContentOf,
-  rollOut,
-  ServiceFailure,
-  type Stack,
-} from "../../src/clients/deploy/mod.ts";
-import { planChanges } from "../../src/clients/deploy/plan/plan.ts";
+import type { DockerApi, Stack } from "../../src/clients/deploy/mod.ts";
 import { releasesIn } from "../../src/clients/deploy/releases/releases.ts";
 import { decideTraffic, type TaskFacts } from "../../src/core/network/task-traffic.ts";
 import { ReceivedRoutes } from "../../src/features/http-routing/received-routes.ts";
-import { rollBackAbandoned } from "../../src/features/releases/abandoned-releases.ts";
-import { checkReleases } from "../../src/features/releases/release-checks.ts";
 import type { Proxies } from "../../src/features/releases/rules.ts";
 import { deployLockName } from "../../src/lib/base/deploy-lock.ts";
-import { EngineError } from "../../src/lib/base/errors.ts";
 import { silentLog } from "../../src/lib/base/log.ts";
 import { readyPortOf, readyPortTimeoutMs, waitsBeyondTimeout } from "../../src/lib/base/ready-port.ts";
 import { listensElsewhere } from "../../src/lib/problems/mod.ts";
 import { type Config, ConfigSchema, type Task } from "../../src/lib/wire/gen/swarm_objects_pb.ts";
 import { ConfigSpecSchema } from "../../src/lib/wire/gen/swarm_specs_pb.ts";
 import { NodeDescriptionSchema, TaskState } from "../../src/lib/wire/gen/swarm_types_pb.ts";
-import { parseServiceSpec } from "../../src/server/api/parse/service.ts";
-import { serviceJson } from "../../src/server/api/shapes/service.ts";
-import { taskJson } from "../../src/server/api/shapes/task.ts";
 import { swarmFeatures } from "../../src/server/daemon/modules/features.ts";
-import { createConfig, updateData } from "../../src/swarm/manager/control/data-writes.ts";
-import { createService, removeService, updateService } from "../../src/swarm/manager/control/service-writes.ts";
-import { imageOf, ServiceWorld } from "../../src/swarm/manager/orchestrator/testing.ts";
+import { imageOf, type ServiceWorld } from "../../src/swarm/manager/orchestrator/testing.ts";
 import { ownCapabilities } from "../../src/swarm/shared/capabilities.ts";
 import { stateOf } from "../../src/swarm/shared/state/tasks.ts";
+import { currentCode, type ReleaseCode } from "./release-code.ts";
 import { type Faults, Visitors } from "./visitors.ts";
 
 export const features = swarmFeatures(new ReceivedRoutes(silentLog));
@@ -61,6 +46,12 @@ export interface Program {
   readonly exitsAt?: number;
   /** Whether its Dockerfile has a `HEALTHCHECK`. */
   readonly hasOwnCheck?: boolean;
+}
+
+interface Setting {
+  readonly seed: number;
+  readonly programs: ReadonlyMap<string, Program>;
+  readonly code: ReleaseCode;
 }
 
 export interface Interruption {
@@ -93,6 +84,7 @@ export class ReleaseWorld {
   /** Whether the command is `weft rollback`. */
   isRollback = false;
   leaderChangeMs = Number.POSITIVE_INFINITY;
+  readonly #code: ReleaseCode;
   readonly #programs: ReadonlyMap<string, Program>;
   readonly #startedMs = new Map<string, number>();
   readonly #visitors: Visitors;
@@ -101,8 +93,9 @@ export class ReleaseWorld {
   #leader: Disposable;
   #election = Promise.resolve();
 
-  private constructor(swarm: ServiceWorld, programs: ReadonlyMap<string, Program>, seed: number) {
+  private constructor(swarm: ServiceWorld, { seed, programs, code }: Setting) {
     this.swarm = swarm;
+    this.#code = code;
     this.#visitors = new Visitors(seed);
     this.#next = { startMs: swarm.objects.nowMs, faults: { errors: 0, maintenance: 1 } };
     this.#programs = programs;
@@ -111,13 +104,13 @@ export class ReleaseWorld {
   }
 
   /** @param programs by image. */
-  static async open(seed: number, programs: ReadonlyMap<string, Program>): Promise<ReleaseWorld> {
-    const swarm = await ServiceWorld.open({ nodes: 2, seed, features });
+  static async open(seed: number, programs: ReadonlyMap<string, Program>, code = currentCode): Promise<ReleaseWorld> {
+    const swarm = await code.manager.ServiceWorld.open({ nodes: 2, seed, features });
     for (const { id } of swarm.objects.list("node")) {
       const description = create(NodeDescriptionSchema, { hostname: id, ...ownCapabilities });
       await swarm.changeNode(id, (node) => ({ ...node, description }));
     }
-    return new ReleaseWorld(swarm, programs, seed);
+    return new ReleaseWorld(swarm, { seed, programs, code });
   }
 
   async pass(seconds: number): Promise<void> {
@@ -206,7 +199,7 @@ export class ReleaseWorld {
     const call = async <Response>(_method: string, path: string) =>
       this.#read(new URL(path, "http://manager")) as Response;
     const unused = () => assert.fail("a plan only reads");
-    return observeSwarm({ call, bytes: unused, upload: unused, events: unused }, "shop");
+    return this.#code.client.observeSwarm({ call, bytes: unused, upload: unused, events: unused }, "shop");
   }
 
   /** Runs the command to its end, while time passes. */
@@ -220,7 +213,7 @@ export class ReleaseWorld {
       .then(
         ({ isRunning, warnings }) => ({ exit: 0, isRunning, text: warnings.join("\n") }),
         (error: unknown) => ({
-          exit: error instanceof ServiceFailure ? 1 : undefined,
+          exit: error instanceof this.#code.client.ServiceFailure ? 1 : undefined,
           isRunning: false,
           text: String(error),
           error,
@@ -268,6 +261,7 @@ export class ReleaseWorld {
       },
     };
     const { clock } = this.swarm;
+    const { observeSwarm, planChanges, releaseContentOf, rollOut } = this.#code.client;
     const swarm = await observeSwarm(api, stack.name);
     const images = new Map(stack.services.map(({ name, image }) => [name, { reference: image.name, volumes: [] }]));
     const deployment = { stack, swarm, images, shouldPrune: false, containers: new Map() };
@@ -283,6 +277,7 @@ export class ReleaseWorld {
 
   #read({ pathname, searchParams }: URL): unknown {
     const { objects, clock, random } = this.swarm;
+    const { serviceJson, taskJson, EngineError } = this.#code.api;
     const [, kind, id = ""] = pathname.split("/");
     switch (kind === "weft" ? pathname : kind) {
       case "info":
@@ -334,6 +329,8 @@ export class ReleaseWorld {
     { pathname, searchParams }: URL,
     body: { Name: string; Labels: Record<string, string>; Data?: string } | undefined,
   ) {
+    const { parseServiceSpec, EngineError } = this.#code.api;
+    const { createService, updateService, removeService, createConfig, updateData } = this.#code.manager;
     const [, kind, target = ""] = pathname.split("/");
     const common = {
       id: body?.Name ?? target,
@@ -381,6 +378,7 @@ export class ReleaseWorld {
       return this.routes().map(({ route }) => ({ route, status, previousStatus }));
     };
     const countRequests: Proxies["countRequests"] = async ({ seconds }) => this.#countRequests(seconds);
+    const { rollBackAbandoned, checkReleases } = this.#code.leader;
     const jobs = new DisposableStack();
     jobs.use(rollBackAbandoned(options));
     jobs.use(checkReleases({ ...options, proxies: { comparePages, countRequests } }));
