@@ -6,7 +6,9 @@ import { unpackRelease } from "../../../../support/earlier-release.ts";
 import { assertRefused, weftOk, weftOn } from "../../../../support/edge.ts";
 import { eventually, restart, succeeds, type TestLab, withLab } from "../../../../support/lab.ts";
 
-for (const [release, commit] of Object.entries({ "0.4.0": "7028c83f", "0.5.0": "3347a47b" })) {
+const releases = { "0.4.0": "7028c83f", "0.5.0": "3347a47b", "0.6.0": "2b330f6b" };
+
+for (const [release, commit] of Object.entries(releases)) {
   test(`a repository of release ${release} is recovered, and takes further backups`, { timeout: 900_000 }, async () => {
     using tree = await unpackRelease(commit);
     process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
