@@ -38,6 +38,8 @@ export interface JudgedLink {
 /** A weftd that has just started may not know the other hosts, nor they it. */
 export const settleMs = 15_000;
 const minSilentProbes = 20;
+/** A full queue drops all probes of a few rounds. One request is long enough to show a silence of this length. */
+const minSilenceMs = 4000;
 const lostThatDisturb = 3;
 /** By then a manager or a cluster store has noticed that a host is down. */
 const noticedMs = 90_000;
@@ -100,7 +102,7 @@ function isSilenceCertain(own: MeasuredHost, other: MeasuredHost): boolean {
   if (own.measured?.sampling === undefined) return true;
 
   const silence = figuresOf(own, other)?.silence;
-  if (silence === undefined || silence.probes < minSilentProbes) return false;
+  if (silence === undefined || silence.probes < minSilentProbes || silence.forMs < minSilenceMs) return false;
   if (other.measured !== undefined) return true;
   return silence.forMs >= (silence.isHostAnswering ? settleMs : noticedMs);
 }

@@ -131,6 +131,19 @@ test("one request finds a fault that has just begun, and the exact MTU", async (
   assert.deepEqual(swarm.faults(), ["vxlan-lost at host3"]);
 });
 
+test("a queue that overflows at the end of a request is not taken for a firewall", async () => {
+  const swarm = openSwarm(2);
+  const startedAt = swarm.clock.now();
+  const queuedMs = 100;
+  swarm.network.delayMs = () => (swarm.clock.now() - startedAt >= 2400 ? undefined : queuedMs);
+
+  await swarm.measure();
+
+  const silence = swarm.reports()[0]?.measured?.sampling?.figures[0]?.silence;
+  assert.ok(silence !== undefined && silence.probes >= 60);
+  assert.doesNotMatch(swarm.faults().join(), /vxlan-lost/);
+});
+
 test("packets above a link's MTU are not counted as its loss", () => {
   const swarm = openSwarm(2);
   swarm.lose(({ bytes }) => bytes > 1230);
