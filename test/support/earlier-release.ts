@@ -13,3 +13,14 @@ export async function unpackRelease(commit: string): Promise<Disposable & { read
   await must(command(["bash", "-eo", "pipefail", "-c", unpack, home, commit, tree.path]));
   return tree;
 }
+
+/**
+ * Builds the weftd of an unpacked release, as its own launcher would. Each start from the sources would take four times
+ * as long.
+ * @returns the value for WEFTD_PROGRAM.
+ */
+export async function buildDaemon({ path }: { readonly path: string }): Promise<string> {
+  const program = join(path, "weftd.mjs");
+  await must(command([process.execPath, join(path, "tools/bundle.ts"), program, "an earlier release"]));
+  return program;
+}

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { idle, openProject } from "../../../support/deploy.ts";
 import { weft } from "../../../support/doctor.ts";
-import { unpackRelease } from "../../../support/earlier-release.ts";
+import { buildDaemon, unpackRelease } from "../../../support/earlier-release.ts";
 import { assertRefused } from "../../../support/edge.ts";
 import { restart, succeeds, type TestLab, withLab } from "../../../support/lab.ts";
 
@@ -13,7 +13,7 @@ const password = { "weft.http.users": "ann:{SHA}W6ph5Mm5Pz8GgiULbPgzG37mj9g=" };
 
 test("releases and locks are shared with 0.4.0", { timeout: 1_500_000 }, async (t) => {
   using tree = await unpackRelease("7028c83f");
-  process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
+  process.env["WEFTD_PROGRAM"] = await buildDaemon(tree);
   const oldWeft = [process.execPath, `${tree.path}/src/cli/main.ts`];
   const body = async (lab: TestLab) => {
     await formSwarm(lab);

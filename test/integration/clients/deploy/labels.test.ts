@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { formSwarm } from "../../../support/app-image.ts";
 import { healthcheck, idle, openProject } from "../../../support/deploy.ts";
 import { weft } from "../../../support/doctor.ts";
-import { unpackRelease } from "../../../support/earlier-release.ts";
+import { buildDaemon, unpackRelease } from "../../../support/earlier-release.ts";
 import { weftOk } from "../../../support/edge.ts";
 import { requestFrom } from "../../../support/http-routing.ts";
 import { eventually, restart, withLab } from "../../../support/lab.ts";
@@ -119,9 +119,9 @@ test("labels of a project", { timeout: 900_000 }, async (t) => {
 
     await t.test("the route is served after going back, once the check has passed", async () => {
       const check = (release: string) => project.run(...weft, "check-downgrade", release);
-      const goBack = async (release: string, { path }: { readonly path: string }) => {
+      const goBack = async (release: string, tree: { readonly path: string }) => {
         assert.equal((await check(release)).code, 0);
-        await restart(lab, 1, { environment: { WEFTD_PROGRAM: `${path}/src/daemon/main.ts` } });
+        await restart(lab, 1, { environment: { WEFTD_PROGRAM: await buildDaemon(tree) } });
         // A new name shows that the earlier release has read the labels.
         await update(`--label-add=com.docker.lb.hosts=v${release}.test`);
         await eventually(`${release} serves it`, async () => (await page(`v${release}.test`)) === "page 200");

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacePath } from "../../../../src/clients/lab/model.ts";
 import { formSwarm } from "../../../support/app-image.ts";
-import { unpackRelease } from "../../../support/earlier-release.ts";
+import { buildDaemon, unpackRelease } from "../../../support/earlier-release.ts";
 import { createService, labels, requestFrom, weft } from "../../../support/http-routing.ts";
 import { eventually, restart, type TestLab, withLab } from "../../../support/lab.ts";
 import { underLoad } from "../../../support/requests.ts";
 
 test("an upgrade from 0.4.0 replaces each node's proxy once, and no request fails", { timeout: 900_000 }, async (t) => {
   using tree = await unpackRelease("7028c83f");
-  process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
+  process.env["WEFTD_PROGRAM"] = await buildDaemon(tree);
   const body = async (lab: TestLab) => {
     await formSwarm(lab);
     await weft(lab, 1, "http", "enable");
@@ -45,7 +45,7 @@ test("a proxy's node has an address of its own only with a task or with 0.6.0, a
   timeout: 900_000,
 }, async (t) => {
   using tree = await unpackRelease("2b330f6b");
-  const earlier = `${tree.path}/src/daemon/main.ts`;
+  const earlier = await buildDaemon(tree);
   process.env["WEFTD_PROGRAM"] = earlier;
   const body = async (lab: TestLab) => {
     await formSwarm(lab);

@@ -1,6 +1,5 @@
 // Everything for which a manager calls nodes, in swarms where some hosts run release 0.2.0.
 import assert from "node:assert/strict";
-import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { type TestContext, test } from "node:test";
 import { upgradeAtDaemon } from "../../../../src/clients/cli/daemon.ts";
@@ -10,7 +9,7 @@ import { formSwarm } from "../../../support/app-image.ts";
 import { must } from "../../../support/doctor.ts";
 import { assertRefused, taskNamespace, webService, weftOk, weftOn } from "../../../support/edge.ts";
 import "../../../support/etcd.ts";
-import { unpackRelease } from "../../../support/earlier-release.ts";
+import { buildDaemon, unpackRelease } from "../../../support/earlier-release.ts";
 import { eventually, restart, succeeds, type TestLab, withLab } from "../../../support/lab.ts";
 
 const release = "23c88544";
@@ -53,7 +52,7 @@ test("the leader runs this release", { timeout: 900_000 }, async (t) => {
 /** Hosts 1 and 2 are managers. `client` runs on host 2, and `web` on host 3. */
 async function withOldSwarm(name: string, body: (lab: TestLab) => Promise<void>): Promise<void> {
   using tree = await unpackRelease(release);
-  process.env["WEFTD_PROGRAM"] = join(tree.path, "src/daemon/main.ts");
+  process.env["WEFTD_PROGRAM"] = await buildDaemon(tree);
   const prepared = async (lab: TestLab) => {
     await formSwarm(lab);
     await lab.ok(1, "node", "promote", "host2");

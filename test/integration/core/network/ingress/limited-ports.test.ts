@@ -8,7 +8,7 @@ import { formSwarm } from "../../../../support/app-image.ts";
 import { openProject } from "../../../../support/deploy.ts";
 import { plugIn, withDockerd } from "../../../../support/dockerd.ts";
 import { found, must } from "../../../../support/doctor.ts";
-import { unpackRelease } from "../../../../support/earlier-release.ts";
+import { buildDaemon, unpackRelease } from "../../../../support/earlier-release.ts";
 import {
   assertRefused,
   inNamespace,
@@ -247,7 +247,7 @@ async function checkLimitedPorts(lab: TestLab, step: (name: string, body: () => 
 
   await step("they are closed on a node that goes back to 0.6.0, and on a dockerd node", async () => {
     using earlier = await unpackRelease("2b330f6b");
-    await restart(lab, 2, { environment: { WEFTD_PROGRAM: `${earlier.path}/src/daemon/main.ts` } });
+    await restart(lab, 2, { environment: { WEFTD_PROGRAM: await buildDaemon(earlier) } });
     await assertClosed(...forbidden(2));
     await eventually("its task has ended", async () => (await lab.ok(2, "ps", "-q", "--filter", "name=web")) === "");
     await untilOpen([neighbour, lab.host(2).address, ports.open]);

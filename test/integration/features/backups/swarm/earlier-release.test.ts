@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { enableBackups, openLabStorage, weftWith } from "../../../../support/backup-storage.ts";
 import { idle, openProject } from "../../../../support/deploy.ts";
-import { unpackRelease } from "../../../../support/earlier-release.ts";
+import { buildDaemon, unpackRelease } from "../../../../support/earlier-release.ts";
 import { assertRefused, weftOk, weftOn } from "../../../../support/edge.ts";
 import { eventually, restart, succeeds, type TestLab, withLab } from "../../../../support/lab.ts";
 
@@ -11,7 +11,7 @@ const releases = { "0.4.0": "7028c83f", "0.5.0": "3347a47b", "0.6.0": "2b330f6b"
 for (const [release, commit] of Object.entries(releases)) {
   test(`a repository of release ${release} is recovered, and takes further backups`, { timeout: 900_000 }, async () => {
     using tree = await unpackRelease(commit);
-    process.env["WEFTD_PROGRAM"] = `${tree.path}/src/daemon/main.ts`;
+    process.env["WEFTD_PROGRAM"] = await buildDaemon(tree);
     // The lab's usual data roots are copies of one that this release has written.
     await withLab("woldrepo", 2, (lab) => recoverOnThisRelease(lab, release), { prepare: async () => {} });
   });
