@@ -4,6 +4,7 @@
 // start: the library for the log requests its callers.)
 //   bundle.ts OUTFILE MADE_OF       weftd for a checkout, and its threads beside it; the first line is MADE_OF
 //   bundle.ts OUTFILE MADE_OF COPY  the same, with the files in COPY instead of those of their names in src
+//   bundle.ts --command DIRECTORY   weft for a checkout's tests, in parts that are loaded when a command needs them
 //   bundle.ts --programs DIRECTORY  all programs, HAProxy's Lua and the dashboard's page, for a package
 //   bundle.ts --client DIRECTORY    weft without the modules for Linux hosts, and the dashboard's page
 import { existsSync } from "node:fs";
@@ -131,6 +132,16 @@ function optionsFor(sources: Readonly<Record<string, string>>, directory: string
   };
 }
 
+async function bundleCommand(directory: string): Promise<void> {
+  await bundle({
+    ...optionsFor({ weft: programs.weft }, directory),
+    plugins: [ownAddress(undefined), lazyKoffi],
+    splitting: true,
+    // Its threads are not built, so base/installation.ts must find their sources.
+    define: { "import.meta.filename": JSON.stringify(`${home}src/${programs.weft}`) },
+  });
+}
+
 async function bundlePrograms(directory: string): Promise<void> {
   const { weft, ...others } = programs;
   await bundle({ ...optionsFor(others, directory), ...compact });
@@ -157,4 +168,5 @@ async function addPageAndCommit(directory: string): Promise<void> {
 const [first = "", second = "", third] = process.argv.slice(2);
 if (first === "--programs") await bundlePrograms(second);
 else if (first === "--client") await bundleClient(second);
+else if (first === "--command") await bundleCommand(second);
 else await bundleForCheckout(first, second, third);

@@ -1,10 +1,10 @@
 // `weft doctor` as a user runs it, and faults on the wire of a lab for it to find.
 import assert from "node:assert/strict";
-import { fileURLToPath } from "node:url";
 import type { DoctorReport, PathReport } from "../../src/server/api/mod.ts";
+import { commandPath } from "./built-command.ts";
 import { command, type Result, type TestLab } from "./lab.ts";
 
-export const weft = [process.execPath, fileURLToPath(new URL("../../src/clients/cli/main.ts", import.meta.url))];
+export const weft = [process.execPath, commandPath];
 
 export function doctor(lab: TestLab, number: number, ...words: readonly string[]): Promise<Result> {
   return command(["env", `DOCKER_HOST=unix://${lab.host(number).socket}`, ...weft, "doctor", ...words]);

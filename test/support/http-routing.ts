@@ -1,6 +1,6 @@
 // Helpers for HTTP routing in a lab: its commands, and clients outside the hosts.
 import assert from "node:assert/strict";
-import { home } from "../../src/lib/base/installation.ts";
+import { commandPath } from "./built-command.ts";
 import { command, eventually, type TestLab } from "./lab.ts";
 
 /**
@@ -20,13 +20,7 @@ chmod +x /tmp/cgi-bin/*; echo ${name} > /tmp/index.html; exec httpd -f -p 80 -h 
 /** Runs `weft WORDS` with a host's weftd. */
 export async function weft(lab: TestLab, number: number, ...args: readonly string[]): Promise<string> {
   const to = `DOCKER_HOST=unix://${lab.host(number).socket}`;
-  const { code, output, stdout } = await command([
-    "env",
-    to,
-    process.execPath,
-    `${home}/src/clients/cli/main.ts`,
-    ...args,
-  ]);
+  const { code, output, stdout } = await command(["env", to, process.execPath, commandPath, ...args]);
   assert.equal(code, 0, output);
   return stdout;
 }

@@ -2,6 +2,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../src/lib/base/errors.ts";
+import { keepCommand } from "../../test/support/built-command.ts";
 import { machineBudget, runWithinBudget } from "./budget.ts";
 import { checkScript, type Part } from "./choose.ts";
 import { planJobs } from "./jobs.ts";
@@ -13,6 +14,7 @@ const home = fileURLToPath(new URL("../..", import.meta.url));
 export async function runParts(parts: readonly Part[], reporter: Reporter): Promise<void> {
   const { print } = reporter;
   await using _ = gainsByImages(parts) ? await labImages(print) : undefined;
+  using _command = gainsByBuiltCommand(parts) ? builtCommand(print) : undefined;
   const jobs = planJobs(parts, (file) => readFileSync(`${home}${file}`, "utf8"));
   let started = 0;
   using waiting = setTimeout(() => print("== waiting for other test runs on this machine"), 2000);
@@ -35,9 +37,25 @@ function runProcess(files: readonly string[], reporter: Reporter): Promise<void>
 
 /** The images need a lab of their own, which costs more than they save a few files outside an emulated machine. */
 function gainsByImages(parts: readonly Part[]): boolean {
-  return parts.some(
-    ({ name, files }) => name === "full-kernel" || (["integration", "alone"].includes(name) && files.length > 2),
-  );
+  return parts.some(({ name }) => name === "full-kernel") || hasManyLabs(parts);
+}
+
+/** Coverage counts only a command that runs from its sources. */
+function gainsByBuiltCommand(parts: readonly Part[]): boolean {
+  return hasManyLabs(parts) && process.env["WEFT_COVERAGE"] === undefined;
+}
+
+function hasManyLabs(parts: readonly Part[]): boolean {
+  return parts.some(({ name, files }) => ["integration", "alone"].includes(name) && files.length > 2);
+}
+
+function builtCommand(print: Print): Disposable | undefined {
+  try {
+    return keepCommand(`${home}.weft/command.${process.pid}`);
+  } catch (error) {
+    print(`      # weft runs from its sources, because it could not be built: ${messageOf(error)}`);
+    return undefined;
+  }
 }
 
 /** If weftd does not start, the tests report that better, so they run all the same. */
