@@ -150,14 +150,6 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
     "core/engine/runtime-spec",
   ],
   "installed/database": ["swarm/manager/volumes", "swarm/shared/volumes"],
-  "installed/deploy": [
-    "clients/deploy",
-    "features/releases",
-    "swarm/node/images",
-    "swarm/node/volumes",
-    "swarm/manager/volumes/moves",
-    "server/api/routes/remote-tasks",
-  ],
   "installed/docker-host": ["server/daemon", "clients/cli"],
   "installed/monitoring": ["server/daemon", "core/engine/containers", "core/engine/lifecycle"],
   "installed/host-loss": [
@@ -222,6 +214,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "clients/deploy/nearby": ["features/http-routing", "swarm/manager/volumes"],
   "clients/deploy/mistakes": ["features/http-routing/haproxy", "swarm/manager/orchestrator", "lib/problems"],
   "clients/deploy/node-app": ["features/http-routing/haproxy", "swarm/manager/orchestrator", "core/engine/logs"],
+  "clients/deploy/three-hosts": ["swarm/node/volumes", "swarm/manager/volumes/moves"],
   "clients/deploy/shop-sample": ["features/http-routing", "swarm/node/tasks", "features/backups/swarm"],
   "features/doctor": ["clients/cli"],
   "core/engine/builds": ["server/api/buildkit", "core/engine/dockerfile"],
