@@ -2,7 +2,7 @@
 // PUSHES sets the number of pushes and uploads.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BootedHosts } from "../support/booted-host.ts";
+import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { currentPackage, install } from "./weft-package.ts";
 
 const count = Number(process.env["PUSHES"] ?? 10);
@@ -11,7 +11,7 @@ const origin = "https://git.example";
 test("the packages' HAProxy passes pushes and uploads", async (t) => {
   await using hosts = await BootedHosts.open("haproxy");
   const current = await currentPackage();
-  const host = await hosts.boot("one", "bookworm");
+  const host = await hosts.boot("one", "bookworm", enginePackages);
   await host.apt("install --no-install-recommends git curl");
   await install(host, current, "--no-install-recommends");
   await host.ok("test ! -e /usr/sbin/haproxy");

@@ -2,7 +2,7 @@
 // whose insertion it has acknowledged.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { eventually } from "../support/lab.ts";
 import { postgresArchive, postgresImage } from "../support/postgres-image.ts";
 import { currentPackage, install, releasedPackage } from "./weft-package.ts";
@@ -29,9 +29,9 @@ test("a database keeps its rows", async (t) => {
   await using group = await BootedHosts.open("database");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
   const [manager, second, third] = [
-    await group.boot("one", "trixie"),
-    await group.boot("two", "bookworm"),
-    await group.boot("three", "trixie"),
+    await group.boot("one", "trixie", enginePackages),
+    await group.boot("two", "bookworm", enginePackages),
+    await group.boot("three", "trixie", enginePackages),
   ];
   const hosts = [manager, second, third];
   for (const host of hosts) {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { basename } from "node:path";
 import { test } from "node:test";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { checkWorkload, startWorkload } from "./docker-workload.ts";
 import { currentPackage, importToolbox, install, releasedPackage } from "./weft-package.ts";
 
@@ -16,9 +16,9 @@ test("managers keep their data", async (t) => {
   await using group = await BootedHosts.open("going-back");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
   const [one, two, three] = [
-    await group.boot("one", "bookworm"),
-    await group.boot("two", "bookworm"),
-    await group.boot("three", "bookworm"),
+    await group.boot("one", "bookworm", enginePackages),
+    await group.boot("two", "bookworm", enginePackages),
+    await group.boot("three", "bookworm", enginePackages),
   ];
   const installReleased = async (host: BootedHost) => {
     await install(host, released, `${options} etcd-server`);

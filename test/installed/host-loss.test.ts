@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Problem } from "../../src/features/doctor/mod.ts";
 import { openStorage, withoutS3 } from "../support/backup-storage.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { databasesArchive } from "../support/busy-databases.ts";
 import { eventually } from "../support/lab.ts";
 import { openWebhookReceiverAt } from "../support/webhook-receiver.ts";
@@ -49,12 +49,15 @@ test("a site survives the loss of its hosts", { skip: withoutS3 }, async (t) => 
   await using group = await BootedHosts.open("host-loss");
   const current = await currentPackage();
   const [one, two, three] = [
-    await group.boot("one", "trixie"),
-    await group.boot("two", "bookworm"),
-    await group.boot("three", "trixie"),
+    await group.boot("one", "trixie", enginePackages),
+    await group.boot("two", "bookworm", enginePackages),
+    await group.boot("three", "trixie", enginePackages),
   ];
   // These are booted now, so that they get other addresses than the lost hosts.
-  const [newManager, newWorker] = [await group.boot("four", "bookworm"), await group.boot("five", "trixie")];
+  const [newManager, newWorker] = [
+    await group.boot("four", "bookworm", enginePackages),
+    await group.boot("five", "trixie", enginePackages),
+  ];
   const gateway = { namespace: `/run/netns/${await one.router()}`, address: one.address.replace(/\d+$/, "1") };
   await using storage = await openStorage("s3", gateway);
   await using receiver = await openWebhookReceiverAt(gateway);

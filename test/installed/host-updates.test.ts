@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
-import { BootedHosts } from "../support/booted-host.ts";
+import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { containerdVersion, newestContainerd, whileContainersStart } from "../support/containerd-upgrade.ts";
 import { currentPackage, importToolbox, install } from "./weft-package.ts";
 
@@ -13,7 +13,7 @@ const replace = (path: string) => `file=$(readlink -e ${path}); cp -a $file $fil
 
 test("maintenance of the host stops no container", async (t) => {
   await using hosts = await BootedHosts.open("host-updates");
-  const [host, file] = await Promise.all([hosts.boot("one", "trixie"), currentPackage()]);
+  const [host, file] = await Promise.all([hosts.boot("one", "trixie", enginePackages), currentPackage()]);
   await host.apt("install --no-install-recommends needrestart crun");
   // A take-over leaves this program of Docker's package.
   await host.ok("ln -s tini-static /usr/bin/docker-init");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { home } from "../../src/lib/base/installation.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { withoutDebian11 } from "../support/debian.ts";
 import { currentPackage, importToolbox, install, releasedPackage } from "./weft-package.ts";
 
@@ -33,7 +33,7 @@ const skip = withoutDebian11("cadvisor");
 test("cAdvisor and log collectors find the containers of an installed Weft", { skip }, async (t) => {
   await using hosts = await BootedHosts.open("monitoring");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
-  const host = await hosts.boot("one", "bookworm");
+  const host = await hosts.boot("one", "bookworm", enginePackages);
   await install(host, released, "--no-install-recommends rsyslog");
   await importToolbox(host, "docker --context weft");
   await host.ok(`docker --context weft run -d --name old -l team=shop toolbox

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { type TestContext, test } from "node:test";
 import { parse, stringify } from "yaml";
 import { makeCertificate } from "../../src/lib/base/testing-certificate.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { findingOn, followRemedyOn } from "./findings.ts";
 import { codeBlockWith } from "./manual.ts";
 import { currentPackage, importToolbox, install } from "./weft-package.ts";
@@ -38,7 +38,7 @@ const restricted = (port: number): Requests => [
 
 test("the manual's protections", async (t) => {
   await using group = await BootedHosts.open("protections");
-  const host = await group.boot("host", "trixie");
+  const host = await group.boot("host", "trixie", enginePackages);
   await install(host, await currentPackage(), "--no-install-recommends docker-cli apache2-utils curl openssl sudo ufw");
   await importToolbox(host);
   await host.ok(`${addClients}; docker run -d --name web --restart always -p 8080:80 ${server}`);

@@ -2,13 +2,12 @@
 // managers, and the packages whose relations differ from Debian's, but not their kernels or SELinux. Each is ready for
 // `sh dist/install.sh`.
 // `packages` are further Debian packages.
-import type { BootedHost } from "../support/booted-host.ts";
+import { type BootedHost, enginePackages } from "../support/booted-host.ts";
 import { copyPackages, currentFolder } from "./weft-package.ts";
 
 /** The ports between hosts that the manual names, with that of the tunnels. */
 const swarmPorts = ["2377/tcp", "7946/tcp", "7946/udp", "4789/udp", "51820/udp"];
 const removeApt = "rm -r /usr/bin/apt* /usr/bin/dpkg* /etc/dpkg";
-const enginePackages = "containerd runc nftables netbase iproute2 procps tini";
 
 /** Fedora 44 has the trusted certificates only here. */
 export const fedoraCaBundle = "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem";

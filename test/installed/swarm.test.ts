@@ -4,7 +4,7 @@ import { cpSync } from "node:fs";
 import { test } from "node:test";
 import { home } from "../../src/lib/base/installation.ts";
 import { appImage } from "../support/app-image.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { command, succeeds } from "../support/lab.ts";
 import { currentPackage, importToolbox, install, listRemains, releasedPackage, releases } from "./weft-package.ts";
 
@@ -15,46 +15,53 @@ test("a swarm of installed hosts", async (t) => {
   await using group = await BootedHosts.open("swarm");
   const current = await currentPackage();
   const [manager, second, third] = [
-    await group.boot("one", "trixie"),
-    await group.boot("two", "bookworm"),
-    await group.boot("three", "trixie"),
+    await group.boot("one", "trixie", enginePackages),
+    await group.boot("two", "bookworm", enginePackages),
+    await group.boot("three", "trixie", enginePackages),
   ];
   const hosts = [manager, second, third];
-  const formSwarm = async () => {
+  const formSwarm = async (workers: readonly BootedHost[]) => {
     await manager.ok(`${old} swarm init --advertise-addr ${manager.address}`);
     const token = await manager.ok(`${old} swarm join-token -q worker`);
-    for (const host of [second, third]) await host.ok(`${old} swarm join --token ${token} ${manager.address}:2377`);
+    for (const host of workers) await host.ok(`${old} swarm join --token ${token} ${manager.address}:2377`);
   };
 
   for (const release of releases) {
     await t.test(`an upgrade from ${release} fails no request and replaces no task`, async (upgrade) => {
       const released = await releasedPackage(release);
-      for (const host of hosts) {
-        if (release !== releases[0]) await host.ok("apt-get -y purge weft");
+      // The manager runs a task too, so two hosts have traffic between the releases in both directions.
+      const workers = release === releases.at(-1) ? [second, third] : [second];
+      const members = [manager, ...workers];
+      const visitor = workers.at(-1) ?? second;
+      for (const host of members) {
+        await host.ok("if [ -d /usr/lib/weft ]; then apt-get -y purge weft; fi");
         await install(host, released, "--no-install-recommends");
         await importToolbox(host, old);
       }
-      await formSwarm();
+      await formSwarm(workers);
       upgrade.after(async () => {
-        await third.ok("docker rm -f client");
+        await visitor.ok("docker rm -f client");
         await manager.ok("docker service rm web");
-        for (const host of hosts.toReversed()) await host.ok("docker swarm leave --force; docker network prune -f");
+        for (const host of members.toReversed()) await host.ok("docker swarm leave --force; docker network prune -f");
       });
       const options = "--no-resolve-image --name web --mode global --init -p 8080:80";
       await manager.ok(`${old} service create -q ${options} toolbox httpd -f -h /etc`);
       const request = (address: string) => `curl -sSf -m 30 -o /dev/null http://${address}:8080/passwd`;
-      const round = hosts
+      const round = members
         .map(({ address }) => `${request(address)} && echo answered || echo failed ${address}`)
         .join("; ");
-      await third.until(`${old} run --rm toolbox sh -c 'for i in 1 2 3 4 5; do ${round}; done' | sort -u`, "answered");
-      await third.ok(`${old} run -d --name client toolbox sh -c 'while :; do ${round}; sleep 0.2; done'`);
+      await visitor.until(
+        `${old} run --rm toolbox sh -c 'for i in 1 2 3 4 5; do ${round}; done' | sort -u`,
+        "answered",
+      );
+      await visitor.ok(`${old} run -d --name client toolbox sh -c 'while :; do ${round}; sleep 0.2; done'`);
       const before = await manager.ok(tasks);
-      for (const host of hosts) assert.match(await install(host, current), /weftd has restarted/);
+      for (const host of members) assert.match(await install(host, current), /weftd has restarted/);
       await manager.until("docker node ls --format '{{.Status}}' | uniq", "Ready");
       assert.equal(await manager.ok(tasks), before);
-      t.diagnostic(`requests: ${await third.ok("docker logs client | grep -c answered")}`);
-      const failed = await third.ok("docker logs -t client 2>&1 | sed '/ answered$/d'");
-      const logs = await Promise.all(hosts.map((host) => host.ok("journalctl -t weftd -o cat -n 15")));
+      t.diagnostic(`requests: ${await visitor.ok("docker logs client | grep -c answered")}`);
+      const failed = await visitor.ok("docker logs -t client 2>&1 | sed '/ answered$/d'");
+      const logs = await Promise.all(members.map((host) => host.ok("journalctl -t weftd -o cat -n 15")));
       assert.equal(failed, "", [failed, ...logs].join("\n\n"));
     });
   }
@@ -80,7 +87,7 @@ test("a swarm of installed hosts", async (t) => {
         `docker swarm leave --force || true; docker import ${host.copyIn(second.path("/root/weft-examples.tar"))} ${appImage}`,
       );
     }
-    await formSwarm();
+    await formSwarm([second, third]);
     cpSync(`${home}/examples`, manager.path("/root/examples"), { recursive: true });
     const deploy = "docker stack deploy --resolve-image never -c";
     await manager.ok(

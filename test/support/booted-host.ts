@@ -12,8 +12,14 @@ import { takeLock } from "./machine-lock.ts";
 
 export type Suite = "bookworm" | "trixie";
 
+/** The packages that Weft depends on. A test of something else than the first installation gives them to `boot`. */
+export const enginePackages = "containerd runc nftables netbase iproute2 procps tini";
+
 const cache = `${home}/.weft/tools/booted`;
 const aptArchives = "var/cache/apt/archives";
+/** With these options apt fails before it changes anything, if it would have to download a package. */
+const withoutDownloads = "-o Dir::Bin::Methods::http=false -o Dir::Bin::Methods::https=false";
+const refusedDownload = /^E: The method 'https?' is explicitly disabled/m;
 const timeoutMs = 900_000;
 
 /** A group of hosts. Disposing it ends and deletes them. */
@@ -149,18 +155,28 @@ export class BootedHost {
 
   /** Runs `apt-get -y` with these words, after downloading what it needs. Returns all its output. */
   async apt(words: string): Promise<string> {
+    // A prefetch costs seconds, also if earlier hosts have downloaded everything.
+    sharePackages(this.#keptPackages(), this.path(aptArchives));
+    const attempt = await this.run(`apt-get -y ${withoutDownloads} ${words} 2>&1`);
+    if (!refusedDownload.test(attempt.output)) return await succeeds(`apt-get ${words}`, async () => attempt);
+
     await this.prefetch(words);
     return await this.ok(`apt-get -y ${words} 2>&1`);
   }
 
   /** Downloads the packages for an `apt-get` command. They are kept for other hosts of the suite. */
   async prefetch(words: string): Promise<void> {
-    const [kept, archives] = [join(cache, this.#options.suite), this.path(aptArchives)];
-    mkdirSync(kept, { recursive: true });
+    const [kept, archives] = [this.#keptPackages(), this.path(aptArchives)];
     sharePackages(kept, archives);
     // The package lists are as old as the suite's archive.
     await this.download(`apt-get -qy -d ${words} || { apt-get -q update; apt-get -qy -d ${words}; }`);
     sharePackages(archives, kept);
+  }
+
+  #keptPackages(): string {
+    const directory = join(cache, this.#options.suite);
+    mkdirSync(directory, { recursive: true });
+    return directory;
   }
 
   /** The path of one of its files on this machine. /run is not there. */
