@@ -118,6 +118,14 @@ function isListed({ program, predecessor, event, shape }: Case): boolean {
   return (failsRequests && predecessor === "sound") || (event === "outage" && !hasStandby);
 }
 
+/** The same, and the advised label makes it succeed again. */
+async function isCorrected(given: Case): Promise<boolean> {
+  if (!isListed(given)) return false;
+
+  const { hasSucceeded } = await deploy(given, currentCode, { "weft.compare-requests": "false" });
+  return hasSucceeded;
+}
+
 const first = Number(process.env["SEED"] ?? 0);
 const count = Number(process.env["RELEASES"] ?? programs.length * shapes.length);
 
@@ -134,10 +142,7 @@ test(`of ${count} deployments, only those with failed requests fail now and succ
       counts.succeed++;
     } else if (!(await deploy(given, earlierCode)).hasSucceeded) {
       counts.failInBoth++;
-    } else if (
-      isListed(given) &&
-      (await deploy(given, currentCode, { "weft.compare-requests": "false" })).hasSucceeded
-    ) {
+    } else if (await isCorrected(given)) {
       counts.corrected++;
     } else {
       unlisted.push(`SEED=${seed} ${JSON.stringify(given)}\n${now.output}`);
