@@ -173,7 +173,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "installed/setup-formats": ["clients/setup"],
   "installed/setup-public-hosts": ["clients/setup"],
   "installed/setup-upgrade": ["clients/setup"],
-  "installed/upgrade-shop": ["clients/setup", "clients/deploy", "features/http-routing"],
+  "installed/upgrade-shop": ["clients/setup", "clients/deploy", "features/http-routing", "core/network/firewall"],
   "installed/swarm": ["server/daemon"],
   "installed/take-over": ["clients/take-over"],
   "installed/bundled-haproxy": ["features/http-routing/haproxy"],

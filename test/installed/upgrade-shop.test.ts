@@ -1,40 +1,50 @@
-// `weft setup` upgrades three managers of release 0.5.0, and they go back, while visitors use examples/shop and 30 small sites.
+// Three managers of release 0.6.0 are upgraded, and go back, while visitors use examples/shop and 30 small sites.
+// Docker has left a ban in DOCKER-USER on each host.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { namespacePath } from "../../src/clients/lab/model.ts";
 import { installedVersion } from "../../tools/package/model.ts";
-import { checkOut, composeFileOf050 } from "../shop/checkout.ts";
+import { checkOut } from "../shop/checkout.ts";
 import { openClient } from "../shop/client.ts";
 import { formatCounts } from "../shop/scenario.ts";
 import { shopHost, Visitor } from "../shop/visitor.ts";
 import { siteNames } from "../sites/sites.ts";
-import { BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { createSites, SitesVisitor } from "./small-sites.ts";
 import { bootLaptop, bootServer, formManagers, installClient, listNodes, loadShopImages } from "./ssh-hosts.ts";
-import { importToolbox, install, releasedClient, releasedPackage } from "./weft-package.ts";
+import { currentPackage, importToolbox, install, releasedClient, releasedPackage } from "./weft-package.ts";
 
 const showVersion = "dpkg-query --show weft | cut -f2";
-const listProxies = "docker ps -q -f name=weft-http";
 const earlierClient = "DOCKER_HOST=ssh://root@a node /opt/package/weft.cjs";
+const currentClient = "DOCKER_HOST=ssh://root@a weft";
 const sites = siteNames(30);
 
-test("the shop through an upgrade from 0.5.0 and back", { timeout: 2_400_000 }, async (t) => {
+const banned = "10.77.0.200";
+const ban = `-A DOCKER-USER -s ${banned}/32 -j DROP`;
+const noConnection = "000";
+
+test("the shop through an upgrade from 0.6.0 and back", { timeout: 2_400_000 }, async (t) => {
   await using group = await BootedHosts.open("upgrade-shop");
-  const a = await bootServer(group, { name: "a", suite: "trixie" });
-  const b = await bootServer(group, { name: "b", suite: "bookworm" });
-  const c = await bootServer(group, { name: "c", suite: "bookworm" });
+  const a = await bootServer(group, { name: "a", suite: "trixie", packages: "iptables" });
+  const b = await bootServer(group, { name: "b", suite: "bookworm", packages: "iptables" });
+  const c = await bootServer(group, { name: "c", suite: "bookworm", packages: "iptables" });
   const servers = [a, b, c] as const;
   const laptop = await bootLaptop(group, servers);
   await installClient(laptop);
-  await laptop.ok(`tar -C /opt -xf ${laptop.copyIn(await releasedClient("3347a47b"))}`);
-  const released = await releasedPackage("3347a47b");
-  for (const host of servers) await install(host, released);
+  await laptop.ok(`tar -C /opt -xf ${laptop.copyIn(await releasedClient("2b330f6b"))}`);
+  await laptop.apt("install --no-install-recommends iproute2");
+  await laptop.ok(`ip address add ${banned}/24 dev eth0`);
+
+  const released = await releasedPackage("2b330f6b");
+  for (const host of servers) {
+    await host.ok(`iptables -N DOCKER-USER; iptables ${ban}; iptables -A FORWARD -j DOCKER-USER`);
+    await install(host, released);
+  }
   await formManagers(servers);
   await loadShopImages(a);
   for (const host of servers) await importToolbox(host);
 
   const checkout = await checkOut(laptop.path("/root/shop"));
-  const useNewSettings = await checkout.edit("compose.yaml", () => composeFileOf050);
   await laptop.ok(`${earlierClient} http enable; cd shop; ${earlierClient} deploy`);
   await createSites(a, sites);
   const entries = servers.map(({ address }) => `http://${address}`);
@@ -54,60 +64,78 @@ test("the shop through an upgrade from 0.5.0 and back", { timeout: 2_400_000 }, 
       t.diagnostic(`small sites: ${failures.length} of ${sent} requests failed`);
       assert.deepEqual({ missing, failures: [...tally.failures, ...failures] }, { missing: [], failures: [] });
     });
+
   const tasksOf = (services: string) => a.ok(`docker service ps -q -f desired-state=running ${services} | sort`);
+  const allTasks = () => tasksOf(`$(docker stack services -q shop) ${sites.join(" ")}`);
   const databaseTasks = await tasksOf("shop_db shop_redis");
-  const deploy = async (weft = "weft") => {
+  const deploy = async (weft: string) => {
     await laptop.ok(`cd shop; ${weft} deploy`);
     for (const { version } of await visitor.get("/")) assert.equal(version, checkout.version);
     assert.equal(await tasksOf("shop_db shop_redis"), databaseTasks);
   };
-  const replacesProxies = async (act: () => Promise<unknown>) => {
-    const proxies = await Promise.all(servers.map((host) => host.ok(listProxies)));
-    await act();
-    for (const [index, host] of servers.entries())
-      await host.until(listProxies, new RegExp(`^(?!${proxies[index]})\\w+\n$`));
+
+  const installInTurn = async (file: string, version: string) => {
+    for (const host of servers) {
+      await install(host, file, "--allow-downgrades");
+      await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
+      assert.equal(await host.ok(showVersion), version);
+    }
+
+    // Whether the proxies are replaced depends on the two releases' supervisors and versions of Node.
+    await a.until("weft doctor | sed '/WEFT646/!d' | wc -l", "0");
+    for (const host of servers) await host.until("docker ps -q -f name=weft-http | wc -l", "1");
   };
 
-  await underRequests("the upgrade replaces the proxies, and no other task", async () => {
-    const services = `$(docker stack services -q shop) ${sites.join(" ")}`;
-    const before = await tasksOf(services);
-    await replacesProxies(() => laptop.ok("weft setup root@a root@b root@c --yes"));
-    for (const host of servers) assert.equal(await host.ok(showVersion), installedVersion());
-    assert.equal(await tasksOf(services), before);
+  const statusForBanned = ({ address }: BootedHost) => {
+    const options = `--interface ${banned} --connect-timeout 2 -o /dev/null -w '%{http_code}'`;
+    return laptop.ok(`curl -s ${options} -H 'Host: ${shopHost}' http://${address}/ || true`);
+  };
+  const statusesForBanned = () => Promise.all(servers.map(statusForBanned));
+
+  await t.test("0.6.0 ignores the ban", async () => {
+    assert.deepEqual(await statusesForBanned(), ["200", "200", "200"]);
   });
 
-  await underRequests("the client of 0.5.0 deploys to the new hosts", async () => {
+  await underRequests("the upgrade keeps the services' tasks, and the ban takes effect", async () => {
+    const before = await allTasks();
+    await installInTurn(await currentPackage(), installedVersion());
+
+    assert.equal(await allTasks(), before);
+    assert.deepEqual(await statusesForBanned(), [noConnection, noConnection, noConnection]);
+  });
+
+  await underRequests("the client of 0.6.0 deploys to the new hosts", async () => {
     await checkout.changeCode();
     await deploy(earlierClient);
   });
 
-  await underRequests("the new client deploys the new settings", async () => {
-    await useNewSettings();
-    await deploy();
-  });
-
-  await underRequests("a release with a migration follows", async () => {
+  await underRequests("the new client deploys a release with a migration, and the ban still holds", async () => {
     await checkout.addMigration();
-    await deploy();
+    await deploy(currentClient);
+    assert.deepEqual(await statusesForBanned(), [noConnection, noConnection, noConnection]);
   });
 
-  await t.test("the package refuses to go back while a label would lose its protection", async (t) => {
-    await a.ok("docker node update --label-add weft.data-path-only=true a");
-    t.after(() => a.ok("docker node update --label-rm weft.data-path-only a"));
+  await t.test("the package refuses to go back while a port would open at every address", async (t) => {
+    const port = "--publish 8099:80 --label weft.publish-on=127.0.0.1";
+    await a.ok(`docker service create -d --no-resolve-image --name private --replicas 0 ${port} toolbox`);
+    t.after(() => a.ok("docker service rm private"));
+
     await assert.rejects(install(a, released, "--allow-downgrades"), /first change the labels/);
     assert.equal(await a.ok(showVersion), installedVersion());
   });
 
-  await underRequests("the hosts go back, and keep the databases' tasks", async () => {
-    await a.ok("docker service update -d --label-add weft.blue-green=off shop_nginx");
-    await a.until("docker service ps shop_nginx --format '{{.DesiredState}}' | sed '/Ready/!d' | wc -l", "0");
-    await replacesProxies(async () => {
-      for (const host of servers) {
-        await install(host, released, "--allow-downgrades");
-        await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
-        assert.equal(await host.ok(showVersion), "0.5.0");
-      }
-    });
-    assert.equal(await tasksOf("shop_db shop_redis"), databaseTasks);
+  await underRequests("the way back keeps the tasks, and the ban where it was copied as the manual says", async () => {
+    const before = await allTasks();
+    for (const host of [a, b]) await host.ok(`nft add rule inet user-weft forward ip saddr ${banned} drop`);
+    await installInTurn(released, "0.6.0");
+
+    assert.equal(await allTasks(), before);
+    assert.deepEqual(await statusesForBanned(), [noConnection, noConnection, "200"]);
+    for (const host of servers) assert.equal(await host.ok("iptables -S DOCKER-USER"), `-N DOCKER-USER\n${ban}`);
+  });
+
+  await underRequests("the client of 0.6.0 deploys after the new client's release", async () => {
+    await checkout.changeCode();
+    await deploy(earlierClient);
   });
 });

@@ -5,9 +5,6 @@ import { cacheDirectory, home } from "../../src/lib/base/installation.ts";
 import { postgresArchive } from "../support/postgres-image.ts";
 import { postgresChanges } from "../support/shop-project.ts";
 
-/** The shop's file as release 0.5.0 has it, for swarms that do not know `x-weft-defaults`. */
-export const composeFileOf050 = await readFile(new URL("compose-0.5.0.yaml", import.meta.url), "utf8");
-
 /** Takes an edit back. */
 export type Revert = () => Promise<void>;
 
