@@ -1,18 +1,20 @@
 // An upgrade stops the old weftd by a signal, and a race there shows only in some of the tries. So the package's script
-// stops each release twenty times: a drop-in makes the successor the old program again, until the last round.
+// stops the last release twenty times: a drop-in makes the successor the old program again, until the last round.
+// The script is the same for all releases, so it stops each older one twice: with a client, and without.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BootedHosts } from "../support/booted-host.ts";
 import { currentPackage, importToolbox, install, releasedPackage, releases } from "./weft-package.ts";
 
-const rounds = 20;
 const docker = "docker --context weft";
 const dropIn = "/etc/systemd/system/weftd.service.d/old.conf";
 const containers = `${docker} inspect -f '{{.State.Pid}} {{.State.StartedAt}}' plain once; ${docker} exec once ls /data`;
 const mainPid = "$(systemctl show -P MainPID weftd)";
 
 for (const release of releases) {
-  test(`twenty upgrades from ${release} stop no container`, async () => {
+  const rounds = release === releases.at(-1) ? 20 : 2;
+
+  test(`${rounds} upgrades from ${release} stop no container`, async () => {
     await using hosts = await BootedHosts.open(`upgrade-${release}`);
     const [released, current] = [await releasedPackage(release), await currentPackage()];
     const host = await hosts.boot("one", "trixie");
@@ -27,7 +29,7 @@ for (const release of releases) {
     await host.ok(`systemd-run --unit client sh -c 'while :; do ${docker} events; done'`);
 
     for (let round = 1; round <= rounds; round++) {
-      if (round === rounds / 2) await host.ok("systemctl stop client");
+      if (round === rounds / 2 + 1) await host.ok("systemctl stop client");
       if (round === rounds) await host.ok(`rm ${dropIn}`);
       const pid = await host.ok(`echo ${mainPid}`);
       const output = await (round === 1
