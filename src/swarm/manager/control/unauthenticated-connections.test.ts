@@ -10,11 +10,11 @@ function visits() {
   const come = (id: string, address: string) => {
     unknownClients.add(id, address, { destroy: () => gone.push(id) as never });
   };
-  return { clock, strangers: unknownClients, gone, come };
+  return { clock, unknownClients, gone, come };
 }
 
 test("an unauthenticated client's time is limited, a node's is not", () => {
-  const { clock, strangers: unknownClients, gone, come } = visits();
+  const { clock, unknownClients, gone, come } = visits();
   come("a", "10.0.0.1");
   come("b", "10.0.0.1");
   unknownClients.remove("b");
@@ -26,7 +26,7 @@ test("an unauthenticated client's time is limited, a node's is not", () => {
 });
 
 test("too many from one address: its oldest goes, others stay", () => {
-  const { strangers: unknownClients, gone, come } = visits();
+  const { unknownClients, gone, come } = visits();
   come("other", "10.0.0.2");
   for (let i = 0; i < 130; i++) come(`a${i}`, "10.0.0.1");
   assert.deepEqual(gone, ["a0", "a1"]);
@@ -34,7 +34,7 @@ test("too many from one address: its oldest goes, others stay", () => {
 });
 
 test("too many of all: the oldest goes", () => {
-  const { strangers: unknownClients, gone, come } = visits();
+  const { unknownClients, gone, come } = visits();
   for (let i = 0; i < 600; i++) come(`s${i}`, `10.0.${i >> 4}.1`);
   assert.equal(unknownClients.size, 512);
   assert.deepEqual(gone.slice(0, 2), ["s0", "s1"]);
