@@ -70,7 +70,10 @@ export interface RemovedTaskLog {
 /** Connects containers with networks and separates them, running or not. */
 export interface ContainerNetworking {
   connect(id: string, request: EndpointRequest, signal: AbortSignal): Promise<void>;
-  /** Connects a running container with further networks in one change: with all of them, or none. */
+  /**
+   * Connects a running container with further networks in one change: with all of them, or none. It is for weftd's own
+   * use, and marks the endpoints as automatic.
+   */
   connectAll(id: string, networkIds: readonly string[], signal: AbortSignal): Promise<void>;
   disconnect(id: string, network: string, force: boolean, signal: AbortSignal): Promise<void>;
 }

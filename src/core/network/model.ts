@@ -73,6 +73,8 @@ export interface EndpointRequest {
   readonly network: string;
   /** Set if `network` was a name when the request was stored. */
   readonly isByName?: true;
+  /** Set if weftd has connected the network by itself, so that it may also disconnect it. */
+  readonly isAutomatic?: true;
   readonly ipv4: IpAddress | undefined;
   readonly ipv6: IpAddress | undefined;
   readonly mac: MacAddress | undefined;

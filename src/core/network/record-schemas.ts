@@ -56,6 +56,7 @@ export const networkSchema = schemaOf<model.Network>({
 export const endpointRequestSchema = schemaOf<model.EndpointRequest>({
   network: string,
   isByName: mark,
+  isAutomatic: mark,
   ipv4: ip.optional(),
   ipv6: ip.optional(),
   mac: mac.optional(),

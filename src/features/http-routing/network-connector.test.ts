@@ -30,7 +30,8 @@ test("the task's own networks, the default bridge and the operator's are not con
     { network: "ingress-id", task: {} },
     { network: "bridge" },
     { network: "debugging", isByName: true },
-    { network: "site-id" },
+    { network: "debugging-id" },
+    { network: "site-id", isAutomatic: true },
   ];
   const find = () => ({ spec: { endpoints } }) as unknown as ContainerRecord;
   const connector = new NetworkConnector({ find, connectAll: async () => {} }, "c");

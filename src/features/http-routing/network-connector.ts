@@ -1,5 +1,4 @@
 import type { ContainerList, ContainerNetworking } from "../../core/engine/mod.ts";
-import { predefinedNames } from "../../core/network/mod.ts";
 
 /** All networks of a batch must be installed on the node within the time limit of one attachment. */
 const batchSize = 25;
@@ -22,11 +21,13 @@ export class NetworkConnector {
     return new Set(this.#containers.find(this.#containerId).spec.endpoints.map(({ network }) => network));
   }
 
-  /** The networks that were connected for routes, also by an earlier weftd. The others are the task's or the operator's. */
+  /**
+   * The networks that were connected for routes, also before weftd restarted. The others are the task's or the
+   * operator's. compat: 0.6.0 and earlier releases marked none.
+   */
   connectedForRoutes(): ReadonlySet<string> {
     const { endpoints } = this.#containers.find(this.#containerId).spec;
-    const byId = endpoints.filter(({ network, isByName }) => isByName !== true && !predefinedNames.has(network));
-    return new Set(byId.filter(({ task }) => task === undefined).map(({ network }) => network));
+    return new Set(endpoints.filter(({ isAutomatic }) => isAutomatic).map(({ network }) => network));
   }
 
   /**

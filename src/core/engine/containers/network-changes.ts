@@ -77,7 +77,7 @@ export async function connectNetworks(
   if (state.kind !== "running" || sandboxId === undefined) {
     throw new EngineError("conflict", `container ${id} is not running`);
   }
-  const requests = networkIds.map((networkId) => plainEndpoint(networkId));
+  const requests = networkIds.map((networkId): EndpointRequest => ({ ...plainEndpoint(networkId), isAutomatic: true }));
   // An earlier call may have failed to store what it had joined.
   const joined = new Set(networks.sandbox(sandboxId)?.endpoints.map(({ networkId }) => networkId));
   const missing = requests.filter(({ network }) => !joined.has(network));

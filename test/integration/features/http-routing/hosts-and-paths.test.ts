@@ -187,6 +187,10 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
       await create("old", "old", ...onManager, ...labels("hosts=old.example.com", "port=80"));
       await answers("old.example.com", "/", /^old 200$/);
 
+      const proxy = await lab.ok(3, "ps", "--quiet", "--filter", "name=weft-http");
+      const operatorsNetwork = await lab.ok(3, "network", "create", "debugging");
+      await lab.ok(3, "network", "connect", operatorsNetwork, proxy);
+
       const { pidFile } = lab.host(3);
       process.kill(Number(await readFile(pidFile, "utf8")), "SIGKILL");
       await eventually("weftd is gone", async () => weftdIn(pidFile) === undefined);
@@ -196,6 +200,9 @@ test("services behind one port of every node", { skip: isRoot ? false : "needs r
 
       await eventually("the proxy has left", async () => (await lab.docker(3, "network", "inspect", "old")).code !== 0);
       await eventually("the subnet is free", async () => (await createNetwork()).code === 0);
+
+      const members = await lab.ok(3, "network", "inspect", "--format", "{{len .Containers}}", "debugging");
+      assert.equal(members, "1", "the proxy stays in the network that the operator has connected");
     });
   });
 });
