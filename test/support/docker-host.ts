@@ -68,6 +68,10 @@ const reasons: readonly (readonly [string, RegExp])[] = [
   ["the mesh's namespace is not listed", /^networks\.ingress\.(Containers|Peers)$/],
   ["the manager has written the record again", /^(services|nodes)\.[^.]+\.(Version\.Index|UpdatedAt)$/],
   ["no virtual IP without an address on the host's network", /^services\.on-host\.Endpoint\./],
+  [
+    "the host's network has the id that `network ls` shows",
+    /^services\.on-host\.Spec\.TaskTemplate\.Networks\.0\.Target$/,
+  ],
   ["dockerd shows a gateway that it chose only after its restart", /^networks\.small\.IPAM\.Config\.0\.Gateway$/],
   ["dockerd shows when a volume's directory last changed", /^volumes\.of-service\.CreatedAt$/],
   ["another engine", /\.Description\.Engine\./],

@@ -12,5 +12,6 @@ export type { ApiModules, ApiSettings, HostFacts } from "./modules.ts";
 export { parseContainer } from "./parse/container.ts";
 export { taskHandlers } from "./routes/remote-tasks/handlers.ts";
 export { type Api, type ApiOptions, openApi } from "./server.ts";
+export { serviceWithLocalIds } from "./shapes/local-network-ids.ts";
 export { serviceSpecJson } from "./shapes/service.ts";
 export { currentVersion, dockerVersion, formatVersion, minimumVersion } from "./version.ts";

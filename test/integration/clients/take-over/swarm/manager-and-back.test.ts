@@ -25,6 +25,9 @@ const swarm = `set -e
   printf s3cret | docker secret create word -
   docker service create -d --no-resolve-image --name web --mode global --network cloth -p 8080:80 --secret word \\
     --stop-signal KILL ${image} sh -c 'mkdir /www; hostname >/www/index.html; exec httpd -f -p 80 -h /www'
+  for network in host bridge; do
+    docker service create -d --no-resolve-image --name on-$network --network $network --replicas 0 ${image}
+  done
   docker run -d --name member --restart always --network cloth ${image} sleep 99999`;
 
 test("weft take-over brings the manager of a swarm, and back", async (t) => {
@@ -46,7 +49,7 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     const before = { worker: await containersOf(worker), nodes: await host.ok("docker node ls -q | sort") };
 
     const check = await host.ok("weft take-over --check");
-    assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 2 services, 1 secret, /m);
+    assert.match(check, /^ {2}swarm: this host stays the manager of its swarm: 4 services, 1 secret, /m);
     assert.match(check, /^ {2}swarm: 1 other node will find this manager again/m);
     assert.match(check, /^ {2}security: the authorization plugin guard is used as before$/m);
     assert.doesNotMatch(check, /Blocks the migration|Will not be migrated/);
@@ -78,11 +81,12 @@ test("weft take-over brings the manager of a swarm, and back", async (t) => {
     const refused = await host.run("weft take-over --back");
     assert.match(refused.stderr, /Docker does not know .*service late.* created since/);
     assert.match(refused.stderr, /the changes of service web/);
+    assert.doesNotMatch(refused.stderr, /on-host|on-bridge/);
     await host.ok("weft take-over --back --leave");
     await allReady(host);
     await runs(host, 2);
     await reaches(worker);
-    assert.equal(await host.ok("docker service ls --format '{{.Name}}'"), "db\nweb");
+    assert.equal(await host.ok("docker service ls --format '{{.Name}}'"), "db\non-bridge\non-host\nweb");
 
     // A dockerd that is killed leaves its containers, and its overlays' namespaces with their tunnels.
     await host.ok("pid=$(cat /run/docker.pid); kill -9 $pid; while kill -0 $pid 2>/dev/null; do sleep 0.1; done");
