@@ -18,15 +18,16 @@ import type { FromHost, ToHost } from "./driver-host.ts";
 
 const script = fileURLToPath(new URL("driver-host.ts", import.meta.url));
 
+/** An overlay of a cluster store, which goes with its last endpoint. In a swarm, the agent would have to remove it. */
 export function testNetwork(number: number, options: Record<string, string>): Network {
   return {
     id: `secret${number}`.padEnd(25, "0"),
     createdAt: "",
-    scope: "swarm",
+    scope: "global",
     spec: {
       name: `secret${number}`,
       driver: "overlay",
-      scope: "swarm",
+      scope: "global",
       ipam: { driver: "default", options: {}, pools: [] },
       enableIpv4: true,
       enableIpv6: false,
