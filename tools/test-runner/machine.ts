@@ -84,6 +84,8 @@ async function runUnder(
     // containerd's overlays do not work.
     WEFT_LAB_DIR: "/tmp/weft-lab",
     WEFT_LAB_PATIENCE_S: "600",
+    // Minutes of silence are usual here, and saving the stacks would take the processors from the test.
+    WEFT_TEST_SILENCE_S: "900",
     NODE_COMPILE_CACHE: cache,
     WEFTD_PROGRAM: weftd,
     WEFTD_NODE_FLAGS: emulatedFlags.join(" "),

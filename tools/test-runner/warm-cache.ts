@@ -6,7 +6,8 @@ import { flushCompileCache } from "node:module";
 import { fileURLToPath } from "node:url";
 
 const home = fileURLToPath(new URL("../..", import.meta.url));
-const isProgram = (file: string) => /(^|\/)main\.ts$|\.test\.ts$/.test(file);
+// transfer-main.ts would end this process when it finds no input.
+const isProgram = (file: string) => /(^|\/)(transfer-)?main\.ts$|\.test\.ts$/.test(file);
 
 for (const file of globSync("src/**/*.ts", { cwd: home }).sort()) {
   if (isProgram(file)) continue;
