@@ -129,9 +129,15 @@ export class HostContainers implements ContainerNetworks {
     return this.#deps.sandboxes.prepare(sandboxId, mode, new AbortController().signal);
   }
 
-  openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox> {
-    const { meter, sandboxes } = this.#deps;
-    return this.#reapingIfItFails(timed(meter, "network.allocate", () => sandboxes.open(request, signal)));
+  async openSandbox(request: SandboxRequest, signal: AbortSignal): Promise<Sandbox> {
+    const { catalogue, meter, sandboxes, shared } = this.#deps;
+    const former = catalogue.endpointsOf(request.sandboxId).map(({ id }) => id);
+    const opening = timed(meter, "network.allocate", () => sandboxes.open(request, signal));
+    const sandbox = await this.#reapingIfItFails(opening);
+
+    const hasLeftNetwork = former.some((id) => catalogue.endpoint(id) === undefined);
+    if (hasLeftNetwork) shared.reapSoon();
+    return sandbox;
   }
 
   recoverSandbox(request: SandboxRequest): Promise<void> {

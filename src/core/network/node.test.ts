@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { EngineError } from "../../lib/base/errors.ts";
 import { formatCidr, parseCidr, parseIp } from "../../lib/base/ip.ts";
+import { eventually } from "../../lib/base/testing-eventually.ts";
 import { type Change, MemoryStore } from "../../lib/store/mod.ts";
 import { openFakeKernel } from "../kernel/mod.ts";
 import { noSwarm, openFakeNetworks } from "./fake.ts";
@@ -129,6 +130,22 @@ test("a network that the manager has taken back goes after its last container, u
       await module.containers.closeSandbox(second.id, signal);
       for (let turn = 0; turn < 100 && isHere(); turn++) await new Promise(setImmediate);
       assert.equal(isHere(), false);
+    },
+    { swarm: () => fake.swarm, peerTable: fake.peers },
+  );
+});
+
+test("a network that the manager has taken back goes when its last sandbox is rebuilt without it", async () => {
+  const holder: { module?: NetworkModule } = {};
+  const fake = fakeSwarm(() => holder.module as NetworkModule);
+  await withNetworks(
+    async ({ module, request }) => {
+      holder.module = module;
+      await module.containers.openSandbox(request("peer", "ov"), signal);
+      await module.node.removeSwarmNetwork(fake.overlay.id, signal);
+
+      await module.containers.openSandbox(request("peer", "bridge"), signal);
+      await eventually("the network is gone", () => module.networks.endpoints(fake.overlay.id).length === 0);
     },
     { swarm: () => fake.swarm, peerTable: fake.peers },
   );
