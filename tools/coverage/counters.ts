@@ -53,6 +53,8 @@ function map(path: string): Float64Array {
   }
   try {
     const { size } = fstatSync(fd);
+    // ffi/library.ts wants this size, and cannot set it after the first library.
+    koffi.config({ async_stack_size: 512 * 1024 });
     const mmap = koffi.load("libc.so.6").func("void *mmap(void *, size_t, int, int, int, long)");
     const address = mmap(null, size, readAndWrite, mapShared, fd, 0);
     if (BigInt.asIntN(64, koffi.address(address)) === -1n)

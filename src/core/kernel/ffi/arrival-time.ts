@@ -1,6 +1,6 @@
 // When the kernel received a packet. That does not depend on when this process reads it.
-import koffi from "koffi";
 import { AF, openSocketFd, SOCK } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 
 const SIOCGSTAMPNS = 0x8907;
 const CLOCK_REALTIME = 0;
@@ -9,7 +9,7 @@ const CLOCK_REALTIME = 0;
 const time = new BigInt64Array(2);
 
 function open() {
-  const libc = koffi.load("libc.so.6");
+  const libc = loadLibrary("libc.so.6");
   const native = {
     ioctl: libc.func("int ioctl(int fd, unsigned long request, _Out_ int64_t *time)"),
     clockGettime: libc.func("int clock_gettime(int clock, _Out_ int64_t *time)"),

@@ -1,5 +1,6 @@
 import koffi from "koffi";
 import { closeFd, openSocketFd } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 
 const SIOCETHTOOL = 0x8946;
 const ETHTOOL_GSTRINGS = 0x1b;
@@ -13,7 +14,7 @@ const nameBytes = 32;
 const spareBytes = 1 << 16;
 const [AF_INET, SOCK_DGRAM] = [2, 2];
 
-const declare = () => koffi.load("libc.so.6").func("int ioctl(int fd, unsigned long request, void *argument)");
+const declare = () => loadLibrary("libc.so.6").func("int ioctl(int fd, unsigned long request, void *argument)");
 /** Declared once, at the first call. */
 let ioctl: ReturnType<typeof declare> | undefined;
 

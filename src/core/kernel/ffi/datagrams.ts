@@ -3,6 +3,7 @@ import { type IpAddress, ipFromBytes } from "../../../lib/base/ip.ts";
 import type { KernelError } from "../kernel.ts";
 import { errno } from "./errno.ts";
 import { AF, closeFd, setSocketOption, socketName, systemError } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 import { watchReadable } from "./poll.ts";
 import { watchUrgent } from "./urgent-sockets.ts";
 
@@ -202,7 +203,7 @@ const controlBytes = 40;
 const dataBytes = 1 << 16;
 
 function open(): Buffers {
-  const libc = koffi.load("libc.so.6");
+  const libc = loadLibrary("libc.so.6");
   const native: Native = {
     recvmmsg: libc.func(
       "int recvmmsg(int fd, uintptr_t headers, unsigned int count, int flags, void *timeout)",

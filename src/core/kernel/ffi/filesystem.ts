@@ -1,6 +1,7 @@
 import koffi from "koffi";
 import { bytesOfName, textOfName } from "../../../lib/base/file-names.ts";
 import { errno } from "./errno.ts";
+import { loadLibrary } from "./library.ts";
 
 /**
  * File system calls that Node does not have. They act on the calling thread. A process that leaves its mount
@@ -34,7 +35,7 @@ const loaded = new Map<string, Native>();
 function call(name: keyof typeof prototypes, ...args: Argument[]): number {
   let native = loaded.get(name);
   if (native === undefined) {
-    native = koffi.load("libc.so.6").func(prototypes[name]) as unknown as Native;
+    native = loadLibrary("libc.so.6").func(prototypes[name]) as unknown as Native;
     loaded.set(name, native);
   }
   return Number(native(...args));

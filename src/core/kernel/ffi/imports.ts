@@ -1,5 +1,6 @@
 import koffi from "koffi";
 import { systemError } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 
 /** dlfcn.h */
 const RTLD = { NOW: 2, NOLOAD: 4, DI_LINKMAP: 2 } as const;
@@ -17,7 +18,7 @@ const PROT_READ_WRITE = 3;
 export function replaceImport(library: string, name: string, replacement: bigint): void {
   const entries = findEntries(library, name);
   if (entries.length === 0) throw new Error(`${library} does not import ${name}`);
-  const libc = koffi.load("libc.so.6");
+  const libc = loadLibrary("libc.so.6");
   const pageBytes = BigInt(libc.func("int getpagesize()")());
   const protect = libc.func("int mprotect(uintptr_t address, size_t length, int protection)");
   for (const entry of entries) {
@@ -54,7 +55,7 @@ function findEntries(library: string, name: string): readonly bigint[] {
 }
 
 function linkMap(library: string): bigint {
-  const libdl = koffi.load("libdl.so.2");
+  const libdl = loadLibrary("libdl.so.2");
   const handle: unknown = libdl.func("void *dlopen(const char *name, int flags)")(library, RTLD.NOW | RTLD.NOLOAD);
   const info = libdl.func("int dlinfo(void *handle, int request, _Out_ void *result)");
   const result = Buffer.alloc(8);

@@ -1,6 +1,7 @@
 import koffi from "koffi";
 import { KernelError } from "../kernel.ts";
 import { describeErrno, errno } from "./errno.ts";
+import { loadLibrary } from "./library.ts";
 
 // koffi has no ssize_t; intptr_t comes back as number or bigint, hence the Number() around it.
 const prototypes = {
@@ -52,7 +53,7 @@ const loaded = new Map<Name, Native>();
 function native(name: Name): Native {
   let found = loaded.get(name);
   if (found === undefined) {
-    found = koffi.load("libc.so.6").func(prototypes[name]) as unknown as Native;
+    found = loadLibrary("libc.so.6").func(prototypes[name]) as unknown as Native;
     loaded.set(name, found);
   }
   return found;

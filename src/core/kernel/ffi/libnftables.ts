@@ -1,6 +1,7 @@
 import koffi, { type LibraryHandle } from "koffi";
 import { EngineError, messageOf } from "../../../lib/base/errors.ts";
 import { replaceImport } from "./imports.ts";
+import { loadLibrary } from "./library.ts";
 
 const libraryName = "libnftables.so.1";
 
@@ -84,7 +85,7 @@ function installFilter(lib: LibraryHandle, filter: (datagram: Uint8Array) => voi
 
 function open(): LibraryHandle {
   try {
-    return koffi.load(libraryName);
+    return loadLibrary(libraryName);
   } catch (error) {
     throw new EngineError("unavailable", `cannot load ${libraryName} (package libnftables1): ${messageOf(error)}`, {
       cause: error,

@@ -1,6 +1,7 @@
 import koffi from "koffi";
 import { errno } from "./errno.ts";
 import { socketName } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 
 const SOL_NETLINK = 270;
 const NETLINK_LISTEN_ALL_NSID = 8;
@@ -89,7 +90,7 @@ export function netlinkPort(fd: number): number {
  * struct iovec:  0 base   8 u64 length
  */
 function open(): Buffers {
-  const libc = koffi.load("libc.so.6");
+  const libc = loadLibrary("libc.so.6");
   const native: Native = {
     recvmsg: libc.func("intptr_t recvmsg(int fd, void *header, int flags)") as unknown as Native["recvmsg"],
     getsockopt: libc.func(

@@ -1,6 +1,7 @@
 import koffi from "koffi";
 import { errno } from "./errno.ts";
 import { closeFd, systemError } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 import { setBufferSize } from "./socket-buffers.ts";
 
 /** Passes descriptors between processes: over unix sockets (unix(7), SCM_RIGHTS) and by pidfd_getfd(2). */
@@ -136,7 +137,7 @@ function failed(step: string) {
  * struct iovec:  0 base   8 u64 length
  */
 function open(): Buffers {
-  const libc = koffi.load("libc.so.6");
+  const libc = loadLibrary("libc.so.6");
   const native: Native = {
     socketpair: libc.func(
       "int socketpair(int domain, int type, int protocol, _Out_ int *pair)",

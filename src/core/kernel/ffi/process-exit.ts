@@ -1,10 +1,10 @@
-import koffi from "koffi";
 import { closeFd } from "./libc.ts";
+import { loadLibrary } from "./library.ts";
 import { watchReadable } from "./poll.ts";
 
 /** The number is the same on x86-64 and arm64. */
 const SYS_pidfd_open = 434;
-const syscall = koffi.load("libc.so.6").func("long syscall(long number, long pid, long flags)");
+const syscall = loadLibrary("libc.so.6").func("long syscall(long number, long pid, long flags)");
 
 /**
  * Calls `onExit` once when a process has ended, which need not be a child. Undefined if the process is gone, or the

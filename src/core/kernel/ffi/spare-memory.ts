@@ -1,8 +1,8 @@
 import { readFileSync, readlinkSync } from "node:fs";
-import koffi from "koffi";
+import { loadLibrary } from "./library.ts";
 
 const MADV_DONTNEED = 4;
-const libc = koffi.load("libc.so.6");
+const libc = loadLibrary("libc.so.6");
 
 interface Region {
   readonly start: number;
