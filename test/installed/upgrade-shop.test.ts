@@ -1,4 +1,4 @@
-// Three managers of release 0.6.0 are upgraded, and go back, while visitors use examples/shop and 30 small sites.
+// `weft setup` upgrades three managers of release 0.6.0, and they go back, while visitors use examples/shop and 30 small sites.
 // Docker has left a ban in DOCKER-USER on each host.
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import { siteNames } from "../sites/sites.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { createSites, SitesVisitor } from "./small-sites.ts";
 import { bootLaptop, bootServer, formManagers, installClient, listNodes, loadShopImages } from "./ssh-hosts.ts";
-import { currentPackage, importToolbox, install, releasedClient, releasedPackage } from "./weft-package.ts";
+import { importToolbox, install, releasedClient, releasedPackage } from "./weft-package.ts";
 
 const showVersion = "dpkg-query --show weft | cut -f2";
 const earlierClient = "DOCKER_HOST=ssh://root@a node /opt/package/weft.cjs";
@@ -74,14 +74,13 @@ test("the shop through an upgrade from 0.6.0 and back", { timeout: 2_400_000 }, 
     assert.equal(await tasksOf("shop_db shop_redis"), databaseTasks);
   };
 
-  const installInTurn = async (file: string, version: string) => {
-    for (const host of servers) {
-      await install(host, file, "--allow-downgrades");
-      await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
-      assert.equal(await host.ok(showVersion), version);
-    }
+  const untilRunning = async (host: BootedHost, version: string) => {
+    await host.until(listNodes, "a Ready Reachable\nb Ready Reachable\nc Ready Reachable");
+    assert.equal(await host.ok(showVersion), version);
+  };
 
-    // Whether the proxies are replaced depends on the two releases' supervisors and versions of Node.
+  // Whether the proxies are replaced depends on the two releases' supervisors and versions of Node.
+  const untilProxiesAreCurrent = async () => {
     await a.until("weft doctor | sed '/WEFT646/!d' | wc -l", "0");
     for (const host of servers) await host.until("docker ps -q -f name=weft-http | wc -l", "1");
   };
@@ -98,7 +97,9 @@ test("the shop through an upgrade from 0.6.0 and back", { timeout: 2_400_000 }, 
 
   await underRequests("the upgrade keeps the services' tasks, and the ban takes effect", async () => {
     const before = await allTasks();
-    await installInTurn(await currentPackage(), installedVersion());
+    await laptop.ok("weft setup root@a root@b root@c --yes");
+    for (const host of servers) await untilRunning(host, installedVersion());
+    await untilProxiesAreCurrent();
 
     assert.equal(await allTasks(), before);
     assert.deepEqual(await statusesForBanned(), [noConnection, noConnection, noConnection]);
@@ -127,7 +128,11 @@ test("the shop through an upgrade from 0.6.0 and back", { timeout: 2_400_000 }, 
   await underRequests("the way back keeps the tasks, and the ban where it was copied as the manual says", async () => {
     const before = await allTasks();
     for (const host of [a, b]) await host.ok(`nft add rule inet user-weft forward ip saddr ${banned} drop`);
-    await installInTurn(released, "0.6.0");
+    for (const host of servers) {
+      await install(host, released, "--allow-downgrades");
+      await untilRunning(host, "0.6.0");
+    }
+    await untilProxiesAreCurrent();
 
     assert.equal(await allTasks(), before);
     assert.deepEqual(await statusesForBanned(), [noConnection, noConnection, "200"]);
