@@ -133,6 +133,14 @@ export function testDataRoot(root: string): void {
               assert.equal(outside.stdout, "");
             }
           });
+
+          await t.test("an HTTP proxy, with its route", async () => {
+            await eventually("the site is served", async () => {
+              const url = `http://${lab.host(1).address}/`;
+              const page = await lab.inHost(2, "curl", "-s", "-m", "5", "-H", "Host: site.example", url);
+              return page.stdout === "site\n";
+            });
+          });
         }
 
         if (!withoutLocks.includes(root)) {
