@@ -211,6 +211,10 @@ class InMemoryKernel implements FakeKernel {
     });
   }
 
+  countUnaccepted(): number {
+    return 0;
+  }
+
   tcpConnections(): readonly TcpConnection[] {
     return [];
   }

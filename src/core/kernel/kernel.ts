@@ -83,6 +83,8 @@ export interface Kernel {
    * minute. If there are very many, only some are returned.
    */
   tcpConnections(ns: Netns): readonly TcpConnection[];
+  /** The number of TCP connections that the namespace's listeners have not accepted yet. */
+  countUnaccepted(ns: Netns): number;
   /**
    * Calls `listener` on a later tick when an address of the namespace that other hosts can reach, or the way to them,
    * may have changed. The listener has to check again by itself.

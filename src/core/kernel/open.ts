@@ -35,7 +35,7 @@ import { listenToPacketLog } from "./netlink/nflog.ts";
 import { decodeNeighbourLink, getRoute } from "./netlink/route.ts";
 import { decodeRule, dumpRules, isSourceRule } from "./netlink/rule.ts";
 import { openNetlink } from "./netlink/socket.ts";
-import { decodeTcp, dumpTcp } from "./netlink/tcp.ts";
+import { decodeAcceptQueue, decodeTcp, dumpTcp, dumpTcpListeners } from "./netlink/tcp.ts";
 import { watchAddressChanges, watchForwardingChanges, watchLinkChanges, watchRuleChanges } from "./netlink/watcher.ts";
 import { Namespaces } from "./netns/namespaces.ts";
 import { lowDescriptorsNeeded, NftContexts } from "./nftables/contexts.ts";
@@ -248,6 +248,12 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
   tcpConnections(ns: Netns): readonly TcpConnection[] {
     using socket = this.#inside(ns, () => openNetlink("diag"));
     return socket.dumpSome("list TCP sockets", dumpTcp(), maxConnections).map(decodeTcp);
+  }
+
+  countUnaccepted(ns: Netns): number {
+    using socket = this.#inside(ns, () => openNetlink("diag"));
+    const listeners = socket.dumpSome("list TCP listeners", dumpTcpListeners(), maxConnections);
+    return listeners.reduce((sum, listener) => sum + decodeAcceptQueue(listener), 0);
   }
 
   watchAddresses(ns: Netns, listener: () => void): Disposable {

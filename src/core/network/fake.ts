@@ -117,6 +117,7 @@ function withSockets(kernel: Kernel): Kernel {
     conntrackUsage: (ns) => kernel.conntrackUsage(ns),
     watchRules: (ns, listener) => kernel.watchRules(ns, listener),
     tcpConnections: (ns) => kernel.tcpConnections(ns),
+    countUnaccepted: (ns) => kernel.countUnaccepted(ns),
     openSocket: () => openSync("/dev/null", "r"),
     openUnbound: () => openSync("/dev/null", "r"),
     flushConntrack: async () => 0,

@@ -2,6 +2,8 @@ import { type KeyedMutex, withSignal } from "../../lib/base/async.ts";
 import type { Clock } from "../../lib/base/clock.ts";
 import { runAll } from "../../lib/base/errors.ts";
 import type { IpAddress } from "../../lib/base/ip.ts";
+import type { Log } from "../../lib/base/log.ts";
+import type { Kernel } from "../kernel/mod.ts";
 import type { Catalogue } from "./catalogue/catalogue.ts";
 import type { KnownNetworks } from "./catalogue/known-networks.ts";
 import { gatewayBridgeName, isGatewayBridge } from "./drivers/bridge/gateway-bridge.ts";
@@ -16,6 +18,7 @@ import { isBalancer } from "./sandbox/balancer-request.ts";
 import type { Sandboxes } from "./sandbox/sandboxes.ts";
 import { isNodeLocal, isOfSwarm, withVisibleScope } from "./scope.ts";
 import type { SettingsUpdate } from "./service-settings.ts";
+import { untilAccepted } from "./services/accept-queues.ts";
 import type { Balancers } from "./services/balancers.ts";
 import type { DrainAcks } from "./services/drain-acks.ts";
 import type { FollowedServices, ServiceFollower, ServiceFollowers } from "./services/followers.ts";
@@ -60,7 +63,8 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   /**
    * Called when a service's task is about to stop: removes its names and sends it no new connections; open ones
    * continue. Resolves when every node has confirmed, or after `graceMs` if some cannot. If HTTP proxies still wait for
-   * the task's answers, it may take as long as its service allows. Idempotent, also for sandboxes that are gone.
+   * the task's answers, it may take as long as its service allows. Then it waits while the task accepts the connections
+   * that have already reached it. Idempotent, also for sandboxes that are gone.
    */
   drain(sandboxId: string, graceMs: number, signal: AbortSignal): Promise<void>;
   /** Reports the services' tasks on a network, as far as this node knows it. Stopping tasks wait for the follower. */
@@ -87,7 +91,9 @@ interface HostNodeNetworksDeps {
   readonly tunnelGuard: TunnelGuard;
   /** The lock that makes local networks be created and removed one at a time. */
   readonly mutex: KeyedMutex;
+  readonly kernel: Pick<Kernel, "countUnaccepted">;
   readonly clock: Clock;
+  readonly log: Log;
 }
 
 /** The interface for the swarm's agent: networks, and the state of services' tasks on them. */
@@ -172,6 +178,23 @@ export class HostNodeNetworks implements NodeNetworks {
     // A client may have got the task's own address a moment ago, and not have connected yet.
     const isDnsRoundRobin = endpoints.some(({ request: { task } }) => task !== undefined && !task.virtualIp);
     if (isDnsRoundRobin) await this.#deps.clock.sleep(lingerMs, signal);
+
+    if (endpoints.length === 0) return;
+    const countUnaccepted = () => this.#countUnaccepted(sandboxId);
+    await untilAccepted({ countUnaccepted, patienceMs: graceMs, clock: this.#deps.clock }, signal);
+  }
+
+  /** A queue that cannot be read does not keep its task from stopping. */
+  #countUnaccepted(sandboxId: string): number {
+    const sandbox = this.sandbox(sandboxId);
+    if (sandbox === undefined) return 0;
+
+    try {
+      return this.#deps.kernel.countUnaccepted({ path: sandbox.netnsPath });
+    } catch (error) {
+      this.#deps.log.debug("cannot read the accept queues of a stopping task", { sandbox: sandboxId, error });
+      return 0;
+    }
   }
 
   follow(networkId: string, follower: ServiceFollower): FollowedServices {

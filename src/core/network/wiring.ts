@@ -358,7 +358,9 @@ function wireSwarm(options: NetworksOptions, earlier: SandboxStage) {
   });
   const node = new HostNodeNetworks({
     catalogue,
+    kernel,
     clock,
+    log,
     known,
     overlay,
     local,

@@ -18,6 +18,8 @@ const wanted = Object.values(states).reduce((mask, state) => mask | (1 << state)
 const socketIdBytes = 48;
 /** struct inet_diag_msg: u8 family, state, timer, retransmits; the id; five u32. */
 const messageBytes = 4 + socketIdBytes + 20;
+/** The second of those five. For a listener it is the number of connections that wait to be accepted. */
+const receiveQueueAt = 4 + socketIdBytes + 4;
 /** Offsets in struct tcp_info of the counters for acknowledged and for received bytes (Linux 4.1). */
 const sentAt = 120;
 const receivedAt = 128;
@@ -38,6 +40,16 @@ export function dumpTcp(): MessageBuilder {
 
 export function dumpEstablishedTcp(): MessageBuilder {
   return dumpInStates(1 << states.established);
+}
+
+export function dumpTcpListeners(): MessageBuilder {
+  return dumpInStates(1 << states.listen);
+}
+
+/** The length of a listener's accept queue. @throws {DecodeError} */
+export function decodeAcceptQueue(listener: NetlinkMessage): number {
+  const { fixed } = splitPayload(listener, "inet_diag_msg", messageBytes);
+  return fixed.getUint32(receiveQueueAt, true);
 }
 
 /**

@@ -8,6 +8,17 @@ import { inNamespace, taskNamespace } from "../../../../support/edge.ts";
 import { createEcho, echoPort, type Flow, namespaceOf, startFlows } from "../../../../support/flows.ts";
 import { eventually, withLab } from "../../../../support/lab.ts";
 
+/** Answers five connections a second. On SIGTERM it finishes the current one and exits, as gunicorn does. */
+const slowServer = `$SIG{TERM} = sub { $isStopping = 1 };
+socket(T, 2, 1, 0); bind(T, pack("Sna12", 2, 80, "")) or die; listen(T, 99);
+until ($isStopping) { accept(C, T) or next; syswrite(C, "answered\\n"); close(C); select(undef, undef, undef, 0.2) }`;
+
+/** Opens 30 connections to the service `slow`, and then prints what each one gets. */
+const patientClient = `$| = 1; $address = pack("Sna4x8", 2, 80, scalar gethostbyname("slow"));
+@all = map { socket(my $one, 2, 1, 0); connect($one, $address) or die "connect: $!"; $one } 1 .. 30;
+print "connected\\n";
+for $one (@all) { print readline($one) // "failed: $!\\n" }`;
+
 test("flows follow their service", { timeout: 900_000 }, async (t) => {
   await withLab("wflows", 3, async (lab) => {
     await lab.ok(1, "swarm", "init", "--advertise-addr", lab.host(1).address, "--dispatcher-heartbeat", "4s");
@@ -72,6 +83,19 @@ test("flows follow their service", { timeout: 900_000 }, async (t) => {
       await must(inNamespace(await taskNamespace(lab, 3, "echo"), "nft", `table ip lossy { ${chain}; }`));
       await lab.ok(1, "service", "update", "-d", "--force", "echo");
       await untilNewTaskAnswers(3, [...flows, ...near.all]);
+    });
+
+    await t.test("a busy task accepts its waiting connections before it gets the stop signal", async () => {
+      const options = ["--quiet", "--no-resolve-image", "--name", "slow", "--network", "net"];
+      const placed = ["--constraint", "node.hostname==host2", "--label", "weft.ready-port=80"];
+      await lab.ok(1, "service", "create", ...options, ...placed, "echo", "perl", "-e", slowServer);
+      await lab.ok(2, "run", "-d", "--name", "patient", "--network", "net", "echo", "perl", "-e", patientClient);
+      await eventually("the client has connected", async () => /connected/.test(await lab.ok(2, "logs", "patient")));
+
+      await lab.ok(1, "service", "scale", "-d", "slow=0");
+      await lab.ok(2, "wait", "patient");
+
+      assert.equal(await lab.ok(2, "logs", "patient"), `connected${"\nanswered".repeat(30)}`);
     });
 
     await t.test("TCP connections to a lost host are reset when its task is given up, and not before", async () => {
