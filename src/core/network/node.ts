@@ -170,6 +170,8 @@ export class HostNodeNetworks implements NodeNetworks {
   }
 
   async drain(sandboxId: string, graceMs: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#deps;
+    const startMs = clock.now();
     const endpoints = await this.#deps.sandboxes.serve(sandboxId, "draining");
     await this.#settled();
     const maxMs = Math.max(graceMs, ...endpoints.map(({ request }) => request.task?.drainMs ?? 0));
@@ -177,11 +179,11 @@ export class HostNodeNetworks implements NodeNetworks {
     await Promise.all([confirmed, this.#diverted(endpoints, maxMs, signal)]);
     // A client may have got the task's own address a moment ago, and not have connected yet.
     const isDnsRoundRobin = endpoints.some(({ request: { task } }) => task !== undefined && !task.virtualIp);
-    if (isDnsRoundRobin) await this.#deps.clock.sleep(lingerMs, signal);
+    if (isDnsRoundRobin) await clock.sleep(lingerMs, signal);
 
     if (endpoints.length === 0) return;
     const countUnaccepted = () => this.#countUnaccepted(sandboxId);
-    await untilAccepted({ countUnaccepted, patienceMs: graceMs, clock: this.#deps.clock }, signal);
+    await untilAccepted({ countUnaccepted, patienceMs: graceMs, drain: { startMs, maxMs }, clock }, signal);
   }
 
   /** A queue that cannot be read does not keep its task from stopping. */

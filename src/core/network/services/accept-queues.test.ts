@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { untilAccepted } from "./accept-queues.ts";
 
 /** The virtual time that the stop signal waits for a queue whose length depends on the time. */
-async function waitedMs(lengthAt: (ms: number) => number): Promise<number> {
+async function waitedMs(lengthAt: (ms: number) => number, drain = { startMs: 0, maxMs: 2000 }): Promise<number> {
   let nowMs = 0;
   const clock = {
     now: () => nowMs,
@@ -13,7 +13,7 @@ async function waitedMs(lengthAt: (ms: number) => number): Promise<number> {
   };
   const countUnaccepted = () => Math.max(0, Math.ceil(lengthAt(nowMs)));
 
-  await untilAccepted({ countUnaccepted, patienceMs: 2000, clock }, new AbortController().signal);
+  await untilAccepted({ countUnaccepted, patienceMs: 2000, drain, clock }, new AbortController().signal);
   return nowMs;
 }
 
@@ -22,7 +22,7 @@ test("an idle task does not wait", async () => {
 });
 
 test("a slow task waits until it has accepted its last connection", async () => {
-  assert.equal(await waitedMs((ms) => 10 - ms / 1000), 10_000);
+  assert.equal(await waitedMs((ms) => 6 - ms / 1000), 6000);
 });
 
 test("a task that hangs waits for 2 seconds, and so does one that keeps getting connections", async () => {
@@ -30,6 +30,11 @@ test("a task that hangs waits for 2 seconds, and so does one that keeps getting 
   assert.equal(await waitedMs((ms) => 10 + (ms % 100)), 2000);
 });
 
-test("no task waits for more than 30 seconds", async () => {
-  assert.equal(await waitedMs((ms) => 100 - ms / 1000), 30_000);
+test("the wait ends 10 seconds after the drain began, or with a longer drain time", async () => {
+  const longQueue = (ms: number) => 100 - ms / 1000;
+
+  assert.equal(await waitedMs(longQueue), 10_000);
+  assert.equal(await waitedMs(longQueue, { startMs: -2000, maxMs: 2000 }), 8000);
+  assert.equal(await waitedMs(longQueue, { startMs: 0, maxMs: 30_000 }), 30_000);
+  assert.equal(await waitedMs(longQueue, { startMs: -30_000, maxMs: 30_000 }), 0);
 });
