@@ -1,4 +1,5 @@
 // Puts the examples' image (Redis, nginx, curl) on every host of a lab.
+import { randomUUID } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
 import { mkdir, rename } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
@@ -18,8 +19,8 @@ export async function imageArchive(name: string, script: string): Promise<string
   if (!existsSync(archive) || statSync(archive).mtimeMs < statSync(`${home}${script}`).mtimeMs) {
     await mkdir(`${home}.weft`, { recursive: true });
     const path = `${process.env["PATH"]}:${home}.weft/tools/nginx/usr/sbin`;
-    // Two test files may build the image at the same time.
-    const unfinished = `${archive}.${process.pid}`;
+    // Several tests may build the image at the same time.
+    const unfinished = `${archive}.${randomUUID()}`;
     const made = await command(["env", `PATH=${path}`, `${home}${script}`, unfinished]);
     if (made.code !== 0) throw new Error(`cannot make the image ${name}: ${made.output}`);
     await rename(unfinished, archive);

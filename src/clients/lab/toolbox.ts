@@ -1,4 +1,5 @@
 // This file makes the small image that every host of a lab has.
+import { randomUUID } from "node:crypto";
 import { existsSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { cacheDirectory, home } from "../../lib/base/installation.ts";
@@ -15,8 +16,8 @@ export async function toolboxArchive(print: (line: string) => void = () => {}): 
   if (!existsSync(archive)) {
     print("building the image toolbox (busybox, curl, iperf3)");
     await mkdir(cacheDirectory, { recursive: true });
-    // The name is unique, because two processes may create the archive at the same time.
-    const unfinished = `${archive}.${process.pid}`;
+    // The name is unique, because several callers may create the archive at the same time.
+    const unfinished = `${archive}.${randomUUID()}`;
     await run([`${home}/tools/rootfs`, unfinished, "curl", "iperf3"]);
     await run(["mv", unfinished, archive]);
   }
