@@ -24,7 +24,13 @@ export function runtimesOf(
     const file = `${path} ${ino} ${mtimeMs}`;
     // If the file has changed, the version may have changed too.
     if (known?.file !== file) known = { file, runtimes: queryRunc(path) };
-    return await known.runtimes;
+    try {
+      return await known.runtimes;
+    } catch (error) {
+      // A busy host may have missed the time limit, so the next call asks again.
+      known = undefined;
+      throw error;
+    }
   };
   const containerd = async (): Promise<readonly Runtime[]> => {
     const { version, revision } = await client.version.version({}, { timeoutMs: responseTimeoutMs });
