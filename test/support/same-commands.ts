@@ -115,7 +115,8 @@ function normal(text: string): string {
   return (
     text
       .replace(/\b[0-9a-f]{64}\b/g, "<id>")
-      .replace(/\b(?=[a-z]*\d)(?=\d*[a-z])[0-9a-z]{25}\b/g, "<swarm id>")
+      // One id in three thousand only has letters.
+      .replace(/\b(?=\d*[a-z])[0-9a-z]{25}\b/g, "<swarm id>")
       // One id in three hundred only has digits.
       .replace(/\b(?=[0-9a-f]*\d)[0-9a-f]{12}\b/g, "<short>")
       .replace(/\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?( ?(Z|[+-]\d\d:?\d\d))?( UTC)?/g, "<time>")
