@@ -21,6 +21,9 @@ import { needsPrivileges } from "../../../lib/base/testing-programs.ts";
 import { openKernel } from "../../kernel/mod.ts";
 import { type DnsServer, openDnsServer, openNameTable, type Upstream } from "./mod.ts";
 
+// weftd runs with this flag. Without it, a flood can make V8 allocate later queries among the old objects.
+setFlagsFromString("--no-allocation-site-pretenuring");
+
 const signal = new AbortController().signal;
 const resolver = "127.0.0.11";
 /** The flood lasts until it has sent this many queries, and others have got `minOthers` answers. */
