@@ -16,6 +16,7 @@ import { openLog } from "../../../../../../src/lib/base/log.ts";
 
 export type ToHost = { readonly id: number } & (
   | { readonly kind: "join" | "leave"; readonly network: Network; readonly endpoint: Endpoint }
+  | { readonly kind: "remove"; readonly network: Network }
   | { readonly kind: "peer"; readonly endpointId: string; readonly peer: OverlayPeer | undefined }
   | { readonly kind: "exec"; readonly endpoint: Endpoint | undefined; readonly command: readonly string[] }
   | { readonly kind: "links"; readonly path: string | undefined }
@@ -90,6 +91,9 @@ async function perform(message: ToHost): Promise<Omit<FromHost & { kind: "done" 
     case "leave":
       await driver.leave(message.network, message.endpoint, signal);
       await kernel.reconcile(`sandbox/${message.endpoint.sandboxId}`, [], signal);
+      return {};
+    case "remove":
+      await driver.removeNetwork(message.network, signal);
       return {};
     case "peer":
       if (message.peer === undefined) known.delete(message.endpointId);

@@ -388,10 +388,12 @@ describe("an overlay across two hosts", { skip: isRoot ? false : "needs root" },
     await one.ask({ kind: "leave", network: encrypted, endpoint: c });
   });
 
-  test("the last endpoint takes everything with it", async () => {
+  test("nothing is left of a removed network, and it can come back", async () => {
     await one.leave(a);
     await two.leave(b);
     for (const host of [one, two]) {
+      // In weftd, the agent does this when the host has no more use for the network.
+      await host.ask({ kind: "remove", network });
       const { links } = await host.ask({ kind: "links", path: undefined });
       assert.deepEqual(links?.map((link) => link.name).toSorted(), ["eth0", "lo"]);
       assert.deepEqual(readdirSync(host.directory), []);
