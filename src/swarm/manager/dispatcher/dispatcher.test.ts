@@ -17,6 +17,8 @@ import {
   NodeStatus_State,
   TaskState,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import type { AttachmentRequest } from "../../shared/feature.ts";
+import type { View } from "../../shared/state/objects.ts";
 import { setUp } from "./testing.ts";
 
 describe("Dispatcher", () => {
@@ -257,5 +259,30 @@ describe("Dispatcher", () => {
     assert.equal(objects.get("task", "running")?.status?.state, TaskState.ORPHANED);
     assert.equal(objects.get("task", "ended")?.status?.state, TaskState.COMPLETE);
     assert.equal(objects.get("task", "t1"), undefined, "an attachment goes");
+  });
+
+  it("keeps the address of a gateway whose node was down for a day, and frees that of a proxy", async () => {
+    const ownsAttachment = (_: View, { containerId, networkId }: AttachmentRequest) =>
+      networkId === "net" && ["gateway", "proxy"].includes(containerId);
+    const { objects, session, advance, settle } = await setUp({ features: [{ ownsAttachment }] });
+    await session("n1");
+    await objects.write((draft) => {
+      for (const containerId of ["gateway", "proxy", "plain"]) {
+        const spec = { runtime: { case: "attachment" as const, value: { containerId } } };
+        const networks = [{ network: { id: "net" } }];
+        draft.put("task", create(TaskSchema, { id: `of-${containerId}`, nodeId: "n1", spec, networks }));
+      }
+      const runtimeStatus = { case: "container" as const, value: { containerId: "proxy" } };
+      const status = { state: TaskState.RUNNING, runtimeStatus };
+      draft.put("task", create(TaskSchema, { id: "proxy", nodeId: "n1", serviceId: "s", status }));
+    });
+    advance(20_000);
+    await settle();
+    advance(25 * 3_600_000);
+    await settle();
+    assert.deepEqual(
+      objects.tasksOf("network", "net").map(({ id }) => id),
+      ["of-gateway"],
+    );
   });
 });

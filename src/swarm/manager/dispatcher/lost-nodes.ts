@@ -1,7 +1,7 @@
 // compat: the error messages in this file that Docker also has use its exact words, because scripts read them.
 import { create } from "@bufbuild/protobuf";
 import type { Log } from "../../../lib/base/log.ts";
-import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import {
   type NodeStatus,
   NodeStatus_State,
@@ -10,7 +10,8 @@ import {
   TaskStatusSchema,
 } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { needsConfirmedEnd } from "../../shared/at-most-one.ts";
-import type { Draft } from "../../shared/state/objects.ts";
+import type { Features } from "../../shared/feature.ts";
+import type { Draft, View } from "../../shared/state/objects.ts";
 import { isLive, stateOf } from "../../shared/state/tasks.ts";
 import { giveUpUnlessLocked, type LockedManagersOptions } from "./locked-managers.ts";
 
@@ -21,6 +22,7 @@ const noTaskStatus = create(TaskStatusSchema);
 interface LostNodesOptions extends LockedManagersOptions {
   /** Called when a node has become lost. */
   readonly onLost: () => void;
+  readonly features: Features;
   readonly log: Log;
   readonly reallocate: (draft: Draft) => void;
 }
@@ -110,8 +112,9 @@ export class LostNodes implements Disposable {
   #orphanLater(nodeId: string): void {
     const giveUp = (draft: Draft) => {
       for (const task of draft.tasksOf("node", nodeId)) {
-        if (task.spec?.runtime.case === "attachment") draft.delete("task", task.id);
-        else if (stateOf(task) >= TaskState.ASSIGNED && isLive(task) && !needsConfirmedEnd(draft, task)) {
+        if (task.spec?.runtime.case === "attachment") {
+          if (!isOfGateway(draft, task, this.#options.features)) draft.delete("task", task.id);
+        } else if (stateOf(task) >= TaskState.ASSIGNED && isLive(task) && !needsConfirmedEnd(draft, task)) {
           draft.put("task", { ...task, status: { ...(task.status ?? noTaskStatus), state: TaskState.ORPHANED } });
         }
       }
@@ -138,6 +141,20 @@ export class LostNodes implements Disposable {
     this.#later.get(nodeId)?.[Symbol.dispose]();
     this.#later.set(nodeId, this.#options.clock.after(delayMs, act));
   }
+}
+
+/**
+ * Whether a feature has the attachment for a sandbox without a task, such as a WireGuard or egress gateway. Its node
+ * brings that back with the stored address, so nothing else may get the address.
+ */
+function isOfGateway(view: View, { nodeId, spec, networks }: Task, features: Features): boolean {
+  if (spec?.runtime.case !== "attachment") return false;
+  const { containerId } = spec.runtime.value;
+  const request = { nodeId, containerId, networkId: networks[0]?.network?.id ?? "" };
+  if (!features.some((feature) => feature.ownsAttachment?.(view, request))) return false;
+  return !view.tasksOf("node", nodeId).some(({ status }) => {
+    return status?.runtimeStatus.case === "container" && status.runtimeStatus.value.containerId === containerId;
+  });
 }
 
 function isDown({ status }: { readonly status?: NodeStatus | undefined }): boolean {
