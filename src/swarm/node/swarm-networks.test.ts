@@ -3,6 +3,7 @@ import { test } from "node:test";
 import { Code, ConnectError } from "@connectrpc/connect";
 import { systemClock } from "../../lib/base/clock.ts";
 import { silentLog } from "../../lib/base/log.ts";
+import { virtualTime } from "../../lib/base/testing-clock.ts";
 import type { ActiveNode } from "./active-node.ts";
 import { Claims } from "./agent/claims.ts";
 import { ClusterNetworks } from "./swarm-networks.ts";
@@ -10,15 +11,15 @@ import { ClusterNetworks } from "./swarm-networks.ts";
 const signal = new AbortController().signal;
 
 /** The networks of a node that, by default, no manager has answered for 20 s. */
-function networksOf(role: "manager" | "worker", agent?: object): ClusterNetworks {
-  const worker = { claims: new Claims({ detach: async () => {}, clock: systemClock, log: silentLog }) };
+function networksOf(role: "manager" | "worker", agent?: object, clock = systemClock): ClusterNetworks {
+  const worker = { claims: new Claims({ detach: async () => {}, clock, log: silentLog }) };
   if (agent !== undefined) worker.claims.setListed([]);
   const node = { worker, agent: agent ?? { aloneMs: 19_999.5 }, signal } as unknown as ActiveNode;
   return new ClusterNetworks({
     role: () => role,
     node: () => node,
     managing: () => undefined,
-    clock: systemClock,
+    clock,
     log: silentLog,
   });
 }
@@ -27,9 +28,9 @@ test("without a leader a container for an overlay network is refused at once, an
   const wanted = { target: "cloth", addresses: [], containerId: "c1" };
   const whys = { manager: /cloth: .*addresses\. The swarm does not have a leader/, worker: /No manager .* answers/ };
   for (const role of ["manager", "worker"] as const) {
-    const start = performance.now();
-    await assert.rejects(networksOf(role).attach(wanted, signal), { code: "unavailable", message: whys[role] });
-    assert.ok(performance.now() - start < 5000, "it does not wait for a leader");
+    const { clock, advanceInTurns } = virtualTime();
+    const attaching = networksOf(role, undefined, clock).attach(wanted, signal);
+    await assert.rejects(Promise.race([attaching, advanceInTurns(1)]), { code: "unavailable", message: whys[role] });
   }
 });
 

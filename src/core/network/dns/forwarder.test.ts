@@ -4,6 +4,7 @@ import { test } from "node:test";
 import dnsPacket from "dns-packet";
 import { type Clock, systemClock } from "../../../lib/base/clock.ts";
 import { parseIp } from "../../../lib/base/ip.ts";
+import { virtualTime } from "../../../lib/base/testing-clock.ts";
 import { decodeQuery, encodeAddresses, encodeEmpty, type Rcode, rcode } from "../../../lib/wire/dns/mod.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { Upstream } from "./mod.ts";
@@ -29,7 +30,7 @@ function world(behaviours: readonly Behaviour[], clock: Clock = fastClock, silen
       requested.push(address);
       const behaviour = behaviours[upstreams.findIndex((u) => u.address === address)] as Behaviour;
       try {
-        await fastClock.sleep(behaviour.afterMs, signal);
+        await clock.sleep(behaviour.afterMs, signal);
       } catch {
         return undefined;
       }
@@ -85,18 +86,20 @@ test("a slow upstream is waited for, whatever quicker ones would say", async () 
 
 test("a silent upstream is waited for once, and is first again as soon as it answers", async () => {
   const behaviours = [silent(20_000), says("10.0.0.2", 10)];
-  const { ask: exchange, asked: requested } = world(behaviours);
-  assert.deepEqual(await exchange(), { code: 0, last: 2 });
-  for (let i = 0; i < 3; i++) {
-    const started = performance.now();
-    assert.deepEqual(await exchange(), { code: 0, last: 2 });
-    assert.ok(performance.now() - started < 1500, "it does not take the 2 s of the first time");
-  }
+  const { clock, advanceInTurns } = virtualTime();
+  const { ask, asked: requested } = world(behaviours, clock);
+  const answerAfter = async (ms: number) => {
+    const answer = ask();
+    await advanceInTurns(ms);
+    return await Promise.race([answer, "none yet"]);
+  };
+  assert.deepEqual(await answerAfter(20_010), { code: 0, last: 2 });
+  for (let i = 0; i < 3; i++) assert.deepEqual(await answerAfter(100), { code: 0, last: 2 });
   assert.deepEqual(requested, ["192.0.2.1", "192.0.2.2"]);
   behaviours[0] = says("10.0.0.1", 20);
   behaviours[1] = fails(rcode.nameError);
-  assert.deepEqual(await exchange(), { code: 0, last: 1 });
-  assert.deepEqual(await exchange(), { code: 0, last: 1 });
+  assert.deepEqual(await answerAfter(100), { code: 0, last: 1 });
+  assert.deepEqual(await answerAfter(100), { code: 0, last: 1 });
   assert.deepEqual(requested, ["192.0.2.1"]);
 });
 
