@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { appendFileSync } from "node:fs";
 import { type TestContext, test } from "node:test";
 import { makeCertificate } from "../../src/lib/base/testing-certificate.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { checkWorkload, startWorkload } from "./docker-workload.ts";
 import { fedoraCaBundle, installRpm, makeLikeRhel, makeLikeUbuntu } from "./stand-ins.ts";
 import { listRemains } from "./weft-package.ts";
@@ -31,7 +31,7 @@ async function refusal(host: BootedHost, script: string): Promise<string> {
 
 test("the RPM on a host like RHEL", async (t) => {
   await using group = await BootedHosts.open("format-rpm");
-  const host = await group.boot("rhel", "trixie");
+  const host = await group.boot("rhel", "trixie", enginePackages);
   await makeLikeRhel(host);
   await host.ok("systemd-run --unit packages --same-dir python3 -m http.server -b 127.0.0.1 -d dist 8000");
   const address = "http://127.0.0.1:8000";

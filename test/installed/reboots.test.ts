@@ -9,7 +9,7 @@ import { underLoad } from "../support/requests.ts";
 import { followRemedyOn } from "./findings.ts";
 import { codeBlocksOf } from "./manual.ts";
 import { openOrderSite } from "./order-site.ts";
-import { bootLaptop, bootServer, installClient, listNodes } from "./ssh-hosts.ts";
+import { bootLaptop, bootServerWithEngine, installClient, listNodes } from "./ssh-hosts.ts";
 
 /** The server finishes its requests when it is stopped. */
 const serve = "trap 'sleep 2; exit' TERM; httpd -f -h /www & wait";
@@ -34,7 +34,7 @@ const runningOn = "docker service ps -f desired-state=running --format '{{.Node}
 
 test("any server may reboot or die", async (t) => {
   await using group = await BootedHosts.open("reboots");
-  const boot = (name: string) => bootServer(group, { name, suite: "trixie", packages: "bind9-dnsutils" });
+  const boot = (name: string) => bootServerWithEngine(group, { name, suite: "trixie", packages: "bind9-dnsutils" });
   const named = { a: await boot("a"), b: await boot("b"), c: await boot("c") };
   const { a, b, c } = named;
   const servers = [a, b, c];

@@ -1,14 +1,17 @@
 // `weft setup` on hosts without apt. The other tests of setup use the deb.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BootedHosts } from "../support/booted-host.ts";
+import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { bootLaptop, daemonsOf, installClient, listNodes } from "./ssh-hosts.ts";
 import { makeLikeRhel, removePackageManager } from "./stand-ins.ts";
 import { copyPackages, currentFolder, importToolbox } from "./weft-package.ts";
 
 test("weft setup with the RPM and the tarball", async (t) => {
   await using group = await BootedHosts.open("setup-formats");
-  const servers = [await group.boot("a", "trixie"), await group.boot("b", "bookworm")] as const;
+  const servers = [
+    await group.boot("a", "trixie", enginePackages),
+    await group.boot("b", "bookworm", enginePackages),
+  ] as const;
   const [a, b] = servers;
   await makeLikeRhel(a, "openssh-server");
   await removePackageManager(b, "openssh-server");

@@ -7,15 +7,15 @@ import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { postgresArchive } from "../support/postgres-image.ts";
 import { underLoad } from "../support/requests.ts";
 import { compose, postgresChanges, shopFiles } from "../support/shop-project.ts";
-import { bootLaptop, bootServer, daemonsOf, formManagers, installClient, listNodes } from "./ssh-hosts.ts";
+import { bootLaptop, bootServerWithEngine, daemonsOf, formManagers, installClient, listNodes } from "./ssh-hosts.ts";
 import { importToolbox, install, releasedPackage } from "./weft-package.ts";
 
 test("weft setup with newer packages", async (t) => {
   await using group = await BootedHosts.open("setup-upgrade");
   const servers = [
-    await bootServer(group, { name: "a", suite: "trixie", packages: "haproxy" }),
-    await bootServer(group, { name: "b", suite: "bookworm", packages: "haproxy" }),
-    await bootServer(group, { name: "c", suite: "bookworm", packages: "haproxy" }),
+    await bootServerWithEngine(group, { name: "a", suite: "trixie", packages: "haproxy" }),
+    await bootServerWithEngine(group, { name: "b", suite: "bookworm", packages: "haproxy" }),
+    await bootServerWithEngine(group, { name: "c", suite: "bookworm", packages: "haproxy" }),
   ] as const;
   const [a] = servers;
   const laptop = await bootLaptop(group, servers);

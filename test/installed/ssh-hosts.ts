@@ -5,7 +5,7 @@ import { startTestAuthority } from "../../src/features/http-routing/orders/testi
 import { shell } from "../../src/lib/base/foreign-text.ts";
 import { buildClient } from "../../tools/package/client/build.ts";
 import { loadBaseImages } from "../shop/checkout.ts";
-import type { BootedHost, BootedHosts, Suite } from "../support/booted-host.ts";
+import { type BootedHost, type BootedHosts, enginePackages, type Suite } from "../support/booted-host.ts";
 import { command } from "../support/lab.ts";
 import { addUbuntuRepository } from "./stand-ins.ts";
 import { copyPackages, currentFolder, currentPackage, runWithNpm } from "./weft-package.ts";
@@ -16,10 +16,17 @@ const nameServer = `const socket = require("dgram").createSocket("udp4", (query,
   socket.send(query, from.port, from.address);
 }).bind(53)`;
 
+interface ServerOptions {
+  readonly name: string;
+  readonly suite: Suite;
+  /** Further Debian packages. */
+  readonly packages?: string;
+}
+
 /** Boots a host with sshd. apt has downloaded what Weft's package needs, because the host has no internet. */
 export async function bootServer(
   group: BootedHosts,
-  { name, suite, packages = "" }: { readonly name: string; readonly suite: Suite; readonly packages?: string },
+  { name, suite, packages = "" }: ServerOptions,
 ): Promise<BootedHost> {
   const host = await group.boot(name, suite, "openssh-server iproute2");
   if (packages !== "") await host.apt(`install --no-install-recommends ${packages}`);
@@ -27,7 +34,18 @@ export async function bootServer(
   return host;
 }
 
-/** The same for the stand-in for Ubuntu. Its ufw is off, as on a new server. */
+/** Like `bootServer`, with Weft's dependencies installed. It is for tests of something else than the first installation. */
+export async function bootServerWithEngine(
+  group: BootedHosts,
+  { name, suite, packages = "" }: ServerOptions,
+): Promise<BootedHost> {
+  const host = await group.boot(name, suite, enginePackages);
+  await host.apt(`install --no-install-recommends openssh-server ${packages}`);
+  await prefetchDependencies(host);
+  return host;
+}
+
+/** Like `bootServer`, for the stand-in for Ubuntu. Its ufw is off, as on a new server. */
 export async function bootUbuntuServer(group: BootedHosts, name: string): Promise<BootedHost> {
   const host = await group.boot(name, "bookworm", "openssh-server iproute2");
   await addUbuntuRepository(host);

@@ -5,7 +5,7 @@ import { namespacePath } from "../../src/clients/lab/model.ts";
 import { sample } from "../connectivity/conditions.ts";
 import { type Hosts, hostOf } from "../connectivity/hosts.ts";
 import { testCombinations } from "../connectivity/suite.ts";
-import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
+import { type BootedHost, BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { makeLikeRhel, makeLikeUbuntu, removePackageManager } from "./stand-ins.ts";
 import { importToolbox } from "./weft-package.ts";
 
@@ -17,8 +17,8 @@ test("three unlike hosts, all managers", async (t) => {
   await using group = await BootedHosts.open("unlike");
   const [ubuntu, rhel, plain] = [
     await group.boot("ubuntu", "bookworm"),
-    await group.boot("rhel", "trixie"),
-    await group.boot("plain", "trixie"),
+    await group.boot("rhel", "trixie", enginePackages),
+    await group.boot("plain", "trixie", enginePackages),
   ];
   const all = [ubuntu, rhel, plain];
   const setUp = async (host: BootedHost, makeUnlike: typeof makeLikeRhel, file: RegExp) => {

@@ -3,7 +3,7 @@
 // The script is the same for all releases, so it stops each older one twice: with a client, and without.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BootedHosts } from "../support/booted-host.ts";
+import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { currentPackage, importToolbox, install, releasedPackage, releases } from "./weft-package.ts";
 
 const docker = "docker --context weft";
@@ -17,7 +17,7 @@ for (const release of releases) {
   test(`${rounds} upgrades from ${release} stop no container`, async () => {
     await using hosts = await BootedHosts.open(`upgrade-${release}`);
     const [released, current] = [await releasedPackage(release), await currentPackage()];
-    const host = await hosts.boot("one", "trixie");
+    const host = await hosts.boot("one", "trixie", enginePackages);
     await install(host, released, "--no-install-recommends");
     await importToolbox(host, docker);
     await host.ok(`${docker} run -d --name plain toolbox; ${docker} run -d --rm --name once -v /data toolbox

@@ -1,7 +1,7 @@
 // Upgrades a manager whose Traefik routers name two entry points that its proxies do not know.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { BootedHosts } from "../support/booted-host.ts";
+import { BootedHosts, enginePackages } from "../support/booted-host.ts";
 import { currentPackage, importToolbox, install, releasedPackage } from "./weft-package.ts";
 
 const old = "docker --context weft";
@@ -9,7 +9,7 @@ const old = "docker --context weft";
 test("an upgrade lists the routes that stop, with the command that brings them back", async () => {
   await using hosts = await BootedHosts.open("routes");
   const [released, current] = [await releasedPackage(), await currentPackage()];
-  const host = await hosts.boot("one", "trixie");
+  const host = await hosts.boot("one", "trixie", enginePackages);
   await host.apt("install --no-install-recommends haproxy curl");
   await host.ok("systemctl disable --now haproxy");
   await install(host, released, "--no-install-recommends");
@@ -40,7 +40,7 @@ test("an upgrade lists the routes that stop, with the command that brings them b
 test("an upgrade replaces a proxy of release 0.2.0 by one that needs no Perl", async () => {
   await using hosts = await BootedHosts.open("proxy");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
-  const host = await hosts.boot("one", "trixie");
+  const host = await hosts.boot("one", "trixie", enginePackages);
   await host.apt("install --no-install-recommends haproxy curl");
   await host.ok("systemctl disable --now haproxy");
   await install(host, released, "--no-install-recommends");
@@ -84,7 +84,7 @@ test("an upgrade replaces a proxy of release 0.2.0 by one that needs no Perl", a
 test("an upgrade lists the routes that Traefik's settings would open or close, and leaves them", async () => {
   await using hosts = await BootedHosts.open("traefik");
   const [released, current] = [await releasedPackage("23c88544"), await currentPackage()];
-  const host = await hosts.boot("one", "trixie");
+  const host = await hosts.boot("one", "trixie", enginePackages);
   await host.apt("install --no-install-recommends haproxy curl");
   await host.ok("systemctl disable --now haproxy");
   await install(host, released, "--no-install-recommends");

@@ -11,7 +11,14 @@ import { shopHost, Visitor } from "../shop/visitor.ts";
 import { siteNames } from "../sites/sites.ts";
 import { type BootedHost, BootedHosts } from "../support/booted-host.ts";
 import { createSites, SitesVisitor } from "./small-sites.ts";
-import { bootLaptop, bootServer, formManagers, installClient, listNodes, loadShopImages } from "./ssh-hosts.ts";
+import {
+  bootLaptop,
+  bootServerWithEngine,
+  formManagers,
+  installClient,
+  listNodes,
+  loadShopImages,
+} from "./ssh-hosts.ts";
 import { importToolbox, install, releasedClient, releasedPackage } from "./weft-package.ts";
 
 const showVersion = "dpkg-query --show weft | cut -f2";
@@ -25,9 +32,9 @@ const noConnection = "000";
 
 test("the shop through an upgrade from 0.6.0 and back", { timeout: 2_400_000 }, async (t) => {
   await using group = await BootedHosts.open("upgrade-shop");
-  const a = await bootServer(group, { name: "a", suite: "trixie", packages: "iptables" });
-  const b = await bootServer(group, { name: "b", suite: "bookworm", packages: "iptables" });
-  const c = await bootServer(group, { name: "c", suite: "bookworm", packages: "iptables" });
+  const a = await bootServerWithEngine(group, { name: "a", suite: "trixie", packages: "iptables" });
+  const b = await bootServerWithEngine(group, { name: "b", suite: "bookworm", packages: "iptables" });
+  const c = await bootServerWithEngine(group, { name: "c", suite: "bookworm", packages: "iptables" });
   const servers = [a, b, c] as const;
   const laptop = await bootLaptop(group, servers);
   await installClient(laptop);
