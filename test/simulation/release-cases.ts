@@ -45,7 +45,9 @@ const interruptions = ["none", "Ctrl-C and again", "Ctrl-C", "killed", "killed a
 
 type Strategy = "rolling" | "blue-green";
 
-/** The lengths of the lists and 2 have no common divisor, so any 390 seeds in a row have each combination. */
+/** These factors have no common divisor, so any run of this many seeds has each combination. */
+export const combinations = changes.length * readinesses.length * interruptions.length * 2;
+
 function caseOf(seed: number, strategy: Strategy) {
   const pick = <T>(all: readonly T[]) => all[seed % all.length] ?? assert.fail();
   const random = seededRandom(seed);
