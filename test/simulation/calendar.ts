@@ -9,7 +9,7 @@ import type { SimulatedHost } from "./simulated-host.ts";
 const dayMs = 24 * 3_600_000;
 /** From the manual: a certificate is renewed after half to four fifths of its 90 days. */
 export const renewalDays = { min: 45, max: 72 } as const;
-/** How long everything runs in each step. This is enough for a rotation or a renewal. */
+/** How long everything runs in each step. This is enough for a rotation, and for the start of a renewal. */
 const momentMs = 15;
 
 /** Moves a cluster with `hasRotations` through months, and checks the keys and certificates of all running hosts. */
@@ -40,9 +40,10 @@ export class Calendar {
     const before = keys();
     this.day += this.stepDays;
     world.skip(this.stepDays * dayMs);
-    // A node opens a new session after a renewal.
-    for (let moments = 0; moments === 0 || !world.running().every(({ hasSession }) => hasSession); moments++) {
-      assert.ok(moments < 50, `a node has no session on day ${this.day}`);
+    // The next jump would make a renewal's call time out. A node opens a new session after a renewal.
+    const isSettled = ({ hasSession, isRenewing }: SimulatedHost) => hasSession && !isRenewing;
+    for (let moments = 0; moments === 0 || !world.running().every(isSettled); moments++) {
+      assert.ok(moments < 50, `a node has no session or is still renewing on day ${this.day}`);
       await world.runFor(momentMs);
     }
     assert.deepEqual(

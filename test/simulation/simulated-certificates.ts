@@ -7,6 +7,7 @@ import { Renewal, type RenewalOptions } from "../../src/swarm/node/renewal.ts";
 import { CertificateStore } from "../../src/swarm/shared/ca/certificate-store.ts";
 import type { NodeCredentials } from "../../src/swarm/shared/ca/model.ts";
 import { createCertificateRequest } from "../../src/swarm/shared/ca/request.ts";
+import type { ManagerConnection } from "../../src/swarm/shared/connection.ts";
 import type { SimulatedManager } from "./control-plane.ts";
 
 const never = new AbortController().signal;
@@ -29,8 +30,15 @@ for (const name of ["digest", "exportKey", "generateKey", "importKey", "sign", "
 
 /** A host's real certificate files. */
 export class SimulatedCertificates extends CertificateStore {
+  /** The open connections of the current process's renewal. */
+  #connections = new Set<ManagerConnection>();
+
   constructor(directory: string) {
     super({ directory, seal: aesSeal(new Uint8Array(32)) });
+  }
+
+  get isRenewing(): boolean {
+    return this.#connections.size > 0;
   }
 
   override save(credentials: NodeCredentials): Promise<void> {
@@ -55,11 +63,22 @@ export class SimulatedCertificates extends CertificateStore {
     deps: Omit<RenewalOptions, "credentials" | "certificates">,
   ): Promise<Renewal> {
     const { nodeId, manager } = node;
-    const options = { ...deps, certificates: this };
+    this.#connections = new Set();
+    const options = { ...deps, certificates: this, connect: () => this.#noteConnection(deps.connect()) };
     const credentials =
       manager === undefined
         ? await loadCredentials(options)
         : await loadManagerCredentials(options, { nodeId, objects: manager.objects }, never);
     return new Renewal({ ...options, credentials });
+  }
+
+  #noteConnection(connection: ManagerConnection | undefined): ManagerConnection | undefined {
+    if (connection === undefined) return undefined;
+    this.#connections.add(connection);
+    const close = () => {
+      this.#connections.delete(connection);
+      connection.close();
+    };
+    return { transport: connection.transport, close };
   }
 }

@@ -144,6 +144,10 @@ export class SimulatedHost {
     return this.#alive().agent.lastError === undefined && this.#alive().gossip !== undefined;
   }
 
+  get isRenewing(): boolean {
+    return this.#options.certificates?.isRenewing === true;
+  }
+
   get credentials(): NodeCredentials | undefined {
     return this.#alive().renewal?.credentials;
   }
