@@ -10,8 +10,8 @@ import { openPlugins } from "../test/support/buildx.ts";
 import { callDocker } from "../test/support/call-docker.ts";
 import { withRegistryIn } from "../test/support/lab-registry.ts";
 import { underLoad } from "../test/support/requests.ts";
-import { type Engine, joinHosts, must, openDocker, openWeft } from "./engines.ts";
-import { type Row, table } from "./figures.ts";
+import { type Engine, joinHosts, must, openDocker, openWefts } from "./engines.ts";
+import { type Row, table, valuesOf } from "./figures.ts";
 import { makeContext } from "./host-images.ts";
 import { openInstallation } from "./installed.ts";
 import { timed } from "./measure.ts";
@@ -85,9 +85,10 @@ async function measure(engine: Engine, version: string): Promise<readonly number
 
 const rowOf = (name: string, unit: string): Row => ({ name, unit, better: "less", weft: [], docker: [] });
 
-await using weft = await openWeft(hostCount, ["--default-runtime", "runc"]);
+await using stack = new AsyncDisposableStack();
+const [weft, ...earlier] = await openWefts(stack, hostCount, ["--default-runtime", "runc"]);
 await using docker = await openDocker(hostCount, ["--insecure-registry", `${registry.address}:${registry.port}`]);
-const engines = [weft, docker];
+const engines = [weft, ...earlier, docker];
 const first = rowOf("first deployment, until it runs", "s");
 const memory = rowOf("largest peak of a daemon's memory in it", "MiB");
 const changes = [rowOf("a change, until it runs", "s"), rowOf("a change, until the commands end", "s")];
@@ -96,14 +97,14 @@ await withRegistryIn(docker.switchNamespace, registry, async () => {
     await joinHosts(engine);
     const pids = await Promise.all(engine.hosts.map((_, index) => engine.daemonPid(index)));
     for (const pid of pids) takePeakMiB(pid);
-    first[engine.name].push(...(await measure(engine, "first")).slice(0, 1));
-    memory[engine.name].push(Math.max(...pids.map(takePeakMiB)));
+    valuesOf(first, engine).push(...(await measure(engine, "first")).slice(0, 1));
+    valuesOf(memory, engine).push(Math.max(...pids.map(takePeakMiB)));
   }
   for (let run = 0; run < runs; run++) {
     for (const engine of run % 2 === 0 ? engines : engines.toReversed()) {
       await must(["sync", "--file-system", directory.path]);
-      for (const [at, seconds] of (await measure(engine, `v${run}`)).entries())
-        changes[at]?.[engine.name].push(seconds);
+      const seconds = await measure(engine, `v${run}`);
+      for (const [at, row] of changes.entries()) valuesOf(row, engine).push(seconds[at] ?? Number.NaN);
     }
   }
 });

@@ -3,6 +3,7 @@ import { readdir, rm } from "node:fs/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { labDown, labUp, openLabPaths, toolboxArchive } from "../src/clients/lab/mod.ts";
+import { buildDaemon, unpackRelease } from "../test/support/earlier-release.ts";
 import { command } from "../test/support/lab.ts";
 
 export const home = fileURLToPath(new URL("..", import.meta.url)).replace(/\/$/, "");
@@ -12,8 +13,13 @@ export const etcdDirectory = `${home}/.weft/tools/etcd-sid/usr/bin`;
 
 const commandTimeoutMs = 300_000;
 
+/** The commits that are measured beside this checkout. */
+export const earlierCommits = (process.env["WEFT_BENCH_BESIDE"] ?? "").split(",").filter((commit) => commit !== "");
+
 export interface Engine {
   readonly name: "weft" | "docker";
+  /** Set if the engine is one of `earlierCommits`. */
+  readonly commit?: string | undefined;
   readonly hosts: readonly { readonly socket: string; readonly namespace: string; readonly address: string }[];
   /** Namespace of the network that the hosts are on: a client from outside. */
   readonly switchNamespace: string;
@@ -30,29 +36,54 @@ export async function must(words: readonly string[], options: { readonly input?:
 export const docker = (engine: Pick<Engine, "hosts">, host: number, ...args: readonly string[]) =>
   must(["docker", "-H", `unix://${engine.hosts[host]?.socket}`, ...args]);
 
-/**
- * @param flags further flags for each weftd.
- * @param suffix is added to the lab's name, for labs that run side by side.
- */
+export const titleOf = ({ name, commit }: Pick<Engine, "name" | "commit">) => commit ?? name;
+
+/** Opens a lab of this checkout, and one of each earlier commit. `stack` takes them down. */
+export async function openWefts(
+  stack: AsyncDisposableStack,
+  count = 2,
+  flags: readonly string[] = [],
+): Promise<readonly [Engine, ...Engine[]]> {
+  const current = stack.use(await openWeft(count, flags));
+  const earlier: Engine[] = [];
+  for (const [index, commit] of earlierCommits.entries()) {
+    earlier.push(stack.use(await openWeft(count, flags, { suffix: `-${index}-`, commit })));
+  }
+  return [current, ...earlier];
+}
+
+interface WeftOptions {
+  /** Is added to the lab's name, for labs that run side by side. */
+  readonly suffix?: string;
+  /** The commit whose weftd runs instead of this checkout's. */
+  readonly commit?: string | undefined;
+}
+
+/** @param flags further flags for each weftd. */
 export async function openWeft(
   count = 2,
   flags: readonly string[] = [],
-  suffix = "",
+  { suffix = "", commit }: WeftOptions = {},
 ): Promise<Engine & AsyncDisposable> {
+  await using stack = new AsyncDisposableStack();
+  // A commit is started by its own launcher, which has its flags for V8.
+  const tree = commit === undefined ? undefined : stack.use(await unpackRelease(commit, ["weftd"]));
+  const launcher = tree && ["env", `WEFTD_PROGRAM=${await buildDaemon(tree)}`, `${tree.path}/weftd`];
+
   const name = `${process.env["WEFT_LAB"] ?? "wbench"}${suffix}`;
-  const lab = { ...openLabPaths({ ...process.env, WEFT_LAB: name }), flags };
+  const lab = { ...openLabPaths({ ...process.env, WEFT_LAB: name }), flags, launcher };
   const down = () => labDown(lab, () => {});
   await down();
-  await using failed = new AsyncDisposableStack();
-  failed.defer(down);
+  stack.defer(down);
   const hosts = await labUp(lab, count, () => {}, new AbortController().signal);
-  failed.move();
+  const opened = stack.move();
   return {
     name: "weft",
+    commit,
     hosts,
     switchNamespace: lab.switchNamespace,
     daemonPid: async (index) => Number(await must(["cat", hosts[index]?.pidFile ?? ""])),
-    [Symbol.asyncDispose]: down,
+    [Symbol.asyncDispose]: () => opened.disposeAsync(),
   };
 }
 

@@ -1,4 +1,6 @@
 // Medians and spreads, and the table of ratios.
+import { valueFor } from "../src/lib/base/groups.ts";
+import type { Engine } from "./engines.ts";
 
 export interface Row {
   readonly name: string;
@@ -7,12 +9,21 @@ export interface Row {
   readonly better: "less" | "more";
   readonly weft: number[];
   readonly docker: number[];
+  /** The values of earlier commits, where those are measured. */
+  earlier?: Map<string, number[]>;
   /** Bare hosts, where that is measured. */
   readonly bare?: number[];
   /** Ratio weft/docker that we aim for. */
   readonly target?: number;
   /** Ratio weft/bare that we aim for. */
   readonly bareTarget?: number;
+}
+
+/** The row's list for the values of an engine. */
+export function valuesOf(row: Row, { name, commit }: Pick<Engine, "name" | "commit">): number[] {
+  if (commit === undefined) return row[name];
+  row.earlier ??= new Map();
+  return valueFor(row.earlier, commit, () => []);
 }
 
 export function quantile(values: readonly number[], q: number): number {
@@ -40,18 +51,29 @@ function verdictOf({ better }: Row, ratio: number, target: number | undefined, o
   return `${better === "less" ? "at most" : "at least"} ${target}${of}: ${isMet ? "met" : `missed, ${ratio.toFixed(2)}`}`;
 }
 
+function ratioOf(values: readonly number[], others: readonly number[] = []): string {
+  const ratio = median(values) / median(others);
+  return Number.isFinite(ratio) ? ratio.toFixed(2) : "-";
+}
+
 /** Markdown: median (least..most) of each, and the ratio of the medians against its target. */
 export function table(rows: readonly Row[]): string {
-  const lines = ["| what | unit | weft | docker 28 | bare | weft/docker | target |", "|---|---|---|---|---|---|---|"];
-  for (const row of rows) {
-    const ratio = median(row.weft) / median(row.docker);
+  const commits = [...new Set(rows.flatMap((row) => [...(row.earlier?.keys() ?? [])]))];
+  const head = [
+    ...["what", "unit", "weft", "docker 28", "bare", "weft/docker", "target"],
+    ...commits.flatMap((commit) => [commit, `weft/${commit}`, `${commit}/docker`]),
+  ];
+  const body = rows.map((row) => {
+    const { name, unit, weft, docker, bare = [] } = row;
     const verdicts = [
-      verdictOf(row, ratio, row.target, ""),
-      verdictOf(row, median(row.weft) / median(row.bare), row.bareTarget, " of bare"),
+      verdictOf(row, median(weft) / median(docker), row.target, ""),
+      verdictOf(row, median(weft) / median(bare), row.bareTarget, " of bare"),
     ];
-    lines.push(
-      `| ${row.name} | ${row.unit} | ${figure(row.weft)} | ${figure(row.docker)} | ${figure(row.bare ?? [])} | ${Number.isFinite(ratio) ? ratio.toFixed(2) : "-"} | ${verdicts.join("")} |`,
-    );
-  }
-  return lines.join("\n");
+    const earlier = commits.map((commit) => row.earlier?.get(commit) ?? []);
+    return [
+      ...[name, unit, figure(weft), figure(docker), figure(bare), ratioOf(weft, docker), verdicts.join("")],
+      ...earlier.flatMap((values) => [figure(values), ratioOf(weft, values), ratioOf(values, docker)]),
+    ];
+  });
+  return [head, head.map(() => "---"), ...body].map((cells) => `| ${cells.join(" | ")} |`).join("\n");
 }

@@ -1,5 +1,7 @@
 // The curve of full-host.ts as a table and a picture. Needs root; makes a machine of its own.
 import { spawnSync } from "node:child_process";
+import { unpackRelease } from "../test/support/earlier-release.ts";
+import { earlierCommits } from "./engines.ts";
 import { type Measure, measureScale } from "./full-host.ts";
 
 const sizes = [
@@ -19,6 +21,18 @@ else {
     stdio: "inherit",
   });
   process.exitCode = status ?? 1;
+  for (const commit of earlierCommits) await showEarlier(commit);
+}
+
+/** The benchmark calls modules directly, so each commit runs its own copy of it. */
+async function showEarlier(commit: string): Promise<void> {
+  using tree = await unpackRelease(commit, ["bench", "test"]);
+  console.log(`\n# ${commit}\n`);
+  const { status } = spawnSync(process.execPath, [`${tree.path}/bench/full-host-run.ts`], {
+    env: { ...process.env, WEFT_BENCH_BESIDE: "" },
+    stdio: "inherit",
+  });
+  if (status !== 0) process.exitCode = status ?? 1;
 }
 
 async function show(): Promise<void> {

@@ -3,7 +3,7 @@ import { loadavg } from "node:os";
 import { parseArgs } from "node:util";
 import * as z from "zod";
 import { messageOf } from "../src/lib/base/errors.ts";
-import { openDocker, openWeft } from "./engines.ts";
+import { openDocker, openWefts } from "./engines.ts";
 import { table } from "./figures.ts";
 import { execs, idleHost, logs, namesDuringStarts, outsideNames } from "./host-containers.ts";
 import { images } from "./host-images.ts";
@@ -39,7 +39,7 @@ async function main(signal: AbortSignal): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const cache = options["no-dns-cache"] ? [] : ["--dns-cache"];
   const engines = [
-    ...(options.engine === "docker" ? [] : [stack.use(await openWeft(1, ["--default-runtime", "runc", ...cache]))]),
+    ...(options.engine === "docker" ? [] : await openWefts(stack, 1, ["--default-runtime", "runc", ...cache])),
     ...(options.engine === "weft" ? [] : [stack.use(await openDocker(1))]),
   ];
   const samples = new Samples(engines, count.parse(options.runs), signal);

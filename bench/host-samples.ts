@@ -1,7 +1,7 @@
 // Collects the figures of `./weft bench host`: for each act its time, its CPU time and the daemon's peak of memory.
 import { dirname, join } from "node:path";
-import type { Engine } from "./engines.ts";
-import type { Row } from "./figures.ts";
+import { type Engine, titleOf } from "./engines.ts";
+import { type Row, valuesOf } from "./figures.ts";
 import { timed } from "./measure.ts";
 import { helpersCpuMs, takePeakMiB, usageOf } from "./process-usage.ts";
 
@@ -53,7 +53,7 @@ export class Samples {
   add({ engine }: Turn, heading: Heading, value: number): void {
     const row = this.#rows.get(heading.name) ?? { better: "less", ...heading, weft: [], docker: [] };
     this.#rows.set(heading.name, row);
-    row[engine.name].push(value);
+    valuesOf(row, engine).push(value);
   }
 
   /** Adds a row for the time of an act, and one for its CPU time. */
@@ -76,10 +76,10 @@ export class Samples {
     const daemonCpuSeconds = (after.daemonMs - before.daemonMs) / 1000;
     const cpuSeconds = daemonCpuSeconds + (after.helpersMs - before.helpersMs) / 1000;
     const peakMiB = takePeakMiB(pid);
-    const peaks = this.#peaks[engine.name];
+    const peaks = valuesOf(this.#peaks, engine);
     peaks[run] = Math.max(peaks[run] ?? 0, peakMiB);
     const cpu = `${cpuSeconds.toFixed(2)} s of CPU, ${daemonCpuSeconds.toFixed(2)} s by the daemon`;
-    console.error(`${engine.name}: ${name}: ${seconds.toFixed(2)} s, ${cpu}, ${peakMiB.toFixed(0)} MiB`);
+    console.error(`${titleOf(engine)}: ${name}: ${seconds.toFixed(2)} s, ${cpu}, ${peakMiB.toFixed(0)} MiB`);
     return { seconds, daemonCpuSeconds, cpuSeconds };
   }
 

@@ -1,12 +1,12 @@
-// node bench/idle.ts [HOSTS] [COMMIT] [MINUTES]: CPU time and wake-ups of an idle manager and its workers, with a task each, on this checkout, on
-// an earlier commit and on Docker 28 at once.
+// node bench/idle.ts [HOSTS] [MINUTES]: CPU time and wake-ups of an idle manager and its workers, with a task each, on
+// Weft and on Docker 28 at once.
 import { readdirSync, readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { plugIn, withDockerd } from "../test/support/dockerd.ts";
-import { buildDaemon, unpackRelease } from "../test/support/earlier-release.ts";
-import { docker, type Engine, makeSwarm, openWeft } from "./engines.ts";
+import { docker, type Engine, makeSwarm, openWefts } from "./engines.ts";
+import { type Row, table, valuesOf } from "./figures.ts";
 
-const [hosts = "3", commit = "df743289", minutes = "3"] = process.argv.slice(2);
+const [hosts = "3", minutes = "3"] = process.argv.slice(2);
 /** By then weftd has finished the collections that follow its start. */
 const settleMs = 240_000;
 const runMs = Number(minutes) * 60_000;
@@ -40,7 +40,7 @@ async function measure(pids: readonly number[], signal: AbortSignal): Promise<Wo
 async function measureRoles(engine: Engine, signal: AbortSignal) {
   const pids = await Promise.all(engine.hosts.map((_, host) => engine.daemonPid(host)));
   const [manager, worker] = await Promise.all([measure(pids.slice(0, 1), signal), measure(pids.slice(1), signal)]);
-  return { manager, worker };
+  return { engine, manager, worker };
 }
 
 /** Starts the remaining dockerds on a lab's switch, and runs `body` with all of them. */
@@ -78,23 +78,19 @@ const interrupted = new AbortController();
 for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => interrupted.abort());
 const { signal } = interrupted;
 
-await using current = await openWeft(Number(hosts), flags);
-using tree = await unpackRelease(commit);
-process.env["WEFTD_PROGRAM"] = await buildDaemon(tree);
-await using earlier = await openWeft(Number(hosts), flags, "old");
-await withDocker(current.switchNamespace, [], async (dockerd) => {
-  const engines = [current, earlier, dockerd];
+await using stack = new AsyncDisposableStack();
+const wefts = await openWefts(stack, Number(hosts), flags);
+await withDocker(wefts[0].switchNamespace, [], async (dockerd) => {
+  const engines = [...wefts, dockerd];
   await Promise.all(engines.map(runTasks));
   await sleep(settleMs, undefined, { signal });
   const results = await Promise.all(engines.map((engine) => measureRoles(engine, signal)));
 
-  console.log(`| idle, ${hosts} hosts | Weft | ${commit} | Docker | Weft / ${commit} | Weft / Docker |`);
-  console.log("|---|---|---|---|---|---|");
-  for (const role of ["manager", "worker"] as const) {
-    for (const field of ["cpuMs", "wakeups"] as const) {
-      const [ours = 0, old = 0, theirs = 0] = results.map((result) => result[role][field]);
-      const cells = [ours, old, theirs, ours / old, ours / theirs].map((value) => value.toFixed(2));
-      console.log(`| ${role}: ${field} a second | ${cells.join(" | ")} |`);
-    }
-  }
+  const rowOf = (role: "manager" | "worker", field: keyof Work, unit: string): Row => {
+    const row: Row = { name: `idle ${role} of ${hosts}`, unit, better: "less", weft: [], docker: [] };
+    for (const result of results) valuesOf(row, result.engine).push(result[role][field]);
+    return row;
+  };
+  const roles = ["manager", "worker"] as const;
+  console.log(table(roles.flatMap((role) => [rowOf(role, "cpuMs", "ms/s"), rowOf(role, "wakeups", "wake-ups/s")])));
 });

@@ -1,8 +1,8 @@
 // How the parts of the benchmark measure: both engines in turn, servers beside, commands inside containers.
 import { spawn } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { docker, type Engine } from "./engines.ts";
-import { quantile, type Row } from "./figures.ts";
+import { docker, type Engine, titleOf } from "./engines.ts";
+import { median, type Row, valuesOf } from "./figures.ts";
 
 const say = (line: string) => process.stderr.write(`${line}\n`);
 
@@ -13,7 +13,7 @@ export async function timed(work: () => Promise<unknown>): Promise<number> {
   return performance.now() - began;
 }
 
-/** Runs `measure` on both engines in turn, the order changing each time; `hasWarmUp`: once before, not counted. */
+/** Runs `measure` on the engines in turn, the order changing each time; `hasWarmUp`: once before, not counted. */
 export async function interleaved(
   row: Omit<Row, "weft" | "docker">,
   engines: readonly Engine[],
@@ -21,16 +21,14 @@ export async function interleaved(
   measure: (engine: Engine, run: number) => Promise<number>,
   hasWarmUp = true,
 ): Promise<Row> {
-  const values: Record<Engine["name"], number[]> = { weft: [], docker: [] };
+  const done: Row = { ...row, weft: [], docker: [] };
   if (hasWarmUp) for (const engine of engines) await measure(engine, -1);
   for (let run = 0; run < count; run++) {
     for (const engine of run % 2 === 0 ? engines : [...engines].reverse())
-      values[engine.name].push(await measure(engine, run));
+      valuesOf(done, engine).push(await measure(engine, run));
   }
-  const done = { ...row, ...values };
-  say(
-    `${row.name}: weft ${quantile(done.weft, 0.5).toFixed(2)}, docker ${quantile(done.docker, 0.5).toFixed(2)} ${row.unit}`,
-  );
+  const medians = engines.map((engine) => `${titleOf(engine)} ${median(valuesOf(done, engine)).toFixed(2)}`);
+  say(`${row.name}: ${medians.join(", ")} ${row.unit}`);
   return done;
 }
 

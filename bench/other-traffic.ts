@@ -76,7 +76,7 @@ export async function benchOtherTraffic(runs: number): Promise<void> {
   await using labs = new AsyncDisposableStack();
   const swarms = [];
   for (const [feature, switchOn] of Object.entries(features)) {
-    const engine: Engine = labs.use(await openWeft(2, [], `-${feature[0]}`));
+    const engine: Engine = labs.use(await openWeft(2, [], { suffix: `-${feature[0]}` }));
     await joinHosts(engine);
     await docker(engine, 0, "network", "create", "-d", "overlay", "back");
     await docker(engine, 0, "network", "create", "local");

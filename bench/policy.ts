@@ -1,8 +1,11 @@
 // Measures what an overlay and its network policy cost between two hosts: ./weft bench RUNS policy. Each condition has an
-// overlay of its own with a client and a server, and all are measured in turn.
-import { docker, type Engine, joinHosts, openWeft } from "./engines.ts";
-import { quantile } from "./figures.ts";
-import { timed } from "./measure.ts";
+// overlay of its own with a client and a server, and all are measured in turn. The part policy-change times changes of
+// the server's rules instead.
+import { setTimeout as sleep } from "node:timers/promises";
+import { docker, type Engine, joinHosts, openWeft, openWefts } from "./engines.ts";
+import { type Row, table, valuesOf } from "./figures.ts";
+import { interleaved, timed } from "./measure.ts";
+import { cpuMsOf } from "./process-usage.ts";
 import {
   bareHosts,
   type Ends,
@@ -62,25 +65,45 @@ export async function benchPolicy(runs: number): Promise<void> {
   const measured = [];
   for (const [index, condition] of conditions.entries()) {
     const traffic = servers.use(await openTraffic(await startPair(engine, index, condition)));
-    measured.push({ index, condition, traffic, change: [] as number[] });
+    measured.push({ condition, traffic });
   }
   for (let run = 0; run < runs; run++) await sampleInTurn([bare, ...measured.map(({ traffic }) => traffic)], run);
-  // The changes come last, because the daemons collect their garbage afterwards.
-  for (let run = 0; run < runs; run++) {
-    for (const { index, condition, change } of measured) {
-      change.push(await changeMs(engine, index, condition.from === 0 ? 0 : condition.from - 1 + (run % 2)));
-    }
-  }
   const none = measured[0]?.traffic ?? bare;
   printTable(
-    ["rules", ...trafficHead, "change in force, ms"],
+    ["rules", ...trafficHead],
     [
-      ["host to host, without an overlay", ...trafficCells(bare, none), ""],
-      ...measured.map(({ condition, traffic, change }) => [
-        condition.name,
-        ...trafficCells(traffic, none),
-        quantile(change, 0.5).toFixed(0),
-      ]),
+      ["host to host, without an overlay", ...trafficCells(bare, none)],
+      ...measured.map(({ condition, traffic }) => [condition.name, ...trafficCells(traffic, none)]),
     ],
   );
+}
+
+async function daemonsCpuMs(engine: Engine): Promise<number> {
+  const pids = await Promise.all(engine.hosts.map((_, host) => engine.daemonPid(host)));
+  return pids.reduce((sum, pid) => sum + cpuMsOf(pid), 0);
+}
+
+export async function benchPolicyChange(runs: number): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const engines = await openWefts(stack);
+  for (const engine of engines) {
+    await joinHosts(engine);
+    for (const [index, condition] of conditions.entries()) await startPair(engine, index, condition);
+  }
+
+  const rows: Row[] = [];
+  for (const [index, { name, from }] of conditions.entries()) {
+    const heading = { name: `a change is in force, ${name}`, unit: "ms", better: "less" } as const;
+    const cpu: Row = { ...heading, name: "CPU time of both daemons and nft for it", weft: [], docker: [] };
+    const change = async (engine: Engine, run: number) => {
+      const before = await daemonsCpuMs(engine);
+      const tookMs = await changeMs(engine, index, from === 0 ? 0 : from - 1 + (run % 2));
+      // Daemons go on for a moment after their response, and the next run must not pay for it.
+      await sleep(300);
+      valuesOf(cpu, engine).push((await daemonsCpuMs(engine)) - before);
+      return tookMs;
+    };
+    rows.push(await interleaved(heading, engines, runs, change, false), cpu);
+  }
+  console.log(table(rows));
 }

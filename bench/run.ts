@@ -6,13 +6,13 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { command } from "../test/support/lab.ts";
 import { builds } from "./builds.ts";
 import { diskUsage } from "./disk-usage.ts";
-import { docker, type Engine, home, makeSwarm, must, openDocker, openWeft } from "./engines.ts";
-import { quantile, type Row, table } from "./figures.ts";
+import { docker, type Engine, home, makeSwarm, must, openDocker, openWefts } from "./engines.ts";
+import { quantile, type Row, table, valuesOf } from "./figures.ts";
 import { localNetworking } from "./local.ts";
 import { inContainer, interleaved, timed, withServer } from "./measure.ts";
 import { benchOtherTraffic } from "./other-traffic.ts";
 import { benchMesh, benchOverlay, benchPackets } from "./packets.ts";
-import { benchPolicy } from "./policy.ts";
+import { benchPolicy, benchPolicyChange } from "./policy.ts";
 import { usageOf } from "./process-usage.ts";
 import { benchServices } from "./services-run.ts";
 import { benchTakeOver } from "./take-over.ts";
@@ -230,7 +230,7 @@ async function memory(engines: readonly Engine[], name: string, host = 0, target
     docker: [],
     ...(target === undefined ? {} : { target }),
   };
-  for (const engine of engines) row[engine.name].push(usageOf(await engine.daemonPid(host)).residentMiB);
+  for (const engine of engines) valuesOf(row, engine).push(usageOf(await engine.daemonPid(host)).residentMiB);
   return row;
 }
 
@@ -257,9 +257,8 @@ async function hundred(engines: readonly Engine[]): Promise<void> {
 }
 
 async function main(): Promise<void> {
-  await using weft = await openWeft();
-  await using dockerd = await openDocker();
-  const engines = [weft, dockerd];
+  await using stack = new AsyncDisposableStack();
+  const engines = [...(await openWefts(stack)), stack.use(await openDocker())];
   const rows: Row[] = [];
   const part = async (name: string, work: () => Promise<readonly Row[]>) => {
     if (only !== undefined && only !== name) return;
@@ -303,5 +302,6 @@ else if (only === "packets") await benchPackets(runs);
 else if (only === "overlay") await benchOverlay(runs);
 else if (only === "mesh") await benchMesh(runs);
 else if (only === "policy") await benchPolicy(runs);
+else if (only === "policy-change") await benchPolicyChange(runs);
 else if (only === "other-traffic") await benchOtherTraffic(runs);
 else await main();

@@ -1,8 +1,8 @@
 // ./weft bench scale: runs scale.ts for one engine after the other, so that each has the whole machine.
 import { parseArgs } from "node:util";
 import { messageOf } from "../src/lib/base/errors.ts";
-import { type Engine, openDocker, openWeft } from "./engines.ts";
-import { quantile, type Row, table } from "./figures.ts";
+import { type Engine, earlierCommits, openDocker, openWeft } from "./engines.ts";
+import { quantile, type Row, table, valuesOf } from "./figures.ts";
 import { type HostFigures, measureScale, type ScaleFigures } from "./scale.ts";
 
 const { values: options } = parseArgs({
@@ -23,7 +23,18 @@ const workload = {
   idleMs: Number(options.idle) * 1000,
 };
 
-type Results = Partial<Record<Engine["name"], ScaleFigures>>;
+type Contender = Pick<Engine, "name" | "commit">;
+type Results = Map<Contender, ScaleFigures>;
+
+const contenders: readonly Contender[] = [
+  { name: "weft" },
+  ...earlierCommits.map((commit) => ({ name: "weft", commit }) as const),
+  { name: "docker" },
+];
+
+function open({ name, commit }: Contender): Promise<Engine & AsyncDisposable> {
+  return name === "weft" ? openWeft(hosts, ["--default-runtime", "runc"], { commit }) : openDocker(hosts);
+}
 
 function rowsOf(results: Results): Row[] {
   const row = (
@@ -32,9 +43,12 @@ function rowsOf(results: Results): Row[] {
     read: (figures: ScaleFigures) => number | undefined,
     target?: number,
   ): Row => {
-    const values = (figures?: ScaleFigures) => [figures && read(figures)].filter((value) => value !== undefined);
-    const [weft, docker] = [values(results.weft), values(results.docker)];
-    return { name, unit, better: "less", weft, docker, ...(target === undefined ? {} : { target }) };
+    const made: Row = { name, unit, better: "less", weft: [], docker: [], ...(target === undefined ? {} : { target }) };
+    for (const [contender, figures] of results) {
+      const value = read(figures);
+      if (value !== undefined) valuesOf(made, contender).push(value);
+    }
+    return made;
   };
   const sum = (field: keyof HostFigures) => (figures: ScaleFigures) =>
     figures.hosts.reduce((total, host) => total + host[field], 0);
@@ -64,18 +78,18 @@ async function main(signal: AbortSignal): Promise<boolean> {
   if (hosts < 2) throw new RangeError(`--hosts is ${hosts}: expected at least 2, a manager and a worker`);
   if (options.mesh && options.engine === "docker") throw new RangeError("--mesh runs Weft alone: leave out --engine");
   const only = options.mesh ? "weft" : options.engine;
-  const results: Results = {};
+  const results: Results = new Map();
   try {
-    for (const name of ["weft", "docker"] as const) {
-      if (only !== undefined && only !== name) continue;
-      await using engine = await (name === "weft" ? openWeft(hosts, ["--default-runtime", "runc"]) : openDocker(hosts));
-      results[name] = await measureScale(engine, workload, signal);
+    for (const contender of contenders) {
+      if (only !== undefined && only !== contender.name) continue;
+      await using engine = await open(contender);
+      results.set(contender, await measureScale(engine, workload, signal));
     }
   } finally {
     // One engine's figures are still of use if the other fails.
-    if (Object.keys(results).length > 0) console.log(table(rowsOf(results)));
+    if (results.size > 0) console.log(table(rowsOf(results)));
   }
-  return Object.values(results).every(({ startMs }) => startMs !== undefined);
+  return results.values().every(({ startMs }) => startMs !== undefined);
 }
 
 // All daemons start at once, and share the processors.

@@ -4,7 +4,7 @@ import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as z from "zod";
 import { callDocker } from "../test/support/call-docker.ts";
-import { docker, type Engine, joinHosts } from "./engines.ts";
+import { docker, type Engine, joinHosts, titleOf } from "./engines.ts";
 import { type Usage, usageOf } from "./process-usage.ts";
 
 const tasksPerService = 10;
@@ -39,7 +39,7 @@ export interface ScaleFigures {
   readonly hosts: readonly HostFigures[];
 }
 
-const report = (engine: Engine, text: string) => process.stderr.write(`${engine.name}: ${text}\n`);
+const report = (engine: Engine, text: string) => process.stderr.write(`${titleOf(engine)}: ${text}\n`);
 
 export async function measureScale(engine: Engine, workload: Workload, signal: AbortSignal): Promise<ScaleFigures> {
   const joinMs = await joinHosts(engine);

@@ -1,13 +1,14 @@
 // How long a panel's sites are down in `weft take-over`, on a booted Debian 13 with its own Docker:
-// node bench/take-over-panel.ts [RUNS]. The package of this checkout and that of 0.7.0 take turns, each on a new host.
+// node bench/take-over-panel.ts [RUNS]. The package of this checkout and those of earlier releases take turns, each on a new host.
 // One site's proxy is a service with a host port, as CapRover has it. The other's is a container on an overlay, as with Dokploy.
 import { spawn } from "node:child_process";
 import { uptime } from "node:os";
 import { createInterface } from "node:readline";
-import { currentPackage, importToolbox, install, releasedPackage } from "../test/installed/weft-package.ts";
+import * as z from "zod";
+import { currentPackage, importToolbox, install, releasedPackage, releases } from "../test/installed/weft-package.ts";
 import { type BootedHost, BootedHosts } from "../test/support/booted-host.ts";
 import { eventually } from "../test/support/lab.ts";
-import { home } from "./engines.ts";
+import { earlierCommits, home } from "./engines.ts";
 import { quantile } from "./figures.ts";
 
 const runs = Number(process.argv[2] ?? "3");
@@ -58,10 +59,10 @@ async function measure(file: string): Promise<readonly number[]> {
   return answers.map((times) => Math.max(...times.slice(1).map((time, at) => time - (times[at] ?? time))));
 }
 
-const packages = [
-  { name: "this checkout", file: await currentPackage(), gaps: [] as (readonly number[])[] },
-  { name: "0.7.0", file: await releasedPackage("df743289"), gaps: [] as (readonly number[])[] },
-];
+const packages = [{ name: "this checkout", file: await currentPackage(), gaps: [] as (readonly number[])[] }];
+for (const commit of z.array(z.enum(releases)).parse(earlierCommits)) {
+  packages.push({ name: commit, file: await releasedPackage(commit), gaps: [] });
+}
 for (let run = 0; run < runs; run++) {
   for (const { file, gaps } of packages) gaps.push(await measure(file));
 }

@@ -53,7 +53,7 @@ export async function labUp(
     await mkdir(lab.dataDirectory, { recursive: true });
     for (const host of hosts) await writeFile(host.flagsFile, JSON.stringify(flags));
   }
-  await Promise.all(hosts.map((host) => startHost(host, print)));
+  await Promise.all(hosts.map((host) => startHost(host, print, { launcher: wanted.launcher })));
   await loadToolbox(hosts, print);
   return hosts;
 }
@@ -67,6 +67,7 @@ export async function startHost(
     readonly environment?: Readonly<Record<string, string>>;
     /** A command that starts weftd, such as a tracer. */
     readonly through?: readonly string[];
+    readonly launcher?: Lab["launcher"];
   } = {},
 ): Promise<void> {
   if (await isAnswering(host.socket)) return;
@@ -75,7 +76,7 @@ export async function startHost(
   const flags = await readFile(host.flagsFile, "utf8").catch(() => "[]");
   const daemon = [
     ...(extra.through ?? []),
-    launcher,
+    ...(extra.launcher ?? [launcher]),
     ...["--data-root", host.dataRoot, "--exec-root", host.execRoot, "--pidfile", host.pidFile],
     ...["-H", `unix://${host.socket}`],
     ...Array.from(JSON.parse(flags), String),

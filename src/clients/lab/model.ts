@@ -32,6 +32,8 @@ export interface Lab {
   readonly hasNameServer?: boolean;
   /** Flags for every host's weftd, besides the lab's own. */
   readonly flags?: readonly string[];
+  /** The command that starts weftd, if it is not this installation's. */
+  readonly launcher?: readonly string[] | undefined;
 }
 
 export interface LabHost {
