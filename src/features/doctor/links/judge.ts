@@ -38,7 +38,7 @@ export interface JudgedLink {
 /** A weftd that has just started may not know the other hosts, nor they it. */
 export const settleMs = 15_000;
 const minSilentProbes = 20;
-/** A full queue drops all probes of a few rounds. One request is long enough to show a silence of this length. */
+/** One request is long enough to show a silence of this length. */
 const minSilenceMs = 4000;
 const lostThatDisturb = 3;
 /** By then a manager or a cluster store has noticed that a host is down. */
@@ -103,9 +103,16 @@ function isSilenceCertain(own: MeasuredHost, other: MeasuredHost): boolean {
 
   const silence = figuresOf(own, other)?.silence;
   if (silence === undefined || silence.probes < minSilentProbes || silence.forMs < minSilenceMs) return false;
+  if (other.measured === undefined) return silence.forMs >= (silence.isHostAnswering ? settleMs : noticedMs);
+
   // If nothing passes outside the overlay either, the link may only be interrupted or very slow.
-  if (other.measured !== undefined) return silence.isHostAnswering || silence.forMs >= settleMs;
-  return silence.forMs >= (silence.isHostAnswering ? settleMs : noticedMs);
+  const hasNoOtherCause = silence.isHostAnswering && !hasQueued(own, other);
+  return hasNoOtherCause || silence.forMs >= settleMs;
+}
+
+/** A queue delays probes before it is full, and then it can drop all of them for seconds. */
+function hasQueued(own: MeasuredHost, other: MeasuredHost): boolean {
+  return [figuresOf(own, other), figuresOf(other, own)].some((end) => (end?.delayedRounds ?? 0) > 0);
 }
 
 function isSettled({ isNew = false, measured }: MeasuredHost): boolean {

@@ -144,6 +144,39 @@ test("a queue that overflows at the end of a request is not taken for a firewall
   assert.doesNotMatch(swarm.faults().join(), /vxlan-lost/);
 });
 
+/** All faults that are named while requests follow each other, and the overlay's packets get lost for a while. */
+async function faultsAroundOutage(link: { queuedMs: number; fromMs: number; forMs: number }) {
+  const swarm = openSwarm(2);
+  const outageAt = swarm.clock.now() + link.fromMs;
+  swarm.network.delayMs = ({ kind }) => {
+    const isOut = swarm.clock.now() >= outageAt && swarm.clock.now() < outageAt + link.forMs;
+    return isOut && kind !== "host" ? undefined : link.queuedMs / 2;
+  };
+
+  const faults: string[] = [];
+  for (let request = 0; request < 4; request++) {
+    await swarm.measure();
+    faults.push(...swarm.faults());
+  }
+  return faults;
+}
+
+test("a queue that fills and then drops all probes for some seconds is not taken for a firewall", async () => {
+  for (const queuedMs of [100, 450, 1200]) {
+    for (const forMs of [1000, 2500, 4000, 8000]) {
+      for (const fromMs of [300, 1000, 2000, 5500, 6000]) {
+        const link = { queuedMs, fromMs, forMs };
+        assert.doesNotMatch((await faultsAroundOutage(link)).join(), /vxlan-lost/, JSON.stringify(link));
+      }
+    }
+  }
+});
+
+test("a firewall on a link with a full queue is named after 15 seconds", async () => {
+  const faults = await faultsAroundOutage({ queuedMs: 450, fromMs: 1000, forMs: minuteMs });
+  assert.equal(faults.at(-1), "vxlan-lost on host1-host2");
+});
+
 test("packets above a link's MTU are not counted as its loss", () => {
   const swarm = openSwarm(2);
   swarm.lose(({ bytes }) => bytes > 1230);
