@@ -219,6 +219,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
   "clients/deploy/folders": ["core/engine/files", "core/engine/volumes", "swarm/node/tasks"],
   "clients/deploy/host-access": ["swarm/node/tasks", "swarm/manager/scheduler"],
   "clients/deploy/labels": ["lib/base/labels", "features/http-routing/labels"],
+  "clients/cli/released-names": ["lib/base/labels", "server/daemon"],
   "clients/cli/spellings": ["lib/base/labels"],
   "features/http-routing/labels-between-releases": ["lib/base/labels"],
   "clients/deploy/nearby": ["features/http-routing", "swarm/manager/volumes"],
