@@ -14,13 +14,14 @@ import { tunnelsOf, untilPath } from "../../../support/underlay.ts";
 const directory = fileURLToPath(new URL("../../../old-data/", import.meta.url));
 export const roots = readdirSync(directory).filter((name) => name.endsWith(".tar.xz"));
 /** The first tier opens only this one. */
-export const lastReleaseRoot = "2b330f6.tar.xz";
+export const lastReleaseRoot = "577d113.tar.xz";
 const withoutTunnels = ["a90889c.tar.xz", "9911523.tar.xz", "511bf1e.tar.xz"];
 const withoutLocks = [...withoutTunnels, "4e93dbd.tar.xz", "23c8854.tar.xz"];
 const withoutBackups = [...withoutLocks, "ea60346.tar.xz", "c437c22.tar.xz"];
 const withoutSchedules = [...withoutBackups, "7028c83.tar.xz"];
 const withoutBlueGreen = [...withoutSchedules, "3347a47.tar.xz"];
 const withoutLimitedPorts = [...withoutBlueGreen, "2b330f6.tar.xz"];
+const withoutDefaults = [...withoutLimitedPorts, "577d113.tar.xz"];
 
 export function testDataRoot(root: string): void {
   test(`a host's data as ${root.replace(/\..*/, "")} left it`, async (t) => {
@@ -139,6 +140,20 @@ export function testDataRoot(root: string): void {
               const url = `http://${lab.host(1).address}/`;
               const page = await lab.inHost(2, "curl", "-s", "-m", "5", "-H", "Host: site.example", url);
               return page.stdout === "site\n";
+            });
+          });
+        }
+
+        if (!withoutDefaults.includes(root)) {
+          await t.test("the swarm's defaults, and a label that a service takes from its containers", async () => {
+            const status = await weft(lab, 1, "defaults", "status");
+            assert.match(status, /^The swarm has the defaults of 2027\.$/m);
+            assert.match(status, /^panel takes these labels from its containers: weft\.affinity$/m);
+          });
+
+          await t.test("a port that is kept for a program of the host, which has not started yet", async () => {
+            await eventually("the service waits for the port", async () => {
+              return /kept for a program/.test(await weft(lab, 1, "firewall"));
             });
           });
         }
