@@ -5086,6 +5086,24 @@ components:
             required:
               - secrets
               - reason
+        closedPorts:
+          description: The proxies' ports that a node could not open. Releases up to 0.7.0 do not send it.
+          type: array
+          items:
+            type: object
+            properties:
+              node:
+                type: string
+                description: The node's host name.
+              port:
+                type: number
+              reason:
+                type: string
+                description: Such as a program of the host that uses it.
+            required:
+              - node
+              - port
+              - reason
       required:
         - isEnabled
         - routes
@@ -5243,6 +5261,24 @@ components:
         proxies:
           description: "With `wait`: the number of proxies that run with the settings. Releases up to 0.3.0 do not wait."
           type: number
+        closedPorts:
+          description: "With `wait`: the ports that a node could not open, as in `GET /weft/http`."
+          type: array
+          items:
+            type: object
+            properties:
+              node:
+                type: string
+                description: The node's host name.
+              port:
+                type: number
+              reason:
+                type: string
+                description: Such as a program of the host that uses it.
+            required:
+              - node
+              - port
+              - reason
         withTraefik:
           type: array
           items:

@@ -10,6 +10,7 @@ import { findInvalidCommands } from "./checks/commands.ts";
 import { findOwnHttp2Clients } from "./checks/http2-clients.ts";
 import { findImportProblems } from "./checks/imports.ts";
 import { findContentsProblems } from "./checks/manual-contents.ts";
+import { findDroppedFields } from "./checks/message-fields.ts";
 import { findUncheckedKeys } from "./checks/record-keys.ts";
 import { findTypeErrors, openCompiler } from "./checks/types.ts";
 import { projectFiles } from "./git.ts";
@@ -111,6 +112,7 @@ const checks: readonly Check[] = [
   { name: "imports between modules", run: () => findImportProblems(home, files) },
   { name: "HTTP/2 sessions", run: () => findOwnHttp2Clients(home, files) },
   { name: "keys of records", run: () => findUncheckedKeys(home, compiler.project, files) },
+  { name: "fields of messages", run: () => findDroppedFields(home, compiler.project, files) },
   { name: "folders of tests", run: () => findMisplacedTests(home) },
   { name: "manual", run: () => findManualProblems(files) },
   { name: "contents of the manual", run: () => findContentsProblems(`${home}docs`) },

@@ -289,10 +289,12 @@ export function formatEnabled({
   withTraefik,
   unable,
   untrusted = [],
+  closedPorts = [],
   notes = [],
   routes = [],
 }: Omit<HttpEnabled, "untrusted" | "notes" | "routes"> & Partial<HttpEnabled>): string {
-  const lines = [`HTTP routing is enabled${proxiesText(httpPort, proxies)}`];
+  const outcome = closedPorts.length === 0 ? proxiesText(httpPort, proxies) : ", but not all of its ports are open.";
+  const lines = [`HTTP routing is enabled${outcome}`, ...closedPortLines(closedPorts)];
   if (withTraefik.length > 0) {
     lines.push(
       `Traefik's labels of ${withTraefik.join(", ")} are ignored. To use them, run: weft http enable --traefik-labels`,
@@ -316,6 +318,10 @@ function proxiesText(httpPort: number, proxies: number | undefined): string {
   if (proxies === undefined) return ` on port ${httpPort}. The proxies start in the background: see weft http status`;
   if (proxies === 0) return ", but nothing is served: no active, trusted node has HAProxy and meets the constraints.";
   return `: port ${httpPort} of every node serves the services with routes.`;
+}
+
+function closedPortLines(ports: NonNullable<HttpStatus["closedPorts"]>): readonly string[] {
+  return ports.map(({ node, port, reason }) => `Port ${port} of ${node} does not lead to the proxies: ${reason}`);
 }
 
 /** The output of `weft http enable --dry-run`. Pure. */
@@ -371,7 +377,7 @@ function servedText(checkedBy: number | undefined, serviceFault: string | undefi
 
 /** The output of `weft http status`. Pure. */
 export function formatStatus(status: Status): string {
-  const { isEnabled, routes, nodes, unusableCertificates = [], closedByLocks = [] } = status;
+  const { isEnabled, routes, nodes, unusableCertificates = [], closedByLocks = [], closedPorts = [] } = status;
   const hasProtected = routes.some(({ protection = "" }) => protection !== "");
   const cells = [
     ["ROUTE", "SERVICE", "TASKS", "CERTIFICATE", ...(hasProtected ? ["PROTECTION"] : []), "STATUS"],
@@ -422,5 +428,6 @@ export function formatStatus(status: Status): string {
       ? `${route}: ${lastMinute.failed} of ${lastMinute.good + lastMinute.failed} requests have failed in the last minute. See why with: ${shell`docker service logs --tail 50 ${service}`}`
       : [],
   );
-  return `${[...lines, ...errors, ...missing, ...unusable, ...closed].join("\n")}\n${formatPending(status)}`;
+  const remarks = [...errors, ...missing, ...closedPortLines(closedPorts), ...unusable, ...closed];
+  return `${[...lines, ...remarks].join("\n")}\n${formatPending(status)}`;
 }

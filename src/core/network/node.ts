@@ -36,6 +36,12 @@ import type { TunnelGuard } from "./shared/tunnel-guard.ts";
 /** The time a client needs to connect after it got a task's address, in milliseconds. */
 const lingerMs = 250;
 
+export interface ClosedMeshPort {
+  readonly service: string;
+  readonly port: number;
+  readonly reason: string;
+}
+
 /** This node's part in a swarm. The swarm's agent uses this interface. */
 export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   /** Installs or updates a swarm network on this node. Its first endpoint creates the kernel objects. Idempotent. */
@@ -86,6 +92,8 @@ export interface NodeNetworks extends Pick<Networks, "list" | "sandbox"> {
   finishRequests(sandboxId: string, limit: DrainLimit, signal: AbortSignal): Promise<void>;
   /** The TCP ports on which others can reach a sandbox, in order. A sandbox that is gone has none. */
   listeningPorts(sandboxId: string): readonly number[];
+  /** The ports of the routing mesh that this node could not open, such as those that a program of the host uses. */
+  closedMeshPorts(): Promise<readonly ClosedMeshPort[]>;
   /** Reports the services' tasks on a network, as far as this node knows it. Stopping tasks wait for the follower. */
   follow(networkId: string, follower: ServiceFollower): FollowedServices;
   /** Whether the service of this name has a task for the sandbox's new connections, and is not held. */
@@ -232,6 +240,16 @@ export class HostNodeNetworks implements NodeNetworks {
       clock,
     };
     await untilAnswered(stopping, signal);
+  }
+
+  async closedMeshPorts(): Promise<readonly ClosedMeshPort[]> {
+    const { mesh } = this.#deps;
+    await mesh.settle();
+    return mesh.ports.refused.map(({ service, port, reason }) => ({
+      service: service.name,
+      port: port.publishedPort,
+      reason,
+    }));
   }
 
   listeningPorts(sandboxId: string): readonly number[] {

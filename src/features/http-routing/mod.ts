@@ -54,7 +54,7 @@ export {
   readServiceRequests,
 } from "./proxies/proxy-calls.ts";
 export { httpKinds } from "./proxies/records.ts";
-export { readRouteStatus } from "./proxies/status.ts";
+export { readClosedPorts, readRouteStatus } from "./proxies/status.ts";
 export { HttpProxy } from "./proxy.ts";
 export { supervisorVersion } from "./proxy-container.ts";
 export { withProxyImage } from "./proxy-image.ts";

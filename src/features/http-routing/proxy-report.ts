@@ -9,7 +9,7 @@ import { type Entry, type FaultCode, hasTasks, type RoutedService } from "./mode
 /** A target has the state of its best task. It is `unused` if other routes get all of its requests. */
 export const targetStates = [...serverStates, "no-task", "unused"] as const;
 
-const reasonField = z.string().transform((text) => text.slice(0, 300));
+export const reasonField = z.string().transform((text) => text.slice(0, 300));
 
 export const proxyReportSchema = z.object({
   cluster: z.string(),

@@ -2,11 +2,11 @@
 import type { Clock } from "../../../lib/base/clock.ts";
 import { DoctorCalls } from "../../../lib/wire/gen/node_doctor_pb.ts";
 import { HttpCalls } from "../../../lib/wire/gen/node_http_pb.ts";
-import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Service, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeStatus_State, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { listRecords, type Swarm } from "../../../swarm/shared/mod.ts";
 import { readKnownCertificates, type UnusableCertificate } from "../known-certificates.ts";
-import { type NodeProxyReport, type Observations, proxyReportSchema } from "../proxy-report.ts";
+import { type NodeProxyReport, type Observations, proxyReportSchema, reasonField } from "../proxy-report.ts";
 import { type RouteRefusal, type RouteReport, reportRoutes } from "../report.ts";
 import { readService } from "../service.ts";
 import { isProxyService, proxySettingsOf } from "./enable.ts";
@@ -31,8 +31,7 @@ const callTimeoutMs = 2000;
 export async function readRouteStatus(sources: StatusSources, signal: AbortSignal): Promise<RouteStatus> {
   const { swarm, objects, clock, refusal } = sources;
   const { services } = objects;
-  const up = (await swarm.nodes()).filter(({ status }) => status?.state === NodeStatus_State.READY);
-  const nodeNames = new Map(up.map(({ id, description }) => [id, description?.hostname || id]));
+  const nodeNames = await namesOfReadyNodes(swarm);
   const running = Map.groupBy(
     (await swarm.control().tasks()).filter(
       ({ status, nodeId }) => status?.state === TaskState.RUNNING && nodeNames.has(nodeId),
@@ -53,6 +52,42 @@ export async function readRouteStatus(sources: StatusSources, signal: AbortSigna
     routes: reportRoutes(services, { facts, refusal, isRunning: (id) => running.has(id), seen, certificates }),
     unusableCertificates: unusable,
   };
+}
+
+interface ClosedProxyPort {
+  readonly node: string;
+  readonly port: number;
+  readonly reason: string;
+}
+
+/** The ports of these sets of proxies that some node could not open. Visitors of that node do not reach a proxy. */
+export async function readClosedPorts(
+  { swarm, clock }: Pick<StatusSources, "swarm" | "clock">,
+  sets: readonly Service[],
+  signal: AbortSignal,
+): Promise<readonly ClosedProxyPort[]> {
+  if (sets.length === 0) return [];
+  // A proxy that is being replaced still has its earlier ports.
+  const isWanted = ({ service, port }: { readonly service: string; readonly port: number }) =>
+    sets.some(
+      ({ spec }) =>
+        spec?.annotations?.name === service && spec.endpoint?.ports.some((one) => one.publishedPort === port),
+    );
+  const nodeNames = await namesOfReadyNodes(swarm);
+
+  return await responses(nodeNames.keys(), async (id) => {
+    const deadline = AbortSignal.any([signal, clock.timeout(callTimeoutMs)]);
+    const { ports } = await swarm.nodeClient(HttpCalls, id).reportClosedPorts({}, deadline);
+    return ports
+      .filter(isWanted)
+      .map(({ port, reason }) => ({ node: nodeNames.get(id) ?? id, port, reason: reasonField.parse(reason) }));
+  });
+}
+
+/** The keys are the nodes' ids. */
+async function namesOfReadyNodes(swarm: StatusSources["swarm"]): Promise<ReadonlyMap<string, string>> {
+  const ready = (await swarm.nodes()).filter(({ status }) => status?.state === NodeStatus_State.READY);
+  return new Map(ready.map(({ id, description }) => [id, description?.hostname || id]));
 }
 
 interface RunningTasks {

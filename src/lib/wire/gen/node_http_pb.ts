@@ -15,7 +15,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file node_http.proto.
  */
 export const file_node_http: GenFile = /*@__PURE__*/
-  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSI4ChRDb3VudFJlcXVlc3RzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEg8KB3NlY29uZHMYAiABKA0irwEKFUNvdW50UmVxdWVzdHNSZXNwb25zZRI4CgdzZWNvbmRzGAEgAygLMicud2VmdC5ub2RlLkNvdW50UmVxdWVzdHNSZXNwb25zZS5TZWNvbmQaXAoGU2Vjb25kEg4KBmFnZV9tcxgBIAEoARIQCghyZXF1ZXN0cxgCIAEoDRIOCgZmYWlsZWQYAyABKA0SDAoEc2xvdxgEIAEoDRISCgp1bmFuc3dlcmVkGAUgASgNIjsKE0NvbXBhcmVQYWdlc1JlcXVlc3QSEgoKc2VydmljZV9pZBgBIAEoCRIQCgh0YXNrX2lkcxgCIAMoCSKLAQoUQ29tcGFyZVBhZ2VzUmVzcG9uc2USMwoFcGFnZXMYASADKAsyJC53ZWZ0Lm5vZGUuQ29tcGFyZVBhZ2VzUmVzcG9uc2UuUGFnZRo+CgRQYWdlEg0KBXJvdXRlGAEgASgJEg4KBnN0YXR1cxgCIAEoDRIXCg9wcmV2aW91c19zdGF0dXMYAyABKA0iKAoRUHJvYmVQYWdlc1JlcXVlc3QSEwoLc2VydmljZV9pZHMYASADKAkibgoSUHJvYmVQYWdlc1Jlc3BvbnNlEjEKBXBhZ2VzGAEgAygLMiIud2VmdC5ub2RlLlByb2JlUGFnZXNSZXNwb25zZS5QYWdlGiUKBFBhZ2USDQoFcm91dGUYASABKAkSDgoGc3RhdHVzGAIgASgNIigKEUF3YWl0VGFza3NSZXF1ZXN0EhMKC3NlcnZpY2VfaWRzGAEgAygJIswCCgtIdHRwVHJhZmZpYxIsCgZyb3V0ZXMYASADKAsyHC53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuUm91dGUaLAoHTGF0ZW5jeRIQCgh0b3RhbF9tcxgBIAEoARIPCgdzYW1wbGVzGAIgASgNGuABCgVSb3V0ZRIPCgdzZXJ2aWNlGAEgASgJEg0KBXJvdXRlGAIgASgJEhQKDG90aGVyX3JvdXRlcxgDIAMoCRI+CglyZXNwb25zZXMYBCADKAsyKy53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuUm91dGUuUmVzcG9uc2VzRW50cnkSLwoHbGF0ZW5jeRgFIAEoCzIeLndlZnQubm9kZS5IdHRwVHJhZmZpYy5MYXRlbmN5GjAKDlJlc3BvbnNlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAEiJgoTQXdhaXRSZWZ1c2FsUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJIiYKFEF3YWl0UmVmdXNhbFJlc3BvbnNlEg4KBnJlYXNvbhgBIAEoCSKVBAoMUHJveHlSZXBvcnRzEi4KB3Byb3hpZXMYASADKAsyHS53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlByb3h5GjkKBlRhcmdldBISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBHBvcnQYAiABKA0SDQoFc3RhdGUYAyABKAkaLQoHUmVmdXNhbBISCgpzZXJ2aWNlX2lkGAEgASgJEg4KBnJlYXNvbhgCIAEoCRowChJDZXJ0aWZpY2F0ZVJlZnVzYWwSCgoCaWQYASABKAkSDgoGcmVhc29uGAIgASgJGj0KB0ZhaWx1cmUSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyb3V0ZXMYAiADKAkSDgoGcmVhc29uGAMgASgJGvkBCgVQcm94eRIPCgdjbHVzdGVyGAEgASgJEi8KB3RhcmdldHMYAiADKAsyHi53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlRhcmdldBIxCghyZWZ1c2FscxgDIAMoCzIfLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUmVmdXNhbBIxCghmYWlsdXJlcxgEIAMoCzIfLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuRmFpbHVyZRJIChRjZXJ0aWZpY2F0ZV9yZWZ1c2FscxgFIAMoCzIqLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuQ2VydGlmaWNhdGVSZWZ1c2FsMr0ECglIdHRwQ2FsbHMSRgoNUmVwb3J0UHJveGllcxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoXLndlZnQubm9kZS5Qcm94eVJlcG9ydHMiBIC1GAESVQoMQXdhaXRSZWZ1c2FsEh4ud2VmdC5ub2RlLkF3YWl0UmVmdXNhbFJlcXVlc3QaHy53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVzcG9uc2UiBIC1GAESSAoKQXdhaXRUYXNrcxIcLndlZnQubm9kZS5Bd2FpdFRhc2tzUmVxdWVzdBoWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eSIEgLUYARJFCg1SZXBvcnRUcmFmZmljEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5GhYud2VmdC5ub2RlLkh0dHBUcmFmZmljIgSAtRgBEk8KClByb2JlUGFnZXMSHC53ZWZ0Lm5vZGUuUHJvYmVQYWdlc1JlcXVlc3QaHS53ZWZ0Lm5vZGUuUHJvYmVQYWdlc1Jlc3BvbnNlIgSAtRgBElUKDENvbXBhcmVQYWdlcxIeLndlZnQubm9kZS5Db21wYXJlUGFnZXNSZXF1ZXN0Gh8ud2VmdC5ub2RlLkNvbXBhcmVQYWdlc1Jlc3BvbnNlIgSAtRgBElgKDUNvdW50UmVxdWVzdHMSHy53ZWZ0Lm5vZGUuQ291bnRSZXF1ZXN0c1JlcXVlc3QaIC53ZWZ0Lm5vZGUuQ291bnRSZXF1ZXN0c1Jlc3BvbnNlIgSAtRgBYgZwcm90bzM", [file_callers, file_google_protobuf_empty]);
+  fileDesc("Cg9ub2RlX2h0dHAucHJvdG8SCXdlZnQubm9kZSI4ChRDb3VudFJlcXVlc3RzUmVxdWVzdBIPCgdzZXJ2aWNlGAEgASgJEg8KB3NlY29uZHMYAiABKA0irwEKFUNvdW50UmVxdWVzdHNSZXNwb25zZRI4CgdzZWNvbmRzGAEgAygLMicud2VmdC5ub2RlLkNvdW50UmVxdWVzdHNSZXNwb25zZS5TZWNvbmQaXAoGU2Vjb25kEg4KBmFnZV9tcxgBIAEoARIQCghyZXF1ZXN0cxgCIAEoDRIOCgZmYWlsZWQYAyABKA0SDAoEc2xvdxgEIAEoDRISCgp1bmFuc3dlcmVkGAUgASgNIjsKE0NvbXBhcmVQYWdlc1JlcXVlc3QSEgoKc2VydmljZV9pZBgBIAEoCRIQCgh0YXNrX2lkcxgCIAMoCSKLAQoUQ29tcGFyZVBhZ2VzUmVzcG9uc2USMwoFcGFnZXMYASADKAsyJC53ZWZ0Lm5vZGUuQ29tcGFyZVBhZ2VzUmVzcG9uc2UuUGFnZRo+CgRQYWdlEg0KBXJvdXRlGAEgASgJEg4KBnN0YXR1cxgCIAEoDRIXCg9wcmV2aW91c19zdGF0dXMYAyABKA0iKAoRUHJvYmVQYWdlc1JlcXVlc3QSEwoLc2VydmljZV9pZHMYASADKAkibgoSUHJvYmVQYWdlc1Jlc3BvbnNlEjEKBXBhZ2VzGAEgAygLMiIud2VmdC5ub2RlLlByb2JlUGFnZXNSZXNwb25zZS5QYWdlGiUKBFBhZ2USDQoFcm91dGUYASABKAkSDgoGc3RhdHVzGAIgASgNIigKEUF3YWl0VGFza3NSZXF1ZXN0EhMKC3NlcnZpY2VfaWRzGAEgAygJIswCCgtIdHRwVHJhZmZpYxIsCgZyb3V0ZXMYASADKAsyHC53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuUm91dGUaLAoHTGF0ZW5jeRIQCgh0b3RhbF9tcxgBIAEoARIPCgdzYW1wbGVzGAIgASgNGuABCgVSb3V0ZRIPCgdzZXJ2aWNlGAEgASgJEg0KBXJvdXRlGAIgASgJEhQKDG90aGVyX3JvdXRlcxgDIAMoCRI+CglyZXNwb25zZXMYBCADKAsyKy53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMuUm91dGUuUmVzcG9uc2VzRW50cnkSLwoHbGF0ZW5jeRgFIAEoCzIeLndlZnQubm9kZS5IdHRwVHJhZmZpYy5MYXRlbmN5GjAKDlJlc3BvbnNlc0VudHJ5EgsKA2tleRgBIAEoCRINCgV2YWx1ZRgCIAEoAToCOAEiJgoTQXdhaXRSZWZ1c2FsUmVxdWVzdBIPCgd0YXNrX2lkGAEgASgJIiYKFEF3YWl0UmVmdXNhbFJlc3BvbnNlEg4KBnJlYXNvbhgBIAEoCSJwCgtDbG9zZWRQb3J0cxIqCgVwb3J0cxgBIAMoCzIbLndlZnQubm9kZS5DbG9zZWRQb3J0cy5Qb3J0GjUKBFBvcnQSDwoHc2VydmljZRgBIAEoCRIMCgRwb3J0GAIgASgNEg4KBnJlYXNvbhgDIAEoCSKDBQoMUHJveHlSZXBvcnRzEi4KB3Byb3hpZXMYASADKAsyHS53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlByb3h5GjkKBlRhcmdldBISCgpzZXJ2aWNlX2lkGAEgASgJEgwKBHBvcnQYAiABKA0SDQoFc3RhdGUYAyABKAkaLQoHUmVmdXNhbBISCgpzZXJ2aWNlX2lkGAEgASgJEg4KBnJlYXNvbhgCIAEoCRowChJDZXJ0aWZpY2F0ZVJlZnVzYWwSCgoCaWQYASABKAkSDgoGcmVhc29uGAIgASgJGj0KB0ZhaWx1cmUSEgoKc2VydmljZV9pZBgBIAEoCRIOCgZyb3V0ZXMYAiADKAkSDgoGcmVhc29uGAMgASgJGjgKCFJlcXVlc3RzEg4KBnJvdXRlcxgBIAMoCRIMCgRnb29kGAIgASgBEg4KBmZhaWxlZBgDIAEoARqtAgoFUHJveHkSDwoHY2x1c3RlchgBIAEoCRIvCgd0YXJnZXRzGAIgAygLMh4ud2VmdC5ub2RlLlByb3h5UmVwb3J0cy5UYXJnZXQSMQoIcmVmdXNhbHMYAyADKAsyHy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLlJlZnVzYWwSMQoIZmFpbHVyZXMYBCADKAsyHy53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLkZhaWx1cmUSSAoUY2VydGlmaWNhdGVfcmVmdXNhbHMYBSADKAsyKi53ZWZ0Lm5vZGUuUHJveHlSZXBvcnRzLkNlcnRpZmljYXRlUmVmdXNhbBIyCghyZXF1ZXN0cxgGIAMoCzIgLndlZnQubm9kZS5Qcm94eVJlcG9ydHMuUmVxdWVzdHMyiAUKCUh0dHBDYWxscxJGCg1SZXBvcnRQcm94aWVzEhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5Ghcud2VmdC5ub2RlLlByb3h5UmVwb3J0cyIEgLUYARJJChFSZXBvcnRDbG9zZWRQb3J0cxIWLmdvb2dsZS5wcm90b2J1Zi5FbXB0eRoWLndlZnQubm9kZS5DbG9zZWRQb3J0cyIEgLUYARJVCgxBd2FpdFJlZnVzYWwSHi53ZWZ0Lm5vZGUuQXdhaXRSZWZ1c2FsUmVxdWVzdBofLndlZnQubm9kZS5Bd2FpdFJlZnVzYWxSZXNwb25zZSIEgLUYARJICgpBd2FpdFRhc2tzEhwud2VmdC5ub2RlLkF3YWl0VGFza3NSZXF1ZXN0GhYuZ29vZ2xlLnByb3RvYnVmLkVtcHR5IgSAtRgBEkUKDVJlcG9ydFRyYWZmaWMSFi5nb29nbGUucHJvdG9idWYuRW1wdHkaFi53ZWZ0Lm5vZGUuSHR0cFRyYWZmaWMiBIC1GAESTwoKUHJvYmVQYWdlcxIcLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVxdWVzdBodLndlZnQubm9kZS5Qcm9iZVBhZ2VzUmVzcG9uc2UiBIC1GAESVQoMQ29tcGFyZVBhZ2VzEh4ud2VmdC5ub2RlLkNvbXBhcmVQYWdlc1JlcXVlc3QaHy53ZWZ0Lm5vZGUuQ29tcGFyZVBhZ2VzUmVzcG9uc2UiBIC1GAESWAoNQ291bnRSZXF1ZXN0cxIfLndlZnQubm9kZS5Db3VudFJlcXVlc3RzUmVxdWVzdBogLndlZnQubm9kZS5Db3VudFJlcXVlc3RzUmVzcG9uc2UiBIC1GAFiBnByb3RvMw", [file_callers, file_google_protobuf_empty]);
 
 /**
  * @generated from message weft.node.CountRequestsRequest
@@ -353,6 +353,50 @@ export const AwaitRefusalResponseSchema: GenMessage<AwaitRefusalResponse> = /*@_
   messageDesc(file_node_http, 9);
 
 /**
+ * @generated from message weft.node.ClosedPorts
+ */
+export type ClosedPorts = Message<"weft.node.ClosedPorts"> & {
+  /**
+   * @generated from field: repeated weft.node.ClosedPorts.Port ports = 1;
+   */
+  ports: ClosedPorts_Port[];
+};
+
+/**
+ * Describes the message weft.node.ClosedPorts.
+ * Use `create(ClosedPortsSchema)` to create a new message.
+ */
+export const ClosedPortsSchema: GenMessage<ClosedPorts> = /*@__PURE__*/
+  messageDesc(file_node_http, 10);
+
+/**
+ * @generated from message weft.node.ClosedPorts.Port
+ */
+export type ClosedPorts_Port = Message<"weft.node.ClosedPorts.Port"> & {
+  /**
+   * @generated from field: string service = 1;
+   */
+  service: string;
+
+  /**
+   * @generated from field: uint32 port = 2;
+   */
+  port: number;
+
+  /**
+   * @generated from field: string reason = 3;
+   */
+  reason: string;
+};
+
+/**
+ * Describes the message weft.node.ClosedPorts.Port.
+ * Use `create(ClosedPorts_PortSchema)` to create a new message.
+ */
+export const ClosedPorts_PortSchema: GenMessage<ClosedPorts_Port> = /*@__PURE__*/
+  messageDesc(file_node_http, 10, 0);
+
+/**
  * http-routing/proxy-report.ts explains the fields.
  *
  * @generated from message weft.node.ProxyReports
@@ -369,7 +413,7 @@ export type ProxyReports = Message<"weft.node.ProxyReports"> & {
  * Use `create(ProxyReportsSchema)` to create a new message.
  */
 export const ProxyReportsSchema: GenMessage<ProxyReports> = /*@__PURE__*/
-  messageDesc(file_node_http, 10);
+  messageDesc(file_node_http, 11);
 
 /**
  * @generated from message weft.node.ProxyReports.Target
@@ -396,7 +440,7 @@ export type ProxyReports_Target = Message<"weft.node.ProxyReports.Target"> & {
  * Use `create(ProxyReports_TargetSchema)` to create a new message.
  */
 export const ProxyReports_TargetSchema: GenMessage<ProxyReports_Target> = /*@__PURE__*/
-  messageDesc(file_node_http, 10, 0);
+  messageDesc(file_node_http, 11, 0);
 
 /**
  * @generated from message weft.node.ProxyReports.Refusal
@@ -418,7 +462,7 @@ export type ProxyReports_Refusal = Message<"weft.node.ProxyReports.Refusal"> & {
  * Use `create(ProxyReports_RefusalSchema)` to create a new message.
  */
 export const ProxyReports_RefusalSchema: GenMessage<ProxyReports_Refusal> = /*@__PURE__*/
-  messageDesc(file_node_http, 10, 1);
+  messageDesc(file_node_http, 11, 1);
 
 /**
  * @generated from message weft.node.ProxyReports.CertificateRefusal
@@ -440,7 +484,7 @@ export type ProxyReports_CertificateRefusal = Message<"weft.node.ProxyReports.Ce
  * Use `create(ProxyReports_CertificateRefusalSchema)` to create a new message.
  */
 export const ProxyReports_CertificateRefusalSchema: GenMessage<ProxyReports_CertificateRefusal> = /*@__PURE__*/
-  messageDesc(file_node_http, 10, 2);
+  messageDesc(file_node_http, 11, 2);
 
 /**
  * @generated from message weft.node.ProxyReports.Failure
@@ -467,7 +511,34 @@ export type ProxyReports_Failure = Message<"weft.node.ProxyReports.Failure"> & {
  * Use `create(ProxyReports_FailureSchema)` to create a new message.
  */
 export const ProxyReports_FailureSchema: GenMessage<ProxyReports_Failure> = /*@__PURE__*/
-  messageDesc(file_node_http, 10, 3);
+  messageDesc(file_node_http, 11, 3);
+
+/**
+ * @generated from message weft.node.ProxyReports.Requests
+ */
+export type ProxyReports_Requests = Message<"weft.node.ProxyReports.Requests"> & {
+  /**
+   * @generated from field: repeated string routes = 1;
+   */
+  routes: string[];
+
+  /**
+   * @generated from field: double good = 2;
+   */
+  good: number;
+
+  /**
+   * @generated from field: double failed = 3;
+   */
+  failed: number;
+};
+
+/**
+ * Describes the message weft.node.ProxyReports.Requests.
+ * Use `create(ProxyReports_RequestsSchema)` to create a new message.
+ */
+export const ProxyReports_RequestsSchema: GenMessage<ProxyReports_Requests> = /*@__PURE__*/
+  messageDesc(file_node_http, 11, 4);
 
 /**
  * @generated from message weft.node.ProxyReports.Proxy
@@ -497,6 +568,11 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
    * @generated from field: repeated weft.node.ProxyReports.CertificateRefusal certificate_refusals = 5;
    */
   certificateRefusals: ProxyReports_CertificateRefusal[];
+
+  /**
+   * @generated from field: repeated weft.node.ProxyReports.Requests requests = 6;
+   */
+  requests: ProxyReports_Requests[];
 };
 
 /**
@@ -504,7 +580,7 @@ export type ProxyReports_Proxy = Message<"weft.node.ProxyReports.Proxy"> & {
  * Use `create(ProxyReports_ProxySchema)` to create a new message.
  */
 export const ProxyReports_ProxySchema: GenMessage<ProxyReports_Proxy> = /*@__PURE__*/
-  messageDesc(file_node_http, 10, 4);
+  messageDesc(file_node_http, 11, 5);
 
 /**
  * @generated from service weft.node.HttpCalls
@@ -517,6 +593,16 @@ export const HttpCalls: GenService<{
     methodKind: "unary";
     input: typeof EmptySchema;
     output: typeof ProxyReportsSchema;
+  },
+  /**
+   * The ports of the routing mesh that the node could not open.
+   *
+   * @generated from rpc weft.node.HttpCalls.ReportClosedPorts
+   */
+  reportClosedPorts: {
+    methodKind: "unary";
+    input: typeof EmptySchema;
+    output: typeof ClosedPortsSchema;
   },
   /**
    * Responds only if HAProxy refuses the settings of this task's proxy before it has served.

@@ -54,6 +54,16 @@ const effects = {
 const httpPreview = namedObject("HttpPreview", effects);
 export type HttpPreview = JsonOf<typeof httpPreview>;
 
+const closedPorts = z
+  .array(
+    z.object({
+      node: z.string().describe("The node's host name."),
+      port: z.number(),
+      reason: z.string().describe("Such as a program of the host that uses it."),
+    }),
+  )
+  .optional();
+
 const httpStatus = namedObject("HttpStatus", {
   isEnabled: z.boolean().describe("Whether the swarm has HTTP proxies."),
   routes: z.array(routeReport),
@@ -77,6 +87,9 @@ const httpStatus = namedObject("HttpStatus", {
     .describe(
       "The certificates that cannot be used, by the names of their secrets. Releases up to 0.5.0 do not send it.",
     ),
+  closedPorts: closedPorts.describe(
+    "The proxies' ports that a node could not open. Releases up to 0.7.0 do not send it.",
+  ),
 });
 export type HttpStatus = JsonOf<typeof httpStatus>;
 
@@ -110,6 +123,7 @@ const httpEnabled = namedObject("HttpEnabled", {
     .number()
     .optional()
     .describe("With `wait`: the number of proxies that run with the settings. Releases up to 0.3.0 do not wait."),
+  closedPorts: closedPorts.describe("With `wait`: the ports that a node could not open, as in `GET /weft/http`."),
   withTraefik: z.array(z.string()).describe("Services that have Traefik labels, while reading them is disabled."),
   unable: z.array(z.string()).describe("The names of nodes that cannot run a proxy."),
   untrusted: z

@@ -14,6 +14,7 @@ import {
   planProxies,
   proxyServiceName,
   proxySettingsOf,
+  readClosedPorts,
   readKnownCertificates,
   readRouteStatus,
   readRouteTraffic,
@@ -118,7 +119,7 @@ async function enable(call: Call, modules: ApiModules) {
   const withTraefik = unread.map(({ spec: { annotations } = {} }) => annotations?.name ?? "");
   return {
     httpPort: settings.httpPort,
-    ...(proxies !== undefined && { proxies }),
+    ...(proxies !== undefined && { proxies, closedPorts: await readClosedPorts(modules, [service], call.gone) }),
     withTraefik,
     unable: nodes.filter((node) => !isAble(node)).map(hostnameOf),
     untrusted: nodes.filter((node) => isAble(node) && !isTrusted(node)).map(({ id }) => id),
@@ -180,7 +181,10 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
   const serving = new Set(running.map(({ nodeId }) => nodeId));
   const objects = await readRoutingObjects(control, networks);
   const refusal = await routeRefusal({ swarm, networks });
-  const { routes, unusableCertificates } = await readRouteStatus({ swarm, objects, clock, refusal }, call.gone);
+  const [{ routes, unusableCertificates }, closedPorts] = await Promise.all([
+    readRouteStatus({ swarm, objects, clock, refusal }, call.gone),
+    readClosedPorts({ swarm, clock }, services.filter(isProxyService), call.gone),
+  ]);
   const closed = closedRoutes(await readLocks({ swarm }), { services: objects.services, facts: routingFacts(objects) });
   return {
     isEnabled: sets.length > 0,
@@ -196,6 +200,7 @@ async function status(call: Call, { swarm, networks, clock }: ApiModules) {
     })),
     pending: pendingChanges(objects),
     unusableCertificates,
+    closedPorts,
     closedByLocks: closed.flatMap(({ lock, service, match }) =>
       match.hosts.map((host) => ({ route: `${host}${match.path}`, service, lock })),
     ),

@@ -126,6 +126,7 @@ export function openNode(
         provide(FlowCalls, flowHandlers(later.hostFlows)),
         provide(HttpCalls, {
           reportProxies: async (_request, until) => ({ proxies: await (await later.opened).proxies.reports(until) }),
+          reportClosedPorts: async () => ({ ports: await later.networks().closedMeshPorts() }),
           awaitRefusal: async ({ taskId }, until) => ({
             reason: await (await later.opened).proxies.awaitRefusal(taskId, until),
           }),

@@ -19,7 +19,18 @@ const file = (port: string) => `services:
 test("a dead route is not reported as served", { skip: process.getuid?.() === 0 ? false : "needs root" }, async () => {
   await withLab("whttpdead", 2, async (lab) => {
     await formSwarm(lab);
-    await weft(lab, 1, "http", "enable");
+    await lab.ok(2, "run", "-d", "--name", "own", "--network", "host", "toolbox", "httpd", "-f", "-p", "443");
+    await eventually("the host's program listens", async () =>
+      (await lab.inHost(2, "ss", "-Htln")).stdout.includes(":443 "),
+    );
+    const closedPort = /^Port 443 of host2 does not lead to the proxies: .*address already in use/m;
+    const enabled = await weft(lab, 1, "http", "enable");
+    assert.match(enabled, /^HTTP routing is enabled, but not all of its ports are open/);
+    assert.match(enabled, closedPort);
+    assert.match(await weft(lab, 1, "http", "status"), closedPort);
+
+    assert.match(await weft(lab, 1, "http", "enable", "--https", "8443"), /port 80 of every node serves/);
+    assert.doesNotMatch(await weft(lab, 1, "http", "status"), /does not lead/);
     await untilProxiesRun(lab);
     await using project = await openProject(lab, "shop");
     const deploy = async (port: string) => {
@@ -44,6 +55,10 @@ test("a dead route is not reported as served", { skip: process.getuid?.() === 0 
       await doctor("web", "--all"),
       /^shop_web is healthy.*^ok +published port 80: answers at host1, host2/ms,
     );
+    await eventually("the status has the visit", async () => {
+      const { routes } = JSON.parse(await weft(lab, 1, "http", "status", "--json"));
+      return routes[0].lastMinute?.good > 0;
+    });
     await addLabel("com.docker.lb.port=80");
     await says(".* on port 80; the task listens on port 3000.*");
     assert.match(await doctor(), /WEFT632/);
