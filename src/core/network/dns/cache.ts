@@ -12,6 +12,8 @@ import {
 /** Whoever edits a record on their own name server expects to see it soon, whatever its time to live. */
 const maxAgeSeconds = 5;
 const maxCacheBytes = 2 << 20;
+/** A full cache frees this much at once, because finding a map's oldest entry passes all that were deleted before it. */
+const freedBytes = maxCacheBytes / 16;
 const maxAnswerBytes = 4096;
 /** Estimates of what the objects around a decoded answer take on the heap. */
 const entryOverheadBytes = 800;
@@ -65,17 +67,17 @@ export class AnswerCache {
     return { bytes: repeatAnswer(query, answer, { ageSeconds, rotation }), addresses: answer.addresses };
   }
 
-  /** Replaces the query's entry. */
-  store(scope: object, query: Query, response: Uint8Array): void {
-    if (!isPlainAddressQuery(query)) return;
+  /** Replaces the query's entry. @returns the response's addresses, if it has some and was stored. */
+  store(scope: object, query: Query, response: Uint8Array): readonly IpAddress[] | undefined {
+    if (!isPlainAddressQuery(query)) return undefined;
     const key = this.#keyOf(scope, query);
     const previous = this.#entries.get(key);
-    this.#delete(key);
-    if (response.length > maxAnswerBytes) return;
+    if (previous !== undefined) this.#delete(key, previous);
+    if (response.length > maxAnswerBytes) return undefined;
     const answer = decodeAddressAnswer(query, response);
-    if (answer === undefined) return;
+    if (answer === undefined) return undefined;
     // Programs poll for new names. But the C library waits for AAAA too, which many names never have.
-    if (answer.addressOffsets.length === 0 && !this.#hasIpv4(scope, query)) return;
+    if (answer.addressOffsets.length === 0 && !this.#hasIpv4(scope, query)) return undefined;
     const overheadBytes = entryOverheadBytes + recordOverheadBytes * answer.ttlOffsets.length;
     const sizeBytes = key.length + response.length + overheadBytes;
     this.#entries.set(key, {
@@ -88,9 +90,14 @@ export class AnswerCache {
       hits: 0,
     });
     this.#sizeBytes += sizeBytes;
-    for (const oldest of this.#entries.keys()) {
-      if (this.#sizeBytes <= maxCacheBytes) break;
-      this.#delete(oldest);
+    if (this.#sizeBytes > maxCacheBytes) this.#evictOldest();
+    return answer.addresses;
+  }
+
+  #evictOldest(): void {
+    for (const [key, entry] of this.#entries) {
+      if (this.#sizeBytes <= maxCacheBytes - freedBytes) break;
+      this.#delete(key, entry);
     }
   }
 
@@ -113,8 +120,8 @@ export class AnswerCache {
     return `${this.#scopeIds.get(scope)} ${key.toString("latin1", 2)}`;
   }
 
-  #delete(key: string): void {
-    this.#sizeBytes -= this.#entries.get(key)?.sizeBytes ?? 0;
+  #delete(key: string, { sizeBytes }: Entry): void {
+    this.#sizeBytes -= sizeBytes;
     this.#entries.delete(key);
   }
 }

@@ -350,9 +350,9 @@ class Resolver implements DnsServer {
       const answer = await this.#ask(query, client, askStub);
       if (answer === "failed" || answer === "unreachable") return encodeEmpty(query, rcode.serverFailure);
       if (answer === "busy") return this.#refuseBusy(query);
-      if (scope !== undefined) this.#deps.cache?.store(scope, query, answer);
+      const stored = scope && this.#deps.cache?.store(scope, query, answer);
       if (filter !== undefined) {
-        const addresses = resolvedAddresses(query, answer);
+        const addresses = stored ?? resolvedAddresses(query, answer);
         if (addresses !== undefined) await filter.learn(name, addresses);
       }
       // The answer is passed on whole: the upstream knows how much the client accepts, because it got the client's own

@@ -25,6 +25,13 @@ test("a name with ever new addresses pushes out only its own oldest", async () =
   assert.deepEqual([...names.of("api").keys()], [database, ...storage.slice(1 + freedPairs)]);
 });
 
+test("a name that is looked up again outlasts those that came after it", async () => {
+  await using names = new LearntNames(dependencies());
+  const sites = Array.from({ length: maxLearntPairs - 1 }, (_, index) => `site${index}.example`);
+  for (const name of ["db.example", ...sites, "db.example", "last.example"]) names.add("api", name, [database]);
+  assert.deepEqual(names.lookedUp("api"), [...sites.slice(1 + freedPairs), "db.example", "last.example"]);
+});
+
 for (const others of ["internet:443", "*.example:443"]) {
   test(`look-ups that ${others} allows evict no address of a name with its own rule, nor the latest answer`, async () => {
     await using names = new LearntNames(dependencies());

@@ -9,7 +9,7 @@ import type { RuleList } from "./verdict.ts";
 
 /** The most pairs of a name and an address for one service or container. */
 export const maxLearntPairs = 4096;
-/** Under rules, choosing what to evict reads all names, so it frees space for this many more. */
+/** Choosing what to evict reads all names, so it frees space for this many more. */
 export const freedPairs = 256;
 /** A name with more addresses than this keeps changing them, so its oldest are the least likely to be in use. */
 const stableAddresses = 64;
@@ -22,12 +22,19 @@ const noAddress = anyAddress[4];
 const pairSchema = z.object({ workloadId: z.string(), name: z.string(), address: z.string().transform(parseIp) });
 type Pair = z.infer<typeof pairSchema>;
 
+interface LearntName {
+  readonly name: string;
+  /** The latest come last. */
+  readonly pairs: Map<IpAddress, Pair>;
+  /** It is higher for a name that was looked up later. */
+  rank: number;
+}
+
 interface Learnt {
-  /** In all of these the latest come last. */
-  readonly byName: Map<string, Map<IpAddress, Pair>>;
+  /** Its order means nothing, because a large map gets slow if the same key is deleted and set again and again. */
+  readonly byName: Map<string, LearntName>;
+  /** The latest names come last. */
   readonly byAddress: Map<IpAddress, string[]>;
-  /** The names with more than `stableAddresses`. */
-  readonly changing: Set<string>;
   size: number;
 }
 
@@ -49,6 +56,7 @@ export class LearntNames implements AsyncDisposable {
   readonly #records: Collection<Pair>;
   readonly #workloads = new Map<string, Learnt>();
   readonly #unsaved = new Map<Pair, "put" | "delete">();
+  #lastRank = 0;
   #saveTimer: Disposable | undefined;
   #saving: Promise<void> = Promise.resolve();
 
@@ -71,7 +79,8 @@ export class LearntNames implements AsyncDisposable {
   }
 
   lookedUp(workloadId: string): readonly string[] {
-    return [...(this.#workloads.get(workloadId)?.byName.keys() ?? [])];
+    const learnt = this.#workloads.get(workloadId);
+    return learnt === undefined ? [] : oldestFirst(learnt).map(({ name }) => name);
   }
 
   /** Whether some of the workload's names may have been evicted. */
@@ -98,7 +107,7 @@ export class LearntNames implements AsyncDisposable {
   }
 
   forget(workloadId: string): void {
-    for (const pairs of this.#workloads.get(workloadId)?.byName.values() ?? []) {
+    for (const { pairs } of this.#workloads.get(workloadId)?.byName.values() ?? []) {
       for (const pair of pairs.values()) this.#save(pair, "delete");
     }
     this.#workloads.delete(workloadId);
@@ -113,15 +122,14 @@ export class LearntNames implements AsyncDisposable {
   #insert(pair: Pair): boolean {
     const { workloadId, name, address } = pair;
     const learnt = valueFor(this.#workloads, workloadId, nothingLearnt);
-    const pairs = learnt.byName.get(name) ?? new Map<IpAddress, Pair>();
-    const known = pairs.get(address);
-    if (pairs.size > 0) {
-      pairs.delete(address);
-      learnt.byName.delete(name);
-      learnt.changing.delete(name);
-    }
-    learnt.byName.set(name, pairs.set(address, known ?? pair));
-    if (pairs.size > stableAddresses) learnt.changing.add(name);
+    const entry = valueFor(learnt.byName, name, () => ({ name, pairs: new Map(), rank: 0 }));
+    this.#lastRank += 1;
+    entry.rank = this.#lastRank;
+
+    const known = entry.pairs.get(address);
+    if (known !== undefined) entry.pairs.delete(address);
+    entry.pairs.set(address, known ?? pair);
+
     const names = valueFor(learnt.byAddress, address, () => []);
     if (known === undefined) learnt.size += 1;
     else names.splice(names.lastIndexOf(name), 1);
@@ -131,10 +139,9 @@ export class LearntNames implements AsyncDisposable {
 
   #evict(learnt: Learnt, pair: Pair): void {
     const { name, address } = pair;
-    const pairs = learnt.byName.get(name);
+    const pairs = learnt.byName.get(name)?.pairs;
     if (pairs?.size === 1) learnt.byName.delete(name);
     else pairs?.delete(address);
-    if (pairs?.size === stableAddresses) learnt.changing.delete(name);
     const names = learnt.byAddress.get(address) ?? [];
     // Thousands of names may share an address, and only `splice` moves them all.
     if (names[0] === name) names.shift();
@@ -174,7 +181,11 @@ export class LearntNames implements AsyncDisposable {
 }
 
 function nothingLearnt(): Learnt {
-  return { byName: new Map(), byAddress: new Map(), changing: new Set(), size: 0 };
+  return { byName: new Map(), byAddress: new Map(), size: 0 };
+}
+
+function oldestFirst({ byName }: Learnt): readonly LearntName[] {
+  return [...byName.values()].sort((a, b) => a.rank - b.rank);
 }
 
 function idOf({ workloadId, address, name }: Pair): string {
@@ -186,13 +197,13 @@ function idOf({ workloadId, address, name }: Pair): string {
  * first, so look-ups of other names cost a database's name nothing.
  */
 function chooseEvicted(learnt: Learnt, lists: readonly RuleList[], count: number): readonly Pair[] {
-  const { byName, changing } = learnt;
-  if (lists.length === 0) return leastNeeded(learnt, count);
+  const names = oldestFirst(learnt);
+  if (lists.length === 0) return leastNeeded(names, count);
   const rulesFor = indexByName(lists.flatMap(({ rules }) => rules));
-  const groups = Map.groupBy(byName, ([name]) => rulesFor(name)[0]);
+  const groups = Map.groupBy(names, ({ name }) => rulesFor(name)[0]);
   const ranked = [...groups.values()].flatMap((group) => {
-    const size = group.reduce((sum, [, pairs]) => sum + pairs.size, 0);
-    const chosen = leastNeeded({ byName: new Map(group), changing }, count);
+    const size = group.reduce((sum, { pairs }) => sum + pairs.size, 0);
+    const chosen = leastNeeded(group, count);
     return chosen.map((pair, index) => ({ pair, groupSize: size - index }));
   });
   return ranked
@@ -202,9 +213,10 @@ function chooseEvicted(learnt: Learnt, lists: readonly RuleList[], count: number
 }
 
 /** The old addresses of names that keep changing them, and then the names that were not looked up for longest. */
-function leastNeeded({ byName, changing }: Pick<Learnt, "byName" | "changing">, count: number): readonly Pair[] {
-  const chosen = [...changing].flatMap((name) => [...(byName.get(name)?.values() ?? [])].slice(0, -stableAddresses));
-  for (const pairs of byName.values()) {
+function leastNeeded(names: readonly LearntName[], count: number): readonly Pair[] {
+  const changing = names.filter(({ pairs }) => pairs.size > stableAddresses);
+  const chosen = changing.flatMap(({ pairs }) => [...pairs.values()].slice(0, -stableAddresses));
+  for (const { pairs } of names) {
     if (chosen.length >= count) break;
     chosen.push(...[...pairs.values()].slice(-stableAddresses));
   }

@@ -1,7 +1,7 @@
 import { DecodeError } from "../../base/errors.ts";
 import type { IpAddress } from "../../base/ip.ts";
 import { type Query, rcode, recordType, responseCode } from "./codec.ts";
-import { readRecords, resolvedAddresses } from "./resolved-addresses.ts";
+import { addressesIn, readRecords } from "./resolved-addresses.ts";
 
 const soaType = 6;
 /** Two names and five numbers, of which the last is the time to live of negative answers (RFC 2308 s4). */
@@ -50,7 +50,8 @@ function decodeRecords(query: Query, bytes: Buffer): AddressAnswer | undefined {
   // In the place of a time to live, OPT has the upper bits of the response code, and flags (RFC 6891 s6.1.3).
   if (records.some(({ type, at }) => type === recordType.OPT && bytes[at - ttlBeforeData] !== 0)) return undefined;
   const ttlOffsets = records.filter(({ type }) => type !== recordType.OPT).map(({ at }) => at - ttlBeforeData);
-  const found = records.slice(0, answerCount).filter(({ type }) => type === query.type);
+  const answers = records.slice(0, answerCount);
+  const found = answers.filter(({ type }) => type === query.type);
   const limits = [...ttlOffsets];
   if (found.length === 0) {
     const soa = records.find(({ type, length }) => type === soaType && length >= minSoaBytes);
@@ -60,7 +61,7 @@ function decodeRecords(query: Query, bytes: Buffer): AddressAnswer | undefined {
   // A value with the highest bit set counts as 0 (RFC 2181 s8).
   const ttlSeconds = Math.min(...limits.map((at) => bytes.readInt32BE(at)));
   if (ttlSeconds <= 0) return undefined;
-  const addresses = resolvedAddresses(query, bytes);
+  const addresses = addressesIn(bytes, answers);
   const isOneSet = found.every(({ name, length }) => name === found[0]?.name && length === addressBytes(query));
   if (!isOneSet || found.length !== (addresses?.length ?? 0)) return undefined;
   return { bytes, addresses, ttlSeconds, ttlOffsets, addressOffsets: found.map(({ at }) => at) };

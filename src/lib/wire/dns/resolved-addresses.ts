@@ -16,21 +16,28 @@ const maxLabelBytes = 63;
  */
 export function resolvedAddresses(query: Query, response: Uint8Array): readonly IpAddress[] | undefined {
   try {
-    const records = readRecords(query, response);
-    if (records.length === 0) return undefined;
-    const aliases = new Map(records.filter(({ type }) => type === recordType.CNAME).map(({ name, at }) => [name, at]));
-    let name = readName(response, headerSize);
-    for (let at = aliases.get(name); at !== undefined; at = aliases.get(name)) {
-      aliases.delete(name);
-      name = readName(response, at);
-    }
-    return records
-      .filter((record) => record.name === name && addressBytes.get(record.type) === record.length)
-      .map(({ at, length }) => ipFromBytes(response.subarray(at, at + length)));
+    return addressesIn(response, readRecords(query, response));
   } catch (error) {
     if (error instanceof DecodeError) return undefined;
     throw error;
   }
+}
+
+/** Like `resolvedAddresses`, for the records of the answer section that have been read. @throws {DecodeError} */
+export function addressesIn(
+  response: Uint8Array,
+  records: ReturnType<typeof readRecords>,
+): readonly IpAddress[] | undefined {
+  if (records.length === 0) return undefined;
+  const aliases = new Map(records.filter(({ type }) => type === recordType.CNAME).map(({ name, at }) => [name, at]));
+  let name = readName(response, headerSize);
+  for (let at = aliases.get(name); at !== undefined; at = aliases.get(name)) {
+    aliases.delete(name);
+    name = readName(response, at);
+  }
+  return records
+    .filter((record) => record.name === name && addressBytes.get(record.type) === record.length)
+    .map(({ at, length }) => ipFromBytes(response.subarray(at, at + length)));
 }
 
 /**
