@@ -1,6 +1,8 @@
 import type { Cidr, IpAddress, IpFamily, MacAddress } from "../../lib/base/ip.ts";
 import type { DnsChains, KernelObject, Netns, NftTable, Rule } from "./model.ts";
 
+export type AddressFilter = (address: IpAddress, change: "added" | "removed") => boolean;
+
 /** The only way to the kernel. The real one is in open.ts, one in memory in fake.ts; both pass the same tests. */
 export interface Kernel {
   /**
@@ -90,8 +92,10 @@ export interface Kernel {
   /**
    * Calls `listener` on a later tick when an address of the namespace that other hosts can reach, or the way to them,
    * may have changed. The listener has to check again by itself.
+   *
+   * @param isWanted if given, the listener needs no calls for routes, or for the changes that this rejects.
    */
-  watchAddresses(ns: Netns, listener: () => void): Disposable;
+  watchAddresses(ns: Netns, listener: () => void, isWanted?: AddressFilter): Disposable;
   /** Calls `listener` on a later tick when a routing rule was added or removed. */
   watchRules(ns: Netns, listener: () => void): Disposable;
   /** Calls `listener` on a later tick when any route or routing rule has changed, or a redirect may have been removed. */

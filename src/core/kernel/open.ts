@@ -13,6 +13,7 @@ import { openSelfHealing, type SelfHealingReconciler } from "./drift/open.ts";
 import { LowDescriptors, preventInheritance } from "./ffi/descriptors.ts";
 import { inNamespace, ownNamespaceFd } from "./ffi/namespace.ts";
 import {
+  type AddressFilter,
   type ConntrackMatch,
   type ConntrackUsage,
   type FrameMatch,
@@ -275,8 +276,8 @@ class LinuxKernel implements HostKernel, AsyncDisposable {
     return listeners.reduce((sum, listener) => sum + decodeAcceptQueue(listener), 0);
   }
 
-  watchAddresses(ns: Netns, listener: () => void): Disposable {
-    return this.#inside(ns, () => watchAddressChanges(listener));
+  watchAddresses(ns: Netns, listener: () => void, isWanted?: AddressFilter): Disposable {
+    return this.#inside(ns, () => watchAddressChanges(listener, isWanted));
   }
 
   watchRules(ns: Netns, listener: () => void): Disposable {

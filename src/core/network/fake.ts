@@ -118,7 +118,7 @@ function withSockets(kernel: Kernel): Kernel {
     peers: (ns) => kernel.peers(ns),
     routes: (ns) => kernel.routes(ns),
     sourceAddressFor: (ns, destination) => kernel.sourceAddressFor(ns, destination),
-    watchAddresses: (ns, listener) => kernel.watchAddresses(ns, listener),
+    watchAddresses: (ns, listener, isWanted) => kernel.watchAddresses(ns, listener, isWanted),
     watchLinks: (ns, isWanted, listener) => kernel.watchLinks(ns, isWanted, listener),
     watchPacketLog: (ns, group, listener) => kernel.watchPacketLog(ns, group, listener),
     sourceRules: (ns) => kernel.sourceRules(ns),

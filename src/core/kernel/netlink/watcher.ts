@@ -4,7 +4,8 @@ import { AF, bindSocket, closeFd, openSocketFd, receive, SOCK, setSocketOption }
 import { droppedDatagrams, noOverrunErrors } from "../ffi/messages.ts";
 import { watchReadable } from "../ffi/poll.ts";
 import { setBufferSize } from "../ffi/socket-buffers.ts";
-import { RTM_DELADDR, RTM_NEWADDR } from "./address.ts";
+import type { AddressFilter } from "../kernel.ts";
+import { decodeAddress, RTM_DELADDR, RTM_NEWADDR } from "./address.ts";
 import { decodeMessages, type NetlinkMessage } from "./codec.ts";
 import { mainTable, RTM_NEWROUTE, RTPROT_KERNEL } from "./route.ts";
 import { netlinkAddress, type Protocol, protocols } from "./socket.ts";
@@ -24,9 +25,17 @@ const receiveBytes = 16 * 1024;
  * Calls `listener` after an address of the namespace changed that other hosts can reach, or a route was added,
  * without saying which. So lost events are no problem. Call it inside `inNamespace`.
  */
-export function watchAddressChanges(listener: () => void): Disposable {
+export function watchAddressChanges(listener: () => void, isWanted?: AddressFilter): Disposable {
   const source = { step: "watch addresses", protocol: "route", groups: addressGroups } as const;
-  return watchGroups(source, (datagram) => decodeMessages(datagram).some(isForOthers), listener);
+  const matters = (message: NetlinkMessage) =>
+    isForOthers(message) && (isWanted === undefined || isWantedAddress(message, isWanted));
+  return watchGroups(source, (datagram) => decodeMessages(datagram).some(matters), listener);
+}
+
+function isWantedAddress(message: NetlinkMessage, isWanted: AddressFilter): boolean {
+  if (message.type !== RTM_NEWADDR && message.type !== RTM_DELADDR) return false;
+  const record = decodeAddress(message);
+  return record !== undefined && isWanted(record.address.address, message.type === RTM_NEWADDR ? "added" : "removed");
 }
 
 /** Like `watchAddressChanges`, for routing rules. */

@@ -25,7 +25,11 @@ export class MovedAddresses implements Disposable {
   }
 
   start(): void {
-    this.#watch = this.#deps.kernel.watchAddresses("host", () => this.#follow());
+    const { kernel, subnets } = this.#deps;
+    // Reading the addresses lists every container's link, so those that come and go with a network are ignored.
+    const isWanted = (address: IpAddress, change: "added" | "removed") =>
+      change === "added" ? !subnets().some((subnet) => contains(subnet, address)) : this.#addresses.has(address);
+    this.#watch = kernel.watchAddresses("host", () => this.#follow(), isWanted);
     this.#addresses = this.#read();
   }
 

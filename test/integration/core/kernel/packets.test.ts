@@ -231,6 +231,23 @@ test("a listener that was overrun by changes still hears that there were some", 
   assert.ok(heard < 20, `${heard} calls`);
 });
 
+test("a listener with a filter hears only of the addresses that it wants", async () => {
+  const host = { path: `${at}/h` };
+  await kernel.reconcile("net", network(host), signal);
+  const events: string[] = [];
+  const isWanted = (address: string, change: string) => {
+    events.push(`${address} ${change}`);
+    return change === "removed";
+  };
+  using _watch = kernel.watchAddresses(host, () => events.push("heard"), isWanted);
+
+  run(host, "ip", "address", "add", "10.9.0.1/24", "dev", "br0");
+  await eventually("the filter is asked", async () => events.length > 0);
+  run(host, "ip", "address", "del", "10.9.0.1/24", "dev", "br0");
+  await eventually("it hears of the removal", async () => events.includes("heard"));
+  assert.deepEqual(events, ["10.9.0.1 added", "10.9.0.1 removed", "heard"]);
+});
+
 test("a namespace replaced behind our back is noticed", async () => {
   const host = { path: `${at}/h` };
   await kernel.reconcile("net", network(host), signal);
