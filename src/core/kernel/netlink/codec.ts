@@ -144,32 +144,35 @@ export function decodeMessages(bytes: Uint8Array): NetlinkMessage[] {
 
 /** Attributes by type. The last of repeated ones counts, as in the kernel. Values are checked when read. */
 export class Attributes {
-  readonly #values: ReadonlyMap<number, { readonly bytes: Uint8Array; readonly offset: number }>;
+  readonly #bytes: Uint8Array;
+  readonly #offset: number;
+  /** The position of each type's header in the bytes. Most attributes are never read, so they get no view. */
+  readonly #positions = new Map<number, number>();
 
-  constructor(values: ReadonlyMap<number, { readonly bytes: Uint8Array; readonly offset: number }>) {
-    this.#values = values;
+  /** @param offset where `bytes` starts, for the error. @throws {DecodeError} */
+  constructor(bytes: Uint8Array, offset: number) {
+    this.#bytes = bytes;
+    this.#offset = offset;
+    for (let at = 0; at < bytes.length; at = nextAttribute(bytes, at, offset)) {
+      this.#positions.set(u16At(bytes, at + 2) & 0x3fff, at);
+    }
   }
 
   has(type: number): boolean {
-    return this.#values.has(type);
+    return this.#positions.has(type);
   }
 
   bytes(type: number): Uint8Array | undefined {
-    return this.#values.get(type)?.bytes;
+    const at = this.#positions.get(type);
+    return at === undefined ? undefined : valueAt(this.#bytes, at);
   }
 
   /** The value, which must have one of these lengths. @throws {DecodeError} otherwise. */
   sized(type: number, ...lengths: readonly number[]): Uint8Array | undefined {
-    const value = this.#values.get(type);
-    if (value === undefined) return undefined;
-    if (!lengths.includes(value.bytes.length)) {
-      throw new DecodeError(
-        `attribute ${type}`,
-        value.offset,
-        `${value.bytes.length} bytes, expected ${lengths.join(" or ")}`,
-      );
-    }
-    return value.bytes;
+    const value = this.bytes(type);
+    if (value === undefined || lengths.includes(value.length)) return value;
+    const found = `${value.length} bytes, expected ${lengths.join(" or ")}`;
+    throw new DecodeError(`attribute ${type}`, this.#offsetOf(value), found);
   }
 
   u8(type: number): number | undefined {
@@ -178,7 +181,7 @@ export class Attributes {
 
   u16(type: number): number | undefined {
     const bytes = this.sized(type, 2);
-    return bytes === undefined ? undefined : (bytes[0] as number) | ((bytes[1] as number) << 8);
+    return bytes === undefined ? undefined : u16At(bytes, 0);
   }
 
   u16be(type: number): number | undefined {
@@ -198,49 +201,57 @@ export class Attributes {
 
   /** The text up to the first zero byte. */
   string(type: number): string | undefined {
-    const value = this.#values.get(type)?.bytes;
+    const value = this.bytes(type);
     if (value === undefined) return undefined;
     const end = value.indexOf(0);
     return textDecoder.decode(end < 0 ? value : value.subarray(0, end));
   }
 
   nested(type: number): Attributes | undefined {
-    const value = this.#values.get(type);
-    return value === undefined ? undefined : decodeAttributes(value.bytes, value.offset);
+    const value = this.bytes(type);
+    return value === undefined ? undefined : decodeAttributes(value, this.#offsetOf(value));
   }
 
   /** The items of an array, in which each is a nested attribute of any type. */
   items(type: number): readonly Attributes[] {
-    const value = this.#values.get(type);
-    const items = value === undefined ? [] : splitAttributes(value.bytes, value.offset);
-    return items.map(([, { bytes, offset }]) => decodeAttributes(bytes, offset));
+    const array = this.bytes(type);
+    if (array === undefined) return [];
+    const values: Uint8Array[] = [];
+    for (let at = 0; at < array.length; at = nextAttribute(array, at, this.#offsetOf(array))) {
+      values.push(valueAt(array, at));
+    }
+    return values.map((value) => decodeAttributes(value, this.#offsetOf(value)));
+  }
+
+  #offsetOf(value: Uint8Array): number {
+    return this.#offset + value.byteOffset - this.#bytes.byteOffset;
   }
 }
 
 /** @param offset where `bytes` starts, for the error. @throws {DecodeError} */
 export function decodeAttributes(bytes: Uint8Array, offset: number): Attributes {
-  return new Attributes(new Map(splitAttributes(bytes, offset)));
+  return new Attributes(bytes, offset);
 }
 
-function splitAttributes(bytes: Uint8Array, offset: number): [type: number, { bytes: Uint8Array; offset: number }][] {
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
-  const values: ReturnType<typeof splitAttributes> = [];
-  let at = 0;
-  while (at < bytes.length) {
-    const left = bytes.length - at;
-    if (left < attributeHeaderBytes) {
-      throw new DecodeError("netlink attribute", offset + at, `${left} bytes are left, expected 4`);
-    }
-    const length = view.getUint16(at, true);
-    if (length < attributeHeaderBytes || length > left) {
-      throw new DecodeError("netlink attribute length", offset + at, `${length} with ${left} bytes left`);
-    }
-    const type = view.getUint16(at + 2, true) & 0x3fff;
-    const start = at + attributeHeaderBytes;
-    values.push([type, { bytes: bytes.subarray(start, at + length), offset: offset + start }]);
-    at += pad4(length);
+/** Checks the attribute at a position, and returns the position after it. @throws {DecodeError} */
+function nextAttribute(bytes: Uint8Array, at: number, offset: number): number {
+  const left = bytes.length - at;
+  if (left < attributeHeaderBytes) {
+    throw new DecodeError("netlink attribute", offset + at, `${left} bytes are left, expected 4`);
   }
-  return values;
+  const length = u16At(bytes, at);
+  if (length < attributeHeaderBytes || length > left) {
+    throw new DecodeError("netlink attribute length", offset + at, `${length} with ${left} bytes left`);
+  }
+  return at + pad4(length);
+}
+
+function valueAt(bytes: Uint8Array, at: number): Uint8Array {
+  return bytes.subarray(at + attributeHeaderBytes, at + u16At(bytes, at));
+}
+
+function u16At(bytes: Uint8Array, at: number): number {
+  return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
 }
 
 /**

@@ -29,7 +29,7 @@ export class NftApplier {
       const { tables, carried, isThere } = this.#replacing(nft, step, context);
       const work = { ...step, ensureTables: tables };
       const claimed = tables.flatMap((table) => context.elementsOf(step.ns, table));
-      const leaving = new Set(step.removeElements.map(elementId));
+      const leaving = new Set(claimed.length === 0 ? [] : step.removeElements.map(elementId));
       const kept = claimed.filter((element) => !leaving.has(elementId(element)));
       const seed = randomInt(2 ** 30);
       const script = transaction(work, [...carried, ...kept], isThere, seed);

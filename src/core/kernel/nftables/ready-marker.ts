@@ -45,11 +45,16 @@ export async function whileUnready(
     );
   const revised = tables.filter((one) => one.hasRevision === true && isChanged(one));
   try {
-    for (const table of changed) await setMarker(nft, table, false);
+    for (const table of changed)
+      await changeIfThere(nft, `begin the change of ${tableId(table)}`, markerScript(table, false));
     await apply();
   } finally {
-    for (const table of [...created, ...changed]) await setMarker(nft, table, true);
-    for (const table of revised) await changeIfThere(nft, `revise ${tableId(table)}`, nextRevision(table));
+    // A table's marker and revision share a transaction, because the library reads all sets before each.
+    const marks = [...created, ...changed].map((table) => ({ table, script: markerScript(table, true) }));
+    const revisions = revised.map((table) => ({ table, script: nextRevision(table) }));
+    for (const [id, parts] of Map.groupBy([...marks, ...revisions], ({ table }) => tableId(table))) {
+      await changeIfThere(nft, `finish the change of ${id}`, nftLines(parts.map(({ script }) => script)));
+    }
   }
 }
 
@@ -62,14 +67,13 @@ function isAtomic({ removeElements, ensureElements }: Changes, table: NftTable):
   return !removeElements.some(isInTable) && !sets.values().some(hasIntervals);
 }
 
-async function setMarker(nft: NftContext, table: NftTable, isReady: boolean): Promise<void> {
+function markerScript(table: NftTable, isReady: boolean): string {
   const map = `${tableId(table)} ${readyMap}`;
   // Deleting an element that does not exist is an error.
-  const script = nftLines([
+  return nftLines([
     `add element ${map} { ip : return, ip6 : return }`,
     !isReady && `delete element ${map} { ip, ip6 }`,
   ]);
-  await changeIfThere(nft, `change the map ${map}`, script);
 }
 
 async function changeIfThere(nft: NftContext, step: string, script: string): Promise<void> {

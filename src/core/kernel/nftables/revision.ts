@@ -15,7 +15,7 @@ export const loadRevision = `jump ${chainName}`;
 /** One counter serves all tables, and each process replaces a table before it changes it. */
 let revision = 1;
 
-/** The script that gives the table a new number. It must follow the change in a transaction of its own. */
+/** The script that gives the table a new number. It must follow the change in a later transaction. */
 export function nextRevision(table: NftTable): string {
   revision = (revision % 0x7fffffff) + 1;
   const target = `${tableId(table)} ${chainName}`;

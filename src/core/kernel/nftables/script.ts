@@ -86,11 +86,15 @@ export function elementId(element: NftElement): string {
   return id;
 }
 
+/** Most keys have this form. */
+const plainKey = /^[\da-z.:/-]+(?: \. [\da-z.:/-]+)*$/;
+
 /**
  * The key in one spelling: nft prints marks and the like in hex with leading zeros, and accepts names with and without
  * quotes.
  */
 export function canonicalKey(key: string): string {
+  if (plainKey.test(key) && !key.includes("0x")) return key;
   return key
     .trim()
     .split(/\s+\.\s+/)

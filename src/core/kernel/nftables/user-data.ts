@@ -14,7 +14,8 @@ export interface UserDataEntry {
 export function decodeUserData(bytes: Uint8Array = new Uint8Array()): readonly UserDataEntry[] {
   const entries: UserDataEntry[] = [];
   for (let at = 0; at < bytes.length; ) {
-    const [type = 0, length = 0] = bytes.subarray(at, at + 2);
+    const type = bytes[at] ?? 0;
+    const length = bytes[at + 1] ?? 0;
     const end = at + 2 + length;
     if (end > bytes.length) throw new DecodeError("nftables user data", at, `${end - bytes.length} bytes are missing`);
     entries.push({ type, value: bytes.subarray(at + 2, end) });
