@@ -34,6 +34,8 @@ const peerPrefix = "peer.";
 export const peerWords = ["any", "internet", "private", "host"] as const;
 const prefixes = ["service", "container", "stack", "label", "peer"] as const;
 const entryPattern = /[^\s,]+/g;
+/** Every address and range matches this. Most other entries do not, and are spared the costly attempts to parse one. */
+const addressPattern = /^(?:[\d.]+|[\da-f]*:[\da-f]*:[\da-f:.]*)(?:\/\d+)?$/i;
 const namePattern = /^[a-zA-Z0-9][\w.-]*$/;
 const dnsPattern = /^([a-z0-9_][a-z0-9_-]{0,62}\.)*[a-z][a-z0-9-]{0,62}$/;
 
@@ -98,6 +100,7 @@ function split(entry: string): readonly [peer: string, ports: string | undefined
 }
 
 function cidrIn(text: string): Cidr | undefined {
+  if (!addressPattern.test(text)) return undefined;
   const address = tryParseIp(text);
   return address === undefined ? tryParseCidr(text) : { address, prefix: bitsOf(familyOf(address)) };
 }
