@@ -121,10 +121,7 @@ class View implements NameView {
 
   /** Looks a name up. Each reading is tried as a link alias first (reference: network-data-plane 7.3). */
   lookup(name: string, family: IpFamily): readonly IpAddress[] | undefined {
-    const networks = this.#networks();
-    for (const { host, network } of readings(name.toLowerCase())) {
-      const searched = named(networks, network);
-      if (searched.length === 0) continue;
+    for (const { host, searched } of readings(name.toLowerCase(), this.#networks())) {
       const found =
         this.#lookup(searched, host, family, linkTarget) ?? this.#lookup(this.#preferOwn(searched, host), host, family);
       if (found !== undefined) return found;
@@ -133,9 +130,8 @@ class View implements NameView {
   }
 
   lookupPort(service: string, port: string, protocol: string): readonly ServiceTarget[] | undefined {
-    const networks = this.#networks();
-    for (const { host, network } of readings(service.toLowerCase())) {
-      for (const one of this.#preferOwn(named(networks, network), host)) {
+    for (const { host, searched } of readings(service.toLowerCase(), this.#networks())) {
+      for (const one of this.#preferOwn(searched, host)) {
         const found = this.#namesOf(one).map((names) => names.tasks(host, one.stack));
         if (found.every((tasks) => tasks === undefined)) continue;
         const tasks = found.flatMap((some) => some ?? []);
@@ -182,8 +178,8 @@ class View implements NameView {
    * healthy only by finding each other.
    */
   #namesOf({ id, serviceId }: ReturnType<Networks>[number]): readonly NetworkNames[] {
-    const scopes = serviceId === undefined ? [id] : [id, startingScope(id, serviceId)];
-    return scopes.flatMap((scope) => this.#table.get(scope) ?? []);
+    const starting = serviceId === undefined ? undefined : this.#table.get(startingScope(id, serviceId));
+    return [this.#table.get(id), starting].filter((names) => names !== undefined);
   }
 
   #addresses(network: ReturnType<Networks>[number], name: string, family: IpFamily): readonly IpAddress[] | undefined {
@@ -214,18 +210,25 @@ class View implements NameView {
   }
 }
 
-function named(networks: ReturnType<Networks>, name: string | undefined): ReturnType<Networks> {
-  return name === undefined ? networks : networks.filter((network) => network.name.toLowerCase() === name);
+/** A part of a name, and the networks in which it is looked for. */
+interface Reading {
+  readonly host: string;
+  readonly searched: ReturnType<Networks>;
 }
 
 /**
  * All ways to split a name into host and network. Both may contain dots, so `a.b.c` is tried as `a.b.c` in any network,
  * `a.b` in network `c`, `a` in network `b.c`.
  */
-function* readings(name: string): Generator<{ readonly host: string; readonly network: string | undefined }> {
-  for (let dot = name.length; dot > 0; dot = name.lastIndexOf(".", dot - 1)) {
-    yield { host: name.slice(0, dot), network: dot === name.length ? undefined : name.slice(dot + 1) };
+function readings(name: string, networks: ReturnType<Networks>): readonly Reading[] {
+  const found: Reading[] = name === "" ? [] : [{ host: name, searched: networks }];
+  for (let dot = name.indexOf(".", 1); dot > 0; dot = name.indexOf(".", dot + 1)) {
+    const suffix = name.slice(dot + 1);
+    const searched = networks.filter((network) => network.name.toLowerCase() === suffix);
+    // Longer hosts come first.
+    if (searched.length > 0) found.splice(1, 0, { host: name.slice(0, dot), searched });
   }
+  return found;
 }
 
 function targetsOf(

@@ -19,9 +19,17 @@ const maxServers = 32;
 const maxQueriesOfServer = 256;
 const maxAgeMs = 5 * 60_000;
 
+/** It is overwritten, because new objects would live just long enough to need a full garbage collection. */
+interface Slot {
+  name: string;
+  startedAt: Instant;
+  endedAt: Instant;
+  isAnswered: boolean;
+}
+
 interface Ring {
   upstream: Upstream;
-  readonly queries: (TimedQuery & { readonly at: Instant })[];
+  readonly queries: Slot[];
   /** The index that the next query overwrites. */
   next: number;
 }
@@ -39,9 +47,15 @@ export class UpstreamLog {
     const ring = this.#rings.get(upstream.address) ?? this.#addRing(upstream);
     if (ring === undefined || isInContainer(upstream)) return;
 
-    const at = this.#clock.now();
+    const endedAt = this.#clock.now();
+    const slot = ring.queries[ring.next] ?? { name, startedAt, endedAt, isAnswered };
+    slot.name = name;
+    slot.startedAt = startedAt;
+    slot.endedAt = endedAt;
+    slot.isAnswered = isAnswered;
+
     ring.upstream = upstream;
-    ring.queries[ring.next] = { name, tookMs: isAnswered ? at - startedAt : undefined, at };
+    ring.queries[ring.next] = slot;
     ring.next = (ring.next + 1) % maxQueriesOfServer;
   }
 
@@ -51,7 +65,7 @@ export class UpstreamLog {
     return [...this.#rings.values()]
       .map(({ upstream, queries, next }) => {
         const inOrder = [...queries.slice(next), ...queries.slice(0, next)];
-        return { upstream, queries: inOrder.filter(({ at }) => at >= since) };
+        return { upstream, queries: inOrder.filter(({ endedAt }) => endedAt >= since).map(timedQueryOf) };
       })
       .filter(({ queries }) => queries.length > 0);
   }
@@ -61,7 +75,7 @@ export class UpstreamLog {
     if (isInContainer(upstream)) return undefined;
 
     if (this.#rings.size >= maxServers) {
-      const lastAt = ({ queries, next }: Ring) => queries.at(next - 1)?.at ?? 0;
+      const lastAt = ({ queries, next }: Ring) => queries.at(next - 1)?.endedAt ?? 0;
       const [oldest] = [...this.#rings.values()].sort((a, b) => lastAt(a) - lastAt(b));
       if (oldest !== undefined) this.#rings.delete(oldest.upstream.address);
     }
@@ -70,6 +84,10 @@ export class UpstreamLog {
     this.#rings.set(upstream.address, ring);
     return ring;
   }
+}
+
+function timedQueryOf({ name, startedAt, endedAt, isAnswered }: Slot): TimedQuery {
+  return { name, tookMs: isAnswered ? endedAt - startedAt : undefined };
 }
 
 interface Exchanged {

@@ -51,10 +51,11 @@ export function newLiveSandbox({ request, kind, path }: Pick<LiveSandbox, "reque
 
 /** The endpoints of a sandbox with known networks, in the order of their interfaces. */
 export function attachedOf(live: LiveSandbox, catalogue: Catalogue): readonly Attached[] {
-  const attached = catalogue.endpointsOf(live.id).flatMap((endpoint): readonly Attached[] => {
+  const attached: Attached[] = [];
+  for (const endpoint of catalogue.endpointsOf(live.id)) {
     const network = catalogue.network(endpoint.networkId);
-    return network === undefined ? [] : [{ endpoint, network }];
-  });
+    if (network !== undefined) attached.push({ endpoint, network });
+  }
   return attached.sort((a, b) => interfaceNumber(a.endpoint) - interfaceNumber(b.endpoint));
 }
 

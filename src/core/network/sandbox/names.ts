@@ -26,14 +26,16 @@ export function namesOf(
 
 /** The links of an endpoint on a network with names, as `alias -> container` (`--link container:alias`). */
 export function linksOf(request: EndpointRequest): ReadonlyMap<string, string> {
-  const pairs = request.links.map((link) => link.split(":")).map(([name, alias]) => [alias ?? name, name] as const);
-  return new Map(
-    pairs.filter((pair): pair is readonly [string, string] => pair[0] !== undefined && pair[1] !== undefined),
-  );
+  const links = new Map<string, string>();
+  for (const link of request.links) {
+    const [name = "", alias = name] = link.split(":");
+    links.set(alias, name);
+  }
+  return links;
 }
 
 /** Names are looked up on swarm networks first, then in gateway order (reference: network-data-plane 7.3). */
 export function nameOrder(ordered: readonly Attached[]): readonly Attached[] {
-  const named = ordered.filter(({ network }) => hasNames(network));
-  return [...named.filter((a) => a.network.scope !== "local"), ...named.filter((a) => a.network.scope === "local")];
+  const rankOf = ({ network }: Attached) => Number(network.scope === "local");
+  return ordered.filter(({ network }) => hasNames(network)).sort((a, b) => rankOf(a) - rankOf(b));
 }

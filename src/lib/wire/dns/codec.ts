@@ -63,14 +63,10 @@ export type Unanswerable = { readonly kind: "ignore" } | { readonly kind: "refus
  */
 export function decodeQuery(bytes: Uint8Array): Query {
   if (bytes.length < headerSize) throw new DecodeError("header", bytes.length, "cut off");
-  const question = decodeQuestion(bytes);
+  const { name, type, isInternet, questionEnd } = decodeQuestion(bytes);
   const records = u16(bytes, 6) + u16(bytes, 8) + u16(bytes, 10);
-  return {
-    bytes,
-    id: u16(bytes, 0),
-    ...question,
-    ednsSize: records === 0 ? undefined : findEdnsSize(bytes, question.questionEnd, records),
-  };
+  const ednsSize = records === 0 ? undefined : findEdnsSize(bytes, questionEnd, records);
+  return { bytes, id: u16(bytes, 0), name, type, isInternet, questionEnd, ednsSize };
 }
 
 /**

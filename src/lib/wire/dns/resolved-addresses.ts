@@ -29,7 +29,8 @@ export function addressesIn(
   records: ReturnType<typeof readRecords>,
 ): readonly IpAddress[] | undefined {
   if (records.length === 0) return undefined;
-  const aliases = new Map(records.filter(({ type }) => type === recordType.CNAME).map(({ name, at }) => [name, at]));
+  const aliases = new Map<string, number>();
+  for (const { type, name, at } of records) if (type === recordType.CNAME) aliases.set(name, at);
   let name = readName(response, headerSize);
   for (let at = aliases.get(name); at !== undefined; at = aliases.get(name)) {
     aliases.delete(name);
