@@ -291,10 +291,17 @@ function changeOf(
   for (const [name, part] of after.parts) {
     if (before.parts.get(name) !== part) for (const element of part) wanted.set(idOf(element), element);
   }
-  return {
-    removed: [...had].filter(([id, { value }]) => wanted.get(id)?.value !== value || !wanted.has(id)).map(([, e]) => e),
-    ensured: [...wanted].filter(([id, element]) => !sameData(had.get(id), element)).map(([, e]) => e),
-  };
+
+  const removed: NftElement[] = [];
+  const ensured: NftElement[] = [];
+  had.forEach((element, id) => {
+    const next = wanted.get(id);
+    if (next === undefined || next.value !== element.value) removed.push(element);
+  });
+  wanted.forEach((element, id) => {
+    if (!sameData(had.get(id), element)) ensured.push(element);
+  });
+  return { removed, ensured };
 }
 
 /** Whether the object must be created again because it cannot be changed in place. */

@@ -28,7 +28,8 @@ export function transaction(
 ): string {
   const anew = new Set(step.ensureTables.map(tableId));
   const leaving = step.removeElements.filter((element) => !anew.has(tableIdOf(element)));
-  const coming = new Map([...carried, ...step.ensureElements].map((element) => [elementId(element), element]));
+  const coming = new Map<string, NftElement>();
+  for (const element of [...carried, ...step.ensureElements]) coming.set(elementId(element), element);
   const counting = [...coming.values()].filter(({ roundRobin }) => roundRobin !== undefined);
   const unused = new Set(leaving.flatMap((one) => ownChain(one) ?? [])).difference(new Set(counting.map(ownChain)));
   return [

@@ -1,5 +1,6 @@
 // The grammar of a rule list (docs/network-policy.md): PEER[:PORT[-PORT][/PROTOCOL]] or PEER:icmp, separated by commas
 // or white space.
+import { valueFor } from "../../../lib/base/groups.ts";
 import { bitsOf, type Cidr, familyOf, formatCidr, networkOf, tryParseCidr, tryParseIp } from "../../../lib/base/ip.ts";
 
 /** A list of rules governs callers on a workload's networks, its own calls, or clients of its published ports. */
@@ -33,6 +34,7 @@ export interface Rule {
 const peerPrefix = "peer.";
 export const peerWords = ["any", "internet", "private", "host"] as const;
 const prefixes = ["service", "container", "stack", "label", "peer"] as const;
+const prefixPattern = new RegExp(`^(?:${prefixes.join("|")}):`);
 const entryPattern = /[^\s,]+/g;
 /** Every address and range matches this. Most other entries do not, and are spared the costly attempts to parse one. */
 const addressPattern = /^(?:[\d.]+|[\da-f]*:[\da-f]*:[\da-f:.]*)(?:\/\d+)?$/i;
@@ -58,9 +60,12 @@ export function parseRules(side: Side, text: string): readonly Rule[] {
   const entries = text.match(entryPattern) ?? [];
   if (entries.length === 0) throw new SyntaxError('the list is empty: write "none" to allow nothing');
   if (entries.length === 1 && entries[0] === "none") return [];
+  // Long lists name few peers, with many ports each.
+  const peers = new Map<string, RulePeer>();
+  const peerOf = (peer: string) => valueFor(peers, peer, () => parsePeer(peer));
   return entries.map((entry) => {
     try {
-      const rule = parseRule(entry);
+      const rule = ruleOf(split(entry), peerOf);
       const { kinds, advice } = misplaced[side];
       if (kinds.includes(rule.peer.kind)) throw new SyntaxError(advice);
       if (side === "clients" && rule.ports?.protocol === "icmp") throw new SyntaxError("icmp cannot be published");
@@ -74,29 +79,41 @@ export function parseRules(side: Side, text: string): readonly Rule[] {
 
 /** Whether a label's value has more than `count` entries. It reads no further. */
 export function hasMoreEntries(text: string, count: number): boolean {
-  return text.matchAll(entryPattern).drop(count).next().done !== true;
+  const pattern = new RegExp(entryPattern);
+  let found = 0;
+  while (found <= count && pattern.test(text)) found += 1;
+  return found > count;
 }
 
 /** Parses one entry. @throws {SyntaxError} */
 export function parseRule(entry: string): Rule {
-  const [peer, ports] = split(entry);
-  return { peer: parsePeer(peer), ...(ports !== undefined && { ports: parsePorts(ports) }) };
+  return ruleOf(split(entry), parsePeer);
 }
 
-function split(entry: string): readonly [peer: string, ports: string | undefined] {
+interface EntryParts {
+  readonly peer: string;
+  readonly ports: string | undefined;
+}
+
+function ruleOf({ peer, ports }: EntryParts, peerOf: typeof parsePeer): Rule {
+  return ports === undefined ? { peer: peerOf(peer) } : { peer: peerOf(peer), ports: parsePorts(ports) };
+}
+
+function split(entry: string): EntryParts {
   const bracketed = /^\[([^\]]*)\](?::(.*))?$/.exec(entry);
   if (bracketed !== null) {
     const [, address = "", ports] = bracketed;
     if (cidrIn(address) === undefined) throw new SyntaxError("expected an IPv6 address or range between the brackets");
-    return [address, ports];
+    return { peer: address, ports };
   }
-  if (cidrIn(entry) !== undefined) return [entry, undefined];
-  const parts = entry.split(":");
-  const peerParts = parts.length > 1 && prefixes.some((prefix) => prefix === parts[0]) ? 2 : 1;
-  if (parts.length > peerParts + 1) {
+  if (cidrIn(entry) !== undefined) return { peer: entry, ports: undefined };
+  const hasPrefix = prefixPattern.test(entry);
+  const colon = entry.indexOf(":", hasPrefix ? entry.indexOf(":") + 1 : 0);
+  if (colon < 0) return { peer: entry, ports: undefined };
+  if (entry.includes(":", colon + 1)) {
     throw new SyntaxError("expected PEER or PEER:PORT, and brackets around an IPv6 address that has a port");
   }
-  return [parts.slice(0, peerParts).join(":"), parts[peerParts]];
+  return { peer: entry.slice(0, colon), ports: entry.slice(colon + 1) };
 }
 
 function cidrIn(text: string): Cidr | undefined {
@@ -151,8 +168,10 @@ function parseDnsName(text: string): RulePeer {
 
 function parsePorts(text: string): Ports {
   if (text === "icmp") return { protocol: "icmp" };
-  const [, from, to = from, named = "tcp"] = /^(\d{1,5})(?:-(\d{1,5}))?(?:\/(\w+))?$/.exec(text) ?? [];
-  const [first, last] = [Number(from), Number(to)];
+  const match = /^(\d{1,5})(?:-(\d{1,5}))?(?:\/(\w+))?$/.exec(text);
+  const first = Number(match?.[1]);
+  const last = Number(match?.[2] ?? first);
+  const named = match?.[3] ?? "tcp";
   const protocol = portProtocols.find((one) => one === named);
   if (protocol === undefined || !(first >= 1 && first <= last && last <= 65535)) {
     throw new SyntaxError("expected a port from 1 to 65535 after the colon, such as 80, 53/udp, 8000-8099 or icmp");
