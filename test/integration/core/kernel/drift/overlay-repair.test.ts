@@ -33,7 +33,9 @@ async function picture(place: Place): Promise<readonly string[]> {
   const tunnels = "ip -o link show type vxlan | cut -d: -f2 | cut -d@ -f1";
   const peers = `for d in $(${tunnels}); do bridge fdb show dev $d | grep ' dst '; done`;
   const look = `ip -br link; ip -br addr; ip route; ip -6 route; ip neigh show nud permanent; ${peers}; true`;
+  // ip complains of any namespace of this machine that another test is just making or removing.
   return (await place.sh(look))
+    .replaceAll("Error: Peer netns reference is invalid.", "")
     .replaceAll(/@if\d+|fe80::\S*|,?(LOWER_UP|M-DOWN)/g, "")
     .replaceAll(/\b(UNKNOWN|UP) +/g, "")
     .replaceAll(/^(veth\S+|vxlan\S+|docker\S+|br-\S+) +([0-9a-f]{2}:){5}[0-9a-f]{2}/gm, "$1")
