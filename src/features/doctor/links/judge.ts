@@ -3,7 +3,7 @@ import type { IpAddress } from "../../../lib/base/ip.ts";
 import { vxlanBytes } from "../host/tunnel-paths.ts";
 import type { LinkFigures } from "./figures.ts";
 import type { HostLinks, LinkReading, MeasuredHost } from "./model.ts";
-import { type Degradation, degradationOf, hasBeenInterrupted } from "./quality.ts";
+import { type Degradation, degradationOf, hasBeenInterrupted, slowRoundsOf } from "./quality.ts";
 
 /** Links with equal problems may have one cause. */
 export type LinkProblem =
@@ -112,7 +112,7 @@ function isSilenceCertain(own: MeasuredHost, other: MeasuredHost): boolean {
 
 /** A queue delays probes before it is full, and then it can drop all of them for seconds. */
 function hasQueued(own: MeasuredHost, other: MeasuredHost): boolean {
-  return [figuresOf(own, other), figuresOf(other, own)].some((end) => (end?.delayedRounds ?? 0) > 0);
+  return [figuresOf(own, other), figuresOf(other, own)].some((end) => end !== undefined && slowRoundsOf(end) > 0);
 }
 
 function isSettled({ isNew = false, measured }: MeasuredHost): boolean {

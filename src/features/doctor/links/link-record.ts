@@ -14,6 +14,7 @@ import { SizeSearch } from "./size-search.ts";
 /** Probes that were sent together. */
 export interface Round {
   readonly sentAt: Instant;
+  readonly isOfRequest: boolean;
   readonly route: string | undefined;
   readonly small: Count;
   readonly large: Count;
@@ -27,6 +28,9 @@ export interface Round {
 
 interface CountedRound extends Round {
   readonly total: Count;
+  /** Whether it took much longer than usual. */
+  readonly isSlow: boolean;
+  /** A request's own probes can fill the queue of a slow uplink. So its rounds are delayed only while the regular ones are slow. */
   readonly isDelayed: boolean;
 }
 
@@ -44,6 +48,8 @@ interface Silence {
 }
 
 const maxRounds = 30;
+/** Most of these must be slow, because a single one may have met the probes of a request. */
+const maxRegularRounds = 3;
 const roundsForRoundTrip = 5;
 const roundsForRange = 20;
 /** A silence of so many probes is no accident. */
@@ -67,6 +73,8 @@ export class LinkRecord {
   #rounds: CountedRound[] = [];
   #trouble: { readonly since: Instant; count: Count } | undefined;
   #silence: Silence | undefined;
+  /** For each of the latest rounds that no request has sent, whether it was slow. */
+  #regularRounds: readonly boolean[] = [];
 
   /** Whether the link needs more probes than one that works. */
   isInDoubt(now: Instant): boolean {
@@ -76,6 +84,17 @@ export class LinkRecord {
   /** Goes by the last round that was answered. */
   isSlowerThan(roundTripMs: number): boolean {
     return (this.#rounds.at(-1)?.shortestMs ?? 0) > roundTripMs;
+  }
+
+  /** Whether its trouble is delay without any loss. */
+  get isOnlyDelayed(): boolean {
+    return this.#trouble?.count.lost === 0;
+  }
+
+  /** Many large pings show whether loss depends on size. On other links they would only use up bandwidth or add to a queue. */
+  get needsLargePings(): boolean {
+    const isLosing = (this.#trouble?.count.lost ?? 0) > 0;
+    return isLosing && this.#rounds.at(-1)?.isSlow === false;
   }
 
   get silentProbes(): number {
@@ -177,11 +196,11 @@ export class LinkRecord {
   #count(round: Round): void {
     const { roundTripMs = 0 } = round;
     const usualMs = this.#history.fastestMs() ?? roundTripMs;
-    const counted = {
-      ...round,
-      total: totalOf(round),
-      isDelayed: isMuchSlower(roundTripMs, usualMs),
-    };
+    const isSlow = isMuchSlower(roundTripMs, usualMs);
+    if (!round.isOfRequest) this.#regularRounds = [...this.#regularRounds, isSlow].slice(-maxRegularRounds);
+    const isSlowAnyway = this.#regularRounds.filter((wasSlow) => wasSlow).length > maxRegularRounds / 2;
+    const isDelayed = isSlow && (!round.isOfRequest || isSlowAnyway);
+    const counted = { ...round, total: totalOf(round), isSlow, isDelayed };
 
     if (this.#trouble === undefined && isBad(counted)) {
       this.#trouble = { since: round.sentAt, count: { sent: 0, lost: 0 } };
@@ -206,6 +225,7 @@ function countsOf(rounds: readonly CountedRound[]): RoundCounts {
     rounds: rounds.length,
     lossyRounds: rounds.filter(({ total }) => total.lost > 0).length,
     delayedRounds: rounds.filter(({ isDelayed }) => isDelayed).length,
+    slowRounds: rounds.filter(({ isSlow }) => isSlow).length,
   };
 }
 

@@ -3,7 +3,7 @@ import { type Count, type LinkFigures, sumOf } from "./figures.ts";
 
 export type Degradation = "loss" | "tcp-loss" | "large-loss" | "delay" | "flapping";
 
-export type RoundCounts = Pick<LinkFigures, "rounds" | "lossyRounds" | "delayedRounds">;
+export type RoundCounts = Pick<LinkFigures, "rounds" | "lossyRounds" | "delayedRounds" | "slowRounds">;
 
 /** With so many, loss that hits all kinds of probes looks like the loss of one kind once in 10,000 times. */
 const minLost = 12;
@@ -49,7 +49,7 @@ export function degradationOf(ends: readonly LinkFigures[]): Degradation | undef
   const lossyRounds = Math.max(0, ...troubled.map((end) => end.lossyRounds));
   if (lost < minLost || lossyRounds < minLossyRounds) return undefined;
 
-  const mayBeDelay = troubled.some(({ rounds, delayedRounds }) => delayedRounds * 2 >= rounds);
+  const mayBeDelay = troubled.some((end) => slowRoundsOf(end) * 2 >= end.rounds);
   const mayBeMtu = hasSizeLimit(troubled);
   if (mayBeDelay || mayBeMtu) return undefined;
 
@@ -69,6 +69,11 @@ function isDelayed({ rounds, delayedRounds, trouble }: LinkFigures): boolean {
   return hasLasted && delayedRounds >= minDelayedRounds && delayedRounds >= rounds * minDelayedShare;
 }
 
+/** The rounds that have waited in a queue, whoever has filled it. */
+export function slowRoundsOf({ slowRounds, delayedRounds }: RoundCounts): number {
+  return slowRounds ?? delayedRounds;
+}
+
 export function isMuchSlower(roundTripMs: number, usualMs: number): boolean {
   return roundTripMs - usualMs >= Math.max(minDelayMs, usualMs);
 }
@@ -83,9 +88,9 @@ function isFlapping({ interruptions }: LinkFigures): boolean {
 }
 
 /** Heavy loss and a full queue drop whole rounds too, but the rounds between those are not clean. */
-export function explainsInterruptions({ rounds, lossyRounds, delayedRounds }: RoundCounts): boolean {
+export function explainsInterruptions(counts: RoundCounts): boolean {
   // The counts start again with a round that an interruption has hit in part.
-  return Math.max(lossyRounds, delayedRounds) >= Math.max(minLossyRounds, rounds / 2);
+  return Math.max(counts.lossyRounds, slowRoundsOf(counts)) >= Math.max(minLossyRounds, counts.rounds / 2);
 }
 
 /**

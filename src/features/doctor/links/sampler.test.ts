@@ -1,6 +1,7 @@
 // Whole swarms of samplers on a model network, in virtual time. Only a manager's report is checked.
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import type { Clock } from "../../../lib/base/clock.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import { seededRandom } from "../../../lib/base/random.ts";
 import { virtualTime } from "../../../lib/base/testing-clock.ts";
@@ -134,8 +135,12 @@ test("one request finds a fault that has just begun, and the exact MTU", async (
 test("a queue that overflows at the end of a request is not taken for a firewall", async () => {
   const swarm = openSwarm(2);
   const startedAt = swarm.clock.now();
+  const random = seededRandom(1);
   const queuedMs = 100;
-  swarm.network.delayMs = () => (swarm.clock.now() - startedAt >= 1900 ? undefined : queuedMs);
+  swarm.network.delayMs = () => {
+    const isDropped = swarm.clock.now() - startedAt >= 1900 || random.below(10) === 0;
+    return isDropped ? undefined : queuedMs;
+  };
 
   await swarm.measure();
 
@@ -175,6 +180,33 @@ test("a queue that fills and then drops all probes for some seconds is not taken
 test("a firewall on a link with a full queue is named after 15 seconds", async () => {
   const faults = await faultsAroundOutage({ queuedMs: 450, fromMs: 1000, forMs: minuteMs });
   assert.equal(faults.at(-1), "vxlan-lost on host1-host2");
+});
+
+/** An uplink that drops what would wait longer than 400 ms. It returns a packet's delay. */
+function openUplink(clock: Clock, megabitsPerSecond: number) {
+  const headerBytes = 64;
+  let freeAt = 0;
+  return ({ bytes }: FakePacket) => {
+    const waitMs = Math.max(0, freeAt - clock.now());
+    if (waitMs > 400) return undefined;
+    freeAt = clock.now() + waitMs + ((bytes + headerBytes) * 8) / (megabitsPerSecond * 1000);
+    return freeAt - clock.now();
+  };
+}
+
+test("the probes of requests that follow each other make no fault of an uplink with 1 Mbit/s for each host", async () => {
+  const random = seededRandom(1);
+  for (const count of [2, 3, 5, 10]) {
+    const swarm = openSwarm(count);
+    const uplink = openUplink(swarm.clock, count);
+    swarm.network.delayMs = (packet) => (from(2)(packet) ? uplink(packet) : usualMs);
+
+    for (let request = 0; request < 12; request++) {
+      swarm.advance(random.below(250));
+      await swarm.measure();
+      assert.deepEqual(swarm.faults(), [], `request ${request} to ${count} hosts`);
+    }
+  }
 });
 
 test("packets above a link's MTU are not counted as its loss", () => {

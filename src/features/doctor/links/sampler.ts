@@ -5,12 +5,13 @@
 // | always     | 2 s    | one, with one set    | two, with ten sets |
 // | on request | 250 ms | up to 40, for 1 s    | four, for 3 s      |
 //
+// Only the first set of a round has a large ping, unless the link loses probes without being slow.
 // So the cost is the same in a swarm of any size. Answers are read at the next round, and wake nobody.
 import type { Clock, Instant } from "../../../lib/base/clock.ts";
 import type { IpAddress } from "../../../lib/base/ip.ts";
 import type { LinkTable } from "../../../lib/base/link-table.ts";
 import { smallProbeBytes } from "../probes.ts";
-import { type Duplicate, historyMinutes, type LinkFigures } from "./figures.ts";
+import { type Count, type Duplicate, historyMinutes, type LinkFigures } from "./figures.ts";
 import { LinkRecord, probesOfInterruption, type Round } from "./link-record.ts";
 import type { Answers, HostAnswers, LinkTransport, Sent } from "./transport.ts";
 
@@ -36,9 +37,12 @@ const arpIntervalMs = 10_000;
 /** Only a request checks this host's address, so the result is for that request's report. */
 const ownAddressMs = 5000;
 
+type PingSize = "small" | "large";
+
 interface PendingRound {
   readonly sentAt: Instant;
-  readonly sets: number;
+  readonly isOfRequest: boolean;
+  readonly sizes: readonly PingSize[];
   readonly handshakes: number;
   readonly triedBytes: readonly number[];
   readonly sent: Sent<Answers | undefined>;
@@ -116,7 +120,7 @@ export class LinkSampler implements Disposable {
       const inTurn = step < request.steps ? this.#takeTurns(hostsPerStep) : [];
       const isInTime = this.#clock.now() - startedAt < request.doubtMs;
       const doubted = isInTime ? this.#takeDoubted(request.doubtedPerStep) : [];
-      this.#probeAll({ inTurn, sets, doubted });
+      this.#probeAll({ inTurn, sets, doubted, isOfRequest: true });
 
       await this.#clock.sleep(request.stepMs, signal);
       this.#collect();
@@ -160,7 +164,7 @@ export class LinkSampler implements Disposable {
 
     this.#collect();
     const inTurn = this.#takeTurns(1);
-    this.#probeAll({ inTurn, sets: 1, doubted: this.#takeDoubted(doubtedPerRound) });
+    this.#probeAll({ inTurn, sets: 1, doubted: this.#takeDoubted(doubtedPerRound), isOfRequest: false });
     if (inTurn.length > 0 || this.#waiting.size + this.#overdue.size > 0) this.start();
   }
 
@@ -196,20 +200,25 @@ export class LinkSampler implements Disposable {
     readonly inTurn: readonly Link[];
     readonly sets: number;
     readonly doubted: readonly Link[];
+    readonly isOfRequest: boolean;
   }): void {
+    const { isOfRequest } = plan;
     for (const link of plan.inTurn) {
-      if (!plan.doubted.includes(link)) this.#probe(link, plan.sets);
+      if (!plan.doubted.includes(link)) this.#probe(link, { sets: plan.sets, isOfRequest });
     }
     for (const link of plan.doubted) {
       const { silentProbes } = link.record;
-      this.#probe(link, silentProbes >= probesOfLongSilence ? 1 : setsInDoubt);
+      this.#probe(link, { sets: silentProbes >= probesOfLongSilence ? 1 : setsInDoubt, isOfRequest });
       if (silentProbes >= probesOfInterruption) this.#checkHost(link);
     }
   }
 
-  #probe(link: Link, wantedSets: number): void {
+  #probe(
+    link: Link,
+    { sets: wantedSets, isOfRequest }: { readonly sets: number; readonly isOfRequest: boolean },
+  ): void {
     // More probes would only add to a full queue. One set is enough to follow its delay.
-    const sets = link.record.isSlowerThan(repeatedSynMs) ? 1 : wantedSets;
+    const sets = link.record.isOnlyDelayed || link.record.isSlowerThan(repeatedSynMs) ? 1 : wantedSets;
     const path = this.#transport.pathTo(link.host);
     if (path === undefined) {
       link.record.losePath();
@@ -218,8 +227,9 @@ export class LinkSampler implements Disposable {
 
     const triedBytes = link.record.search.sizes(path.mtuBytes);
     const handshakes = path.answersTcp ? sets : 0;
-    // The sizes take turns, so that a queue which overflows does not hit only one of them.
-    const pingBytes = [...Array.from({ length: sets }, () => [smallProbeBytes, path.mtuBytes]).flat(), ...triedBytes];
+    const largePings = link.record.needsLargePings ? sets : 1;
+    const sizes = pingSizes(sets, largePings);
+    const pingBytes = [...sizes.map((size) => (size === "small" ? smallProbeBytes : path.mtuBytes)), ...triedBytes];
     const sent = this.#transport.send(link.host, { pingBytes, handshakes });
     if (sent === undefined) {
       link.record.losePath();
@@ -227,7 +237,7 @@ export class LinkSampler implements Disposable {
     }
 
     link.probedAt = this.#clock.now();
-    link.pending.push({ sentAt: link.probedAt, sets, handshakes, triedBytes, sent });
+    link.pending.push({ sentAt: link.probedAt, isOfRequest, sizes, handshakes, triedBytes, sent });
     this.#waiting.add(link);
   }
 
@@ -320,17 +330,28 @@ function isComplete(round: PendingRound, answers: Answers, ageMs: number, answer
   return roundTripsMs.length > 0 && ageMs >= minTimeoutMs + 4 * Math.max(...roundTripsMs);
 }
 
-function roundOf({ sentAt, sets, handshakes, triedBytes }: PendingRound, answers: Answers): Round {
-  const ofSets = answers.roundTripsMs.slice(0, 2 * sets);
-  const ofSearch = answers.roundTripsMs.slice(2 * sets);
-  const small = ofSets.filter((_, at) => at % 2 === 0).filter((ms) => ms !== undefined);
-  const large = ofSets.filter((_, at) => at % 2 === 1).filter((ms) => ms !== undefined);
+/** The sizes take turns, so that a queue which overflows does not hit only one of them. */
+function pingSizes(smallPings: number, largePings: number): readonly PingSize[] {
+  return Array.from({ length: smallPings }, (_, at): PingSize[] =>
+    at < largePings ? ["small", "large"] : ["small"],
+  ).flat();
+}
+
+function countOf(roundTripsMs: readonly (number | undefined)[]): Count {
+  return { sent: roundTripsMs.length, lost: roundTripsMs.filter((ms) => ms === undefined).length };
+}
+
+function roundOf({ sentAt, isOfRequest, sizes, handshakes, triedBytes }: PendingRound, answers: Answers): Round {
+  const pingsOf = (size: PingSize) => answers.roundTripsMs.filter((_, at) => sizes[at] === size);
+  const ofSearch = answers.roundTripsMs.slice(sizes.length);
+  const small = pingsOf("small").filter((ms) => ms !== undefined);
   const isRepeated = small.some((ms) => ms >= repeatedSynMs);
   return {
     sentAt,
+    isOfRequest,
     route: answers.route,
-    small: { sent: sets, lost: sets - small.length },
-    large: { sent: sets, lost: sets - large.length },
+    small: countOf(pingsOf("small")),
+    large: countOf(pingsOf("large")),
     tcp: isRepeated ? { sent: 0, lost: 0 } : { sent: handshakes, lost: handshakes - answers.handshakes },
     roundTripMs: small[0],
     shortestMs: small.length === 0 ? undefined : Math.min(...small),
