@@ -26,7 +26,7 @@ test("a WireGuard peer", { timeout: 900_000 }, async (t) => {
       await assertRefused(add("alice", "--network", "ingress"), /routing mesh/);
       await assertRefused(add("alice", "--network", "back", "--range", "10.8.0.0/16"), /overlaps network back/);
       await assertRefused(
-        add("alice", "--network", "back", "--via", "host2=a b"),
+        add("alice", "--network", "back", "--via", "host2=a!b"),
         /expected an IP address or DNS name/,
       );
       assert.match(await weftOk(lab, "peer", "ls"), /There are no peers/);
