@@ -56,7 +56,7 @@ function fakeSwarm(module: () => NetworkModule) {
     whenSynced: () => ({ [Symbol.dispose]: () => {} }),
     peers: () => [],
   };
-  return { overlay, swarm, peers, detached, published };
+  return { overlay, installed, swarm, peers, detached, published };
 }
 
 test("a container on an attachable overlay: attachment, second interface on docker_gwbridge, names published", async () => {
@@ -256,6 +256,32 @@ test("a failed recovery removes nothing, is reported, and is retried, also on a 
   assert.equal((await named.promise).address, "10.0.1.4");
   await new Promise(setImmediate);
   assert.deepEqual([second.examiner.unrecovered(), fake.detached], [[], []]);
+});
+
+test("after a restart, a network keeps its later rules while the manager has sent only the network", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "wn-networks-"));
+  const request = requests(directory.path)("web", "ov");
+  const fake = fakeSwarm(() => first);
+  const options = { store: new MemoryStore(), swarm: () => fake.swarm, peerTable: fake.peers };
+  const labelsOn = async ({ networks }: NetworkModule) => (await networks.find("ov")).spec.labels;
+  const sendRules = async ({ node, policy }: NetworkModule, labels: Record<string, string>) => {
+    const networkRules = { [fake.overlay.id]: labels };
+    node.updateServiceSettings({ isComplete: true, changed: [], removed: [], networkRules });
+    await policy.settleNetworks(networkRules, signal);
+  };
+
+  const first: NetworkModule = await openFakeNetworks(options, signal);
+  await first.containers.openSandbox(request, signal);
+  await sendRules(first, { "weft.allow.from": "api:80" });
+  await first[Symbol.asyncDispose]();
+
+  await using second = await openFakeNetworks(options, signal);
+  await second.containers.recoverSandbox(request);
+  await second.node.installSwarmNetwork(fake.installed, signal);
+  assert.deepEqual(await labelsOn(second), { "weft.allow.from": "api:80" });
+
+  await sendRules(second, {});
+  assert.deepEqual(await labelsOn(second), {});
 });
 
 test("after a start others learn that a draining task gets nothing new once no table of before is kept", async () => {

@@ -41,8 +41,9 @@ export class NetworkRules {
     this.#changes.emit();
   }
 
-  withCurrentLabels(network: Network): Network {
-    const labels = this.#labels.get(network.id);
+  /** @param stored this host's record. Unlike that, a network from the manager has the labels of its creation. */
+  withCurrentLabels(network: Network, stored?: Network): Network {
+    const labels = this.#labels.get(network.id) ?? stored?.spec.labels;
     if (labels === undefined) return network;
     return { ...network, spec: { ...network.spec, labels: withPolicyLabels(network.spec.labels, labels) } };
   }

@@ -117,10 +117,10 @@ export class SharedNetworks implements AsyncDisposable {
     // This waits for removals, because the new network may have a VNI or a subnet of one that is being removed.
     await this.#reaping.settle();
     await this.#mutex.run(assigned.id, async () => {
-      const network = this.rules.withCurrentLabels(assigned);
+      const before = this.#deps.catalogue.record(assigned.id);
+      const network = this.rules.withCurrentLabels(assigned, before?.network);
       this.#doomed.delete(network.id);
       const record = nodeAddress === undefined ? { network } : { network, nodeAddress };
-      const before = this.#deps.catalogue.record(network.id);
       try {
         if (JSON.stringify(before) !== JSON.stringify(record)) {
           await this.#deps.catalogue.putNetwork(record);
