@@ -12,7 +12,7 @@ export function newTask(
     readonly id: string;
     readonly service: Service;
     readonly cluster: Cluster;
-    /** The tasks that the service has so far. One that stops first must already have been told so. */
+    /** The tasks that the service has so far. One that stops first must already have that as its desired state. */
     readonly tasks?: readonly Task[];
     readonly nowMs: number;
   },

@@ -126,7 +126,7 @@ async function toOutside(t: TestContext, { lab, outside, onWorker }: World): Pro
     assert.match(stdout, /-> check the routes, firewall and uplink of host2/);
   });
 
-  await t.test("one task that does not reach it is told from its host", async (one) => {
+  await t.test("one task that does not reach it is named, and its host is not blamed", async (one) => {
     await dropIn(one, second, "tcp dport 443");
     const report = await between(lab, "api", pay);
     assert.deepEqual([codesOf(report), failing(report)], [["WEFT810"], [second.name]]);
