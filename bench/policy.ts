@@ -94,7 +94,7 @@ export async function benchPolicyChange(runs: number): Promise<void> {
   const rows: Row[] = [];
   for (const [index, { name, from }] of conditions.entries()) {
     const heading = { name: `a change is in force, ${name}`, unit: "ms", better: "less" } as const;
-    const cpu: Row = { ...heading, name: "CPU time of both daemons and nft for it", weft: [], docker: [] };
+    const cpu: Row = { ...heading, name: "CPU time of both daemons for it", weft: [], docker: [] };
     const change = async (engine: Engine, run: number) => {
       const before = await daemonsCpuMs(engine);
       const tookMs = await changeMs(engine, index, from === 0 ? 0 : from - 1 + (run % 2));
