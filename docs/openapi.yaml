@@ -669,6 +669,21 @@ paths:
                     type: array
                     items:
                       type: string
+                  platforms:
+                    description: Those for which it exists. Releases up to 0.7.0 do not send them.
+                    type: array
+                    items:
+                      type: object
+                      properties:
+                        os:
+                          type: string
+                          description: Such as `linux`.
+                        architecture:
+                          type: string
+                          description: Such as `arm64`.
+                      required:
+                        - os
+                        - architecture
                 required:
                   - digest
                   - volumes

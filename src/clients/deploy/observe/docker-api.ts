@@ -1,6 +1,6 @@
 // The part of Docker's API that a deployment uses, with the fields that it reads.
 import { EngineError } from "../../../lib/base/errors.ts";
-import type { Labels, Port, ServiceSpec, TaskTemplate } from "../stack/model.ts";
+import type { Labels, Platform, Port, ServiceSpec, TaskTemplate } from "../stack/model.ts";
 
 /** Every method throws an `EngineError` with the daemon's message. Responses are not made safe for a terminal. */
 export interface DockerApi {
@@ -45,7 +45,11 @@ export interface Task {
 export interface Node {
   readonly ID: string;
   readonly Spec?: { readonly Availability?: string; readonly Labels?: Labels };
-  readonly Description?: { readonly Hostname?: string; readonly Engine?: { readonly Labels?: Labels } };
+  readonly Description?: {
+    readonly Hostname?: string;
+    readonly Platform?: Partial<Platform>;
+    readonly Engine?: { readonly Labels?: Labels };
+  };
   readonly Status?: { readonly State?: string };
 }
 

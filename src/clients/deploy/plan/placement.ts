@@ -18,6 +18,7 @@ import {
   type Stack,
   type StackService,
 } from "../stack/model.ts";
+import { hasPlatformFor } from "./platforms.ts";
 
 const pinPrefix = "node.id==";
 
@@ -85,7 +86,8 @@ function isLeftToScheduler(
 ): boolean {
   if (group.some(({ isBoundToHost, spec }) => isBoundToHost || constraintsOf(spec) !== undefined)) return false;
   const located = group.filter((member) => volumeNodesOf(member, swarm).size > 0);
-  if (located.length === 0 && permissionsOf(group).length > 0) return false;
+  const hasUnfitNodes = group.some(({ spec }) => swarm.nodes.some((node) => !hasPlatformFor(node, spec)));
+  if (located.length === 0 && (permissionsOf(group).length > 0 || hasUnfitNodes)) return false;
   if (group.every(({ spec }) => shareGroup(service.spec, spec))) {
     // The scheduler knows only the members that are deployed with the label.
     return located.length === 0 || located.some(({ spec }) => shareGroup(spec, findService(swarm, spec.Name)?.Spec));
@@ -134,13 +136,15 @@ function constraintsFor(group: readonly StackService[], swarm: SwarmState): read
     group.some(({ spec }) => spec.Name === Spec.Name || sharePath(spec, Spec)),
   );
   const needed = permissionsOf(group);
+  const suits = (node: Node | undefined) =>
+    allows(node, needed) && group.every(({ spec }) => hasPlatformFor(node, spec));
   const able = swarm.nodes
     .filter(({ Spec, Status }) => Spec?.Availability === "active" && Status?.State === "ready")
-    .filter((node) => allows(node, needed))
+    .filter(suits)
     .map(({ ID }) => ID);
   const manager = swarm.nodes.find(({ ID }) => ID === swarm.manager.id);
   const usesHost = group.some(({ isBoundToHost }) => isBoundToHost);
-  const isOnManager = usesHost ? allows(manager, needed) : able.includes(swarm.manager.id);
+  const isOnManager = usesHost ? suits(manager) : able.includes(swarm.manager.id);
   const [nodeId = swarm.manager.id] = [
     ...group.flatMap((member) => [...volumeNodesOf(member, swarm).values()]),
     ...related.flatMap((one) => hostOf(one, swarm) ?? []),

@@ -12,8 +12,9 @@ import { type MountHistory, reviewUnmounts } from "./data-directories.ts";
 import { withImageVolumes } from "./image-volumes.ts";
 import { withPlacement } from "./placement.ts";
 import { planChanges } from "./plan.ts";
+import { withPlatforms } from "./platforms.ts";
 import { noteFormerVolumes } from "./renamed-project.ts";
-import { checkImagesExist, type Images, resolveImages } from "./resolve-images.ts";
+import { checkImagesExist, type Images, readPlatforms, resolveImages } from "./resolve-images.ts";
 import { checkSelection, selectServices } from "./selection.ts";
 import { type MountedData, planUnmounts, type Unmount } from "./unmounts.ts";
 
@@ -49,7 +50,8 @@ export async function prepareDeployment(api: DockerApi, options: PrepareOptions)
     ...options.stack,
     notes: [...options.stack.notes, ...imageNotes, ...noteFormerVolumes(options.stack, swarm)],
   };
-  const whole = withPlacement(withAudit(withImageVolumes(noted, observed), swarm), swarm);
+  const limited = await withPlatforms(noted, { swarm, images, readPlatforms: (image) => readPlatforms(api, image) });
+  const whole = withPlacement(withAudit(withImageVolumes(limited, observed), swarm), swarm);
   const { shouldPrune, isDryRun = false } = options;
   const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services, shouldPrune })];
   const stack = await withAssets(api, {

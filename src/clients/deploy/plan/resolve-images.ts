@@ -4,7 +4,7 @@ import type { ResponseOf } from "../../../server/api/contract/mod.ts";
 import type { Containers } from "../observe/containers.ts";
 import { type DockerApi, orRefusal, type Service } from "../observe/docker-api.ts";
 import { findService } from "../observe/observe.ts";
-import { imageLabel, isJob, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
+import { imageLabel, isJob, type Platform, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
 import { pgdataIn } from "../stack/pgdata.ts";
 import { isSameBuild, type LocalImage } from "./same-image.ts";
 
@@ -14,7 +14,7 @@ export type Images = ReadonlyMap<string, ResolvedImage>;
 export interface ResolvedImage {
   readonly reference: string;
   /** Set for an image of the manager, which the nodes fetch from there. */
-  readonly platform?: { readonly Architecture: string; readonly OS: string } | undefined;
+  readonly platform?: Platform | undefined;
   /** The paths of its `VOLUME`s; undefined if they are not known. */
   readonly volumes?: readonly string[] | undefined;
   /** Says that a newer image could not be looked for. */
@@ -116,6 +116,15 @@ export async function readPgdata(api: DockerApi, image: ResolvedImage): Promise<
   return pgdataIn((await readSettings(api, image))?.variables);
 }
 
+/** The platforms for which a registry has the image; undefined if it cannot be read. */
+export async function readPlatforms(api: DockerApi, reference: string): Promise<readonly Platform[] | undefined> {
+  // A name has no digest if its registry did not know it.
+  if (!reference.includes("@")) return undefined;
+  const found = await lookUp(api, reference);
+  if (found instanceof EngineError) return undefined;
+  return found.platforms?.map(({ os, architecture }) => ({ Architecture: architecture, OS: os }));
+}
+
 async function readSettings(api: DockerApi, { reference, platform }: ResolvedImage) {
   const local = await findLocal(api, platform === undefined ? reference : reference.replace(/.*@/, ""));
   if (local !== undefined) return { volumes: volumesOf(local), variables: local.Config?.Env };
@@ -144,5 +153,5 @@ async function lookUp(api: DockerApi, name: string) {
   );
   return plain instanceof EngineError
     ? plain
-    : { digest: plain.Descriptor.digest, volumes: undefined, variables: undefined };
+    : { digest: plain.Descriptor.digest, volumes: undefined, variables: undefined, platforms: undefined };
 }

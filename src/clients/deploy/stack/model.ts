@@ -53,12 +53,17 @@ export interface ContainerSpec extends Fields {
   readonly Configs?: readonly { readonly ConfigID: string; readonly ConfigName: string; readonly File: FileTarget }[];
 }
 
+export interface Platform {
+  readonly Architecture: string;
+  readonly OS: string;
+}
+
 export interface TaskTemplate extends Fields {
   readonly ContainerSpec: ContainerSpec;
   readonly RestartPolicy?: Fields & { readonly Condition?: string; readonly MaxAttempts?: number | undefined };
   readonly Placement?: Fields & {
     readonly Constraints?: readonly string[] | undefined;
-    readonly Platforms?: readonly { readonly Architecture: string; readonly OS: string }[];
+    readonly Platforms?: readonly Platform[];
   };
   readonly Networks?: readonly (Fields & { readonly Target: string })[];
   readonly ForceUpdate?: number;

@@ -1,7 +1,7 @@
 // How many tasks a service has, where they run, and how they are restarted and updated.
 import { getOwn } from "../../../lib/base/records.ts";
 import type { ComposeService, ComposeUpdateConfig, Project } from "../compose/model.ts";
-import type { ServiceSpec, TaskTemplate } from "./model.ts";
+import type { Platform, ServiceSpec, TaskTemplate } from "./model.ts";
 import { isScheduled } from "./schedule.ts";
 
 export function replicasOf({ deploy, scale }: ComposeService): number {
@@ -80,11 +80,17 @@ export function resourcesOf(service: ComposeService): object {
 
 export function placementOf({ deploy, platform }: ComposeService): NonNullable<TaskTemplate["Placement"]> {
   const { constraints, preferences, max_replicas_per_node: MaxReplicas } = deploy?.placement ?? {};
-  const [OS = "", Architecture = ""] = platform?.split("/") ?? [];
   return {
     Constraints: constraints,
     Preferences: preferences?.map(({ spread }) => ({ Spread: { SpreadDescriptor: spread } })),
     MaxReplicas,
-    Platforms: platform === undefined ? [] : [{ OS, Architecture }],
+    Platforms: platform === undefined ? [] : [parsePlatform(platform)],
   };
+}
+
+/** As with `docker run --platform`, a single word is a system or a processor. */
+function parsePlatform(text: string): Platform {
+  const [first = "", second] = text.toLowerCase().split("/");
+  if (second !== undefined) return { OS: first, Architecture: second };
+  return ["linux", "windows"].includes(first) ? { OS: first, Architecture: "" } : { OS: "linux", Architecture: first };
 }

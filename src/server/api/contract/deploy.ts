@@ -65,6 +65,15 @@ export const deployOperations = {
       digest: z.string().describe("Such as `sha256:…`."),
       volumes: z.array(z.string()).describe("The paths of its `VOLUME`s."),
       variables: z.array(z.string()).optional().describe("As `NAME=VALUE`. Releases up to 0.6.0 do not send them."),
+      platforms: z
+        .array(
+          z.object({
+            os: z.string().describe("Such as `linux`."),
+            architecture: z.string().describe("Such as `arm64`."),
+          }),
+        )
+        .optional()
+        .describe("Those for which it exists. Releases up to 0.7.0 do not send them."),
     }),
   },
   "POST /weft/deploy/pull": {

@@ -81,7 +81,8 @@ async function lookUpImage({ query, gone }: Call, { swarm, images }: ApiModules)
   const { content } =
     member === undefined ? found : await images.distribution(`${name.split("@")[0]}@${member}`, auth, gone);
   if ("member" in content) throw new EngineError("not-found", `the index of ${name} lists no image`);
-  return { digest: found.digest, volumes: content.volumes, variables: content.env };
+  const platforms = found.platforms.map(({ os, architecture }) => ({ os, architecture }));
+  return { digest: found.digest, volumes: content.volumes, variables: content.env, platforms };
 }
 
 async function pullOnNode({ query, gone }: Call, { swarm }: ApiModules) {

@@ -3,7 +3,12 @@ import { test } from "node:test";
 import { create } from "@bufbuild/protobuf";
 import type { Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability, NodeSpecSchema } from "../../../lib/wire/gen/swarm_specs_pb.ts";
-import { NodeStatus_State, PlacementSchema, TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import {
+  NodeDescriptionSchema,
+  NodeStatus_State,
+  PlacementSchema,
+  TaskState,
+} from "../../../lib/wire/gen/swarm_types_pb.ts";
 import { imageOf, newNode, ServiceWorld } from "./testing.ts";
 import { withImage } from "./testing-specs.ts";
 
@@ -86,4 +91,23 @@ test("a global service is updated node by node", async () => {
   await world.run(6000);
   assert.deepEqual(world.running(id).map(imageOf), ["v2", "v2", "v2", "v2"]);
   assert.equal(Math.min(...min), 3);
+});
+
+test("a node of another platform gets no task, of a service or of a job", async () => {
+  const world = await ServiceWorld.open({ nodes: 3 });
+  const report = (node: string, architecture: string) =>
+    world.changeNode(node, (found) => ({
+      ...found,
+      description: create(NodeDescriptionSchema, { platform: { os: "linux", architecture } }),
+    }));
+  await report("n1", "x86_64");
+  await report("n2", "aarch64");
+  const placement = create(PlacementSchema, { platforms: [{ os: "linux", architecture: "amd64" }] });
+  const service = await world.createService("agent", { mode: "global", task: { placement } });
+  const job = await world.createService("once", { mode: "globalJob", task: { placement } });
+  await world.settle();
+  assert.deepEqual([places(world.tasks(service)), places(world.tasks(job))], [["n1"], ["n1"]]);
+  await report("n3", "x86_64");
+  await world.settle();
+  assert.deepEqual(places(world.tasks(service)), ["n1", "n3"]);
 });

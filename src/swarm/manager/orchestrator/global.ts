@@ -2,7 +2,7 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { type Constraint, constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
+import { allowedBy } from "../scheduler/platforms.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planPlacements } from "./placements.ts";
 import { hasEndedUnasked, mayRestart, planStarts } from "./restarts.ts";
@@ -13,17 +13,17 @@ import { planUpgrades } from "./upgrades.ts";
 
 /**
  * Plans a service with one task on each suitable node, as nodes come, go and change (reference: swarm-control-plane
- * 12.4).
+ * 12.4). Unlike Docker, it gives a node of another platform no task, which would be pending for ever and hold up updates.
  */
 export function planGlobal(view: ServiceView): Plan {
-  const constraints = constraintsOf(view.service.spec?.task?.placement);
+  const isAllowed = allowedBy(view.service.spec?.task?.placement);
   const slots = slotsOf(view);
   const onNode = new Map(slots.map((slot) => [slot.key, slot]));
   const steady: Slot[] = [];
   const paused: Slot[] = [];
   const missing: Node[] = [];
   for (const node of view.nodes()) {
-    if (!isFit(node, constraints)) continue;
+    if (isGone(node) || !isAllowed(node)) continue;
     const slot = onNode.get(node.id);
     onNode.delete(node.id);
     const isOpen = node.spec?.availability !== NodeSpec_Availability.PAUSE;
@@ -48,7 +48,7 @@ export function planGlobal(view: ServiceView): Plan {
 
 /** Plans a job that runs once on each node that existed when it was started. */
 export function planGlobalJob(view: ServiceView): Plan {
-  const constraints = constraintsOf(view.service.spec?.task?.placement);
+  const isAllowed = allowedBy(view.service.spec?.task?.placement);
   const slots = slotsOf(
     view,
     view.tasks.filter((task) => isOfThisRun(view, task)),
@@ -57,7 +57,7 @@ export function planGlobalJob(view: ServiceView): Plan {
   const steady: Slot[] = [];
   const missing: Node[] = [];
   for (const node of view.nodes()) {
-    if (!isFit(node, constraints)) continue;
+    if (isGone(node) || !isAllowed(node)) continue;
     const slot = onNode.get(node.id);
     onNode.delete(node.id);
     const isOpen = node.spec?.availability === NodeSpec_Availability.ACTIVE;
@@ -85,9 +85,8 @@ export function planEarlierIterations(view: ServiceView): Plan {
   return { steps, recheckMs: undefined };
 }
 
-function isFit(node: Node, constraints: readonly Constraint[]): boolean {
-  const isGone = isDown(node) || node.spec?.availability === NodeSpec_Availability.DRAIN;
-  return !isGone && meetsConstraints(node, constraints);
+function isGone(node: Node): boolean {
+  return isDown(node) || node.spec?.availability === NodeSpec_Availability.DRAIN;
 }
 
 /** Whether a task runs or will run on the node, or the last one ended for good. */

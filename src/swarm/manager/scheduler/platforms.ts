@@ -1,13 +1,14 @@
-import { getOwn } from "../../../lib/base/records.ts";
-import type { Platform } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { architectureOf } from "../../../lib/base/architectures.ts";
+import type { Node } from "../../../lib/wire/gen/swarm_objects_pb.ts";
+import type { Placement, Platform } from "../../../lib/wire/gen/swarm_types_pb.ts";
+import { constraintsOf, meetsConstraints } from "./constraints.ts";
 
-/** Go's name of an architecture, in lower case. Nodes report the one from `uname`, images and users mostly Go's. */
-function architectureOf(name: string): string {
-  const lower = name.toLowerCase();
-  return getOwn(aliases, lower) ?? lower;
+/** Returns a test of whether a placement's constraints and platforms allow a node, whatever its state and load. */
+export function allowedBy(placement: Placement | undefined): (node: Node) => boolean {
+  const constraints = constraintsOf(placement);
+  const platforms = placement?.platforms ?? [];
+  return (node) => meetsConstraints(node, constraints) && runsOn(platforms, node.description?.platform);
 }
-
-const aliases: Readonly<Record<string, string>> = { x86_64: "amd64", aarch64: "arm64" };
 
 /** Whether the node has one of the wanted platforms. An empty field means any, an empty list every node. */
 export function runsOn(wanted: readonly Platform[], node: Platform | undefined): boolean {

@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
+import { runsNatively } from "../../../../lib/base/architectures.ts";
 import { EngineError } from "../../../../lib/base/errors.ts";
 import { installCommand } from "../../../../lib/base/host-packages.ts";
 import { getOwn } from "../../../../lib/base/records.ts";
@@ -17,8 +18,6 @@ const emulated: Readonly<Record<string, string>> = {
   mips64le: "mips64el",
   loong64: "loongarch64",
 };
-/** The platforms whose programs a processor also runs. */
-const related: Readonly<Record<string, readonly string[]>> = { amd64: ["386"], arm64: ["arm"] };
 
 /**
  * Refuses to run commands of a platform that the kernel cannot run, before they fail with an error about a format.
@@ -27,7 +26,7 @@ const related: Readonly<Record<string, readonly string[]>> = { amd64: ["386"], a
 export function refuseForeign(platform: string, binfmt = "/proc/sys/fs/binfmt_misc"): void {
   const { architecture: own } = hostPlatform(process.arch);
   const [, wanted = own] = platform.split("/");
-  if (wanted === own || getOwn(related, own)?.includes(wanted) === true) return;
+  if (runsNatively({ host: own, program: wanted })) return;
   if (isRegistered(binfmt, `qemu-${getOwn(emulated, wanted) ?? wanted}`)) return;
   const remedy = `install an emulator ("${installCommand(["qemu-user-static"])}"), or build on such a host`;
   throw new EngineError("unsupported", `cannot run commands for ${platform} on linux/${own}: ${remedy}`);
