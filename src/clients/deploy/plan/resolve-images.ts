@@ -91,9 +91,11 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
   if (name.includes("@")) return { reference: name };
   const tagged = /:[^/]*$/.test(name) ? name : `${name}:latest`;
   const repository = tagged.replace(/:[^/]*$/, "").replace(/^docker\.io\/(?:library\/)?/, "");
-  const pulled = local?.RepoDigests?.find((one) => one.startsWith(`${repository}@`));
-  if (local !== undefined && pulled !== undefined && !options.shouldPull) {
-    return { reference: `${tagged}${pulled.slice(repository.length)}`, volumes: volumesOf(local) };
+  const digests = (local?.RepoDigests ?? []).flatMap((one) =>
+    one.startsWith(`${repository}@`) ? one.slice(repository.length + 1) : [],
+  );
+  if (local !== undefined && digests.length > 0 && !options.shouldPull) {
+    return { reference: `${tagged}@${await chooseDigest(api, name, digests)}`, volumes: volumesOf(local) };
   }
   const found = await lookUp(api, name);
   if (!(found instanceof EngineError)) return { reference: `${tagged}@${found.digest}`, volumes: found.volumes };
@@ -103,6 +105,14 @@ async function chooseImage(api: DockerApi, service: StackService, options: Resol
   const isFromRegistry = current.platform === undefined && current.reference.includes("@");
   if (!options.shouldPull || !isFromRegistry) return { ...current, note: problem };
   throw new EngineError("unavailable", `${problem}; nothing was changed. Without --pull, services keep their images`);
+}
+
+/** An image may be in its registry both alone and in an index with other platforms. The registry knows which the tag means. */
+async function chooseDigest(api: DockerApi, name: string, digests: readonly string[]): Promise<string> {
+  const [first = "", ...others] = digests;
+  if (others.length === 0) return first;
+  const found = await lookUp(api, name);
+  return found instanceof EngineError || !digests.includes(found.digest) ? first : found.digest;
 }
 
 export function imageOf(spec: ServiceSpec | undefined): ResolvedImage {

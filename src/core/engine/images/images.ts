@@ -41,7 +41,7 @@ import {
   selectPlatform,
 } from "./platform.ts";
 import { pullImage } from "./pull.ts";
-import { type PushDeps, type PushRequest, pushImages, pushIndex } from "./push.ts";
+import { addPushedName, type PushDeps, type PushRequest, pushImages, pushIndex } from "./push.ts";
 import type { CatalogEntry } from "./record-index.ts";
 import {
   canonicalString,
@@ -307,6 +307,9 @@ class OpenImages implements Images, AsyncDisposable {
     const request = pushRequest(reference, options);
     const members = await this.#entriesOf(options.members);
     const digest = await this.#work((all) => pushIndex(this.#pushDeps(), request, members, all), signal);
+    // As after a pull, this host's image gets the index's digest, by which other hosts find their platform.
+    const own = members.find(({ platform }) => isForPlatform(platform, this.#platform));
+    if (own !== undefined) await addPushedName(this.#catalog, own.entry, { ...request.reference, digest });
     this.#emit("push", familiarString(request.reference), { name: familiarName(request.reference) });
     return digest;
   }

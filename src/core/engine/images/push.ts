@@ -98,6 +98,14 @@ export function pushIndex(
   });
 }
 
+/** Gives an image the name `REPOSITORY@DIGEST`, unless it has been removed during the push. */
+export function addPushedName(catalog: Catalog, entry: CatalogEntry, pushed: Reference): Promise<void> {
+  return catalog.exclusively(async () => {
+    if ((await catalog.named(entry.id)) === undefined) return;
+    await catalog.publish(entry, [`${repositoryName(pushed)}@${pushed.digest}`]);
+  });
+}
+
 async function pushing<T>(deps: PushDeps, signal: AbortSignal, act: (leased: Leased) => Promise<T>): Promise<T> {
   try {
     return await deps.lease.run(act);
@@ -153,17 +161,28 @@ class Push {
   }
 
   async run(tag: string, signal: AbortSignal): Promise<void> {
-    const { catalog } = this.#deps;
     const { reference, progress } = this.#request;
-    const entry = this.#entry;
-    const { digest, sizeBytes } = await this.upload(tag, signal);
-    await catalog.exclusively(async () => {
-      // The image may have been removed meanwhile.
-      if ((await catalog.named(entry.id)) === undefined) return;
-      await catalog.publish(entry, [`${repositoryName(reference)}@${digest}`]);
-    });
+    const { digest, sizeBytes } = (await this.#indexUnder(tag, signal)) ?? (await this.upload(tag, signal));
+    await addPushedName(this.#deps.catalog, this.#entry, { ...reference, digest });
     progress({ status: `${tag}: digest: ${digest} size: ${sizeBytes}` });
     progress({ aux: { Tag: tag, Digest: digest, Size: sizeBytes } });
+  }
+
+  /**
+   * Finds the index with this image that the tag has in the registry. A push would replace it by this one platform, and
+   * older versions of buildx, such as Debian 13's, push each image again after `--push`.
+   */
+  async #indexUnder(tag: string, signal: AbortSignal): Promise<Pick<Descriptor, "digest" | "sizeBytes"> | undefined> {
+    const prefix = `${repositoryName(this.#request.reference)}@`;
+    const known = this.#entry.digests.filter((name) => name.startsWith(prefix));
+    if (known.length === 0) return undefined;
+
+    using repository = await openForPush(this.#deps, this.#request, signal);
+    // If the registry has a problem, the upload reports it.
+    const found = await repository.fetchManifest(tag, signal).catch(() => undefined);
+    if (found === undefined || !known.includes(`${prefix}${found.digest}`)) return undefined;
+    const isIndex = decodeManifest(found.bytes, found.contentType).kind === "index";
+    return isIndex ? { digest: found.digest, sizeBytes: found.bytes.length } : undefined;
   }
 
   /** Brings the image to the registry, under a tag or only by its digest. @returns its manifest there. */

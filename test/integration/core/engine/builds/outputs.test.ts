@@ -84,6 +84,22 @@ test("what becomes of a build", { timeout: 900_000 }, async (t) => {
         assert.equal(await labelOf(`${name}:both`), "arm");
       });
 
+      await t.test(
+        "the index stays when Debian 13's buildx pushes again, and this host's image has its digest",
+        async () => {
+          await using stable = await openPlugins("stable");
+          await docker(`--config=${stable.path}`, "build", ...platforms, "-t", `${name}:again`, "--push", ".");
+          const accept = ["-H", "Accept: application/vnd.oci.image.index.v1+json"];
+          const index = await registry.curl(...accept, `http://${registry.host}/v2/app/manifests/again`);
+          assert.deepEqual(platformsIn(index), [`linux/${ownArchitecture}`, "linux/arm/v7"]);
+          const digests = await docker("image", "inspect", "--format", "{{.RepoDigests}}", `${name}:again`);
+          assert.ok(digests.includes(`${name}@sha256:${hash("sha256", index)}`), digests);
+
+          await docker("tag", "toolbox", `${name}:again`);
+          assert.doesNotMatch(await docker("push", `${name}:again`), new RegExp(hash("sha256", index)));
+        },
+      );
+
       await t.test("each platform begins with its own base image, whose name ends up on this host's", async () => {
         await write(`FROM ${name}:both\nCOPY file /more\n`);
         await docker("build", ...platforms, "-t", `${name}:above`, "--push", ".");
