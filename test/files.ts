@@ -113,6 +113,7 @@ export const alone: readonly string[] = [
 export const ownMachines: readonly string[] = [
   "integration/lib/store/power-cut",
   "integration/core/engine/lifecycle/reboot-in-vm",
+  "installed/arm64",
 ];
 
 /** Files that need Chromium. */
@@ -153,6 +154,7 @@ export const extraSubjects: Readonly<Record<string, readonly string[]>> = {
     "core/engine/builds",
     "core/engine/runtime-spec",
   ],
+  "installed/arm64": ["clients/setup", "clients/deploy", "swarm/manager/scheduler", "core/kernel/ffi"],
   "installed/database": ["swarm/manager/volumes", "swarm/shared/volumes"],
   "installed/docker-settings": ["server/daemon", "clients/host"],
   "installed/every-setting": ["server/daemon", "clients/host"],

@@ -545,6 +545,20 @@ setup_full_kernel() {
   setup_kernel bullseye kernel-5.10
 }
 
+# Installs QEMU for arm64, and makes the disk (about 1 GB) that tools/hosts/arm64-host boots.
+setup_arm64_host() {
+  need_packages qemu-system-arm kmod e2fsprogs
+  setup_installed_tests
+  set -- "$home/tools/hosts/arm64-host" "$home/.weft/tools/arm64-host"
+  (
+    lock_tool arm64-host
+    ! cmp -s "$1" "$2/made-by" || exit 0
+    say "making an arm64 system in .weft/tools/arm64-host, which takes some minutes"
+    rm -rf --one-file-system "$2"
+    "$1" image "$2" && cp "$1" "$2/made-by"
+  ) || fail "could not make the arm64 system"
+}
+
 setup_kernel() { # SUITE NAME
   unpack_packages "$1" "$2" @linux-image-cloud-amd64
   tree=$home/.weft/tools/$2

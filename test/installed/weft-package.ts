@@ -21,8 +21,15 @@ export function runWithNpm(...words: readonly string[]): Promise<string> {
   return succeeds(words.join(" "), () => command(["env", trust, ...words], { timeoutMs: 1_200_000 }));
 }
 
-/** The folder with this checkout's deb, or with all formats, and with the install script. */
-export async function currentFolder(formats: "deb" | "all"): Promise<string> {
+/** The options of `weft package` for each choice of packages. */
+const packageOptions = {
+  deb: ["--only", architecture, "--format", "deb"],
+  all: ["--only", architecture],
+  "both-debs": ["--format", "deb"],
+} as const;
+
+/** The folder with this checkout's deb, with all formats, or with each processor's deb, and with the install script. */
+export async function currentFolder(formats: keyof typeof packageOptions): Promise<string> {
   const sources = ["src", "tools/package", "tools/bundle.ts", "package.json", "package-lock.json"];
   const listed = await runWithNpm("git", "-C", home, "ls-files", "-co", "--exclude-standard", ...sources);
   const hash = createHash("sha256").update(installedVersion());
@@ -30,12 +37,11 @@ export async function currentFolder(formats: "deb" | "all"): Promise<string> {
     if (existsSync(path) && !path.endsWith(".test.ts")) hash.update(path).update(readFileSync(path));
   }
   const prefix = `${home}/.weft/package-${hash.digest("hex").slice(0, 12)}`;
-  if (existsSync(`${prefix}-all`)) return `${prefix}-all`;
+  if (formats === "deb" && existsSync(`${prefix}-all`)) return `${prefix}-all`;
   return await buildOnce(`${prefix}-${formats}`, async (output) => {
     const outdated = globSync(`${home}/.weft/package-*`).filter((path) => !path.startsWith(prefix));
     for (const path of outdated) rmSync(path, { recursive: true, force: true });
-    const format = formats === "all" ? [] : ["--format", formats];
-    await runWithNpm(fastCompression, `${home}/weft`, "package", "--only", architecture, ...format, output);
+    await runWithNpm(fastCompression, `${home}/weft`, "package", ...packageOptions[formats], output);
   });
 }
 

@@ -22,6 +22,14 @@ const withoutDownloads = "-o Dir::Bin::Methods::http=false -o Dir::Bin::Methods:
 const refusedDownload = /^E: The method 'https?' is explicitly disabled/m;
 const timeoutMs = 900_000;
 
+/** The scripts that print a host's state after a failure, by the names of their files. */
+export const stateScripts = {
+  "kernel.txt": kernelStateScript("/run/weft/exec"),
+  // A request to the socket would start a weftd that the test has stopped.
+  "daemon.txt": `systemctl is-active weftd; ${daemonStateScript("/run/weft/docker.sock")}`,
+  "journal.log": "journalctl --no-pager --output short-iso-precise",
+};
+
 /** A group of hosts. Disposing it ends and deletes them. */
 export class BootedHosts implements AsyncDisposable {
   readonly #directory: string;
@@ -81,15 +89,9 @@ export class BootedHosts implements AsyncDisposable {
   }
 
   async #readState(): Promise<Record<string, string>> {
-    const scripts = {
-      "kernel.txt": kernelStateScript("/run/weft/exec"),
-      // A request to the socket would start a weftd that the test has stopped.
-      "daemon.txt": `systemctl is-active weftd; ${daemonStateScript("/run/weft/docker.sock")}`,
-      "journal.log": "journalctl --no-pager --output short-iso-precise",
-    };
     const files: Record<string, string> = {};
     for (const name of this.#names())
-      for (const [file, script] of Object.entries(scripts))
+      for (const [file, script] of Object.entries(stateScripts))
         files[`${name}-${file}`] = (await this.#tool("run", name, ...shell(script))).output;
     return files;
   }

@@ -25,6 +25,7 @@ function needsOf(parts: readonly Part[], { canRunLabs }: Machine): readonly stri
     ...(hasPages ? ["browser"] : []),
     ...(files.map(nameOf).includes("integration/clients/cli/site") ? ["site"] : []),
     ...(isMachine ? ["full_kernel"] : []),
+    ...(files.map(nameOf).includes("installed/arm64") ? ["arm64_host"] : []),
   ];
 }
 
