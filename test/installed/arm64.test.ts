@@ -33,7 +33,7 @@ services:
   site:
     ${source}
     ports: ["8080:80"]
-    labels: { com.docker.lb.hosts: shop.example.com, com.docker.lb.port: "80" }
+    labels: { com.docker.lb.hosts: shop.example.com, com.docker.lb.port: "80", weft.http.sticky: "false" }
     depends_on: { migrate: { condition: service_completed_successfully } }
     deploy: { replicas: 3 }
   web:
