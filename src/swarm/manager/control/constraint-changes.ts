@@ -45,6 +45,6 @@ function platformProblem(
   const wanted = (spec.task?.placement?.platforms ?? []).map(({ os, architecture }) => `${os}/${architecture}`);
   const { os = "", architecture = "" } = node.description?.platform ?? {};
   const needed = `${os}/${architectureOf(architecture)}`;
-  const remedy = `use an image for ${needed}, or build it on a manager with that processor`;
+  const remedy = `use an image for ${needed}, or build it on a manager with that processor. To run it in an emulator, set platform: ${needed}`;
   return `it is now for ${wanted.join(" and ")}, and cannot run on ${subject}; ${remedy}`;
 }

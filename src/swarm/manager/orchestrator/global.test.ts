@@ -111,3 +111,31 @@ test("a node of another platform gets no task, of a service or of a job", async 
   await world.settle();
   assert.deepEqual(places(world.tasks(service)), ["n1", "n3"]);
 });
+
+test("a change of platform never stops all tasks", async () => {
+  const placementFor = (architecture: string) =>
+    create(PlacementSchema, { platforms: [{ os: "linux", architecture }] });
+  for (const [third, placesAfter] of [
+    ["aarch64", "n3"],
+    ["x86_64", "n1,n2,n3"],
+  ] as const) {
+    const world = await ServiceWorld.open({ nodes: 3 });
+    for (const [node, architecture] of Object.entries({ n1: "x86_64", n2: "x86_64", n3: third })) {
+      const description = create(NodeDescriptionSchema, { platform: { os: "linux", architecture } });
+      await world.changeNode(node, (found) => ({ ...found, description }));
+    }
+    const id = await world.createService("agent", { mode: "global", task: { placement: placementFor("amd64") } });
+    await world.settle();
+
+    const counts: number[] = [];
+    world.watch = () => void counts.push(world.running(id).length);
+    await world.updateService(id, (spec) => {
+      const changed = withImage("v2")(spec);
+      return { ...changed, task: { ...(changed.task ?? assert.fail()), placement: placementFor("arm64") } };
+    });
+    await world.settle();
+
+    assert.ok(Math.min(...counts) > 0, third);
+    assert.equal(places(world.running(id)).join(), placesAfter);
+  }
+});

@@ -2,28 +2,28 @@ import { timestampMs } from "@bufbuild/protobuf/wkt";
 import type { Node, Task } from "../../../lib/wire/gen/swarm_objects_pb.ts";
 import { NodeSpec_Availability } from "../../../lib/wire/gen/swarm_specs_pb.ts";
 import { TaskState } from "../../../lib/wire/gen/swarm_types_pb.ts";
-import { allowedBy } from "../scheduler/platforms.ts";
+import { constraintsOf, meetsConstraints } from "../scheduler/constraints.ts";
+import { runsOn } from "../scheduler/platforms.ts";
 import { firstOf, type Plan, type ServiceView, type Step } from "./model.ts";
 import { planPlacements } from "./placements.ts";
 import { hasEndedUnasked, mayRestart, planStarts } from "./restarts.ts";
 import { planShutdowns } from "./shutdowns.ts";
-import { hasEnded, isDown, isOfThisRun, type Slot, slotsOf } from "./slots.ts";
+import { hasEnded, isDown, isOfThisRun, isRunning, type Slot, slotsOf } from "./slots.ts";
 import { planUpdate } from "./update.ts";
 import { planUpgrades } from "./upgrades.ts";
 
 /**
  * Plans a service with one task on each suitable node, as nodes come, go and change (reference: swarm-control-plane
- * 12.4). Unlike Docker, it gives a node of another platform no task, which would be pending for ever and hold up updates.
+ * 12.4).
  */
 export function planGlobal(view: ServiceView): Plan {
-  const isAllowed = allowedBy(view.service.spec?.task?.placement);
+  const { suitable, ofOtherPlatforms } = nodesFor(view);
   const slots = slotsOf(view);
   const onNode = new Map(slots.map((slot) => [slot.key, slot]));
   const steady: Slot[] = [];
   const paused: Slot[] = [];
   const missing: Node[] = [];
-  for (const node of view.nodes()) {
-    if (isGone(node) || !isAllowed(node)) continue;
+  for (const node of suitable) {
     const slot = onNode.get(node.id);
     onNode.delete(node.id);
     const isOpen = node.spec?.availability !== NodeSpec_Availability.PAUSE;
@@ -31,6 +31,15 @@ export function planGlobal(view: ServiceView): Plan {
     else if (slot !== undefined && isOccupied(view, slot)) steady.push(slot);
     else if (isOpen) missing.push(node);
   }
+
+  // When the service changes its platform, its earlier tasks serve until a new one runs.
+  const isServed = [...steady, ...paused].some(({ live }) => live.some(isRunning));
+  const earlier = isServed ? [] : ofOtherPlatforms.flatMap(({ id }) => onNode.get(id) ?? []);
+  for (const slot of earlier.filter(({ live }) => live.some(isRunning))) {
+    onNode.delete(slot.key);
+    paused.push(slot);
+  }
+
   const unfit = [...onNode.values()];
   return firstOf(
     () => ({
@@ -48,7 +57,6 @@ export function planGlobal(view: ServiceView): Plan {
 
 /** Plans a job that runs once on each node that existed when it was started. */
 export function planGlobalJob(view: ServiceView): Plan {
-  const isAllowed = allowedBy(view.service.spec?.task?.placement);
   const slots = slotsOf(
     view,
     view.tasks.filter((task) => isOfThisRun(view, task)),
@@ -56,8 +64,7 @@ export function planGlobalJob(view: ServiceView): Plan {
   const onNode = new Map(slots.map((slot) => [slot.key, slot]));
   const steady: Slot[] = [];
   const missing: Node[] = [];
-  for (const node of view.nodes()) {
-    if (isGone(node) || !isAllowed(node)) continue;
+  for (const node of nodesFor(view).suitable) {
     const slot = onNode.get(node.id);
     onNode.delete(node.id);
     const isOpen = node.spec?.availability === NodeSpec_Availability.ACTIVE;
@@ -83,6 +90,20 @@ export function planEarlierIterations(view: ServiceView): Plan {
     .filter((task) => !isOfThisRun(view, task) && !isHistory(task) && task.desiredState < TaskState.REMOVE)
     .map((task): Step => ({ kind: "desire", task, state: TaskState.REMOVE }));
   return { steps, recheckMs: undefined };
+}
+
+/**
+ * Unlike Docker, this leaves out nodes of other platforms, whose tasks would be pending for ever and hold up updates.
+ * If no node has the platform, all stay: a pending task then tells the reason, and an update gets no further.
+ */
+function nodesFor(view: ServiceView): Record<"suitable" | "ofOtherPlatforms", readonly Node[]> {
+  const placement = view.service.spec?.task?.placement;
+  const constraints = constraintsOf(placement);
+  const allowed = [...view.nodes()].filter((node) => !isGone(node) && meetsConstraints(node, constraints));
+
+  const hasPlatform = (node: Node) => runsOn(placement?.platforms ?? [], node.description?.platform);
+  if (!allowed.some(hasPlatform)) return { suitable: allowed, ofOtherPlatforms: [] };
+  return { suitable: allowed.filter(hasPlatform), ofOtherPlatforms: allowed.filter((node) => !hasPlatform(node)) };
 }
 
 function isGone(node: Node): boolean {
