@@ -509,9 +509,9 @@ class OpenImages implements Images, AsyncDisposable {
   }
 }
 
-function pushRequest(name: string, { auth, progress }: Options<"push">): PushRequest {
+function pushRequest(name: string, { auth, progress, platform }: Options<"push">): PushRequest {
   const reference = parseReference(name);
   // compat: dockerd's words
   if (reference.digest !== undefined) throw new EngineError("invalid", "cannot push a digest reference");
-  return { reference, auth, progress };
+  return { reference, isForOnePlatform: platform !== undefined, auth, progress };
 }

@@ -49,6 +49,8 @@ export interface PushDeps {
 export interface PushRequest {
   /** If it has no tag, all tags of the repository are pushed. */
   readonly reference: Reference;
+  /** Set if the client has asked for the image of one platform, which then replaces an index. */
+  readonly isForOnePlatform: boolean;
   readonly auth: RegistryAuth | undefined;
   readonly progress: (p: Progress) => void;
 }
@@ -162,27 +164,34 @@ class Push {
 
   async run(tag: string, signal: AbortSignal): Promise<void> {
     const { reference, progress } = this.#request;
-    const { digest, sizeBytes } = (await this.#indexUnder(tag, signal)) ?? (await this.upload(tag, signal));
+    const { digest, sizeBytes } = (await this.#pushIndexAgain(tag, signal)) ?? (await this.upload(tag, signal));
     await addPushedName(this.#deps.catalog, this.#entry, { ...reference, digest });
     progress({ status: `${tag}: digest: ${digest} size: ${sizeBytes}` });
     progress({ aux: { Tag: tag, Digest: digest, Size: sizeBytes } });
   }
 
   /**
-   * Finds the index with this image that the tag has in the registry. A push would replace it by this one platform, and
-   * older versions of buildx, such as Debian 13's, push each image again after `--push`.
+   * Pushes the index that the tag has in the registry, if this image is part of it. The image would replace it by this
+   * one platform, and older versions of buildx, such as Debian 13's, push each image again after `--push`.
    */
-  async #indexUnder(tag: string, signal: AbortSignal): Promise<Pick<Descriptor, "digest" | "sizeBytes"> | undefined> {
+  async #pushIndexAgain(
+    tag: string,
+    signal: AbortSignal,
+  ): Promise<Pick<Descriptor, "digest" | "sizeBytes"> | undefined> {
     const prefix = `${repositoryName(this.#request.reference)}@`;
     const known = this.#entry.digests.filter((name) => name.startsWith(prefix));
-    if (known.length === 0) return undefined;
+    if (known.length === 0 || this.#request.isForOnePlatform) return undefined;
 
     using repository = await openForPush(this.#deps, this.#request, signal);
     // If the registry has a problem, the upload reports it.
     const found = await repository.fetchManifest(tag, signal).catch(() => undefined);
     if (found === undefined || !known.includes(`${prefix}${found.digest}`)) return undefined;
-    const isIndex = decodeManifest(found.bytes, found.contentType).kind === "index";
-    return isIndex ? { digest: found.digest, sizeBytes: found.bytes.length } : undefined;
+    const { kind, mediaType } = decodeManifest(found.bytes, found.contentType);
+    if (kind !== "index") return undefined;
+
+    // It changes nothing, but fails as any push does if the user may only read.
+    const digest = await putManifest(repository, { name: tag, mediaType, bytes: found.bytes }, signal);
+    return { digest, sizeBytes: found.bytes.length };
   }
 
   /** Brings the image to the registry, under a tag or only by its digest. @returns its manifest there. */
