@@ -19,6 +19,7 @@ const nodesWith = (machines: Readonly<Record<string, string>>): SwarmState => ({
   })),
 });
 const mixed = nodesWith({ manager: "aarch64", worker: "x86_64" });
+const nowMs = Date.parse("2026-01-02");
 const pulled: ResolvedImage = { reference: "app:1@sha256:1" };
 const builtFor = (architecture: string) => ({ reference: `app@sha256:${architecture}`, platform: linux(architecture) });
 
@@ -37,7 +38,7 @@ async function plan({ service = { image: "app:1" }, swarm = mixed, image = pulle
     requests += 1;
     return offered?.map(linux);
   };
-  const stack = await withPlatforms(stackOf({ services: { web: service } }), { swarm, images, readPlatforms });
+  const stack = await withPlatforms(stackOf({ services: { web: service } }), { swarm, images, nowMs, readPlatforms });
   const Spec = specFor(stack.services[0] ?? assert.fail(), { swarm, images });
   return {
     allowed: Spec.TaskTemplate.Placement?.Platforms?.map(({ Architecture }) => Architecture),
@@ -58,7 +59,10 @@ test("a registry's image is limited to the nodes that can run it", async () => {
     { offered: ["s390x"], allowed: [] },
   ];
   for (const { offered, allowed } of cases) assert.deepEqual((await plan({ offered })).allowed, allowed, `${offered}`);
-  assert.deepEqual((await plan({})).allowed, []);
+
+  const unknown = await plan({});
+  assert.deepEqual(unknown.allowed, []);
+  assert.match(unknown.notes, /^note: its registry does not tell for which processors it is/);
 
   const withOldPi = nodesWith({ manager: "aarch64", worker: "x86_64", pi: "armv7l" });
   assert.deepEqual((await plan({ swarm: withOldPi, offered: ["arm"] })).allowed, ["arm64", "armv7l"]);
@@ -84,9 +88,46 @@ test("the next deployment changes nothing, also while the registry is down", asy
   assert.deepEqual(next.allowed, ["arm64"]);
 });
 
-test("a node that runs the image with an emulator keeps it", async () => {
-  const { tasks } = swarmOf(stackOf({ services: { web: { image: pulled.reference } } }));
-  assert.deepEqual((await plan({ swarm: { ...mixed, tasks }, offered: ["arm64"] })).allowed, ["amd64", "arm64"]);
+test("a node that runs the service with an emulator keeps it, but not one on which it has only just started", async () => {
+  const { services, tasks } = swarmOf(stackOf({ services: { web: { image: pulled.reference } } }));
+  const swarm = { ...mixed, services, tasks };
+  for (const image of [pulled, { reference: "app:2@sha256:2" }]) {
+    assert.deepEqual((await plan({ swarm, image, offered: ["arm64"] })).allowed, ["amd64", "arm64"]);
+  }
+
+  const Status = { State: "running", Timestamp: new Date(nowMs - 500).toISOString() };
+  const crashing = { ...swarm, tasks: tasks.map((task) => ({ ...task, Status })) };
+  assert.deepEqual((await plan({ swarm: crashing, offered: ["arm64"] })).allowed, ["arm64"]);
+});
+
+test("constraints that name a node or a processor are followed, whatever the image is for", async () => {
+  const allowedWith = async (constraint: string) => {
+    const service = { image: "app:1", deploy: { placement: { constraints: [constraint] } } };
+    return (await plan({ service, offered: ["amd64"] })).allowed;
+  };
+  for (const constraint of ["node.hostname == manager", "node.id==manager", "node.platform.arch==aarch64"]) {
+    assert.deepEqual(await allowedWith(constraint), [], constraint);
+  }
+  assert.deepEqual(await allowedWith("node.role==worker"), ["amd64"]);
+});
+
+test("a finished job does not run again when a node of another kind comes or goes", async () => {
+  const service = {
+    image: "app:1",
+    deploy: { mode: "replicated-job", placement: { constraints: ["node.role==worker"] } },
+  };
+  const alike = nodesWith({ worker: "x86_64" });
+  for (const [before, after] of [
+    [alike, mixed],
+    [mixed, alike],
+  ] as const) {
+    const { services } = (await plan({ service, swarm: before, offered: ["amd64"] })).deployed;
+    const { changes } = await plan({ service, swarm: { ...after, services }, offered: ["amd64"] });
+    assert.deepEqual(
+      changes.filter(({ action }) => action === "update"),
+      [],
+    );
+  }
 });
 
 test("the plan names the nodes that an image leaves out, and how to include them", async () => {
@@ -123,7 +164,7 @@ test("services that must be together start on a node that can run them all", asy
   ]) {
     const services = { files: { image: "app:1", volumes: [mount] }, app: { image: "app", volumes: [mount] } };
     const stack = stackOf({ services, volumes: { data: { name: "data" } } });
-    const limited = await withPlatforms(stack, { swarm: mixed, images, readPlatforms });
+    const limited = await withPlatforms(stack, { swarm: mixed, images, nowMs, readPlatforms });
     assert.deepEqual(constraintsOf(withPlacement(limited, mixed)), ["node.id==worker", "node.id==worker"], mount.type);
   }
 });

@@ -5,18 +5,23 @@ import type { Finding } from "../compose/model.ts";
 import type { Node } from "../observe/docker-api.ts";
 import { isRunning } from "../observe/evidence.ts";
 import { findService, hostnameOf, type SwarmState } from "../observe/observe.ts";
-import type { Platform, ServiceSpec, Stack, StackService } from "../stack/model.ts";
+import { isJob, type Platform, type ServiceSpec, type Stack, type StackService } from "../stack/model.ts";
+import { isScheduled } from "../stack/schedule.ts";
 import { type Images, imageOf } from "./resolve-images.ts";
 
 interface PlatformOptions {
   readonly swarm: SwarmState;
   readonly images: Images;
+  readonly nowMs: number;
   /** Asks an image's registry. The result is undefined if that fails. */
   readonly readPlatforms: (reference: string) => Promise<readonly Platform[] | undefined>;
 }
 
 /** The processors of Weft's hosts. Nodes with dockerd may have others, which images name otherwise than `uname`. */
 const knownArchitectures = ["amd64", "arm64"];
+
+/** A program for another processor ends at once, but its task is running for a moment. */
+const minRunningMs = 60_000;
 
 /** Limits the services to the platforms of their images, and says which nodes that leaves out. */
 export async function withPlatforms(stack: Stack, options: PlatformOptions): Promise<Stack> {
@@ -51,40 +56,70 @@ async function planService(
   }
   if (isChosen) return { service, notes: noteNoNode(service, swarm) ?? [] };
 
-  const limited = limitedTo(service, await usablePlatforms(service, { ...options, reference: image.reference }));
+  const usable = await usablePlatforms(service, { ...options, reference: image.reference });
+  if (usable === undefined) {
+    const text =
+      "its registry does not tell for which processors it is, so tasks may start on nodes that cannot run it";
+    return { service, notes: [{ owner: `service ${service.name}`, key: "image", text }] };
+  }
+  const limited = limitedTo(service, usable);
   return { service: limited, notes: noteOtherNodes(limited, swarm) };
 }
 
 /**
  * The platforms of those nodes that can run a registry's image. The list is empty, and so allows all, if the nodes are
  * alike or none can: they may have an emulator, or the image may name a wrong processor.
+ * @returns undefined if the registry does not tell.
  */
 async function usablePlatforms(
   { spec }: StackService,
-  { swarm, reference, readPlatforms }: PlatformOptions & { readonly reference: string },
-): Promise<readonly Platform[]> {
-  const present = swarmPlatforms(swarm);
-  if (present.length < 2) return [];
+  options: PlatformOptions & { readonly reference: string },
+): Promise<readonly Platform[] | undefined> {
+  const { swarm, reference, readPlatforms } = options;
+  const deployed = findService(swarm, spec.Name);
+  const hasSameImage = deployed !== undefined && imageOf(deployed.Spec).reference === reference;
+  const earlier = hasSameImage ? platformsOf(deployed.Spec) : [];
+  // A change of its platforms would run a job again.
+  if (hasSameImage && isJob(spec) && !isScheduled(spec)) return earlier;
 
-  const deployed = findService(swarm, spec.Name)?.Spec;
-  const earlier = deployed !== undefined && imageOf(deployed).reference === reference ? platformsOf(deployed) : [];
+  const present = swarmPlatforms(swarm);
+  if (present.length < 2 || namesNodes(spec)) return [];
   // Registries limit the number of requests, so the usual image, which exists for all nodes, is asked for only once.
   if (present.every((node) => earlier.some((one) => isSame(one, node)))) return earlier;
 
   const offered = await readPlatforms(reference);
-  if (offered === undefined) return earlier;
-  const proven = platformsRunning(swarm, reference);
-  return present.filter(
-    (node) => offered.some((image) => canRun(node, image)) || proven.some((one) => isSame(one, node)),
-  );
+  if (offered === undefined) return earlier.length > 0 ? earlier : undefined;
+
+  const usable: Platform[] = [];
+  for (const node of present) {
+    const isNative = offered.some((image) => canRun(node, image));
+    if (isNative || (await isEmulating(node, deployed?.ID, options))) usable.push(node);
+  }
+  return usable;
 }
 
-/** A node that runs the image can do so, whatever the registry says. */
-function platformsRunning({ nodes, tasks }: SwarmState, reference: string): readonly Platform[] {
-  const running = tasks.filter((task) => isRunning(task) && task.Spec.ContainerSpec.Image === reference);
-  return nodes
-    .filter(({ ID }) => running.some(({ NodeID }) => NodeID === ID))
-    .flatMap((node) => platformOf(node) ?? []);
+/** Whether nodes of this platform have an emulator: the service has been running there with an image for another one. */
+async function isEmulating(node: Platform, serviceId: string | undefined, options: PlatformOptions): Promise<boolean> {
+  const { swarm, nowMs, readPlatforms } = options;
+  const alike = swarm.nodes.filter((one) => {
+    const own = platformOf(one);
+    return own !== undefined && isSame(own, node);
+  });
+  const task = swarm.tasks.find(
+    (one) =>
+      one.ServiceID === serviceId &&
+      alike.some(({ ID }) => ID === one.NodeID) &&
+      isRunning(one) &&
+      nowMs - Date.parse(one.Status.Timestamp ?? one.CreatedAt) >= minRunningMs,
+  );
+  const offered = task && (await readPlatforms(task.Spec.ContainerSpec.Image ?? ""));
+  return offered !== undefined && !offered.some((image) => canRun(node, image));
+}
+
+/** Such constraints are the user's choice, also of a node that needs an emulator. */
+function namesNodes({ TaskTemplate }: ServiceSpec): boolean {
+  const constraints = TaskTemplate.Placement?.Constraints ?? [];
+  return constraints.some((text) => /^\s*node\.(?:id|hostname|platform\.arch)\s*==/i.test(text));
 }
 
 function canRun(node: Platform, image: Platform): boolean {

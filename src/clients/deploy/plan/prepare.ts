@@ -50,7 +50,12 @@ export async function prepareDeployment(api: DockerApi, options: PrepareOptions)
     ...options.stack,
     notes: [...options.stack.notes, ...imageNotes, ...noteFormerVolumes(options.stack, swarm)],
   };
-  const limited = await withPlatforms(noted, { swarm, images, readPlatforms: (image) => readPlatforms(api, image) });
+  const limited = await withPlatforms(noted, {
+    swarm,
+    images,
+    nowMs: Date.now(),
+    readPlatforms: (image) => readPlatforms(api, image),
+  });
   const whole = withPlacement(withAudit(withImageVolumes(limited, observed), swarm), swarm);
   const { shouldPrune, isDryRun = false } = options;
   const refusals = [...whole.refusals, ...checkSelection(whole, { selected, services, shouldPrune })];
