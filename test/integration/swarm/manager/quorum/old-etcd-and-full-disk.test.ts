@@ -89,7 +89,8 @@ test("three managers on unequal hosts", async (t) => {
     /** A manager reads its own copy of the records. */
     const hasAll = (number: number) =>
       eventually(`host ${number} has all`, async () => {
-        const found = (await lab.ok(number, "config", "ls", "--format", "{{.Name}}")).split("\n");
+        // It refuses to list them until it has stored what it missed.
+        const found = (await lab.docker(number, "config", "ls", "--format", "{{.Name}}")).stdout.split("\n");
         return acknowledged.every((name) => found.includes(name));
       });
 

@@ -59,7 +59,11 @@ async function body(lab: TestLab, t: TestContext): Promise<void> {
       /web +when it listens on 80, as its tasks do +for up to 30 s\nworker +at once: its tasks listen nowhere/,
     );
     assert.deepEqual([await specs(), await docker("ps", "-q")], before);
-    await assertRefused(lab.docker(1, "node", "promote", "host2"), /would ignore the swarm's defaults/);
+    const promotion = await eventually("host2 has connected again", async () => {
+      const result = await lab.docker(1, "node", "promote", "host2");
+      return !result.output.includes("and are connected") && result;
+    });
+    await assertRefused(Promise.resolve(promotion), /would ignore the swarm's defaults/);
     await upgrade(2);
     await eventually("host2 is upgraded", async () => !(await defaults("status")).stdout.includes("host2"));
   });
