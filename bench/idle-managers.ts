@@ -1,7 +1,7 @@
 // node bench/idle-managers.ts [RUNS]: CPU time and memory of three idle managers, on Weft and on Docker 28 at once.
 import { setTimeout as sleep } from "node:timers/promises";
 import { command, eventually } from "../test/support/lab.ts";
-import { type Engine, etcdDirectory, joinHosts, must, openDocker, openWeft } from "./engines.ts";
+import { type Engine, etcdDirectory, joinHosts, must, openDocker, openWefts } from "./engines.ts";
 import { table } from "./figures.ts";
 import { Samples, type Turn } from "./host-samples.ts";
 import { cpuMsOf, usageOf } from "./process-usage.ts";
@@ -44,9 +44,10 @@ for (const name of ["SIGINT", "SIGTERM"]) process.on(name, () => interrupted.abo
 await must([`${etcdDirectory}/etcd`, "--version"]);
 process.env["PATH"] = `${etcdDirectory}:${process.env["PATH"]}`;
 
-await using weft = await openWeft(managers, ["--dns=127.0.0.1"]);
+await using stack = new AsyncDisposableStack();
+const wefts = await openWefts(stack, managers, ["--dns=127.0.0.1"]);
 await using dockerd = await openDocker(managers);
-const samples = new Samples([weft, dockerd], Number(process.argv[2] ?? "3"), interrupted.signal);
+const samples = new Samples([...wefts, dockerd], Number(process.argv[2] ?? "3"), interrupted.signal);
 for (const engine of samples.engines) await joinHosts(engine, "manager");
 await sleep(settleMs, undefined, { signal: samples.signal });
 for (let run = 0; run < samples.runs; run++) {
