@@ -37,7 +37,11 @@ export async function bootArm64Host(laptop: BootedHost): Promise<Arm64Host> {
     await ended;
   });
 
-  const run = (script: string) => laptop.run(`${ssh} ${shell`${`set -e\n${script}`}`}`);
+  const run = (script: string) => {
+    const strictScript = `set -e\n${script}`;
+    const quoted = shell`${strictScript}`;
+    return laptop.run(`${ssh} ${quoted}`);
+  };
   const ok = (script: string) => succeeds(script, () => run(script));
   const until = async (script: string, expected: string | RegExp) => {
     const isExpected = ({ code, stdout }: Result) =>

@@ -70,7 +70,7 @@ export class UpstreamLog {
       .filter(({ queries }) => queries.length > 0);
   }
 
-  /** Makes room by forgetting the least recently used server. */
+  /** Evicts the least recently used server. */
   #addRing(upstream: Upstream): Ring | undefined {
     if (isInContainer(upstream)) return undefined;
 

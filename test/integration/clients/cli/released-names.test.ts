@@ -47,7 +47,10 @@ function valuesOf({ about, value = "", takes }: Option): readonly string[] {
 
 function spellingsOf(name: string, option: Option): readonly (readonly string[])[] {
   const { short, alias, value } = option;
-  const flags = [`--${name}`, ...(alias ? [`--${alias}`] : []), ...(short ? [`-${short}`] : [])];
+  const flags = [`--${name}`];
+  if (alias) flags.push(`--${alias}`);
+  if (short) flags.push(`-${short}`);
+
   return flags.flatMap((flag) => (value === undefined ? [[flag]] : valuesOf(option).map((text) => [flag, text])));
 }
 

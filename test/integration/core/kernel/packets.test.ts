@@ -239,13 +239,13 @@ test("a listener with a filter hears only of the addresses that it wants", async
     events.push(`${address} ${change}`);
     return change === "removed";
   };
-  using _watch = kernel.watchAddresses(host, () => events.push("heard"), isWanted);
+  using _watch = kernel.watchAddresses(host, () => events.push("notified"), isWanted);
 
   run(host, "ip", "address", "add", "10.9.0.1/24", "dev", "br0");
   await eventually("the filter is asked", async () => events.length > 0);
   run(host, "ip", "address", "del", "10.9.0.1/24", "dev", "br0");
-  await eventually("it hears of the removal", async () => events.includes("heard"));
-  assert.deepEqual(events, ["10.9.0.1 added", "10.9.0.1 removed", "heard"]);
+  await eventually("the listener is called for the removal", async () => events.includes("notified"));
+  assert.deepEqual(events, ["10.9.0.1 added", "10.9.0.1 removed", "notified"]);
 });
 
 test("a namespace replaced behind our back is noticed", async () => {
