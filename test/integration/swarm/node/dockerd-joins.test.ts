@@ -57,6 +57,10 @@ test("a real dockerd joins our manager, and its containers and ours reach each o
         "the name is gone here",
         async () => (await lab.docker(1, "exec", "ours", "nslookup", "theirs")).code !== 0,
       );
+      // dockerd's leave waits for tasks that it is removing, and sometimes hangs (moby/moby#35337).
+      await eventually("our manager has ended the attachment, and dockerd has removed the network", async () => {
+        return (await docker("network", "ls", "-q", "--filter", "name=mixed")) === "";
+      });
       await docker("swarm", "leave");
       await eventually("node ls shows it Down", async () => {
         return (await lab.ok(1, "node", "ls", "--format", "{{.Hostname}} {{.Status}}")).includes(`${name} Down`);
