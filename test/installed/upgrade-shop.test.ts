@@ -94,8 +94,7 @@ test("the shop through an upgrade from 0.7.0 and back", { timeout: 2_400_000 }, 
 
   await underRequests("the upgrade keeps the services' tasks, moves no data and opens no listener", async () => {
     const before = await allTasks();
-    // Until the next release, this checkout's packages have the same number.
-    await laptop.ok("weft setup root@a root@b root@c --yes --reinstall");
+    await laptop.ok("weft setup root@a root@b root@c --yes");
     for (const host of servers) await untilRunning(host, installedVersion());
     await untilProxiesAreCurrent();
 
