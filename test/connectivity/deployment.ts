@@ -1,4 +1,5 @@
 // Brings one combination up, and lets its event happen.
+import { nftTables } from "../../src/core/kernel/mod.ts";
 import { eventually, scaledTimeout } from "../support/lab.ts";
 import { lookUp, type Query } from "./clients.ts";
 import { docker, type Host, type Hosts, nft, type Role, roles } from "./hosts.ts";
@@ -107,7 +108,9 @@ export async function causeEvent(deployment: Deployment): Promise<Deployment> {
 }
 
 async function flushRules(host: Host): Promise<void> {
-  const tables = async () => new Set((await nft(host, "list tables")).match(/\S+ weft\S*/g));
+  // The doctor removes its tables by itself when nobody has asked it for a while.
+  const isPermanent = (table: string) => !table.includes(nftTables.doctor.name);
+  const tables = async () => new Set((await nft(host, "list tables")).match(/\S+ weft\S*/g)?.filter(isPermanent));
   const before = await tables();
   await nft(host, "flush ruleset");
   await eventually("the tables are back", async () => before.isSubsetOf(await tables()));
