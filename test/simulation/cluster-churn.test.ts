@@ -28,6 +28,8 @@ scenario(
     await churn.play();
     await churn.end();
     await world.settle(20_000);
+    await churn.ensureService();
+    await world.settle(20_000);
     assert.ok(world.hosts.some(({ engine }) => engine.records.size > 0));
   },
 );
