@@ -73,7 +73,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
   const installed = new Map<string, SwarmNetwork>();
   const gossipOptions: GossipOptions[] = [];
   const gossipJoins: string[] = [];
-  const networks = {
+  const networks: NodeNetworks = {
     async installSwarmNetwork(network: SwarmNetwork) {
       installed.set(network.network.id, network);
     },
@@ -94,10 +94,18 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
     setUnreachable(nodes: ReadonlySet<string>) {
       node.unreachable = [...nodes];
     },
+    async waitForHostPorts() {},
+    async introduce() {},
     async activate() {},
     async drain() {},
     async finishRequests() {},
     listeningPorts: () => [],
+    closedMeshPorts: async () => [],
+    follow() {
+      throw new Error("the networks of a test node have no services to follow");
+    },
+    isAvailable: () => true,
+    list: async () => [],
     sandbox: () => undefined,
     async leaveSwarm() {
       installed.clear();
@@ -123,7 +131,7 @@ export async function openTestNode(ip: string, options: TestNodeOptions = {}): P
           watchAddresses: (_, listener) => moves.listen(listener),
         },
         // These are only the methods that the swarm calls. The network module has its own tests.
-        networks: () => networks as unknown as NodeNetworks,
+        networks: () => networks,
         engine: () => (options.engine === undefined ? new Promise(() => {}) : Promise.resolve(options.engine)),
         openGossip: async (options) => {
           gossipOptions.push(options);
