@@ -187,7 +187,8 @@ export function command(
       seen.splice(0, seen.length - 3);
       resolve({ code: code ?? 255, stdout, stderr, output: stdout + stderr });
     });
-    child.stdin?.end(options.input);
+    // A command may end without reading its input.
+    child.stdin?.on("error", () => {}).end(options.input);
   });
 }
 
