@@ -25,7 +25,7 @@ export * from "./kernel.ts";
 export * from "./model.ts";
 export { moduleRemedy } from "./modules.ts";
 export { weftGroup } from "./netlink/link.ts";
-export { mainTable } from "./netlink/route.ts";
+export { localTable, mainTable } from "./netlink/route.ts";
 export { returnAddress } from "./netlink/tc.ts";
 export type { ForeignChainName, ForeignChains } from "./nftables/foreign.ts";
 export { dropUnlessReady, readyMarker, returnIfReady } from "./nftables/ready-marker.ts";

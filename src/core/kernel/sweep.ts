@@ -73,7 +73,8 @@ function sweepHostRules({ namespaces, units }: World): readonly KernelObject[] {
   const { value, data } = marks.calledAddress;
   // Releases up to 0.7.0 used the second value.
   const ownMarks: readonly number[] = [value, 0x01003000];
-  const ownTables: readonly number[] = [routingTables.tunnels.id, routingTables.obeyInput.id];
+  // Releases up to 0.8.0 used the second table.
+  const ownTables: readonly number[] = [routingTables.tunnels.id, 0x77656675];
   const strays = rules
     .filter(({ table, mark = 0 }) => ownTables.includes(table) || ownMarks.includes(mark & ~data))
     .map((rule) => ({ kind: "rule", ns: "host", rule }) as const)

@@ -57,7 +57,6 @@ export interface RoutingTable extends Allocation {
 export const routingTables = {
   // The id is "weft" in ASCII. The rules come before those of VPNs, which take all traffic.
   tunnels: { where: ["host"], id: 0x77656674, firstRule: 5100, ruleCount: 6, purpose: "Routes to other hosts through WireGuard tunnels" },
-  obeyInput: { where: ["host"], id: 0x77656675, firstRule: 5099, ruleCount: 1, purpose: "First packets to published ports that the input rules have admitted" },
   meshReplies: { where: ["container"], id: 0x57000001, firstRule: 5000, ruleCount: 1, purpose: "Replies to clients of the mesh, in a user namespace. Each entry node has a rule, and a table whose ID is its mark" },
   egressReplies: { where: ["container"], id: 0x58000000, firstRule: 29_999, ruleCount: 3, purpose: "Replies of host-mode ports, in a task with `weft.egress`" },
   egressQueries: { where: ["overlay"], id: 0x59000000, firstRule: 30_000, ruleCount: 1, purpose: "DNS queries for a task with `weft.egress`. The last three bytes of its address are added to the ID" },

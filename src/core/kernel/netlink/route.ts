@@ -34,6 +34,7 @@ const RT_SCOPE_NOWHERE = 255;
 const RTN_UNICAST = 1;
 const RTM_F_CLONED = 0x200;
 export const mainTable = 254;
+export const localTable = 255;
 const AF_INET = 2;
 const AF_INET6 = 10;
 const IPPROTO_UDP = 17;

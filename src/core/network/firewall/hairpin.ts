@@ -18,14 +18,14 @@ const isServed = `${isMarked} ip daddr @public ${port} != @exclusive`;
  * no NAT, because firewalls such as firewalld accept whatever was translated.
  */
 export function hairpinRules({ passesInput }: { readonly passesInput: boolean }) {
-  const marking = (links: string) =>
-    `ip daddr @public iifname ${links} fib daddr type != local ${addMark("ct", marks.hairpin)}`;
+  const marking = (links: string) => `iifname ${links} fib daddr type != local ${addMark("ct", marks.hairpin)}`;
   const toInput = `iifname @bridges ip daddr set ${exitAddress} accept`;
   return {
     declarations: nftLines([
       "set public { type ipv4_addr; }",
       "set ownPublic { type ipv4_addr; }",
       "set exclusive { type inet_proto . inet_service; }",
+      chain("markHairpin", [marking("@bridges"), passesInput && marking(`"${exitLink}"`)]),
       chain("hairpin", [
         `ip daddr @ownPublic dnat ip to ${port} map @everywhere`,
         `dnat ip to ${port} map @learntMesh`,
@@ -37,7 +37,7 @@ export function hairpinRules({ passesInput }: { readonly passesInput: boolean })
           `${port} @learntObeying ${toInput}`,
         ]),
     ]),
-    marking: [marking("@bridges"), passesInput && marking(`"${exitLink}"`)],
+    marking: ["ct status & confirmed == 0 ip daddr @public jump markHairpin"],
     beforeInput: passesInput && `${isServed} jump hairpinToInput`,
     afterInput: [passesInput && `${isMarked} ct original ip daddr @public ip daddr set ct original ip daddr`],
     prerouting: `${isServed} jump hairpin`,

@@ -5,11 +5,11 @@ import {
   baseChain,
   chain,
   type KernelObject,
+  localTable,
   type NftElement,
   type NftLines,
   nftLines,
   nftTables,
-  routingTables,
 } from "../../kernel/mod.ts";
 import { nftKeywords } from "./nft-keywords.ts";
 
@@ -44,16 +44,13 @@ export function obeyInputObjects(families: readonly IpFamily[]): readonly Kernel
     { kind: "address", ns: "host", link: exitLink, address: parseCidr(`${exitAddress}/32`) },
     { kind: "sysctl", ns: "host", key: `net.ipv4.conf.${exitLink}.rp_filter`, value: "2" },
   ];
-  const { id: table, firstRule: priority } = routingTables.obeyInput;
   for (const family of families) {
     const ip: IpAddress = nextHop[family];
     const destination = parseCidr(`${ip}/${family === 4 ? 32 : 128}`);
     objects.push(
       { kind: "neighbour", ns: "host", link: entryLink, ip, mac: exitLinkMac },
-      // The rule comes before those of VPNs. The main table has the route too, because other programs delete rules.
-      { kind: "rule", ns: "host", rule: { family, destination, table, priority } },
-      { kind: "route", ns: "host", route: { destination, link: entryLink, table } },
-      { kind: "route", ns: "host", route: { destination, link: entryLink } },
+      // The local table comes before the rules of VPNs. A rule of our own would slow down all of the host's routing.
+      { kind: "route", ns: "host", route: { destination, link: entryLink, table: localTable } },
     );
   }
   return objects;
@@ -96,6 +93,8 @@ export function obeyingInput(
 ): string {
   return nftLines([
     baseChain(nftTables.host, "input", [
+      // A connection without replies, such as VXLAN's, stays new.
+      "ct status confirmed accept",
       "ct state != new accept",
       `iifname "lo" accept`,
       ...[...obeyingMatches(family), ...otherMatches].map((match) => `${match} goto admit`),

@@ -108,15 +108,25 @@ test("the chains that always exist", async (t) => {
           return isCached && traced;
         });
         assert.equal(countOf(passages, "inet weft-policy forward"), 4);
-        assertAtMost(passages, { hooks: 34, rules: 62 });
+        assertAtMost(passages, { hooks: 38, rules: 70 });
       });
+
+      await t.test(
+        "and the hosts have no routing rule, with which Linux would route each packet more slowly",
+        async () => {
+          for (const family of ["-4", "-6"]) {
+            const rules = await succeeds("ip rule", () => lab.inHost(2, "ip", family, "rule"));
+            assert.doesNotMatch(rules, /lookup (?!local|main|default)/);
+          }
+        },
+      );
 
       await t.test("through the mesh, to a task on another node", async () => {
         await untilEchoes(lan(lab), address);
         const passages = await traceRequest(lab, lan(lab), address);
         assert.equal(countOf(passages, "ip filter FORWARD"), 2);
         assert.equal(countOf(passages, "ip weft-mesh input"), 1);
-        assertAtMost(passages, { hooks: 51, rules: 94 });
+        assertAtMost(passages, { hooks: 55, rules: 102 });
       });
     });
 
